@@ -109,18 +109,7 @@ fn unused(object: Object) -> Option<RoomRows> {
         nick: None,
         notify: Notify::default(),
     };
-    Some(RoomRows {
-        room,
-        vcard: Vec::new(),
-        occupants: Vec::new(),
-        affiliations: config.affiliations.into_iter().map(affiliation).collect(),
-        peerings: Vec::new(),
-        history: Vec::new(),
-        subject: None,
-        fmuc_keys: Vec::new(),
-        routed: Vec::new(),
-        undelivered: Vec::new(),
-    })
+    Some(RoomRows { affiliations: config.affiliations.into_iter().map(affiliation).collect(), ..RoomRows::empty(room) })
 }
 
 /// The next rows of a log behind `after`; `None`: that was all.

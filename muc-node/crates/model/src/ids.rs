@@ -39,7 +39,8 @@ number! {
     Shard(u32)
 }
 number! {
-    /// A row of the `lane` table: one ordered stream of group commits of one incarnation.
+    /// A row of the `lane` table: the writer of one incarnation, whose group commits are in order. The table keeps its name, since
+    /// nodes of two versions share it during an upgrade.
     Lane(u64)
 }
 number! {

@@ -377,3 +377,21 @@ pub struct RoomRows {
     #[serde(default)]
     pub undelivered: Vec<Undelivered>,
 }
+
+impl RoomRows {
+    /// A room with nothing in it.
+    pub fn empty(room: RoomRow) -> Self {
+        Self {
+            room,
+            vcard: Vec::new(),
+            occupants: Vec::new(),
+            affiliations: Vec::new(),
+            peerings: Vec::new(),
+            history: Vec::new(),
+            subject: None,
+            fmuc_keys: Vec::new(),
+            routed: Vec::new(),
+            undelivered: Vec::new(),
+        }
+    }
+}

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use warren_model::{LogKind, LogRow, RoomId, RoomWrite, Row, Seq};
+use warren_model::{Epoch, LogKind, LogRow, RoomId, RoomWrite, Row, Seq};
 
 use crate::{ROW_BYTES, Work};
 
@@ -12,6 +12,8 @@ use crate::{ROW_BYTES, Work};
 pub(crate) struct Growth {
     /// The positions from `first` to `last`, every one of them; `None`: it is not known which, so they have to be read.
     pub rows: Option<(Seq, Seq)>,
+    /// The ownership under which the first of them was written.
+    pub epoch: Epoch,
     pub messages: u64,
     /// As in [`crate::Weight`].
     pub bytes: u64,
@@ -32,12 +34,13 @@ impl Growths {
     pub fn note(&self, works: &[Work]) {
         let mut rooms = self.lock();
         for work in works {
-            let Work::Room(RoomWrite { room, rows, .. }) = work else { continue };
+            let Work::Room(RoomWrite { room, rows, epoch, .. }) = work else { continue };
             for row in rows {
                 match row {
-                    Row::Log(row) => {
-                        rooms.entry(*room).and_modify(|growth| growth.add(row)).or_insert_with(|| Growth::begin(row))
-                    }
+                    Row::Log(row) => rooms
+                        .entry(*room)
+                        .and_modify(|growth| growth.add(row))
+                        .or_insert_with(|| Growth { epoch: *epoch, ..Growth::begin(row) }),
                     Row::FmucKey(_) => {
                         let growth = rooms.entry(*room).or_default();
                         growth.keys = true;

@@ -47,7 +47,7 @@ mod model;
 mod postgres;
 mod queue;
 mod reader;
-
+mod sql;
 mod sqlite;
 mod trimmer;
 mod types;

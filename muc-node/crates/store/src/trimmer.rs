@@ -105,7 +105,7 @@ impl<W: Fn(Duration) -> Result<(), End>> Rounds<W> {
                 let Some((shard, epoch, keep)) = (self.rule)(&room) else { continue };
                 let known = before.remove(&room.id).filter(|(counted, _)| *counted == epoch);
                 let mut kept = known.map(|(_, kept)| kept).unwrap_or_default();
-                kept.grow(growth);
+                kept.grow(growth, epoch);
                 self.trim((room.id, shard, epoch), &keep, &mut kept)?;
                 self.kept.insert(room.id, (epoch, kept));
             }
@@ -178,12 +178,12 @@ impl Default for Kept {
 }
 
 impl Kept {
-    /// Counts what the writer says that it has added, if that is all there is behind what was counted.
-    fn grow(&mut self, growth: Option<Growth>) {
-        let Some(Growth { rows, messages, bytes, keys }) = growth else { return };
+    /// Counts what the writer says that it has added, if it follows what was counted and no other node may have trimmed it.
+    fn grow(&mut self, growth: Option<Growth>, owned_since: Epoch) {
+        let Some(Growth { rows, epoch, messages, bytes, keys }) = growth else { return };
         self.keys |= keys;
         match rows {
-            Some((first, last)) if first == self.counted.next() && !self.unread => {
+            Some((first, last)) if first == self.counted.next() && epoch == owned_since => {
                 self.counted = last;
                 self.messages += messages;
                 self.bytes += bytes;
@@ -244,5 +244,20 @@ impl Kept {
             last = row.seq;
         }
         last
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_log_is_not_read_unless_another_node_has_had_it() {
+        let growth = Growth { rows: Some((Seq(1), Seq(9))), epoch: Epoch(5), messages: 8, bytes: 900, keys: false };
+        for (epoch, counted) in [(5, (Seq(9), 8)), (7, (Seq(0), 0))] {
+            let mut kept = Kept::default();
+            kept.grow(Some(growth), Epoch(epoch));
+            assert_eq!((kept.counted, kept.messages), counted);
+        }
     }
 }

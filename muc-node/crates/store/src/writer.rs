@@ -26,6 +26,12 @@ const BACKLOG: usize = 64 << 20;
 const ASK_AGAIN: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// After so many questions a writer that is to stop leaves a commit unresolved.
 const ASK_AT_STOP: u32 = 5;
+/// After a commit of at least so many writes of rooms more are on their way, and the next commit waits [`COMMIT_DELAY`] for them:
+/// a transaction costs far more than a row in it. Nothing waits on a quiet node.
+const BUSY_WRITES: usize = 8;
+const COMMIT_DELAY: Duration = Duration::from_millis(10);
+/// So many works are a group that is worth its transaction at once.
+const FULL_GROUP: usize = 250;
 
 enum Order {
     /// Works that came together, so that one commit takes them together.
@@ -152,8 +158,12 @@ impl Run {
     fn run(mut self) -> Box<dyn Backend> {
         let mut out = Vec::new();
         let (mut pause, mut asked) = (ASK_AGAIN.0, 0);
+        let mut busy = false;
         loop {
-            self.take_orders();
+            if std::mem::take(&mut busy) {
+                self.delay_commit();
+            }
+            self.take_orders(true);
             let before = self.queue.bytes();
             let mut idle = false;
             let known = self.queue.known();
@@ -163,6 +173,7 @@ impl Run {
                     let answer = self.backend.commit_after(lane, Some(known), work);
                     if answer.is_ok() {
                         self.growths.note(work);
+                        busy = work.iter().filter(|work| matches!(work, Work::Room(_))).count() >= BUSY_WRITES;
                     }
                     self.queue.answered(answer, &mut out);
                     (pause, asked) = (ASK_AGAIN.0, 0);
@@ -188,11 +199,22 @@ impl Run {
         }
     }
 
-    /// Takes all that came. Waits only when there is nothing to do; a task in between runs at once, since no
+    fn delay_commit(&mut self) {
+        self.take_orders(false);
+        if self.queue.len() < FULL_GROUP && !self.stopping {
+            #[expect(
+                clippy::disallowed_methods,
+                reason = "works gather meanwhile, and none of them wakes this thread"
+            )]
+            thread::sleep(COMMIT_DELAY);
+        }
+    }
+
+    /// Takes all that came. With `wait` it waits when there is nothing to do; a task in between runs at once, since no
     /// commit is in flight here.
-    fn take_orders(&mut self) {
+    fn take_orders(&mut self, wait: bool) {
         loop {
-            let order = if self.queue.is_empty() && !self.stopping {
+            let order = if wait && self.queue.is_empty() && !self.stopping {
                 // All submitters gone is an order to stop.
                 self.inbox.recv().unwrap_or(Order::Stop)
             } else {

@@ -122,16 +122,8 @@ fn a_room_that_is_loaded_keeps_no_more_than_before() {
         &mut fx,
     );
     let rows = RoomRows {
-        room: fx.iter().find_map(row).unwrap(),
-        vcard: Vec::new(),
-        occupants: Vec::new(),
-        affiliations: Vec::new(),
-        peerings: Vec::new(),
         history: world.log.iter().filter(|row| row.kind == LogKind::Message).cloned().collect(),
-        subject: None,
-        fmuc_keys: Vec::new(),
-        routed: Vec::new(),
-        undelivered: Vec::new(),
+        ..RoomRows::empty(fx.iter().find_map(row).unwrap())
     };
     world.room = Room::load(rows, Epoch(10), site(), world.now, &mut Vec::new());
     world.join("romeo@montague.lit/a", "Romeo");

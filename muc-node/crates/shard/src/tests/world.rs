@@ -348,21 +348,8 @@ impl World {
 
     fn store(&mut self, id: RoomId, row: Row) {
         if let Row::Room(row) = row {
-            let stored = self.stored.entry(id).or_insert_with(|| Stored {
-                rows: RoomRows {
-                    room: row.clone(),
-                    vcard: vec![],
-                    occupants: vec![],
-                    affiliations: vec![],
-                    peerings: vec![],
-                    history: vec![],
-                    subject: None,
-                    fmuc_keys: vec![],
-                    routed: vec![],
-                    undelivered: vec![],
-                },
-                log: vec![],
-            });
+            let stored =
+                self.stored.entry(id).or_insert_with(|| Stored { rows: RoomRows::empty(row.clone()), log: vec![] });
             let head = stored.rows.room.head.max(row.head);
             stored.rows.room = row;
             stored.rows.room.head = head;

@@ -5,13 +5,14 @@
 //! transaction waits for it, it holds nothing that delays a heartbeat.
 
 use tokio_postgres::Row;
-use warren_model::{Batch, Lane, Shard, Undelivered, UnixMs};
+use warren_model::{Batch, Undelivered, UnixMs};
 
-use super::columns::{Columns, each, int};
+use super::columns::{each, scalar};
 use super::owners::{FORGET_BATCHES, KEEP_UNDELIVERED, LOCK_SHARDS, claim, hand_over, move_shards, take_over_node};
 use super::read::SNAPSHOT;
 use super::session::{Call, Connection, Param, PgError, Wire, on};
 use super::write::{COMMIT, all, begin, dialback_secrets, end};
+use crate::sql::{Columns, Corrupt, int};
 use crate::types::lane_after;
 use crate::{
     Assignment, Claim, Closed, Cluster, Incarnation, Join, Joined, Moved, NodeRow, NodeState, StoreError, TakeOver,
@@ -26,19 +27,13 @@ pub struct PostgresCluster {
 
 const NODES: &str = "SELECT incarnation, name, address, beat, gone, closed_by FROM pod ORDER BY incarnation";
 
-fn node_row(c: &mut Columns<'_>) -> Result<NodeRow, PgError> {
-    Ok(NodeRow {
-        incarnation: c.some_incarnation()?,
-        name: c.get::<&str>()?.into(),
-        address: c.get::<&str>()?.into(),
-        heartbeat: c.num()?,
-        state: state(c)?,
-    })
+fn node_row(c: &mut Columns) -> Result<NodeRow, Corrupt> {
+    Ok(NodeRow { incarnation: c.get()?, name: c.get()?, address: c.get()?, heartbeat: c.get()?, state: state(c)? })
 }
 
 /// Whether a node acts.
-pub fn state(c: &mut Columns<'_>) -> Result<NodeState, PgError> {
-    let (gone, by): (bool, Option<Incarnation>) = (c.get()?, c.incarnation()?);
+pub fn state(c: &mut Columns) -> Result<NodeState, Corrupt> {
+    let (gone, by): (bool, Option<Incarnation>) = (c.get()?, c.get()?);
     Ok(match by {
         _ if !gone => NodeState::Open,
         Some(by) => NodeState::Closed { by },
@@ -88,12 +83,12 @@ async fn joined(wire: &mut Wire, join: &Join) -> Result<Joined, PgError> {
         answers.try_into().map_err(|_| PgError::Corrupt("an answer is missing".to_owned()))?;
     if let Some(row) = lane.first() {
         // It was entered in a transaction whose answer was lost.
-        return Ok(Joined { lane: Lane(Columns::of(row).num()?), closed: Vec::new() });
+        return Ok(Joined { lane: scalar(row)?, closed: Vec::new() });
     }
     if !known.is_empty() {
         return Err(PgError::Refused(format!("incarnation {} has been closed", join.incarnation)));
     }
-    let last = Columns::of(last.first().ok_or_else(|| PgError::Corrupt("meta is empty".to_owned()))?).num()?;
+    let last = scalar(last.first().ok_or_else(|| PgError::Corrupt("meta is empty".to_owned()))?)?;
     let lane = lane_after(last, join.incarnation);
     let calls = [
         Call::new("UPDATE meta SET last_lane = $1", [Box::new(int(lane.0)) as _]),
@@ -107,7 +102,7 @@ async fn joined(wire: &mut Wire, join: &Join) -> Result<Joined, PgError> {
         ),
     ];
     all(wire, &calls).await?;
-    let mut closed = each(&closed, Columns::some_incarnation)?;
+    let mut closed = each(&closed, Columns::get::<Incarnation>)?;
     closed.sort();
     Ok(Joined { lane, closed })
 }
@@ -135,15 +130,7 @@ async fn view(wire: &mut Wire) -> Result<View, PgError> {
     let answers = all(wire, &calls).await?;
     let [_, nodes, shards, _]: [Vec<Row>; 4] =
         answers.try_into().map_err(|_| PgError::Corrupt("an answer is missing".to_owned()))?;
-    Ok(View { nodes: each(&nodes, node_row)?, shards: each(&shards, |c| Ok((c.incarnation()?, c.epoch()?)))? })
-}
-
-impl Columns<'_> {
-    /// A shard.
-    pub fn shard(&mut self) -> Result<Shard, PgError> {
-        let n = self.num()?;
-        u32::try_from(n).map(Shard).map_err(|_| PgError::Corrupt(format!("{n} is no shard")))
-    }
+    Ok(View { nodes: each(&nodes, node_row)?, shards: each(&shards, |c| Ok((c.get()?, c.get()?)))? })
 }
 
 async fn goodbye(wire: &mut Wire, incarnation: Incarnation) -> Result<bool, PgError> {
@@ -203,7 +190,7 @@ async fn forget(wire: &mut Wire, incarnation: Incarnation) -> Result<bool, PgErr
 }
 
 fn count(row: Option<&Row>) -> Result<u64, PgError> {
-    Columns::of(row.ok_or_else(|| PgError::Corrupt("no count".to_owned()))?).num()
+    scalar(row.ok_or_else(|| PgError::Corrupt("no count".to_owned()))?)
 }
 
 impl PostgresCluster {

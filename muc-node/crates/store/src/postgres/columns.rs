@@ -1,110 +1,73 @@
-//! Numbers for SQL, and rows of its answers, column after column.
+//! The shared values, as PostgreSQL takes and gives them.
 
-use jid::BareJid;
+use std::error::Error;
+
+use bytes::BytesMut;
 use tokio_postgres::Row;
-use tokio_postgres::types::FromSql;
-use warren_model::{Epoch, Seq, UnixMs};
+use tokio_postgres::types::{FromSql, IsNull, ToSql, Type, to_sql_checked};
 
 use super::session::PgError;
-use crate::Incarnation;
-use crate::code::Code;
+use crate::sql::{Columns, Corrupt, Field, Value};
 
-/// A number for SQL. What is too large is larger than all that is stored (`Work::check`).
-pub fn int(n: u64) -> i64 {
-    i64::try_from(n).unwrap_or(i64::MAX)
+type Converted<T> = Result<T, Box<dyn Error + Sync + Send>>;
+
+impl ToSql for Value<'_> {
+    fn to_sql(&self, type_: &Type, out: &mut BytesMut) -> Converted<IsNull> {
+        match (self, type_) {
+            (Self::Null, _) => Ok(IsNull::Yes),
+            (Self::Int(n), &Type::BOOL) => (*n != 0).to_sql(type_, out),
+            (Self::Int(n), &Type::INT2) => i16::try_from(*n)?.to_sql(type_, out),
+            (Self::Int(n), &Type::INT8) => n.to_sql(type_, out),
+            (Self::Text(text), &Type::TEXT) => text.to_sql(type_, out),
+            (Self::Bytes(bytes), &Type::BYTEA) => bytes.to_sql(type_, out),
+            _ => Err(format!("the value is no {type_}").into()),
+        }
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
+
+    to_sql_checked!();
 }
 
-/// A number of elements.
-pub fn size(n: usize) -> i64 {
-    i64::try_from(n).unwrap_or(i64::MAX)
+impl FromSql<'_> for Value<'static> {
+    fn from_sql(type_: &Type, raw: &[u8]) -> Converted<Self> {
+        Ok(match *type_ {
+            Type::BOOL => Self::Int(bool::from_sql(type_, raw)?.into()),
+            Type::INT2 => Self::Int(i16::from_sql(type_, raw)?.into()),
+            Type::INT8 => Self::Int(i64::from_sql(type_, raw)?),
+            Type::TEXT => Self::from_utf8(raw),
+            Type::BYTEA => Self::Bytes(raw.to_vec().into()),
+            _ => return Err(format!("no field is stored as {type_}").into()),
+        })
+    }
+
+    fn from_sql_null(_: &Type) -> Converted<Self> {
+        Ok(Self::Null)
+    }
+
+    fn accepts(_: &Type) -> bool {
+        true
+    }
 }
 
-/// The number of an enum.
-pub fn small(n: u8) -> i16 {
-    i16::from(n)
+impl From<Corrupt> for PgError {
+    fn from(Corrupt(why): Corrupt) -> Self {
+        Self::Corrupt(why)
+    }
 }
 
-/// Reads one row, column after column, in the order of the SELECT.
-pub struct Columns<'a> {
-    row: &'a Row,
-    next: usize,
+pub fn columns(row: &Row) -> Result<Columns, PgError> {
+    (0..row.len()).map(|n| row.try_get(n).map_err(|error| PgError::Corrupt(super::error::chain(&error)))).collect()
 }
 
-impl<'a> Columns<'a> {
-    /// From its first column.
-    pub fn of(row: &'a Row) -> Self {
-        Self { row, next: 0 }
-    }
-    pub fn corrupt(&self, why: impl std::fmt::Display) -> PgError {
-        let name = self.row.columns().get(self.next - 1).map_or("", |column| column.name());
-        PgError::Corrupt(format!("column {name}: {why}"))
-    }
-    /// The next column.
-    pub fn get<T: FromSql<'a>>(&mut self) -> Result<T, PgError> {
-        self.next += 1;
-        self.row.try_get(self.next - 1).map_err(|e| self.corrupt(e))
-    }
-    /// A number; none is negative.
-    pub fn num(&mut self) -> Result<u64, PgError> {
-        let n: i64 = self.get()?;
-        u64::try_from(n).map_err(|_| self.corrupt(format!("{n} is negative")))
-    }
-    /// An epoch.
-    pub fn epoch(&mut self) -> Result<Epoch, PgError> {
-        let n: i64 = self.get()?;
-        u32::try_from(n).map(Epoch).map_err(|_| self.corrupt(format!("{n} is no epoch")))
-    }
-    /// A start of a node.
-    pub fn incarnation(&mut self) -> Result<Option<Incarnation>, PgError> {
-        let Some(text) = self.get::<Option<&str>>()? else { return Ok(None) };
-        let n = u128::from_str_radix(text, 16).map_err(|e| self.corrupt(format!("{text:?}: {e}")))?;
-        Ok(Some(Incarnation(n)))
-    }
-    /// A start of a node that must be there.
-    pub fn some_incarnation(&mut self) -> Result<Incarnation, PgError> {
-        self.incarnation()?.ok_or_else(|| self.corrupt("it is missing"))
-    }
-    pub fn seq(&mut self) -> Result<Seq, PgError> {
-        self.num().map(Seq)
-    }
-    pub fn time(&mut self) -> Result<UnixMs, PgError> {
-        self.num().map(UnixMs)
-    }
-    pub fn text<T: From<&'a str>>(&mut self) -> Result<T, PgError> {
-        self.get::<&str>().map(T::from)
-    }
-    pub fn maybe_text(&mut self) -> Result<Option<Box<str>>, PgError> {
-        Ok(self.get::<Option<&str>>()?.map(Box::from))
-    }
-    pub fn code<T: Code>(&mut self) -> Result<T, PgError> {
-        let n: i16 = self.get()?;
-        let value = u8::try_from(n).ok().and_then(T::from_code);
-        value.ok_or_else(|| self.corrupt(format!("unknown value {n}")))
-    }
-    /// Text that has a form.
-    pub fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(&mut self) -> Result<T, PgError> {
-        self.maybe_parsed()?.ok_or_else(|| self.corrupt("it is missing"))
-    }
-    pub fn maybe_parsed<T: std::str::FromStr<Err: std::fmt::Display>>(&mut self) -> Result<Option<T>, PgError> {
-        let Some(text) = self.get::<Option<&str>>()? else { return Ok(None) };
-        text.parse().map(Some).map_err(|e| self.corrupt(format!("{text:?}: {e}")))
-    }
-    /// Domain and localpart.
-    pub fn address(&mut self) -> Result<BareJid, PgError> {
-        let (domain, local): (&str, &str) = (self.get()?, self.get()?);
-        let text = if local.is_empty() { domain.to_owned() } else { format!("{local}@{domain}") };
-        BareJid::new(&text).map_err(|e| self.corrupt(format!("{text:?}: {e}")))
-    }
+/// The first column of a row.
+pub fn scalar<T: Field>(row: &Row) -> Result<T, PgError> {
+    Ok(columns(row)?.get()?)
 }
 
 /// What every row of an answer says.
-pub fn each<'a, T>(rows: &'a [Row], read: impl Fn(&mut Columns<'a>) -> Result<T, PgError>) -> Result<Vec<T>, PgError> {
-    rows.iter().map(|row| read(&mut Columns::of(row))).collect()
-}
-
-pub fn first<'a, T>(
-    rows: &'a [Row],
-    read: impl Fn(&mut Columns<'a>) -> Result<T, PgError>,
-) -> Result<Option<T>, PgError> {
-    rows.first().map(|row| read(&mut Columns::of(row))).transpose()
+pub fn each<T>(rows: &[Row], read: impl Fn(&mut Columns) -> Result<T, Corrupt>) -> Result<Vec<T>, PgError> {
+    rows.iter().map(|row| Ok(read(&mut columns(row)?)?)).collect()
 }

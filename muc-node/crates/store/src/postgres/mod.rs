@@ -186,7 +186,10 @@ impl Backend for Postgres {
 
 impl Reader for PostgresReader {
     fn read(&mut self, query: &Query) -> Result<Answer, StoreError> {
-        again!(self.connection, |wire| read::answer(wire, query))
+        Ok(match read::answer(&mut self.connection, query) {
+            Err(PgError::Lost(_)) => read::answer(&mut self.connection, query)?,
+            answer => answer?,
+        })
     }
 }
 

@@ -6,9 +6,10 @@ use tokio_postgres::Row;
 use warren_model::{Batch, Epoch, Shard, Undelivered, UnixMs};
 
 use super::cluster::{name, state};
-use super::columns::{each, int};
+use super::columns::each;
 use super::session::{Call, Param, PgError, Wire};
 use super::write::{all, begin, end};
+use crate::sql::int;
 use crate::{Assignment, Claim, Closed, Incarnation, Moved, NodeState, TakeOver};
 
 /// The epoch after that of a shard: above all that a single node decided under when it had the whole store, too. `$1` are Unix
@@ -33,7 +34,7 @@ async fn lock(
     let sql = "SELECT incarnation, gone, closed_by, beat FROM pod WHERE incarnation = ANY($1::text[]) \
                ORDER BY incarnation FOR UPDATE";
     let rows = wire.call(Call::new(sql, [Box::new(names)])).await?;
-    Ok(each(&rows, |c| Ok((c.some_incarnation()?, (state(c)?, c.num()?))))?.into_iter().collect())
+    Ok(each(&rows, |c| Ok((c.get()?, (state(c)?, c.get()?))))?.into_iter().collect())
 }
 
 fn is_open(nodes: &BTreeMap<Incarnation, (NodeState, u64)>, node: Incarnation) -> bool {
@@ -53,7 +54,7 @@ fn columns<'a>(claims: impl Iterator<Item = &'a Claim>) -> [Param<'static>; 4] {
 
 /// What the answer of an update says, in the order in which it was asked for.
 fn moved<'a>(asked: impl Iterator<Item = &'a Assignment>, shards: &[Row]) -> Result<Vec<Moved>, PgError> {
-    let mut epochs: BTreeMap<Shard, Epoch> = each(shards, |c| Ok((c.shard()?, c.epoch()?)))?.into_iter().collect();
+    let mut epochs: BTreeMap<Shard, Epoch> = each(shards, |c| Ok((c.get()?, c.get()?)))?.into_iter().collect();
     let moved =
         |assignment: &Assignment| Some(Moved { assignment: *assignment, epoch: epochs.remove(&assignment.shard)? });
     Ok(asked.filter_map(moved).collect())

@@ -7,10 +7,11 @@
 
 use tokio_postgres::Row;
 
-use super::columns::Columns;
+use super::columns::{columns, scalar};
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
+use crate::sql::Columns;
 
 /// How rooms are spread over shards (`Shard::of`).
 pub const SHARD_SCHEME: u32 = 1;
@@ -338,8 +339,8 @@ struct Meta {
 async fn found(wire: &mut Wire, sql: &'static str) -> Result<Option<Meta>, PgError> {
     let rows = wire.call(Call::plain(sql)).await?;
     let Some(row) = rows.first() else { return Ok(None) };
-    let mut columns = Columns::of(row);
-    let mut next = || Ok::<u32, PgError>(u32::try_from(columns.num()?).unwrap_or(u32::MAX));
+    let mut columns = columns(row)?;
+    let mut next = || Ok::<u32, PgError>(u32::try_from(columns.get::<u64>()?).unwrap_or(u32::MAX));
     Ok(Some(Meta { schema: next()?, oldest: next()?, scheme: next()? }))
 }
 
@@ -361,5 +362,5 @@ async fn migrate(wire: &mut Wire) -> Result<Meta, PgError> {
 }
 
 fn text(rows: &[Row]) -> Result<String, PgError> {
-    rows.first().map_or_else(|| Ok(String::new()), |row| Columns::of(row).get())
+    rows.first().map_or_else(|| Ok(String::new()), scalar)
 }

@@ -6,6 +6,7 @@
 //! [`Connection::session`]. The client library is asynchronous; a runtime of one thread beside each connection runs
 //! it inside the calls below, and only there.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,23 +23,33 @@ use super::dsn::{self, Ssl, SslMode};
 pub use super::error::PgError;
 use super::error::{chain, described};
 use super::tls;
+use crate::sql;
 
 /// A parameter of a statement.
 pub type Param<'a> = Box<dyn ToSql + Send + Sync + 'a>;
 
 /// A statement with its parameters. Its text is its name in the cache, so it must not be made up of data.
 pub struct Call<'a> {
-    pub sql: &'static str,
+    pub sql: Cow<'static, str>,
     pub params: Vec<Param<'a>>,
 }
 
 impl<'a> Call<'a> {
     pub fn new<const N: usize>(sql: &'static str, params: [Param<'a>; N]) -> Self {
-        Self { sql, params: params.into() }
+        Self { sql: sql.into(), params: params.into() }
     }
 
     pub fn plain(sql: &'static str) -> Self {
-        Self { sql, params: Vec::new() }
+        Self { sql: sql.into(), params: Vec::new() }
+    }
+}
+
+impl<'a> From<sql::Statement<'a>> for Call<'a> {
+    fn from(sql::Statement { sql, params }: sql::Statement<'a>) -> Self {
+        Self {
+            sql: sql.replace('?', "$").into(),
+            params: params.into_iter().map(|value| Box::new(value) as _).collect(),
+        }
     }
 }
 
@@ -162,13 +173,19 @@ impl Session {
         drive(self.runtime.as_ref()?, limit, work)
     }
 
-    /// Runs what `work` makes of the wire. `None`: it took too long.
-    pub fn run<'w, F>(&'w mut self, limit: Duration, work: impl FnOnce(&'w mut Wire) -> F) -> Option<F::Output>
+    /// Runs what `work` makes of the wire, for `limit` at most.
+    pub fn run<'w, T: Send, F>(
+        &'w mut self,
+        limit: Duration,
+        work: impl FnOnce(&'w mut Wire) -> F,
+    ) -> Result<T, PgError>
     where
-        F: Future<Output: Send> + Send + 'w,
+        F: Future<Output = Result<T, PgError>> + Send + 'w,
     {
         let Self { runtime, wire } = self;
-        drive(runtime.as_ref()?, limit, work(wire))
+        // It may have been sent off to commit.
+        let late = || PgError::Unknown(format!("PostgreSQL has not answered for {} s", limit.as_secs_f32()));
+        runtime.as_ref().and_then(|runtime| drive(runtime, limit, work(wire))).ok_or_else(late)?
     }
 }
 
@@ -185,7 +202,7 @@ impl Drop for Session {
 #[derive(Debug)]
 pub struct Wire {
     client: Client,
-    statements: HashMap<&'static str, Statement>,
+    statements: HashMap<Cow<'static, str>, Statement>,
     warning: Arc<Mutex<Option<String>>>,
 }
 
@@ -288,14 +305,15 @@ impl Wire {
     /// An error outside of the answers: nothing was sent.
     pub async fn calls(&mut self, calls: &[Call<'_>]) -> Result<Vec<Result<Vec<Row>, PgError>>, PgError> {
         for call in calls {
-            if !self.statements.contains_key(call.sql) {
-                let statement = self.client.prepare(call.sql).await?;
-                self.statements.insert(call.sql, statement);
+            if !self.statements.contains_key(&call.sql) {
+                let statement = self.client.prepare(&call.sql).await?;
+                self.statements.insert(call.sql.clone(), statement);
             }
         }
         let mut sent = Vec::with_capacity(calls.len());
         for call in calls {
-            let statement = self.statements.get(call.sql).ok_or_else(|| PgError::Corrupt("no statement".to_owned()))?;
+            let statement =
+                self.statements.get(&call.sql).ok_or_else(|| PgError::Corrupt("no statement".to_owned()))?;
             let params: Vec<&(dyn ToSql + Sync)> = call.params.iter().map(|p| &**p as _).collect();
             let client = &self.client;
             // The library sends at the first poll.
@@ -349,7 +367,7 @@ impl Connection {
         self.session = None;
     }
 
-    /// Takes the session out, or makes one. It is put back by [`Connection::settle`].
+    /// Takes the session out, or makes one. It is put back by [`Connection::put_back`].
     pub fn take(&mut self) -> Result<Session, PgError> {
         if let Some(session) = self.session.take() {
             // Nobody has looked at the socket since the last call: has the server hung up?
@@ -362,10 +380,7 @@ impl Connection {
     }
 
     /// Ends a use of the session: keeps it if it is of use.
-    pub fn settle<T>(&mut self, session: Session, result: Option<Result<T, PgError>>) -> Result<T, PgError> {
-        // It may have been sent off to commit.
-        let late = || PgError::Unknown(format!("PostgreSQL has not answered for {} s", self.limit().as_secs_f32()));
-        let result = result.unwrap_or_else(|| Err(late()));
+    pub fn put_back<T>(&mut self, session: Session, result: Result<T, PgError>) -> Result<T, PgError> {
         if !matches!(&result, Err(error) if error.ends()) {
             self.session = Some(session);
         }
@@ -385,7 +400,7 @@ macro_rules! on {
         $connection.take().and_then(|mut session| {
             let limit = $connection.limit();
             let result = session.run(limit, |$wire| $work);
-            $connection.settle(session, result)
+            $connection.put_back(session, result)
         })
     };
 }

@@ -1,13 +1,14 @@
 //! Group commits, take-over and trimming.
 
 use tokio_postgres::Row;
-use warren_model::{Batch, Lane, Path, RoomWrite, UnixMs};
+use warren_model::{Batch, Epoch, Lane, Path, RoomWrite, UnixMs};
 
-use super::columns::{Columns, int};
+use super::columns::{columns, scalar};
 use super::group::Group;
 use super::owners::{FORGET_BATCHES, KEEP_UNDELIVERED};
 use super::rows;
 use super::session::{Call, Param, PgError, Wire};
+use crate::sql::int;
 use crate::types::{Spans, lane_mark, spans_to_text};
 use crate::{Incarnation, Ownership, Resolved, Work};
 
@@ -36,7 +37,7 @@ const AHEAD: &str = "SELECT w.id FROM unnest($2::int8[], $3::int8[]) AS w(id, ep
                      LEFT JOIN shard ON shard.id = w.id WHERE lane.epoch = 0 AND (coalesce(shard.epoch, 0) < w.epoch \
                      OR shard.epoch = w.epoch AND shard.incarnation IS DISTINCT FROM lane.incarnation)";
 
-const TOUCHED: &str = "INSERT INTO batch (lane, batch, touched) SELECT id, batch, $2 FROM lane WHERE id = $1";
+const WRITTEN_RANGES: &str = "INSERT INTO batch (lane, batch, touched) SELECT id, batch, $2 FROM lane WHERE id = $1";
 
 fn number<'a>(n: u64) -> Param<'a> {
     Box::new(int(n))
@@ -60,9 +61,9 @@ fn on_shards<'a>(sql: &'static str, lane: Lane, group: &Group<'_>) -> Call<'a> {
     Call::new(sql, [number(lane.0), Box::new(shards), Box::new(epochs)])
 }
 
-fn touched<'a>(lane: Lane, spans: &Spans) -> Option<Call<'a>> {
+fn written_ranges<'a>(lane: Lane, spans: &Spans) -> Option<Call<'a>> {
     let text = (!spans.list().is_empty()).then(|| spans_to_text(spans.list()))?;
-    Some(Call::new(TOUCHED, [number(lane.0), Box::new(text)]))
+    Some(Call::new(WRITTEN_RANGES, [number(lane.0), Box::new(text)]))
 }
 
 /// Enters a service, if none is; the domain of the one that is entered then.
@@ -71,7 +72,7 @@ pub async fn belong_to(wire: &mut Wire, domain: &str) -> Result<String, PgError>
     wire.call(Call::new(enter, [Box::new(domain) as _])).await?;
     // A statement of its own, which sees whoever was faster.
     let rows = wire.call(Call::plain("SELECT domain FROM service")).await?;
-    Columns::of(rows.first().ok_or_else(|| PgError::Corrupt("no service is entered".to_owned()))?).get()
+    scalar(rows.first().ok_or_else(|| PgError::Corrupt("no service is entered".to_owned()))?)
 }
 
 /// One group commit, in two round trips: BEGIN, and all statements together with COMMIT.
@@ -96,7 +97,7 @@ async fn together(wire: &mut Wire, lane: Lane, known: Option<Batch>, work: &[Wor
     for segment in &group.segments {
         rows::calls(lane, segment, &mut calls).map_err(PgError::Rule)?;
     }
-    calls.extend(touched(lane, &group.spans));
+    calls.extend(written_ranges(lane, &group.spans));
     calls.push(Call::plain(COMMIT));
     begin(wire).await?;
     let mut answers = match wire.calls(&calls).await {
@@ -108,7 +109,7 @@ async fn together(wire: &mut Wire, lane: Lane, known: Option<Batch>, work: &[Wor
     for (n, answer) in answers.into_iter().enumerate() {
         match answer {
             Ok(rows) if n == 0 => match rows.first() {
-                Some(row) => batch = Some(Batch(Columns::of(row).num()?)),
+                Some(row) => batch = Some(scalar(row)?),
                 // The next statement fails for this reason.
                 None => return Err(PgError::Fenced),
             },
@@ -176,8 +177,8 @@ async fn each(wire: &mut Wire, lane: Lane, known: Option<Batch>, work: &[Work]) 
         PgError::Rule(_) => PgError::Fenced,
         error => error,
     })?;
-    let mut columns = Columns::of(rows.first().ok_or(PgError::Fenced)?);
-    let (batch, opened) = (Batch(columns.num()?), columns.epoch()?);
+    let mut columns = columns(rows.first().ok_or(PgError::Fenced)?)?;
+    let (batch, opened) = (Batch(columns.get()?), columns.get::<Epoch>()?);
     let mut spans = Spans::default();
     for (index, one) in work.iter().enumerate() {
         one.check().map_err(|why| PgError::Rejected(index, why))?;
@@ -200,7 +201,7 @@ async fn each(wire: &mut Wire, lane: Lane, known: Option<Batch>, work: &[Work]) 
                 Ok(_) => {}
                 Err(PgError::Rule(_)) if n < guards => return Err(PgError::StaleEpoch(index)),
                 Err(PgError::Rule(why)) => {
-                    let why = match calls.get(n).map(|call| call.sql) {
+                    let why = match calls.get(n).map(|call| &*call.sql) {
                         Some(rows::NEEDED) => "it is not stored".to_owned(),
                         _ => why,
                     };
@@ -214,7 +215,7 @@ async fn each(wire: &mut Wire, lane: Lane, known: Option<Batch>, work: &[Work]) 
             spans.extend(span.room, span.last);
         });
     }
-    if let Some(call) = touched(lane, &spans) {
+    if let Some(call) = written_ranges(lane, &spans) {
         wire.call(call).await?;
     }
     Ok(batch)
@@ -246,7 +247,7 @@ pub async fn dialback_secrets(
     ];
     let result = all(wire, &calls).await;
     let answers = end(wire, result).await?;
-    answers.last().into_iter().flatten().map(|row| Columns::of(row).get()).collect()
+    answers.last().into_iter().flatten().map(scalar).collect()
 }
 
 /// See [`crate::Backend::take_over`].
@@ -277,8 +278,8 @@ async fn taken(wire: &mut Wire, incarnation: Incarnation, now: UnixMs) -> Result
     let answers = all(wire, &calls).await?;
     let row =
         answers.last().and_then(|rows| rows.first()).ok_or_else(|| PgError::Corrupt("meta is empty".to_owned()))?;
-    let mut columns = Columns::of(row);
-    let (lane, epoch) = (Lane(columns.num()?), columns.epoch()?);
+    let mut columns = columns(row)?;
+    let (lane, epoch) = (Lane(columns.get()?), columns.get::<Epoch>()?);
     let open = "INSERT INTO lane (id, incarnation, n, epoch, batch, open) VALUES ($1, $2, 0, $3, 0, true)";
     let open = Call::new(open, [number(lane.0), Box::new(incarnation.to_string()), Box::new(i64::from(epoch.0))]);
     wire.call(open).await?;
@@ -295,8 +296,8 @@ pub async fn resolve(wire: &mut Wire, lane: Lane, known: Batch) -> Result<Resolv
     let result = wire.call(ask).await;
     let rows = end(wire, result).await?;
     let Some(row) = rows.first() else { return Ok(Resolved::Fenced) };
-    let mut columns = Columns::of(row);
-    let (batch, open) = (Batch(columns.num()?), columns.get::<bool>()?);
+    let mut columns = columns(row)?;
+    let (batch, open) = (Batch(columns.get()?), columns.get::<bool>()?);
     Ok(match open {
         true if batch.0 == known.0 + 1 => Resolved::Done(batch),
         true if batch == known => Resolved::NotDone,
@@ -340,5 +341,5 @@ async fn batches_trimmed(wire: &mut Wire, lane: Lane, awaited: &[Path]) -> Resul
 
 fn count(rows: Option<&Vec<Row>>) -> Result<u64, PgError> {
     let row = rows.and_then(|rows| rows.first()).ok_or_else(|| PgError::Corrupt("no count".to_owned()))?;
-    Columns::of(row).num()
+    scalar(row)
 }

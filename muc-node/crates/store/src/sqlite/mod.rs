@@ -16,7 +16,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags};
 use warren_model::{Batch, Lane, Path, UnixMs};
 
 use self::lock::{Lock, make_private};
-use self::write::{Stop, describe};
+use self::write::{SqlError, describe};
 use crate::{Answer, Backend, CommitError, Incarnation, Ownership, Query, Reader, Resolved, StoreError, Work};
 
 /// `PRAGMA synchronous`: FULL.
@@ -162,11 +162,11 @@ impl Sqlite {
 
     /// Runs `body` in a transaction that takes the write lock at once. Unless it is done, nothing of it happened,
     /// except after [`CommitError::Unknown`].
-    fn transaction<T>(&mut self, body: impl FnOnce(&Connection) -> Result<T, Stop>) -> Result<T, CommitError> {
+    fn transaction<T>(&mut self, body: impl FnOnce(&Connection) -> Result<T, SqlError>) -> Result<T, CommitError> {
         let conn = self.writer().map_err(|e| CommitError::Failed(e.to_string()))?;
         statement(conn, "BEGIN IMMEDIATE").map_err(|e| CommitError::Failed(describe(&e)))?;
         let result = match body(conn) {
-            Err(stop) => Err(stop.into_commit_error()),
+            Err(error) => Err(error.into_commit_error()),
             Ok(value) => match statement(conn, "COMMIT") {
                 Ok(()) => return Ok(value),
                 Err(e) if e.sqlite_error_code() == Some(ErrorCode::SystemIoFailure) => {
@@ -208,16 +208,15 @@ impl Backend for Sqlite {
         // Reading is not enough: frames of a commit whose sync failed lie where the next commit writes, and until
         // one has, a crash could still bring them back. So the answer is read in a transaction that writes (and
         // counts, since SQLite does not write what it finds unchanged).
-        let row = self
+        let last = self
             .transaction(|conn| {
                 conn.execute("UPDATE meta SET questions = questions + 1", [])?;
-                let row = read::lanes(conn)?.into_iter().find(|row| row.lane == lane);
-                Ok(row)
+                Ok(write::last_batch(conn, lane)?)
             })
             .map_err(|e| StoreError::Failed(e.to_string()))?;
-        Ok(match row {
-            Some(row) if row.open && row.batch.0 == known.0 + 1 => Resolved::Done(row.batch),
-            Some(row) if row.open && row.batch == known => Resolved::NotDone,
+        Ok(match last {
+            Some(last) if last.0 == known.0 + 1 => Resolved::Done(last),
+            Some(last) if last == known => Resolved::NotDone,
             _ => Resolved::Fenced,
         })
     }
@@ -229,7 +228,7 @@ impl Backend for Sqlite {
 
 impl Reader for SqliteReader {
     fn read(&mut self, query: &Query) -> Result<Answer, StoreError> {
-        Ok(read::answer(&self.conn, query)?)
+        read::answer(&mut self.conn, query)
     }
 }
 

@@ -1,36 +1,41 @@
 //! Group commits, take-over and trimming, inside a transaction that the caller begins and ends.
 
-use jid::Jid;
-use rusqlite::{Connection, OptionalExtension, Params, params};
+use std::sync::LazyLock;
+
+use rusqlite::{Connection, OptionalExtension, Params, params, params_from_iter};
 use warren_model::{
-    AffiliationRow, Batch, Epoch, FmucKeyRow, Lane, LogRow, OccupantRow, Path, PeeringRow, RoomId, RoomRow, RoomWrite,
-    Routed, Row, Seq, Shard, UnixMs,
+    AffiliationRow, Batch, Epoch, FmucKeyRow, Lane, LogRow, OccupantRow, Path, PeeringRow, RoomId, RoomWrite, Routed,
+    Row, Shard, UnixMs,
 };
 
-use super::read::{int, unsigned};
-use crate::code::Code;
+use crate::sql::tables::{Table, names};
+use crate::sql::{Statement, Value, int, write};
 use crate::types::{Spans, lane_after, spans_to_text};
 use crate::{CommitError, Incarnation, Ownership, Work};
 
-macro_rules! log {
-    ($conflict:literal) => {
-        concat!(
-            "INSERT INTO log (room, seq, epoch, lane, batch, kind, at, eff, jid, nick, ingress, id, payload) \
-             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)",
-            $conflict
-        )
-    };
+type Sql = LazyLock<String>;
+
+static OCCUPANT: Sql =
+    Sql::new(|| insert::<OccupantRow>(&["room", "domain"]) + &OccupantRow::or_replace("room, jid, nick"));
+static AFFILIATION: Sql = Sql::new(|| insert::<AffiliationRow>(&["room"]) + &AffiliationRow::or_replace("room, jid"));
+static PEERING: Sql = Sql::new(|| insert::<PeeringRow>(&["room"]) + &PeeringRow::or_replace("room, peer"));
+static LOG: Sql = Sql::new(|| insert::<LogRow>(&["room", "lane", "batch"]));
+static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq"));
+static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&["room"]) + "ON CONFLICT DO NOTHING");
+
+/// Inserts one row. `leading`: columns that are not among its fields.
+fn insert<T: Table>(leading: &[&str]) -> String {
+    let values = vec!["?"; leading.len() + T::COLUMNS.len()].join(", ");
+    format!("INSERT INTO {} ({}, {}) VALUES ({values}) ", T::NAME, leading.join(", "), names(T::COLUMNS))
 }
 
-const LOG: &str = log!("");
-const PAST: &str = log!(
-    " ON CONFLICT (room, seq) DO UPDATE SET epoch = excluded.epoch, kind = excluded.kind, at = excluded.at, \
-     eff = excluded.eff, jid = excluded.jid, nick = excluded.nick, ingress = excluded.ingress, id = excluded.id, \
-     payload = excluded.payload"
-);
+/// A number from SQL; none is negative.
+fn unsigned(n: i64) -> u64 {
+    u64::try_from(n).unwrap_or_default()
+}
 
 /// What stopped a transaction before its end.
-pub enum Stop {
+pub enum SqlError {
     /// The lane is closed.
     Fenced,
     /// This work must not happen.
@@ -41,13 +46,13 @@ pub enum Stop {
     SqlOf(usize, String, rusqlite::Error),
 }
 
-impl From<rusqlite::Error> for Stop {
+impl From<rusqlite::Error> for SqlError {
     fn from(e: rusqlite::Error) -> Self {
         Self::Sql(e)
     }
 }
 
-impl Stop {
+impl SqlError {
     /// As the caller of a commit sees it.
     pub fn into_commit_error(self) -> CommitError {
         use rusqlite::ErrorCode::{ConstraintViolation, TooBig};
@@ -122,7 +127,7 @@ pub fn take_over(conn: &Connection, incarnation: Incarnation, now: UnixMs) -> ru
 }
 
 /// All of a group commit between BEGIN and COMMIT.
-pub fn group(conn: &Connection, lane: Lane, known: Option<Batch>, work: &[Work]) -> Result<Batch, Stop> {
+pub fn group(conn: &Connection, lane: Lane, known: Option<Batch>, work: &[Work]) -> Result<Batch, SqlError> {
     let fence = conn
         .prepare_cached(
             "UPDATE lane SET batch = batch + 1 WHERE id = ?1 AND open = 1 AND (?2 IS NULL OR batch = ?2) \
@@ -132,10 +137,10 @@ pub fn group(conn: &Connection, lane: Lane, known: Option<Batch>, work: &[Work])
             Ok((r.get::<_, i64>(0)?, r.get::<_, u32>(1)?))
         })
         .optional()?;
-    let Some((batch, epoch)) = fence else { return Err(Stop::Fenced) };
+    let Some((batch, epoch)) = fence else { return Err(SqlError::Fenced) };
     let mut writer = Group { conn, lane: int(lane.0), batch, epoch: Epoch(epoch), spans: Spans::default() };
     for (index, w) in work.iter().enumerate() {
-        w.check().map_err(|why| Stop::Rejected(index, why))?;
+        w.check().map_err(|why| SqlError::Rejected(index, why))?;
         writer.work(index, w)?;
     }
     if !writer.spans.list().is_empty() {
@@ -157,20 +162,21 @@ struct Group<'a> {
 }
 
 impl Group<'_> {
-    fn work(&mut self, index: usize, work: &Work) -> Result<(), Stop> {
+    fn work(&mut self, index: usize, work: &Work) -> Result<(), SqlError> {
         if let Some((room, _, epoch)) = work.owned().filter(|(_, _, epoch)| *epoch < self.epoch) {
             let why = format!("room {room}: decided under epoch {epoch}, the store is at {}", self.epoch);
-            return Err(Stop::Rejected(index, why));
+            return Err(SqlError::Rejected(index, why));
         }
         match work {
             Work::Room(RoomWrite { room, shard, rows, .. }) => rows
                 .iter()
                 .try_for_each(|row| self.row(*room, *shard, row))
                 .and_then(|()| work.kept().map_or(Ok(()), |routed| self.routed(*room, routed)))
-                .map_err(|e| Stop::SqlOf(index, format!("room {room}"), e)),
-            Work::Trim { room, log, keys, .. } => {
-                self.trim(*room, *log, *keys).map_err(|e| Stop::SqlOf(index, format!("room {room}"), e))
-            }
+                .map_err(|e| SqlError::SqlOf(index, format!("room {room}"), e)),
+            Work::Trim { room, log, keys, .. } => write::trim(*room, *log, *keys)
+                .into_iter()
+                .try_for_each(|statement| self.execute(statement))
+                .map_err(|e| SqlError::SqlOf(index, format!("room {room}"), e)),
             Work::Watermark { lane, path, batch } => run(
                 self.conn,
                 "INSERT INTO watermark (lane, local, remote, batch) \
@@ -180,56 +186,15 @@ impl Group<'_> {
                 params![int(lane.0), path.local, path.remote, int(batch.0)],
             )
             .map(drop)
-            .map_err(|e| Stop::SqlOf(index, format!("watermark of {path}"), e)),
+            .map_err(|e| SqlError::SqlOf(index, format!("watermark of {path}"), e)),
             Work::Object { object, .. } => {
-                let body = serde_json::to_string(&object.body)
-                    .map_err(|e| Stop::Rejected(index, format!("{}: {e}", object.name)))?;
-                run(
-                    self.conn,
-                    "INSERT INTO object (kind, namespace, name, uid, generation, digest, body) \
-                     VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) \
-                     ON CONFLICT (kind, namespace, name) DO UPDATE SET uid = excluded.uid, \
-                     generation = excluded.generation, digest = excluded.digest, body = excluded.body",
-                    params![
-                        object.name.kind.code(),
-                        object.name.namespace,
-                        object.name.name,
-                        object.uid,
-                        object.generation.0,
-                        object.digest,
-                        body
-                    ],
-                )
-                .map(drop)
-                .map_err(|e| Stop::SqlOf(index, object.name.to_string(), e))
+                let statement = write::object(object).map_err(|why| SqlError::Rejected(index, why))?;
+                self.execute(statement).map_err(|e| SqlError::SqlOf(index, object.name.to_string(), e))
             }
-            Work::ObjectGone { name, .. } => run(
-                self.conn,
-                "DELETE FROM object WHERE kind = ?1 AND namespace = ?2 AND name = ?3",
-                params![name.kind.code(), name.namespace, name.name],
-            )
-            .map(drop)
-            .map_err(|e| Stop::SqlOf(index, name.to_string(), e)),
+            Work::ObjectGone { name, .. } => {
+                self.execute(write::object_gone(name)).map_err(|e| SqlError::SqlOf(index, name.to_string(), e))
+            }
         }
-    }
-
-    fn trim(&self, room: RoomId, log: Seq, keys: Seq) -> rusqlite::Result<()> {
-        let room = int(room.0);
-        if log > Seq(0) {
-            self.run(
-                "DELETE FROM log WHERE room = ?1 AND seq <= ?2 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1)",
-                [room, int(log.0)],
-            )?;
-            // Nothing else may say how far positions have been given out.
-            self.run(
-                "UPDATE room SET low = max(low, ?3), head = max(head, ?2) WHERE id = ?1",
-                [room, int(log.0), int(log.next().0)],
-            )?;
-        }
-        if keys > Seq(0) {
-            self.run("DELETE FROM fmuc_key WHERE room = ?1 AND seq <= ?2", [room, int(keys.0)])?;
-        }
-        Ok(())
     }
 
     fn routed(&self, room: RoomId, routed: Routed) -> rusqlite::Result<()> {
@@ -243,10 +208,10 @@ impl Group<'_> {
     fn row(&mut self, room: RoomId, shard: Shard, row: &Row) -> rusqlite::Result<()> {
         let id = int(room.0);
         match row {
-            Row::Room(r) => self.room(shard, r),
+            Row::Room(r) => self.execute(write::room(shard, r)),
             Row::RoomGone => self.run("DELETE FROM room WHERE id = ?1", [id]),
-            Row::Vcard(vcard) => self.run("UPDATE room SET vcard = ?2 WHERE id = ?1", params![id, vcard]),
-            Row::Occupant(o) => self.occupant(id, o),
+            Row::Vcard(vcard) => self.execute(write::vcard(room, vcard)),
+            Row::Occupant(o) => self.insert(&OCCUPANT, [Value::Int(id), o.jid.domain().as_str().into()], o),
             Row::OccupantGone { jid, nick } => self.run(
                 "DELETE FROM occupant WHERE room = ?1 AND jid = ?2 AND nick = ?3",
                 params![id, jid.as_str(), nick],
@@ -255,21 +220,21 @@ impl Group<'_> {
                 "UPDATE occupant SET presence = ?4 WHERE room = ?1 AND jid = ?2 AND nick = ?3",
                 params![id, jid.as_str(), nick, presence],
             ),
-            Row::Affiliation(a) => self.affiliation(id, a),
+            Row::Affiliation(a) => self.insert(&AFFILIATION, [Value::Int(id)], a),
             Row::AffiliationGone(jid) => {
                 self.run("DELETE FROM affiliation WHERE room = ?1 AND jid = ?2", params![id, jid.as_str()])
             }
-            Row::Peering(p) => self.peering(id, p),
+            Row::Peering(p) => self.insert(&PEERING, [Value::Int(id)], p),
             Row::PeeringGone(peer) => {
                 self.run("DELETE FROM peering WHERE room = ?1 AND peer = ?2", params![id, peer.as_str()])
             }
             Row::Log(l) => {
-                self.write_log(LOG, id, l)?;
+                self.insert(&LOG, [id, self.lane, self.batch].map(Value::Int), l)?;
                 self.spans.extend(room, l.seq);
                 Ok(())
             }
-            Row::Past(l) => self.write_log(PAST, id, l),
-            Row::FmucKey(k) => self.fmuc_key(id, k),
+            Row::Past(l) => self.insert(&PAST, [id, self.lane, self.batch].map(Value::Int), l),
+            Row::FmucKey(k) => self.insert(&FMUC_KEY, [Value::Int(id)], k),
             Row::Delivered(remote) => {
                 self.run("DELETE FROM undelivered WHERE room = ?1 AND remote = ?2", params![id, remote])
             }
@@ -280,126 +245,29 @@ impl Group<'_> {
         run(self.conn, sql, params).map(drop)
     }
 
-    fn room(&self, shard: Shard, r: &RoomRow) -> rusqlite::Result<()> {
-        // An upsert, never REPLACE: that would delete the room first, with all that belongs to it.
-        self.run(
-            "INSERT INTO room (id, shard, domain, localpart, birth, secret, object_uid, generation, config, \
-             subject_seq, low, head) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12) \
-             ON CONFLICT (id) DO UPDATE SET shard = excluded.shard, domain = excluded.domain, \
-             localpart = excluded.localpart, birth = excluded.birth, secret = excluded.secret, \
-             object_uid = excluded.object_uid, generation = excluded.generation, config = excluded.config, \
-             subject_seq = excluded.subject_seq, head = excluded.head, \
-             low = CASE WHEN excluded.low > room.low THEN excluded.low ELSE room.low END",
-            params![
-                int(r.id.0),
-                shard.0,
-                r.jid.domain().as_str(),
-                r.jid.node().map_or("", |n| n.as_str()),
-                r.instance.to_string(),
-                &r.secret.0[..],
-                r.object_uid,
-                r.generation,
-                r.config,
-                int(r.subject_seq.0),
-                int(r.low.0),
-                int(r.head.0),
-            ],
-        )
+    fn execute(&self, statement: Statement<'_>) -> rusqlite::Result<()> {
+        self.run(&statement.sql, params_from_iter(statement.params))
     }
 
-    fn occupant(&self, room: i64, o: &OccupantRow) -> rusqlite::Result<()> {
-        self.run(
-            "INSERT INTO occupant (room, jid, nick, domain, role, peering, peer_nick, peer_affiliation, join_seq, \
-             seq, presence) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11) \
-             ON CONFLICT (room, jid, nick) DO UPDATE SET role = excluded.role, peering = excluded.peering, \
-             peer_nick = excluded.peer_nick, peer_affiliation = excluded.peer_affiliation, \
-             join_seq = excluded.join_seq, seq = excluded.seq, presence = excluded.presence",
-            params![
-                room,
-                o.jid.as_str(),
-                o.nick,
-                o.jid.domain().as_str(),
-                o.role.code(),
-                o.peering.as_ref().map(|p| p.as_str()),
-                o.peer_nick,
-                o.peer_affiliation.code(),
-                int(o.join_seq.0),
-                int(o.seq.0),
-                o.presence,
-            ],
-        )
-    }
-
-    fn affiliation(&self, room: i64, a: &AffiliationRow) -> rusqlite::Result<()> {
-        self.run(
-            "INSERT INTO affiliation (room, jid, value, reason, managed, nick, notify) \
-             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) \
-             ON CONFLICT (room, jid) DO UPDATE SET value = excluded.value, reason = excluded.reason, \
-             managed = excluded.managed, nick = excluded.nick, notify = excluded.notify",
-            params![room, a.jid.as_str(), a.value.code(), a.reason, a.managed, a.nick, a.notify.code()],
-        )
-    }
-
-    fn peering(&self, room: i64, p: &PeeringRow) -> rusqlite::Result<()> {
-        self.run(
-            "INSERT INTO peering (room, peer, direction, flavour, state, peer_session, rx_last, tx_acked, since, away_until) \
-             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) \
-             ON CONFLICT (room, peer) DO UPDATE SET direction = excluded.direction, flavour = excluded.flavour, \
-             state = excluded.state, peer_session = excluded.peer_session, rx_last = excluded.rx_last, \
-             tx_acked = excluded.tx_acked, since = excluded.since, away_until = excluded.away_until",
-            params![
-                room,
-                p.peer.as_str(),
-                p.direction.code(),
-                p.flavour.code(),
-                p.state.code(),
-                p.peer_session.map(|b| b.to_string()),
-                p.rx_last,
-                int(p.tx_acked.0),
-                int(p.since.0),
-                int(p.away_until.0),
-            ],
-        )
-    }
-
-    fn write_log(&self, sql: &str, room: i64, l: &LogRow) -> rusqlite::Result<()> {
-        self.run(
-            sql,
-            params![
-                room,
-                int(l.seq.0),
-                l.epoch.0,
-                self.lane,
-                self.batch,
-                l.kind.code(),
-                int(l.at.0),
-                int(l.sent_at.0),
-                l.jid.as_ref().map(Jid::as_str),
-                l.nick,
-                l.ingress.as_ref().map(|j| j.as_str()),
-                l.id,
-                l.payload,
-            ],
-        )
-    }
-
-    fn fmuc_key(&self, room: i64, k: &FmucKeyRow) -> rusqlite::Result<()> {
-        self.run(
-            "INSERT INTO fmuc_key (room, origin, id, digest, seq, at) VALUES (?1, ?2, ?3, ?4, ?5, ?6) \
-             ON CONFLICT (room, origin, id, digest) DO NOTHING",
-            params![room, k.origin.as_str(), k.id, k.digest.cast_signed(), int(k.seq.0), int(k.at.0)],
-        )
+    fn insert<'a, const N: usize>(
+        &self,
+        sql: &str,
+        leading: [Value<'a>; N],
+        row: &'a impl Table,
+    ) -> rusqlite::Result<()> {
+        self.run(sql, params_from_iter(leading.into_iter().chain(row.values())))
     }
 }
 
-fn fence(conn: &Connection, lane: Lane) -> Result<(), Stop> {
-    let open = conn.query_row("SELECT 1 FROM lane WHERE id = ?1 AND open = 1", [int(lane.0)], |_| Ok(())).optional()?;
-    open.ok_or(Stop::Fenced)
+/// `None`: the lane is closed.
+pub fn last_batch(conn: &Connection, lane: Lane) -> rusqlite::Result<Option<Batch>> {
+    let sql = "SELECT batch FROM lane WHERE id = ?1 AND open = 1";
+    conn.query_row(sql, [int(lane.0)], |r| Ok(Batch(unsigned(r.get(0)?)))).optional()
 }
 
 /// See [`crate::Backend::trim_batches`].
-pub fn trim_batches(conn: &Connection, lane: Lane, awaited: &[Path]) -> Result<u64, Stop> {
-    fence(conn, lane)?;
+pub fn trim_batches(conn: &Connection, lane: Lane, awaited: &[Path]) -> Result<u64, SqlError> {
+    last_batch(conn, lane)?.ok_or(SqlError::Fenced)?;
     let lane = int(lane.0);
     let mut through = i64::MAX;
     for path in awaited {

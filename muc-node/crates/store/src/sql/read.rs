@@ -1,0 +1,303 @@
+//! Every [`Query`], for both databases.
+
+use std::collections::HashMap;
+
+use jid::BareJid;
+use warren_model::{
+    AffiliationRow, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow, PeeringState,
+    RoomId, RoomRow, RoomRows, Routed, Seq,
+};
+
+use super::tables::Table;
+use super::write::{localpart, object_key};
+use super::{Columns, Corrupt, Database, Field, Statement};
+use crate::types::{ROW_BYTES, spans_from_text, stretch};
+use crate::{
+    Answer, Backlog, HISTORY_REACH, LaneRow, Mark, PAGE_BYTES, Query, RoomSummary, Span, Undelivered, Weight, Window,
+    WrittenRange,
+};
+
+/// Objects that are read at once: a hundred thousand are too many to have whole.
+const OBJECTS: usize = 5000;
+const OBJECT: &str = "SELECT kind, namespace, name, uid, generation, digest, body FROM object";
+const OCCUPIED: &str = "SELECT domain, localpart FROM room \
+    WHERE EXISTS (SELECT 1 FROM occupant WHERE occupant.room = room.id) \
+    OR EXISTS (SELECT 1 FROM undelivered WHERE undelivered.room = room.id) ORDER BY domain, localpart";
+
+/// As [`crate::Reader::read`]. An error may leave a transaction open.
+pub fn answer<D: Database>(db: &mut D, query: &Query) -> Result<Answer, D::Error> {
+    Ok(match query {
+        Query::Room { jid, window } => load_room(db, jid, *window)?,
+        Query::Page { room, after, max } => Answer::Log(all(db, page(*room, *after, *max), LogRow::read)?),
+        Query::Find { room, marks } => {
+            let found = db.select(marks.iter().map(|mark| find(*room, mark)).collect())?;
+            Answer::Positions(found.into_iter().map(|rows| first(rows, Columns::get)).collect::<Result<_, _>>()?)
+        }
+        Query::Messages { room, after, before, back, max } => {
+            Answer::Log(all(db, messages(*room, stretch(*after, *before, *back), *back, *max), LogRow::read)?)
+        }
+        Query::Weigh { room, after, max } => Answer::Weights(all(db, weigh(*room, *after, *max), weight)?),
+        Query::OldKeys { room, keep, max } => {
+            Answer::Position(all(db, old_keys(*room, *keep, *max), Columns::get)?.pop().unwrap_or_default())
+        }
+        Query::Backlog => Answer::Backlog(Box::new(backlog(db)?)),
+        Query::Occupied => Answer::Occupied(all(db, plain(OCCUPIED), address)?),
+        Query::Rooms { domain, after, max } => {
+            Answer::Rooms(all(db, rooms::<D>(domain, after.as_ref(), *max), room_summary)?)
+        }
+        Query::Objects => Answer::Objects(objects(db)?),
+    })
+}
+
+fn plain(sql: &'static str) -> Statement<'static> {
+    Statement::new(sql, [])
+}
+
+fn select<D: Database, const N: usize>(db: &mut D, all: [Statement<'_>; N]) -> Result<[Vec<Columns>; N], D::Error> {
+    Ok(db.select(all.into())?.try_into().map_err(|_| Corrupt("an answer is missing".to_owned()))?)
+}
+
+fn all<D: Database, T>(
+    db: &mut D,
+    statement: Statement<'_>,
+    read: impl Fn(&mut Columns) -> Result<T, Corrupt>,
+) -> Result<Vec<T>, D::Error> {
+    let [rows] = select(db, [statement])?;
+    Ok(each(rows, read)?)
+}
+
+fn each<T>(
+    rows: impl IntoIterator<Item = Columns>,
+    read: impl Fn(&mut Columns) -> Result<T, Corrupt>,
+) -> Result<Vec<T>, Corrupt> {
+    rows.into_iter().map(|mut row| read(&mut row)).collect()
+}
+
+fn first<T>(mut rows: Vec<Columns>, read: impl Fn(&mut Columns) -> Result<T, Corrupt>) -> Result<Option<T>, Corrupt> {
+    rows.first_mut().map(read).transpose()
+}
+
+/// Domain and localpart.
+fn address(c: &mut Columns) -> Result<BareJid, Corrupt> {
+    let (domain, local): (String, String) = (c.get()?, c.get()?);
+    let text = if local.is_empty() { domain } else { format!("{local}@{domain}") };
+    BareJid::new(&text).map_err(|error| Corrupt(format!("the room {text:?}: {error}")))
+}
+
+/// With its vCard.
+fn room_row(c: &mut Columns) -> Result<(RoomRow, Vec<u8>), Corrupt> {
+    let room = RoomRow {
+        id: c.get()?,
+        jid: address(c)?,
+        instance: c.get()?,
+        secret: c.get()?,
+        object_uid: c.get()?,
+        generation: c.get()?,
+        config: c.get()?,
+        subject_seq: c.get()?,
+        low: c.get()?,
+        head: Seq::max(c.get()?, c.get()?),
+    };
+    Ok((room, c.get()?))
+}
+
+/// The rows of a room and the object that declares it, of one moment, in two round trips.
+fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: Window) -> Result<Answer, D::Error> {
+    let room = Statement::new(
+        "SELECT id, domain, localpart, birth, secret, object_uid, generation, config, subject_seq, low, head, \
+         (SELECT coalesce(max(seq), 0) FROM log WHERE log.room = room.id), vcard \
+         FROM room WHERE domain = ?1 AND localpart = ?2",
+        [jid.domain().as_str().into(), localpart(jid).into()],
+    );
+    let declaration = Statement::new(format!("{OBJECT} WHERE {} = ?1", D::DECLARED_ROOM), [jid.value()]);
+    let [_, room, declaration] = select(db, [plain(D::SNAPSHOT), room, declaration])?;
+    let object = first(declaration, object)?.map(Box::new);
+    let Some((room, vcard)) = first(room, room_row)? else {
+        select(db, [plain("COMMIT")])?;
+        return Ok(Answer::Room { rows: None, object });
+    };
+    let id = || room.id.value();
+    let statements = [
+        Statement::new(OccupantRow::select("ORDER BY join_seq, jid, nick"), [id()]),
+        Statement::new(AffiliationRow::select("ORDER BY jid"), [id()]),
+        Statement::new(PeeringRow::select("ORDER BY peer"), [id()]),
+        Statement::new(
+            LogRow::select(
+                "AND kind = 1 AND seq >= (SELECT min(seq) FROM (SELECT seq, sum(bytes) OVER (ORDER BY seq DESC) AS total \
+                 FROM (SELECT seq, length(payload) AS bytes FROM log WHERE room = ?1 AND seq > ?2 AND kind = 1 \
+                 ORDER BY seq DESC LIMIT ?3) AS newest) AS summed WHERE total <= ?4) ORDER BY seq",
+            ),
+            [id(), room.head.0.saturating_sub(HISTORY_REACH).into(), window.messages.into(), window.bytes.into()],
+        ),
+        Statement::new(LogRow::select("AND seq = ?2"), [id(), room.subject_seq.value()]),
+        Statement::new(
+            FmucKeyRow::select("ORDER BY seq DESC, origin DESC, id DESC, digest DESC LIMIT ?2"),
+            [id(), window.keys.into()],
+        ),
+        Statement::new("SELECT source, n FROM routed WHERE room = ?1 ORDER BY source", [id()]),
+        Statement::new("SELECT remote, seq FROM undelivered WHERE room = ?1 ORDER BY remote", [id()]),
+        plain("COMMIT"),
+    ];
+    let [occupants, affiliations, peerings, history, subject, keys, routed, undelivered, _] = select(db, statements)?;
+    let rows = RoomRows {
+        vcard,
+        occupants: each(occupants, Table::read)?,
+        affiliations: each(affiliations, Table::read)?,
+        peerings: each(peerings, Table::read)?,
+        history: each(history, Table::read)?,
+        subject: first(subject, Table::read)?,
+        fmuc_keys: each(keys.into_iter().rev(), Table::read)?,
+        routed: each(routed, |c| Ok(Routed { source: c.get()?, n: c.get()? }))?,
+        undelivered: each(undelivered, |c| Ok(Undelivered { room: room.id, remote: c.get()?, from: c.get()? }))?,
+        room,
+    };
+    Ok(Answer::Room { rows: Some(Box::new(rows)), object })
+}
+
+fn page(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
+    let sql = LogRow::select(
+        "AND seq > ?2 AND seq <= (SELECT max(seq) FROM (SELECT seq, sum(bytes) OVER (ORDER BY seq) - bytes AS before \
+         FROM (SELECT seq, length(payload) AS bytes FROM log WHERE room = ?1 AND seq > ?2 ORDER BY seq LIMIT ?3) \
+         AS next) AS summed WHERE before < ?4) ORDER BY seq",
+    );
+    Statement::new(sql, [room.0.into(), after.0.into(), max.into(), PAGE_BYTES.into()])
+}
+
+fn find(room: RoomId, mark: &Mark) -> Statement<'_> {
+    match mark {
+        Mark::Row(epoch, seq) => Statement::new(
+            "SELECT seq FROM log WHERE room = ?1 AND seq = ?2 AND epoch = ?3 AND kind <= 2 \
+             AND seq >= (SELECT low FROM room WHERE id = ?1)",
+            [room.0.into(), seq.value(), epoch.value()],
+        ),
+        Mark::Id(id) => Statement::new(
+            "SELECT seq FROM log WHERE room = ?1 AND id = ?2 AND kind <= 2 \
+             AND seq >= (SELECT low FROM room WHERE id = ?1) ORDER BY seq LIMIT 1",
+            [room.0.into(), id.value()],
+        ),
+        // A binary search: times rise with positions, and an index of them would cost every write.
+        Mark::Since(at) => Statement::new(
+            "WITH RECURSIVE halves (low, high) AS ( \
+             SELECT low, (SELECT coalesce(max(seq), 0) + 1 FROM log WHERE room = ?1) FROM room WHERE id = ?1 UNION ALL \
+             SELECT CASE WHEN (SELECT at FROM log WHERE room = ?1 AND seq >= (low + high) / 2 ORDER BY seq LIMIT 1) < ?2 \
+             THEN (low + high) / 2 + 1 ELSE low END, \
+             CASE WHEN (SELECT at FROM log WHERE room = ?1 AND seq >= (low + high) / 2 ORDER BY seq LIMIT 1) < ?2 \
+             THEN high ELSE (low + high) / 2 END FROM halves WHERE low < high) \
+             SELECT low FROM halves ORDER BY low DESC LIMIT 1",
+            [room.0.into(), at.value()],
+        ),
+    }
+}
+
+fn messages(room: RoomId, (after, before): (Seq, Seq), back: bool, max: usize) -> Statement<'static> {
+    let (range, order) = if back {
+        ("seq < ?3 AND seq >= (SELECT min(seq)", "seq DESC")
+    } else {
+        ("seq > ?2 AND seq <= (SELECT max(seq)", "seq")
+    };
+    let sql = LogRow::select(&format!(
+        "AND kind <= 2 AND {range} FROM (SELECT seq, sum(bytes) OVER (ORDER BY {order}) - bytes AS before \
+         FROM (SELECT seq, length(payload) AS bytes FROM log WHERE room = ?1 AND kind <= 2 AND seq > ?2 AND seq < ?3 \
+         ORDER BY {order} LIMIT ?4) AS next) AS summed WHERE before < ?5) ORDER BY seq"
+    ));
+    Statement::new(sql, [room.0.into(), after.0.into(), before.0.into(), max.into(), PAGE_BYTES.into()])
+}
+
+fn weigh(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
+    Statement::new(
+        "SELECT seq, at, kind = 1, length(payload) + CAST(?4 AS int8), \
+         seq > (SELECT coalesce(min(tx_acked), 9223372036854775807) FROM peering WHERE room = ?1 AND state <> ?5) \
+         OR EXISTS (SELECT 1 FROM batch WHERE batch.lane = log.lane AND batch.batch = log.batch) \
+         OR seq >= (SELECT coalesce(min(seq), 9223372036854775807) FROM undelivered WHERE room = ?1) \
+         FROM log WHERE room = ?1 AND seq > ?2 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1) \
+         ORDER BY seq LIMIT ?3",
+        [room.0.into(), after.0.into(), max.into(), ROW_BYTES.into(), PeeringState::Idle.value()],
+    )
+}
+
+fn weight(c: &mut Columns) -> Result<Weight, Corrupt> {
+    Ok(Weight { seq: c.get()?, at: c.get()?, message: c.get()?, bytes: c.get()?, owed: c.get()? })
+}
+
+fn old_keys(room: RoomId, keep: usize, max: usize) -> Statement<'static> {
+    Statement::new(
+        "SELECT coalesce(max(seq), 0) FROM (SELECT seq FROM fmuc_key WHERE room = ?1 ORDER BY seq \
+         LIMIT (SELECT CASE WHEN surplus > ?3 THEN ?3 WHEN surplus > 0 THEN surplus ELSE 0 END \
+         FROM (SELECT count(*) - ?2 AS surplus FROM fmuc_key WHERE room = ?1) AS counted)) AS oldest",
+        [room.0.into(), keep.into(), max.into()],
+    )
+}
+
+fn backlog<D: Database>(db: &mut D) -> Result<Backlog, D::Error> {
+    let statements = [
+        D::SNAPSHOT,
+        "SELECT id, incarnation, epoch, batch, open FROM lane ORDER BY id",
+        "SELECT lane, batch, touched FROM batch ORDER BY lane, batch",
+        "SELECT lane, local, remote, batch FROM watermark ORDER BY lane, local, remote",
+        "SELECT id, domain, localpart FROM room",
+        "COMMIT",
+    ];
+    let [_, lanes, batches, watermarks, rooms, _] = select(db, statements.map(plain))?;
+    let rooms: HashMap<RoomId, BareJid> = each(rooms, |c| Ok((c.get()?, address(c)?)))?.into_iter().collect();
+    let mut written = Vec::new();
+    for mut c in batches {
+        let (lane, batch, spans) = (c.get()?, c.get()?, c.get::<String>()?);
+        let spans = spans_from_text(&spans).map_err(|error| Corrupt(format!("batch {batch}: {error}")))?;
+        written.extend(spans.into_iter().filter_map(|Span { room: id, first, last }| {
+            Some((lane, WrittenRange { room: rooms.get(&id)?.clone(), id, batch, first, last }))
+        }));
+    }
+    Ok(Backlog {
+        lanes: each(lanes, |c| {
+            Ok(LaneRow { lane: c.get()?, incarnation: c.get()?, epoch: c.get()?, batch: c.get()?, open: c.get()? })
+        })?,
+        written,
+        watermarks: each(watermarks, |c| Ok((c.get()?, Path { local: c.get()?, remote: c.get()? }, c.get()?)))?,
+    })
+}
+
+fn rooms<'a, D: Database>(domain: &'a str, after: Option<&'a BareJid>, max: usize) -> Statement<'a> {
+    let (behind, after) = after.map_or((">=", ""), |after| (">", localpart(after)));
+    let sql = format!(
+        "SELECT id, domain, localpart, config, (SELECT {} FROM object \
+         WHERE {} = CASE localpart WHEN '' THEN domain ELSE localpart || '@' || domain END) \
+         FROM room WHERE domain = ?1 AND localpart {behind} ?2 ORDER BY localpart LIMIT ?3",
+        D::DECLARED_RETENTION,
+        D::DECLARED_ROOM,
+    );
+    Statement::new(sql, [domain.into(), after.into(), max.into()])
+}
+
+fn room_summary(c: &mut Columns) -> Result<RoomSummary, Corrupt> {
+    let (id, jid, config) = (c.get()?, address(c)?, c.get()?);
+    let declared = c.get::<Option<String>>()?.map(|text| serde_json::from_str(&text)).transpose();
+    let declared = declared.map_err(|error| Corrupt(format!("the retention of {jid}: {error}")))?;
+    Ok(RoomSummary { id, jid, config, declared })
+}
+
+fn object(c: &mut Columns) -> Result<Object, Corrupt> {
+    let name = ObjectName { kind: c.get()?, namespace: c.get()?, name: c.get()? };
+    let (uid, generation, digest) = (c.get()?, c.get()?, c.get()?);
+    // The body may hold secrets: it stays out of the error.
+    let body = serde_json::from_str(&c.get::<String>()?).map_err(|error| Corrupt(format!("{name}: {error}")))?;
+    Ok(Object { name, uid, generation, digest, body })
+}
+
+fn objects<D: Database>(db: &mut D) -> Result<Vec<ObjectSummary>, D::Error> {
+    select(db, [plain(D::SNAPSHOT)])?;
+    let sql = |which| format!("{OBJECT} {which} ORDER BY kind, namespace, name LIMIT {OBJECTS}");
+    let mut found: Vec<ObjectSummary> = Vec::new();
+    loop {
+        let next = match found.last() {
+            None => Statement::new(sql(""), []),
+            Some(last) => Statement::new(sql("WHERE (kind, namespace, name) > (?1, ?2, ?3)"), object_key(&last.name)),
+        };
+        let page = all(db, next, |c| object(c).map(ObjectSummary::from))?;
+        let more = page.len() == OBJECTS;
+        found.extend(page);
+        if !more {
+            select(db, [plain("COMMIT")])?;
+            return Ok(found);
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The tables whose rows belong to a room. Statements that read and write whole rows are made from these lists, so a new field
+//! is named here and in a migration of each database.
+
+use warren_model::{AffiliationRow, FmucKeyRow, LogRow, OccupantRow, PeeringRow};
+
+use super::{Columns, Corrupt, Field, Value};
+
+/// Name and PostgreSQL type.
+pub type Column = (&'static str, &'static str);
+
+/// A row of the model with a column for each of its fields. Its table also has `room`, and what a database adds to find it by.
+pub trait Table: Sized {
+    const NAME: &str;
+    const COLUMNS: &[Column];
+
+    /// In the order of [`Self::COLUMNS`].
+    fn values(&self) -> impl Iterator<Item = Value<'_>>;
+    fn read(columns: &mut Columns) -> Result<Self, Corrupt>;
+
+    /// Selects the rows of the room `?1`; `rest` continues the WHERE.
+    fn select(rest: &str) -> String {
+        format!("SELECT {} FROM {} WHERE room = ?1 {rest}", names(Self::COLUMNS), Self::NAME)
+    }
+
+    /// The end of an INSERT that replaces the row with the same `key`, such as "room, jid".
+    fn or_replace(key: &str) -> String {
+        let others = Self::COLUMNS.iter().filter(|(name, _)| !key.split(", ").any(|part| part == *name));
+        let set: Vec<String> = others.map(|(name, _)| format!("{name} = excluded.{name}")).collect();
+        format!("ON CONFLICT ({key}) DO UPDATE SET {}", set.join(", "))
+    }
+}
+
+/// With commas between them.
+pub fn names(columns: &[Column]) -> String {
+    columns.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
+}
+
+const fn type_of<R, T: Field>(_field: fn(&R) -> &T) -> &'static str {
+    T::TYPE
+}
+
+macro_rules! tables {
+    ($($table:ident: $row:ty { $($field:ident $(as $column:ident)?),+ })+) => {$(
+        impl Table for $row {
+            const NAME: &str = stringify!($table);
+            const COLUMNS: &[Column] =
+                &[$(([$(stringify!($column),)? stringify!($field)][0], type_of(|row: &Self| &row.$field))),+];
+
+            fn values(&self) -> impl Iterator<Item = Value<'_>> {
+                [$(self.$field.value()),+].into_iter()
+            }
+
+            fn read(columns: &mut Columns) -> Result<Self, Corrupt> {
+                Ok(Self { $($field: columns.named(stringify!($field))?),+ })
+            }
+        }
+    )+};
+}
+
+tables! {
+    occupant: OccupantRow { jid, nick, role, peering, peer_nick, peer_affiliation, join_seq, seq, presence }
+    affiliation: AffiliationRow { jid, value, reason, managed, nick, notify }
+    peering: PeeringRow { peer, direction, flavour, state, peer_session, rx_last, tx_acked, since, away_until }
+    log: LogRow { seq, epoch, kind, at, sent_at as eff, jid, nick, ingress, id, payload }
+    fmuc_key: FmucKeyRow { origin, id, digest, seq, at }
+}

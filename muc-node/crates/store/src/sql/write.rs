@@ -1,0 +1,84 @@
+//! Changes that are rare enough for a statement each.
+
+use jid::BareJid;
+use warren_model::{Object, ObjectName, RoomId, RoomRow, Seq, Shard};
+
+use super::{Field, Statement, Value};
+
+/// A room at the bare domain has the empty one.
+pub(super) fn localpart(room: &BareJid) -> &str {
+    room.node().map_or("", |node| node.as_str())
+}
+
+/// Fails if another room has the address. An upsert: REPLACE would delete all that belongs to the room.
+pub fn room(shard: Shard, room: &RoomRow) -> Statement<'_> {
+    Statement::new(
+        "INSERT INTO room (id, shard, domain, localpart, birth, secret, object_uid, generation, config, \
+         subject_seq, low, head) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12) \
+         ON CONFLICT (id) DO UPDATE SET shard = excluded.shard, domain = excluded.domain, \
+         localpart = excluded.localpart, birth = excluded.birth, secret = excluded.secret, \
+         object_uid = excluded.object_uid, generation = excluded.generation, config = excluded.config, \
+         subject_seq = excluded.subject_seq, head = excluded.head, \
+         low = CASE WHEN excluded.low > room.low THEN excluded.low ELSE room.low END",
+        [
+            room.id.value(),
+            Value::Int(shard.0.into()),
+            room.jid.domain().as_str().into(),
+            localpart(&room.jid).into(),
+            room.instance.value(),
+            room.secret.value(),
+            room.object_uid.value(),
+            room.generation.value(),
+            room.config.value(),
+            room.subject_seq.value(),
+            room.low.value(),
+            room.head.value(),
+        ],
+    )
+}
+
+pub fn vcard(room: RoomId, vcard: &[u8]) -> Statement<'_> {
+    Statement::new("UPDATE room SET vcard = ?2 WHERE id = ?1", [room.0.into(), Value::Bytes(vcard.into())])
+}
+
+/// Deletes a room's log up to `log` but for its subject, and its foreign ids up to `keys`.
+pub fn trim(room: RoomId, log: Seq, keys: Seq) -> Vec<Statement<'static>> {
+    let mut statements = Vec::new();
+    if log > Seq(0) {
+        statements.push(Statement::new(
+            "DELETE FROM log WHERE room = ?1 AND seq <= ?2 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1)",
+            [room.0.into(), log.0.into()],
+        ));
+        // With an empty log only `head` says how far positions have been given out.
+        statements.push(Statement::new(
+            "UPDATE room SET head = CASE WHEN head < ?2 THEN ?2 ELSE head END, \
+             low = CASE WHEN low < ?3 THEN ?3 ELSE low END WHERE id = ?1",
+            [room.0.into(), log.0.into(), log.next().0.into()],
+        ));
+    }
+    if keys > Seq(0) {
+        let sql = "DELETE FROM fmuc_key WHERE room = ?1 AND seq <= ?2";
+        statements.push(Statement::new(sql, [room.0.into(), keys.0.into()]));
+    }
+    statements
+}
+
+pub(super) fn object_key(name: &ObjectName) -> [Value<'_>; 3] {
+    [name.kind.value(), name.namespace.value(), name.name.value()]
+}
+
+pub fn object(object: &Object) -> Result<Statement<'_>, String> {
+    let body = serde_json::to_string(&object.body).map_err(|error| format!("{}: {error}", object.name))?;
+    let [kind, namespace, name] = object_key(&object.name);
+    let Object { uid, generation, digest, .. } = object;
+    Ok(Statement::new(
+        "INSERT INTO object (kind, namespace, name, uid, generation, digest, body) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7) \
+         ON CONFLICT (kind, namespace, name) DO UPDATE SET uid = excluded.uid, generation = excluded.generation, \
+         digest = excluded.digest, body = excluded.body",
+        [kind, namespace, name, uid.value(), generation.value(), digest.value(), Value::Text(body.into())],
+    ))
+}
+
+pub fn object_gone(name: &ObjectName) -> Statement<'_> {
+    Statement::new("DELETE FROM object WHERE kind = ?1 AND namespace = ?2 AND name = ?3", object_key(name))
+}
