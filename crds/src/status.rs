@@ -5,6 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use warren_model::PeeringStatus;
 
 /// What the operator says of a MucService.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -116,7 +117,7 @@ pub struct RoomPeer {
     /// Uplink: we join it. Downlink: it joins us.
     pub direction: LinkDirection,
     /// What becomes of it.
-    pub state: PeerState,
+    pub state: PeeringStatus,
     /// Last change of the state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
@@ -128,17 +129,4 @@ pub enum LinkDirection {
     #[default]
     Uplink,
     Downlink,
-}
-
-/// Idle: nobody is in the room here. Connecting: asked, not answered yet. Joined. Degraded: joined, and suspected of
-/// being lost, or resyncing. Unreachable: lost. Rejected: not admitted there.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
-pub enum PeerState {
-    #[default]
-    Idle,
-    Connecting,
-    Joined,
-    Degraded,
-    Unreachable,
-    Rejected,
 }

@@ -147,7 +147,7 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
     for object in &declared.services {
         let mut finding = Finding::of(resource("MucService", &object.metadata));
         let body = service::check(object, &world, &mut finding);
-        settle(&mut services, &mut problems, finding, &object.metadata, body);
+        keep_if_valid(&mut services, &mut problems, finding, &object.metadata, body);
     }
     let domains: Vec<_> =
         declared.services.iter().map(|o| (&o.metadata, "MucService", o.spec.domain.clone())).collect();
@@ -172,7 +172,7 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
     for object in &declared.peers {
         let mut finding = Finding::of(resource("FederationPeer", &object.metadata));
         let body = peer::check(object, &world, &mut finding);
-        settle(&mut peers, &mut problems, finding, &object.metadata, body);
+        keep_if_valid(&mut peers, &mut problems, finding, &object.metadata, body);
     }
     // Services of other namespaces may have the same peer, each on its own terms.
     let scopes: BTreeSet<_> = declared.peers.iter().map(|o| scope(&o.metadata)).collect();
@@ -196,7 +196,7 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
             addresses.push((&object.metadata, "FederatedRoom", jid.to_string()));
         }
         let body = room::check(object, &world, &mut finding);
-        settle(&mut rooms, &mut problems, finding, &object.metadata, body);
+        keep_if_valid(&mut rooms, &mut problems, finding, &object.metadata, body);
     }
     let taken = Taken { field: "spec.localpart", what: "address", reason: Reason::JidConflict };
     conflicts(&mut rooms, &mut problems, &addresses, &taken, open);
@@ -208,7 +208,7 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
 }
 
 /// Files an object under what may be built or under what is wrong.
-fn settle<'a, T>(
+fn keep_if_valid<'a, T>(
     accepted: &mut Vec<Accepted<'a, T>>,
     problems: &mut Vec<Problem>,
     finding: Finding,

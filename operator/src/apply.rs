@@ -17,7 +17,7 @@ use warren_model::{Object, ObjectKind, ObjectName};
 
 use crate::NAME;
 use crate::api::WriteError;
-use crate::build::{Facts, Item, ServiceKey, Verdict};
+use crate::build::{Details, Item, ServiceKey, Verdict};
 use crate::certificates;
 use crate::engine::Context;
 use crate::stores::{Kept, Stores};
@@ -54,7 +54,7 @@ pub async fn apply(ctx: &Context, item: &Item) -> Result<Programmed, WriteError>
         Verdict::Accepted(object) if !item.paused => object,
         _ => return keep_certificate(ctx, item).await,
     };
-    if let Facts::Service { children, .. } = &item.facts {
+    if let Details::Service { children, .. } = &item.details {
         let made = make_all(ctx, item, children).await;
         ctx.note_stuck(item, !matches!(made, Ok(None)));
         match made {
@@ -78,7 +78,7 @@ pub async fn apply(ctx: &Context, item: &Item) -> Result<Programmed, WriteError>
 
 /// Pods that run need their certificate whatever becomes of their service's declaration.
 async fn keep_certificate(ctx: &Context, item: &Item) -> Result<Programmed, WriteError> {
-    let Facts::Service { children, .. } = &item.facts else { return Ok(Programmed::Not) };
+    let Details::Service { children, .. } = &item.details else { return Ok(Programmed::Not) };
     let key = ObjectRef::new(&item.name.name).within(&item.name.namespace);
     let runs = ctx.stores.deployments.get(&key).is_some_and(|deployment| is_ours(&*deployment, item));
     if let Some(child) = children.iter().find(|child| runs && child.kind == "Secret") {
@@ -93,7 +93,7 @@ async fn keep_certificate(ctx: &Context, item: &Item) -> Result<Programmed, Writ
 
 /// What a room needs before it: its service, and the peers that it names.
 fn awaited(ctx: &Context, item: &Item) -> Option<ObjectName> {
-    let Facts::Room { peers, .. } = &item.facts else {
+    let Details::Room { peers, .. } = &item.details else {
         // A pod knows nothing before its service.
         return item
             .services

@@ -34,7 +34,7 @@ pub struct Item {
     /// What they are told.
     pub verdict: Verdict,
     /// What else the kind has.
-    pub facts: Facts,
+    pub details: Details,
 }
 
 /// What becomes of an object.
@@ -50,7 +50,7 @@ pub enum Verdict {
 
 /// What only one kind has.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Facts {
+pub enum Details {
     /// Of a service.
     Service {
         /// Deployment and Service.
@@ -134,17 +134,17 @@ pub fn build(snapshot: &Snapshot, validated: &Validated<'_>, judged: Judged, ima
     let live: BTreeSet<ServiceKey> = declared.services.iter().map(|s| service_key(&s.metadata)).collect();
 
     for (name, meta, _) in &snapshot.unreadable {
-        let facts = match name.kind {
-            ObjectKind::FederatedRoom => Facts::Room { jid: None, peers: Vec::new() },
-            _ => Facts::Peer,
+        let details = match name.kind {
+            ObjectKind::FederatedRoom => Details::Room { jid: None, peers: Vec::new() },
+            _ => Details::Peer,
         };
-        plan.add(item(name.clone(), meta, Vec::new(), verdict(name), facts));
+        plan.add(item(name.clone(), meta, Vec::new(), verdict(name), details));
     }
     for peer in &declared.peers {
         let name = name(ObjectKind::FederationPeer, peer.meta());
         let services = live.iter().filter(|(namespace, _)| *namespace == name.namespace).cloned().collect();
         let verdict = verdict(&name);
-        plan.add(item(name, peer.meta(), services, verdict, Facts::Peer));
+        plan.add(item(name, peer.meta(), services, verdict, Details::Peer));
     }
     let mut rooms: BTreeMap<ServiceKey, (BTreeSet<ObjectName>, usize)> = BTreeMap::new();
     for room in &declared.rooms {
@@ -154,9 +154,9 @@ pub fn build(snapshot: &Snapshot, validated: &Validated<'_>, judged: Judged, ima
         let counts = rooms.entry(service.clone()).or_default();
         counts.0.insert(name.clone());
         counts.1 += usize::from(matches!(verdict, Verdict::Accepted(_)));
-        let facts = Facts::Room { jid: jid(&verdict), peers: peers(room, &service.0, snapshot) };
+        let details = Details::Room { jid: jid(&verdict), peers: peers(room, &service.0, snapshot) };
         let services = live.get(&service).into_iter().cloned().collect();
-        plan.add(item(name, room.meta(), services, verdict, facts));
+        plan.add(item(name, room.meta(), services, verdict, details));
     }
     for service in &declared.services {
         let name = name(ObjectKind::MucService, service.meta());
@@ -179,7 +179,7 @@ pub fn build(snapshot: &Snapshot, validated: &Validated<'_>, judged: Judged, ima
         let seal = |text: &[u8]| declared.secrets.seal(&key.0, &postgres?.dsn_secret_ref.name, text);
         let dsn = postgres.and_then(|postgres| declared.secrets.get(&key.0, &postgres.dsn_secret_ref)).and_then(seal);
         let place = warren_crds::validate::database(service, declared);
-        let facts = Facts::Service {
+        let details = Details::Service {
             children: children(service, image, dsn.as_deref()),
             database: if postgres.is_some() { place.and_then(|place| seal(place.as_bytes())) } else { place },
             selector: service.spec.store.as_ref().map(|_| selector_text(service)),
@@ -188,7 +188,7 @@ pub fn build(snapshot: &Snapshot, validated: &Validated<'_>, judged: Judged, ima
             tls,
             wants_tls,
         };
-        plan.add(item(name, service.meta(), vec![key], verdict, facts));
+        plan.add(item(name, service.meta(), vec![key], verdict, details));
     }
     plan
 }
@@ -210,7 +210,7 @@ fn no_certificates(service: &MucService) -> Refusal {
     }
 }
 
-fn item(name: ObjectName, meta: &ObjectMeta, services: Vec<ServiceKey>, verdict: Verdict, facts: Facts) -> Item {
+fn item(name: ObjectName, meta: &ObjectMeta, services: Vec<ServiceKey>, verdict: Verdict, details: Details) -> Item {
     Item {
         name,
         uid: meta.uid.clone().unwrap_or_default(),
@@ -218,7 +218,7 @@ fn item(name: ObjectName, meta: &ObjectMeta, services: Vec<ServiceKey>, verdict:
         paused: meta.annotations.as_ref().is_some_and(|a| a.get(PAUSED).is_some_and(|v| v == "true")),
         services,
         verdict,
-        facts,
+        details,
     }
 }
 
@@ -318,11 +318,11 @@ mod tests {
         let tea = of(&plan, "tea");
         let Verdict::Accepted(object) = &tea.verdict else { panic!("{tea:?}") };
         assert_eq!((object.uid.as_str(), object.generation), ("uid-tea", Generation(3)));
-        let Facts::Room { jid, peers } = &tea.facts else { panic!("{tea:?}") };
+        let Details::Room { jid, peers } = &tea.details else { panic!("{tea:?}") };
         assert_eq!(jid.as_deref(), Some("tea@rooms.lit"));
         let [peer] = peers.as_slice() else { panic!("a peer is listed once: {peers:?}") };
         assert_eq!((peer.domain.as_str(), peer.direction, peer.required), ("talk.lit", LinkDirection::Uplink, true));
-        let Facts::Service { rooms, accepted, .. } = &of(&plan, "rooms").facts else { panic!() };
+        let Details::Service { rooms, accepted, .. } = &of(&plan, "rooms").details else { panic!() };
         assert_eq!((rooms.len(), *accepted), (1, 1));
         assert!(plan.has_uid("uid-tea") && !plan.has_uid("uid-coffee"));
     }
@@ -366,7 +366,7 @@ mod tests {
             let secret = json!({"metadata": {"name": "db", "namespace": "chat"}, "stringData": {"dsn": dsn}});
             snapshot.declared.secrets.add(&serde_json::from_value(secret).unwrap());
             let plan = plan(&snapshot);
-            let Facts::Service { children, .. } = &of(&plan, "rooms").facts else { panic!() };
+            let Details::Service { children, .. } = &of(&plan, "rooms").details else { panic!() };
             let deployment = children.iter().find(|child| child.kind == "Deployment").unwrap();
             assert!(!deployment.body.to_string().contains(dsn), "only a hash of it");
             deployment.body["spec"]["template"].clone()

@@ -16,14 +16,14 @@ use warren_model::{ObjectKind, ObjectName};
 use crate::admin::Ready;
 use crate::api::{WriteError, Writer};
 use crate::apply::{self, Programmed};
-use crate::build::{Facts, Item, Plan, ServiceKey, Verdict, build};
+use crate::build::{Details, Item, Plan, ServiceKey, Verdict, build};
 use crate::conditions::{get, names::AVAILABLE};
 use crate::dereference::dereference;
 use crate::guests::guests;
 use crate::metrics::Metrics;
-use crate::pods::{Heard, Pods, Security, View, endpoints};
+use crate::pods::{PodEvent, Pods, Security, View, endpoints};
 use crate::queue::{self, Queue};
-use crate::report::{DEBOUNCE, Found, Kind, Known, found, now, report};
+use crate::report::{Current, DEBOUNCE, Kind, Observed, found, now, report};
 use crate::rollout;
 use crate::secrets::{SecretName, SecretWatches};
 use crate::stores::{self, Stores, Watching};
@@ -152,7 +152,7 @@ impl Context {
     }
 
     /// The object as it is: as the watch has it, or with the status that we have written since.
-    fn found<K: Kind>(&self, item: &Item) -> Option<Found<K::Status>>
+    fn found<K: Kind>(&self, item: &Item) -> Option<Current<K::Status>>
     where
         stores::Read<K>: Lookup<DynamicType = ()>,
     {
@@ -204,7 +204,7 @@ impl Context {
         let slices = self.stores.slices.state();
         let mut all = HashMap::new();
         for item in plan.items.values() {
-            let Facts::Service { tls, wants_tls, .. } = &item.facts else { continue };
+            let Details::Service { tls, wants_tls, .. } = &item.details else { continue };
             let key = (item.name.namespace.clone(), item.name.name.clone());
             let security = match tls {
                 Some(pem) => Security::Mutual(pem.clone()),
@@ -231,7 +231,7 @@ impl Context {
             (Verdict::Accepted(object), Some(service)) => self.pods.view(service, object),
             _ => View::default(),
         };
-        let known = Known {
+        let known = Observed {
             item,
             guests: guests(&self.plan(), item, view.report.as_ref()),
             programmed: programmed.clone(),
@@ -259,7 +259,7 @@ impl Context {
 
     /// Why the pods that we make for a service do not run.
     fn trouble(&self, item: &Item) -> Option<Trouble> {
-        let Facts::Service { selector: Some(_), .. } = &item.facts else { return None };
+        let Details::Service { selector: Some(_), .. } = &item.details else { return None };
         let key = (item.name.namespace.clone(), item.name.name.clone());
         let deployment = self.stores.deployments.get(&ObjectRef::new(&key.1).within(&key.0));
         let mut pods = self.stores.pods.state();
@@ -269,7 +269,7 @@ impl Context {
 
     /// Whether a service keeps its pods of the last release until others have theirs of the new one.
     pub fn waits_its_turn(&self, item: &Item) -> bool {
-        let Facts::Service { children, .. } = &item.facts else { return false };
+        let Details::Service { children, .. } = &item.details else { return false };
         let deployment = children.iter().find(|child| child.kind == "Deployment");
         deployment.is_some_and(|child| {
             let stuck = self.stuck.lock().unwrap_or_else(PoisonError::into_inner);
@@ -293,7 +293,7 @@ impl Context {
     }
 
     fn programmed_rooms(&self, item: &Item) -> usize {
-        let Facts::Service { rooms, .. } = &item.facts else { return 0 };
+        let Details::Service { rooms, .. } = &item.details else { return 0 };
         let plan = self.plan();
         let key = (item.name.namespace.clone(), item.name.name.clone());
         let current = |name: &&ObjectName| match plan.items.get(*name).map(|i| &i.verdict) {
@@ -342,19 +342,21 @@ impl Context {
     }
 
     /// What pods say leads to another look.
-    fn hear(&self, heard: Heard) {
+    fn on_pod_event(&self, event: PodEvent) {
         let plan = self.plan();
-        match heard {
-            Heard::Changed(name) if name.kind == ObjectKind::MucService => self.queue.add(name, Duration::from_secs(1)),
-            Heard::Changed(name) => self.queue.add(name, DEBOUNCE),
-            Heard::Silent(key) => self.queue.add(apply::service_name(&key), Duration::ZERO),
-            Heard::Connected(key) => {
-                self.strays(&key);
+        match event {
+            PodEvent::Changed(name) if name.kind == ObjectKind::MucService => {
+                self.queue.add(name, Duration::from_secs(1));
+            }
+            PodEvent::Changed(name) => self.queue.add(name, DEBOUNCE),
+            PodEvent::Silent(key) => self.queue.add(apply::service_name(&key), Duration::ZERO),
+            PodEvent::Connected(key) => {
+                self.remove_orphans(&key);
                 for item in plan.of_service(&key) {
                     self.queue.add(item.name.clone(), Duration::ZERO);
                 }
             }
-            Heard::Rooms(key) => {
+            PodEvent::Rooms(key) => {
                 for item in plan.of_service(&key) {
                     self.queue.add(item.name.clone(), Duration::ZERO);
                 }
@@ -363,7 +365,7 @@ impl Context {
     }
 
     /// Objects that the pods have and nobody declares: they were deleted while nobody could be asked, or nobody looked.
-    fn strays(&self, service: &ServiceKey) {
+    fn remove_orphans(&self, service: &ServiceKey) {
         let plan = self.plan();
         for (name, uid) in self.pods.reported(service) {
             if !plan.items.contains_key(&name) && !plan.has_uid(&uid) {
@@ -376,13 +378,13 @@ impl Context {
 /// Carries everything out until it is dropped. Only the leader calls this.
 pub async fn run(writer: Writer, watching: Watching, ready: Ready, metrics: Metrics, settings: Settings) {
     let Watching { stores, changed, touched, .. } = watching;
-    let (heard, mut hears) = mpsc::unbounded_channel();
+    let (events, mut pod_events) = mpsc::unbounded_channel();
     let (queue, requests) = Queue::new();
     let ctx = Arc::new(Context {
         secrets: SecretWatches::new(writer.client().clone(), changed.clone()),
         writer,
         stores,
-        pods: Pods::new(heard),
+        pods: Pods::new(events),
         metrics,
         settings,
         plan: RwLock::default(),
@@ -409,7 +411,7 @@ pub async fn run(writer: Writer, watching: Watching, ready: Ready, metrics: Metr
                     ctx.queue.add(apply::service_name(&service), SOON);
                 }
             }
-            Some(heard) = hears.recv() => ctx.hear(heard),
+            Some(event) = pod_events.recv() => ctx.on_pod_event(event),
             _ = sweep.tick() => {
                 ctx.pods.sweep();
                 ctx.metrics.unavailable(ctx.unavailable());

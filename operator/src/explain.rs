@@ -8,8 +8,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::ListParams;
 use kube::config::KubeConfigOptions;
 use kube::{Api, Client, Config, ResourceExt};
-use warren_crds::status::{PeerState, RoomPeer};
+use warren_crds::status::RoomPeer;
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
+use warren_model::PeeringStatus;
 
 use crate::build::service_of;
 use crate::conditions::{get, names as n};
@@ -104,7 +105,7 @@ fn row(room: &FederatedRoom) -> [String; 4] {
 
 fn peer_row(peer: &FederationPeer, rooms: &[FederatedRoom]) -> [String; 4] {
     let ready = peer.status.as_ref().and_then(|status| get(&status.conditions, n::READY));
-    let joined = |p: &RoomPeer| p.peer == peer.name_any() && p.state == PeerState::Joined;
+    let joined = |p: &RoomPeer| p.peer == peer.name_any() && p.state == PeeringStatus::Joined;
     let joined = rooms.iter().filter(|room| room.status.iter().any(|status| status.peers.iter().any(joined)));
     let ready = ready.map(|ready| ready.status.clone()).unwrap_or_default();
     [peer.name_any(), peer.spec.domain.clone(), ready, joined.count().to_string()]
@@ -128,12 +129,12 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
     }
     for peer in room.status.iter().flat_map(|status| &status.peers) {
         let says = match peer.state {
-            PeerState::Idle => "is joined as soon as somebody is in the room",
-            PeerState::Connecting => "was asked and has not answered yet",
-            PeerState::Joined => "is joined: people there see what is said here",
-            PeerState::Degraded => "is joined, and does not answer at the moment",
-            PeerState::Unreachable => "cannot be reached; the room goes on here and catches up later",
-            PeerState::Rejected => "does not admit this room: it must be named over there",
+            PeeringStatus::Idle => "is joined as soon as somebody is in the room",
+            PeeringStatus::Connecting => "was asked and has not answered yet",
+            PeeringStatus::Joined => "is joined: people there see what is said here",
+            PeeringStatus::Degraded => "is joined, and does not answer at the moment",
+            PeeringStatus::Unreachable => "cannot be reached; the room goes on here and catches up later",
+            PeeringStatus::Rejected => "does not admit this room: it must be named over there",
         };
         let _ = writeln!(text, "Peer {} {says}.", peer.peer);
     }

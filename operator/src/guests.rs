@@ -4,14 +4,14 @@ use warren_control::ObjectReport;
 use warren_crds::status::LinkDirection;
 use warren_model::{Body, Direction, ObjectKind, ObjectName};
 
-use crate::build::{Facts, Item, PeerOfRoom, Plan, Verdict};
+use crate::build::{Details, Item, PeerOfRoom, Plan, Verdict};
 
 /// So many peers the API server takes in the status of a room.
 const MOST: usize = 128;
 
 /// Those of a room, as its pods report.
 pub fn guests(plan: &Plan, room: &Item, report: Option<&ObjectReport>) -> Vec<PeerOfRoom> {
-    let (Facts::Room { peers, .. }, Some((namespace, _))) = (&room.facts, room.services.first()) else {
+    let (Details::Room { peers, .. }, Some((namespace, _))) = (&room.details, room.services.first()) else {
         return Vec::new();
     };
     let mut guests: Vec<PeerOfRoom> = Vec::new();
@@ -51,7 +51,7 @@ mod tests {
     use std::sync::Arc;
 
     use warren_control::PeeringReport;
-    use warren_model::{Generation, Object, PeerConfig, PeeringView, Shard};
+    use warren_model::{Generation, Object, PeerConfig, PeeringStatus, Shard};
 
     use super::*;
 
@@ -71,7 +71,7 @@ mod tests {
             paused: false,
             services: vec![("chat".to_owned(), "rooms".to_owned())],
             verdict: Verdict::Accepted(Box::new(object)),
-            facts: Facts::Peer,
+            details: Details::Peer,
         }
     }
 
@@ -84,11 +84,11 @@ mod tests {
             direction: LinkDirection::Uplink,
             required: false,
         };
-        let room = Item { facts: Facts::Room { jid: None, peers: vec![named] }, ..ship.clone() };
+        let room = Item { details: Details::Room { jid: None, peers: vec![named] }, ..ship.clone() };
         let peering = |peer: &str| PeeringReport {
             peer: peer.parse().unwrap(),
             direction: Direction::Downlink,
-            state: PeeringView::Joined,
+            state: PeeringStatus::Joined,
         };
         let report = ObjectReport {
             name: room.name.clone(),

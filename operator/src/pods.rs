@@ -47,7 +47,7 @@ pub enum Security {
 
 /// Something that may change a status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Heard {
+pub enum PodEvent {
     /// A pod of the service has said everything, and can be asked.
     Connected(ServiceKey),
     /// A pod has said something new of the object.
@@ -139,12 +139,12 @@ impl Drop for AbortOnDrop {
 #[derive(Clone)]
 pub struct Pods {
     links: Arc<Mutex<HashMap<ServiceKey, Link>>>,
-    heard: mpsc::UnboundedSender<Heard>,
+    heard: mpsc::UnboundedSender<PodEvent>,
 }
 
 impl Pods {
     /// None yet. What is heard of them goes to `heard`.
-    pub fn new(heard: mpsc::UnboundedSender<Heard>) -> Self {
+    pub fn new(heard: mpsc::UnboundedSender<PodEvent>) -> Self {
         Self { links: Arc::default(), heard }
     }
 
@@ -174,7 +174,7 @@ impl Pods {
                 }
                 link.look.notify_one();
             }
-            link.settle();
+            link.update_silence();
         }
     }
 
@@ -226,7 +226,7 @@ impl Pods {
             last = Some(endpoint);
             if let Some(link) = self.lock().get_mut(&service).filter(|link| Arc::ptr_eq(&link.look, &look)) {
                 link.leave();
-                link.settle();
+                link.update_silence();
             }
         }
     }
@@ -296,12 +296,12 @@ impl Pods {
                 link.cut_told = false;
                 if object.connected {
                     // Rooms that were said to be out of reach are not any more.
-                    let _ = self.heard.send(Heard::Rooms(service.clone()));
+                    let _ = self.heard.send(PodEvent::Rooms(service.clone()));
                 }
             }
             if news {
                 // Nobody listens at the very end.
-                let _ = self.heard.send(Heard::Changed(name));
+                let _ = self.heard.send(PodEvent::Changed(name));
             }
         }
         for name in report.removed {
@@ -317,8 +317,8 @@ impl Pods {
         }
         link.client = Some(client.clone());
         tracing::info!(?service, ?endpoint, pod = report.node, "this pod is asked from now on");
-        link.settle();
-        let _ = self.heard.send(Heard::Connected(service.clone()));
+        link.update_silence();
+        let _ = self.heard.send(PodEvent::Connected(service.clone()));
     }
 
     /// Whether there is a pod that can be asked.
@@ -361,7 +361,7 @@ impl Pods {
             if let Some(link) = self.lock().get_mut(service).filter(|link| link.current.as_ref() == Some(&endpoint)) {
                 tracing::info!(?service, ?endpoint, "a pod does not answer: another one is asked");
                 link.leave();
-                link.settle();
+                link.update_silence();
                 link.look.notify_one();
             }
             Err(Failed::Unavailable(format!("no answer within {} s", ANSWERS.as_secs())))
@@ -435,15 +435,15 @@ impl Pods {
             let silent = link.silent_since.map_or(Duration::ZERO, |since| since.elapsed());
             if silent >= SILENT && link.told < 1 {
                 link.told = 1;
-                let _ = self.heard.send(Heard::Silent(service.clone()));
+                let _ = self.heard.send(PodEvent::Silent(service.clone()));
             }
             if silent >= UNHOSTED && link.told < 2 {
                 link.told = 2;
-                let _ = self.heard.send(Heard::Rooms(service.clone()));
+                let _ = self.heard.send(PodEvent::Rooms(service.clone()));
             }
             if !link.cut_told && link.cut_since.is_some_and(|since| since.elapsed() >= UNHOSTED) {
                 link.cut_told = true;
-                let _ = self.heard.send(Heard::Rooms(service.clone()));
+                let _ = self.heard.send(PodEvent::Rooms(service.clone()));
             }
         }
     }
@@ -457,7 +457,7 @@ impl Link {
     }
 
     /// Begins or ends the silence.
-    fn settle(&mut self) {
+    fn update_silence(&mut self) {
         if self.client.is_some() {
             self.silent_since = None;
             self.told = 0;

@@ -13,13 +13,13 @@ use kube::runtime::events::{Event, EventType};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warren_control::{ObjectReport, PeeringReport};
-use warren_crds::status::{FederatedRoomStatus, MucServiceStatus, PeerState, RoomCounts, RoomPeer};
+use warren_crds::status::{FederatedRoomStatus, MucServiceStatus, RoomCounts, RoomPeer};
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
-use warren_model::{Body, ObjectName, PeeringView, ServiceConfig};
+use warren_model::{Body, ObjectName, PeeringStatus, ServiceConfig};
 
 use crate::api::WriteError;
 use crate::apply::Programmed;
-use crate::build::{Facts, Item, PeerOfRoom, Verdict};
+use crate::build::{Details, Item, PeerOfRoom, Verdict};
 use crate::conditions::names::{self as n};
 use crate::conditions::{Is, get, is_true, set, summarise};
 use crate::engine::Context;
@@ -41,16 +41,16 @@ pub trait Kind:
     /// Its conditions.
     fn conditions(status: &Self::Status) -> &[Condition];
     /// The status that it should have.
-    fn judge(facts: &Known<'_>, old: &Self::Status) -> Self::Status;
+    fn judge(known: &Observed<'_>, old: &Self::Status) -> Self::Status;
     /// What people are told beside Ready.
-    fn turns(_: &Known<'_>, _: &Self::Status, _: &Self::Status) -> Vec<Event> {
+    fn turns(_: &Observed<'_>, _: &Self::Status, _: &Self::Status) -> Vec<Event> {
         Vec::new()
     }
 }
 
 /// An object as the watch has it, with the newest status that is known.
 #[derive(Clone, Debug, Default)]
-pub struct Found<S> {
+pub struct Current<S> {
     /// That this status is of.
     pub version: Option<String>,
     /// What is written there.
@@ -59,7 +59,7 @@ pub struct Found<S> {
 
 /// What a status is made of.
 #[derive(Clone, Debug)]
-pub struct Known<'a> {
+pub struct Observed<'a> {
     /// The plan's.
     pub item: &'a Item,
     /// Rooms: peers that it does not name, and that have joined it.
@@ -82,14 +82,14 @@ pub struct Known<'a> {
     pub now: Time,
 }
 
-impl Known<'_> {
+impl Observed<'_> {
     fn generation(&self) -> i64 {
         self.item.generation.0
     }
 }
 
 /// `Accepted`, `Programmed` and `Paused`, which all kinds have.
-fn common(known: &Known<'_>, conditions: &mut Vec<Condition>) {
+fn common(known: &Observed<'_>, conditions: &mut Vec<Condition>) {
     let (generation, now) = (known.generation(), &known.now);
     let accepted = match &known.item.verdict {
         Verdict::Accepted(_) => (Is::True, n::ACCEPTED, String::new()),
@@ -135,16 +135,16 @@ fn common(known: &Known<'_>, conditions: &mut Vec<Condition>) {
 }
 
 /// Why nobody can be asked.
-fn no_pods(known: &Known<'_>) -> (&'static str, String) {
+fn no_pods(known: &Observed<'_>) -> (&'static str, String) {
     match &known.trouble {
         Some(trouble) => (trouble.reason, trouble.message.clone()),
         None if is_stopped(known.item) => {
             (n::AWAITING_NODES, format!("spec.replicas is 0: it has no pods{}", maintenance(known)))
         }
         None => {
-            let remedy = match known.item.facts {
-                Facts::Service { selector: Some(_), .. } => "they are starting, or their logs say why",
-                Facts::Service { .. } => "an EndpointSlice must name them (docs/operator.md)",
+            let remedy = match known.item.details {
+                Details::Service { selector: Some(_), .. } => "they are starting, or their logs say why",
+                Details::Service { .. } => "an EndpointSlice must name them (docs/operator.md)",
                 _ => "the MucService says why",
             };
             (n::AWAITING_NODES, format!("no pod can be reached: {remedy}{}", maintenance(known)))
@@ -153,12 +153,12 @@ fn no_pods(known: &Known<'_>) -> (&'static str, String) {
 }
 
 fn is_stopped(item: &Item) -> bool {
-    let Facts::Service { children, .. } = &item.facts else { return false };
+    let Details::Service { children, .. } = &item.details else { return false };
     children.iter().any(|child| child.kind == "Deployment" && child.body["spec"]["replicas"] == 0)
 }
 
 /// What other sites have been told of a service that is away.
-fn maintenance(known: &Known<'_>) -> String {
+fn maintenance(known: &Observed<'_>) -> String {
     let Verdict::Accepted(object) = &known.item.verdict else { return String::new() };
     match &object.body {
         // One that is over may still stand there.
@@ -191,16 +191,16 @@ impl Kind for FederatedRoom {
         &status.conditions
     }
 
-    fn turns(known: &Known<'_>, old: &Self::Status, new: &Self::Status) -> Vec<Event> {
+    fn turns(known: &Observed<'_>, old: &Self::Status, new: &Self::Status) -> Vec<Event> {
         peer_turns(known, old, new)
     }
 
-    fn judge(known: &Known<'_>, old: &Self::Status) -> Self::Status {
+    fn judge(known: &Observed<'_>, old: &Self::Status) -> Self::Status {
         let mut new = old.clone();
         let (generation, now) = (known.generation(), &known.now);
         new.observed_generation = Some(generation);
         common(known, &mut new.conditions);
-        let Facts::Room { jid, peers } = &known.item.facts else { return new };
+        let Details::Room { jid, peers } = &known.item.details else { return new };
         if jid.is_some() {
             new.jid.clone_from(jid);
         }
@@ -226,7 +226,7 @@ impl Kind for FederatedRoom {
         if known.view.nodes || get(conditions, n::FEDERATED).is_none() {
             let peers = &[&peers[..], &known.guests].concat();
             new.peers = room_peers(peers, known.view.report.as_ref(), &old.peers, now);
-            let joined = new.peers.iter().filter(|p| p.state == PeerState::Joined).count();
+            let joined = new.peers.iter().filter(|p| p.state == PeeringStatus::Joined).count();
             new.peer_summary = (!peers.is_empty()).then(|| format!("{joined}/{}", peers.len()));
             let (is, reason, message) = federated(peers, &new.peers);
             set(conditions, n::FEDERATED, (is, reason, &message), generation, now);
@@ -242,13 +242,13 @@ impl Kind for FederatedRoom {
 
 /// A peer that was lost or has come (back), with its name as the second object: Events of one reason are counted
 /// together otherwise, and keep the first one's text.
-fn peer_turns(known: &Known<'_>, old: &FederatedRoomStatus, new: &FederatedRoomStatus) -> Vec<Event> {
+fn peer_turns(known: &Observed<'_>, old: &FederatedRoomStatus, new: &FederatedRoomStatus) -> Vec<Event> {
     let namespace = known.item.services.first().map(|service| service.0.clone());
     let turn = |peer: &RoomPeer| {
         let before = old.peers.iter().find(|p| p.peer == peer.peer).map(|p| p.state).unwrap_or_default();
         let (type_, reason) = match peer.state {
-            PeerState::Joined if before != PeerState::Joined => (EventType::Normal, "PeerJoined"),
-            PeerState::Unreachable if before != PeerState::Unreachable => (EventType::Warning, "PeerLost"),
+            PeeringStatus::Joined if before != PeeringStatus::Joined => (EventType::Normal, "PeerJoined"),
+            PeeringStatus::Unreachable if before != PeeringStatus::Unreachable => (EventType::Warning, "PeerLost"),
             _ => return None,
         };
         let secondary = ObjectReference {
@@ -273,16 +273,9 @@ fn peer_turns(known: &Known<'_>, old: &FederatedRoomStatus, new: &FederatedRoomS
 fn room_peers(peers: &[PeerOfRoom], report: Option<&ObjectReport>, old: &[RoomPeer], now: &Time) -> Vec<RoomPeer> {
     let state = |peer: &PeerOfRoom| {
         let mine = |p: &&PeeringReport| p.peer.domain().as_str() == peer.domain;
-        let state = report.into_iter().flat_map(|r| &r.peerings).filter(mine).map(|p| match p.state {
-            PeeringView::Idle => PeerState::Idle,
-            PeeringView::Connecting => PeerState::Connecting,
-            PeeringView::Joined => PeerState::Joined,
-            PeeringView::Degraded => PeerState::Degraded,
-            PeeringView::Unreachable => PeerState::Unreachable,
-            PeeringView::Rejected => PeerState::Rejected,
-        });
+        let state = report.into_iter().flat_map(|r| &r.peerings).filter(mine).map(|p| p.state);
         // Several rooms of one peer may have joined: the best that works, else the worst.
-        state.max_by_key(|s| (*s == PeerState::Joined, *s)).unwrap_or_default()
+        state.max_by_key(|s| (*s == PeeringStatus::Joined, *s)).unwrap_or_default()
     };
     let one = |peer: &PeerOfRoom| {
         let state = state(peer);
@@ -298,17 +291,17 @@ fn room_peers(peers: &[PeerOfRoom], report: Option<&ObjectReport>, old: &[RoomPe
 }
 
 fn federated(peers: &[PeerOfRoom], states: &[RoomPeer]) -> (Is, &'static str, String) {
-    let which = |wanted: &[PeerState], required: bool, what: &str| -> Option<String> {
+    let which = |wanted: &[PeeringStatus], required: bool, what: &str| -> Option<String> {
         let mine = states.iter().zip(peers).filter(|(s, p)| wanted.contains(&s.state) && (!required || p.required));
         let names: Vec<&str> = mine.map(|(_, p)| p.name.as_str()).collect();
         (!names.is_empty()).then(|| format!("{}: {what}", names.join(", ")))
     };
-    let (lost, check) = ([PeerState::Unreachable], "cannot be reached; check the link, and the server over there");
+    let (lost, check) = ([PeeringStatus::Unreachable], "cannot be reached; check the link, and the server over there");
     if peers.is_empty() {
         return (Is::True, n::NOT_FEDERATED, String::new());
     }
     let named = "this room is not admitted; it must be named over there";
-    if let Some(rejected) = which(&[PeerState::Rejected], false, named) {
+    if let Some(rejected) = which(&[PeeringStatus::Rejected], false, named) {
         return (Is::False, n::PEER_REJECTED, rejected);
     }
     if let Some(required) = which(&lost, true, check) {
@@ -317,10 +310,10 @@ fn federated(peers: &[PeerOfRoom], states: &[RoomPeer]) -> (Is, &'static str, St
     if let Some(others) = which(&lost, false, check) {
         return (Is::True, n::OPTIONAL_PEER_UNREACHABLE, others);
     }
-    if let Some(pending) = which(&[PeerState::Connecting, PeerState::Degraded], false, "no answer yet") {
+    if let Some(pending) = which(&[PeeringStatus::Connecting, PeeringStatus::Degraded], false, "no answer yet") {
         return (Is::False, n::PEERS_PENDING, pending);
     }
-    if states.iter().all(|s| s.state == PeerState::Joined) {
+    if states.iter().all(|s| s.state == PeeringStatus::Joined) {
         return (Is::True, n::ALL_PEERS_JOINED, String::new());
     }
     (Is::True, n::PEERINGS_IDLE, "nobody is in the room on the joining side".to_owned())
@@ -334,7 +327,7 @@ impl Kind for FederationPeer {
         &status.conditions
     }
 
-    fn judge(known: &Known<'_>, old: &Self::Status) -> Self::Status {
+    fn judge(known: &Observed<'_>, old: &Self::Status) -> Self::Status {
         let mut new = old.clone();
         new.observed_generation = Some(known.generation());
         common(known, &mut new.conditions);
@@ -351,16 +344,16 @@ impl Kind for MucService {
         &status.conditions
     }
 
-    fn turns(_: &Known<'_>, old: &Self::Status, new: &Self::Status) -> Vec<Event> {
+    fn turns(_: &Observed<'_>, old: &Self::Status, new: &Self::Status) -> Vec<Event> {
         moved(old, new).into_iter().collect()
     }
 
-    fn judge(known: &Known<'_>, old: &Self::Status) -> Self::Status {
+    fn judge(known: &Observed<'_>, old: &Self::Status) -> Self::Status {
         let mut new = old.clone();
         let (generation, now) = (known.generation(), &known.now);
         new.observed_generation = Some(generation);
         common(known, &mut new.conditions);
-        let Facts::Service { selector, rooms, accepted, database, .. } = &known.item.facts else { return new };
+        let Details::Service { selector, rooms, accepted, database, .. } = &known.item.details else { return new };
         let count = |n: usize| i32::try_from(n).unwrap_or(i32::MAX);
         let (total, accepted) = (count(rooms.len()), count(*accepted));
         new.rooms = Some(RoomCounts { total, accepted, programmed: count(known.programmed_rooms) });
@@ -413,7 +406,11 @@ fn moved(old: &MucServiceStatus, new: &MucServiceStatus) -> Option<Event> {
 ///
 /// # Errors
 /// [`WriteError`]; an object that is gone is none.
-pub async fn report<K: Kind>(ctx: &Context, known: &Known<'_>, found: &Found<K::Status>) -> Result<(), WriteError> {
+pub async fn report<K: Kind>(
+    ctx: &Context,
+    known: &Observed<'_>,
+    found: &Current<K::Status>,
+) -> Result<(), WriteError> {
     let new = K::judge(known, &found.status);
     if new == found.status {
         return Ok(());
@@ -434,7 +431,7 @@ pub async fn report<K: Kind>(ctx: &Context, known: &Known<'_>, found: &Found<K::
 }
 
 /// What has turned: Ready, by status or reason.
-fn event<K: Kind>(known: &Known<'_>, old: &K::Status, new: &K::Status) -> Option<(Event, ObjectReference)> {
+fn event<K: Kind>(known: &Observed<'_>, old: &K::Status, new: &K::Status) -> Option<(Event, ObjectReference)> {
     let ready = get(K::conditions(new), n::READY)?;
     let before = get(K::conditions(old), n::READY);
     if before.is_some_and(|b| (&b.status, &b.reason) == (&ready.status, &ready.reason)) {
@@ -471,8 +468,8 @@ pub fn now() -> Time {
 }
 
 /// What the watch has of an object.
-pub fn found<S: Default>(meta: &ObjectMeta, status: Option<S>) -> Found<S> {
-    Found { version: meta.resource_version.clone(), status: status.unwrap_or_default() }
+pub fn found<S: Default>(meta: &ObjectMeta, status: Option<S>) -> Current<S> {
+    Current { version: meta.resource_version.clone(), status: status.unwrap_or_default() }
 }
 
 /// A state of peers is told only when it has lasted.

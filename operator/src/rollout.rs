@@ -68,7 +68,7 @@ fn must_wait<D: Borrow<Deployment>>(all: &[D], child: &Child, namespace: &str) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::build::{Facts, Item};
+    use crate::build::{Details, Item};
     use crate::validate::Refusal;
     use serde_json::json;
     use warren_model::{Body, Generation, Object, RoomConfig};
@@ -140,7 +140,7 @@ mod tests {
             let verdict = if accepted { Verdict::Accepted(Box::new(object)) } else { Verdict::Refused(refusal) };
             let (uid, generation) = ("u".to_owned(), Generation(1));
             let item =
-                Item { name: name.clone(), uid, generation, paused, services: vec![], verdict, facts: Facts::Peer };
+                Item { name: name.clone(), uid, generation, paused, services: vec![], verdict, details: Details::Peer };
             (name, Arc::new(item))
         };
         let waits_for = |stuck: &[&str], paused: bool, accepted: bool, uid: &str| {

@@ -3,7 +3,7 @@
 use jid::{BareJid, Jid};
 use warren_control::{Applied, Change, ObjectReport, PeeringReport, Refusal};
 use warren_model::{
-    Body, Direction, Epoch, Generation, Incarnation, Object, ObjectKind, ObjectName, PeeringView, RoomConfig, Shard,
+    Body, Direction, Epoch, Generation, Incarnation, Object, ObjectKind, ObjectName, PeeringStatus, RoomConfig, Shard,
 };
 use warren_node::{Entry, Frame, Outcome};
 use warren_xmpp::{Content, El, Head, Kind, Stanza};
@@ -148,7 +148,7 @@ impl<'a> Draw<'a> {
     }
 
     fn report(&mut self) -> ObjectReport {
-        use PeeringView as V;
+        use PeeringStatus as V;
         ObjectReport {
             name: self.name(),
             uid: self.text(),

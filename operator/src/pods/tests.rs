@@ -116,8 +116,8 @@ fn object() -> Object {
     }
 }
 
-async fn connected(heard: &mut mpsc::UnboundedReceiver<Heard>) {
-    let until = async { while !matches!(heard.recv().await, Some(Heard::Connected(_))) {} };
+async fn connected(heard: &mut mpsc::UnboundedReceiver<PodEvent>) {
+    let until = async { while !matches!(heard.recv().await, Some(PodEvent::Connected(_))) {} };
     timeout(Duration::from_secs(20), until).await.expect("a pod is heard");
 }
 

@@ -28,7 +28,7 @@ fn room(required: bool) -> Item {
             digest: "d".to_owned(),
             body: Body::Room { jid: jid.parse().unwrap(), config: RoomConfig::default(), destroy_on_delete: false },
         })),
-        facts: Facts::Room {
+        details: Details::Room {
             jid: Some(jid),
             peers: vec![PeerOfRoom {
                 name: "denmark".to_owned(),
@@ -44,7 +44,7 @@ fn jid() -> String {
     "tea@rooms.lit".to_owned()
 }
 
-fn known(item: &Item, state: Option<PeeringView>, now: i64) -> Known<'_> {
+fn known(item: &Item, state: Option<PeeringStatus>, now: i64) -> Observed<'_> {
     let peerings = state.map(|state| PeeringReport {
         peer: "tea@talk.denmark.lit".parse().unwrap(),
         direction: Direction::Uplink,
@@ -61,7 +61,7 @@ fn known(item: &Item, state: Option<PeeringView>, now: i64) -> Known<'_> {
         trouble: String::new(),
         shard: Shard(0),
     };
-    Known {
+    Observed {
         item,
         guests: Vec::new(),
         programmed: Programmed::Yes,
@@ -87,7 +87,7 @@ fn pair(status: &str, reason: &str) -> (String, String) {
 #[test]
 fn the_same_facts_an_hour_later_are_the_same_status() {
     let item = room(true);
-    for state in [None, Some(PeeringView::Joined), Some(PeeringView::Unreachable)] {
+    for state in [None, Some(PeeringStatus::Joined), Some(PeeringStatus::Unreachable)] {
         let first = FederatedRoom::judge(&known(&item, state, 0), &FederatedRoomStatus::default());
         let again = FederatedRoom::judge(&known(&item, state, 3600), &first);
         assert_eq!(serde_json::to_string(&again).unwrap(), serde_json::to_string(&first).unwrap());
@@ -106,7 +106,7 @@ fn a_room_without_occupants_is_ready() {
 
 #[test]
 fn only_required_peers_count_towards_ready() {
-    use PeeringView as V;
+    use PeeringStatus as V;
     for (state, required, federated, ready) in [
         (V::Joined, true, pair("True", n::ALL_PEERS_JOINED), "True"),
         (V::Unreachable, true, pair("False", n::REQUIRED_PEER_UNREACHABLE), "False"),
@@ -132,9 +132,9 @@ fn only_required_peers_count_towards_ready() {
 #[test]
 fn since_moves_with_the_state() {
     let item = room(false);
-    let joined = FederatedRoom::judge(&known(&item, Some(PeeringView::Joined), 1), &FederatedRoomStatus::default());
+    let joined = FederatedRoom::judge(&known(&item, Some(PeeringStatus::Joined), 1), &FederatedRoomStatus::default());
     assert_eq!(joined.peers[0].since, Some(time(1)));
-    let lost = FederatedRoom::judge(&known(&item, Some(PeeringView::Unreachable), 9), &joined);
+    let lost = FederatedRoom::judge(&known(&item, Some(PeeringStatus::Unreachable), 9), &joined);
     assert_eq!(lost.peers[0].since, Some(time(9)));
     // And people are told, of which peer.
     let told = |old: &FederatedRoomStatus, new: &FederatedRoomStatus| {
@@ -168,7 +168,7 @@ fn where_no_pod_can_be_reached_the_remedy_is_named() {
     for (selector, remedy) in [(None, "EndpointSlice"), (Some("a=b".to_owned()), "their logs say why")] {
         let (children, rooms) = Default::default();
         let (database, accepted, tls, wants_tls) = Default::default();
-        item.facts = Facts::Service { children, database, selector, rooms, accepted, tls, wants_tls };
+        item.details = Details::Service { children, database, selector, rooms, accepted, tls, wants_tls };
         let (_, message) = no_pods(&known(&item, None, 0));
         assert!(message.contains(remedy), "{message}");
     }
@@ -202,9 +202,9 @@ fn a_service_that_moves_to_another_database_is_told_of() {
 #[test]
 fn what_the_api_server_refuses_is_said_in_its_words() {
     let item = room(false);
-    let mut facts = known(&item, None, 0);
-    facts.programmed = Programmed::Failed("Deployment chat: exceeded quota: few".to_owned());
-    let status = FederatedRoom::judge(&facts, &FederatedRoomStatus::default());
+    let mut observed = known(&item, None, 0);
+    observed.programmed = Programmed::Failed("Deployment chat: exceeded quota: few".to_owned());
+    let status = FederatedRoom::judge(&observed, &FederatedRoomStatus::default());
     assert_eq!(said(&status, n::READY), pair("False", n::APPLY_FAILED));
     assert!(get(&status.conditions, n::READY).unwrap().message.contains("Deployment chat: exceeded quota"));
 }
@@ -240,13 +240,13 @@ fn a_refusal_and_a_node_that_refuses_are_told_apart() {
 #[test]
 fn events_are_for_turns() {
     let item = room(true);
-    let facts = known(&item, None, 0);
-    let ready = FederatedRoom::judge(&facts, &FederatedRoomStatus::default());
-    let (first, about) = event::<FederatedRoom>(&facts, &FederatedRoomStatus::default(), &ready).unwrap();
+    let observed = known(&item, None, 0);
+    let ready = FederatedRoom::judge(&observed, &FederatedRoomStatus::default());
+    let (first, about) = event::<FederatedRoom>(&observed, &FederatedRoomStatus::default(), &ready).unwrap();
     assert_eq!((first.reason.as_str(), about.name.as_deref()), (n::READY, Some("tea")));
-    assert!(event::<FederatedRoom>(&facts, &ready, &ready).is_none());
-    let lost = FederatedRoom::judge(&known(&item, Some(PeeringView::Unreachable), 9), &ready);
-    let (second, _) = event::<FederatedRoom>(&facts, &ready, &lost).unwrap();
+    assert!(event::<FederatedRoom>(&observed, &ready, &ready).is_none());
+    let lost = FederatedRoom::judge(&known(&item, Some(PeeringStatus::Unreachable), 9), &ready);
+    let (second, _) = event::<FederatedRoom>(&observed, &ready, &lost).unwrap();
     assert!(matches!(second.type_, EventType::Warning));
     assert_eq!(second.reason, n::REQUIRED_PEER_UNREACHABLE);
 }
@@ -261,7 +261,7 @@ fn the_worst_status_is_small() {
         direction: LinkDirection::Downlink,
         required: true,
     };
-    item.facts = Facts::Room { jid: Some("x".repeat(2000)), peers: (0..32).map(peer).collect() };
+    item.details = Details::Room { jid: Some("x".repeat(2000)), peers: (0..32).map(peer).collect() };
     item.verdict = Verdict::Refused(Refusal { reason: "InvalidObject".to_owned(), message: "m".repeat(9000) });
     let status = FederatedRoom::judge(&known(&item, None, 0), &FederatedRoomStatus::default());
     let size = serde_json::to_vec(&status).unwrap().len();

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use jid::BareJid;
-use warren_model::{Direction, Generation, ObjectName, PeeringView, Shard};
+use warren_model::{Direction, Generation, ObjectName, PeeringStatus, Shard};
 
 use crate::registry::{Applied, Refused};
 
@@ -95,5 +95,5 @@ pub struct PeeringReport {
     /// Who joined whom.
     pub direction: Direction,
     /// Where it stands.
-    pub state: PeeringView,
+    pub state: PeeringStatus,
 }

@@ -30,7 +30,7 @@ pub use peer::{
 pub use query::{Answer, Backlog, LaneRow, Mark, Query, RoomSummary, Weight, Window, WrittenRange};
 pub use rows::{
     AffiliationRow, Direction, Flavour, FmucKeyRow, LogKind, LogRow, Notify, OccupantRow, PeeringRow, PeeringState,
-    PeeringView, Role, RoomRow, RoomRows, Routed, Row, Undelivered,
+    PeeringStatus, Role, RoomRow, RoomRows, Routed, Row, Undelivered,
 };
 pub use time::{Now, UnixMs};
 pub use write::{Completion, RoomWrite};

@@ -146,7 +146,7 @@ pub enum Flavour {
     Openfire,
 }
 
-/// Where a peering stands.
+/// The step of the protocol that a peering is at, as it is stored. Outside of the room there is only [`PeeringStatus`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PeeringState {
     /// Nobody is on the joining side.
@@ -166,21 +166,16 @@ pub enum PeeringState {
     Rejected,
 }
 
-/// Where a peering stands, in the words of status.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum PeeringView {
-    /// Nobody is in the room on the joining side.
+/// Idle: nobody is in the room here. Connecting: asked, not answered yet. Joined. Degraded: joined, and suspected of
+/// being lost, or resyncing. Unreachable: lost. Rejected: not admitted there.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, schemars::JsonSchema)]
+pub enum PeeringStatus {
     #[default]
     Idle,
-    /// Asked, not answered yet.
     Connecting,
-    /// In step.
     Joined,
-    /// Joined, and being brought in step again.
     Degraded,
-    /// Lost.
     Unreachable,
-    /// Not admitted there.
     Rejected,
 }
 

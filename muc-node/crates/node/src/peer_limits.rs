@@ -4,11 +4,12 @@
 //! of what may come at once is free again: heard now and then, every stanza would begin a resync.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_model::{Direction, Now, PeerConfig, PeeringView, Routed};
+use warren_model::{Direction, Now, PeerConfig, PeeringStatus, Routed};
 use warren_room::{Room, rejection};
 use warren_shard::{In, Out};
 use warren_xmpp::error::error_element;
@@ -110,14 +111,15 @@ impl Node {
 
     /// The answer to a join, if rooms of that peer have joined as many of this node's rooms as they may.
     fn is_one_too_many(&self, room: &BareJid, stanza: &Stanza) -> Option<Bytes> {
-        let peer = stanza.head.from.as_ref()?.to_bare();
-        let most = self.site.peers.get(peer.domain().as_str())?.limits.max_rooms?;
+        let from = stanza.head.from.as_ref()?;
+        let most = self.site.peers.get(from.domain().as_str())?.limits.max_rooms?;
+        let peer = from.to_bare();
         let joins = stanza.head.kind == Kind::Presence
             && stanza.head.type_.is_none()
             && stanza.content.has("x", ns::MUC)
             && stanza.content.has("fmuc", ns::FMUC);
         let in_use = |of: &Room, counts: &dyn Fn(&BareJid, Direction) -> bool| {
-            of.peerings().any(|(peer, direction, view)| view != PeeringView::Idle && counts(peer, direction))
+            of.peerings().any(|(peer, direction, status)| status != PeeringStatus::Idle && counts(peer, direction))
         };
         if !joins || self.room(room).is_some_and(|room| in_use(room, &|other, _| *other == peer)) {
             return None;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::{
-    Affiliation, AffiliationRow, Answer, Direction, Epoch, Generation, Now, PeeringView, Role, RoomConfig, RoomId,
+    Affiliation, AffiliationRow, Answer, Direction, Epoch, Generation, Now, PeeringStatus, Role, RoomConfig, RoomId,
     RoomInstance, RoomRow, Seq, UnixMs,
 };
 use warren_xmpp::broadcast::{Output, PathState};
@@ -245,8 +245,8 @@ impl Room {
     }
 
     /// Where each peering stands.
-    pub fn peerings(&self) -> impl Iterator<Item = (&BareJid, Direction, PeeringView)> {
-        self.peerings.iter().map(|(peer, peering)| (peer, peering.direction(), peering.view()))
+    pub fn peerings(&self) -> impl Iterator<Item = (&BareJid, Direction, PeeringStatus)> {
+        self.peerings.iter().map(|(peer, peering)| (peer, peering.direction(), peering.status()))
     }
 
     /// How many sessions are in the room.

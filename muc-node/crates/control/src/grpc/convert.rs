@@ -1,6 +1,6 @@
 //! Between messages and plain types. Pure: every message is either understood whole or named as malformed.
 
-use warren_model::{Direction, Generation, Object, ObjectKind, ObjectName, PeeringView, Shard};
+use warren_model::{Direction, Generation, Object, ObjectKind, ObjectName, PeeringStatus, Shard};
 
 use super::{PIECE, proto};
 use crate::{Answer, Applied, ObjectReport, PeeringReport, Refusal};
@@ -133,12 +133,12 @@ impl From<&ObjectReport> for proto::ObjectReport {
             }
             .into(),
             state: match p.state {
-                PeeringView::Idle => S::Idle,
-                PeeringView::Connecting => S::Connecting,
-                PeeringView::Joined => S::Joined,
-                PeeringView::Degraded => S::Degraded,
-                PeeringView::Unreachable => S::Unreachable,
-                PeeringView::Rejected => S::Rejected,
+                PeeringStatus::Idle => S::Idle,
+                PeeringStatus::Connecting => S::Connecting,
+                PeeringStatus::Joined => S::Joined,
+                PeeringStatus::Degraded => S::Degraded,
+                PeeringStatus::Unreachable => S::Unreachable,
+                PeeringStatus::Rejected => S::Rejected,
             }
             .into(),
         };
@@ -168,12 +168,12 @@ impl TryFrom<proto::ObjectReport> for ObjectReport {
                     D::Uplink | D::Unspecified => Direction::Uplink,
                 },
                 state: match p.state() {
-                    S::Idle | S::Unspecified => PeeringView::Idle,
-                    S::Connecting => PeeringView::Connecting,
-                    S::Joined => PeeringView::Joined,
-                    S::Degraded => PeeringView::Degraded,
-                    S::Unreachable => PeeringView::Unreachable,
-                    S::Rejected => PeeringView::Rejected,
+                    S::Idle | S::Unspecified => PeeringStatus::Idle,
+                    S::Connecting => PeeringStatus::Connecting,
+                    S::Joined => PeeringStatus::Joined,
+                    S::Degraded => PeeringStatus::Degraded,
+                    S::Unreachable => PeeringStatus::Unreachable,
+                    S::Rejected => PeeringStatus::Rejected,
                 },
                 peer: jid::BareJid::new(&p.peer).map_err(|_| Malformed("a peer is not a bare JID".to_owned()))?,
             })
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn what_is_sent_arrives() {
-        use PeeringView as V;
+        use PeeringStatus as V;
         assert_eq!(Object::try_from(proto::Object::from(&peer())), Ok(peer()));
         let holder = Some((name(), "v".to_owned()));
         let refusal = Refusal { reason: "A".into(), message: "b".into(), field: "c".into(), holder };

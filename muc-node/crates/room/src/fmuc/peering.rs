@@ -5,7 +5,7 @@ mod chain;
 mod due;
 mod event;
 mod plain;
-mod standing;
+mod state;
 mod sync;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

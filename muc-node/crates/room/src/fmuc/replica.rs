@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_model::{Direction, FmucKeyRow, LogKind, LogRow, Now, PeeringView, Row, Seq, WhenCut};
+use warren_model::{Direction, FmucKeyRow, LogKind, LogRow, Now, PeeringStatus, Row, Seq, WhenCut};
 use warren_xmpp::{ChildRef, El, ErrorType, Kind, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::peering::{Event, Peering};
@@ -25,7 +25,7 @@ const MAX_WAITING: usize = 1000;
 /// Messages that were not confirmed and are remembered.
 const MAX_GIVEN_UP: usize = 100;
 /// So many times the `ackTimeout` of the primary a sender waits for his message.
-const PATIENCE: u32 = 3;
+const CONFIRM_TIMEOUTS: u32 = 3;
 
 const CUT_OFF: &str = "the primary site of this room cannot be reached now: try again later";
 const UNKNOWN: &str = "the primary site of this room has not confirmed this message: if it arrives, it is shown";
@@ -82,7 +82,7 @@ impl Room {
     /// Whether what is said now will be on its way soon. An Openfire sends nothing back.
     fn reaches_primary(&self) -> bool {
         let open = |peering: &Peering| {
-            matches!(peering.view(), PeeringView::Joined | PeeringView::Degraded | PeeringView::Connecting)
+            matches!(peering.status(), PeeringStatus::Joined | PeeringStatus::Degraded | PeeringStatus::Connecting)
         };
         self.peerings.iter().any(|(peer, peering)| self.is_primary(peer) && !self.is_openfire(peer) && open(peering))
     }
@@ -188,7 +188,7 @@ impl Room {
 
     fn show_waiting(&mut self, said: Said) {
         let Said { stanza, kind, user, nick, below, id, row, .. } = said;
-        self.settle(row);
+        self.stop_waiting(row);
         if let Some(below) = below {
             let from = stanza.head.from.clone().unwrap_or_else(|| user.clone());
             let fmuc = Fmuc { from: Some(user), ..Fmuc::default() };
@@ -268,14 +268,14 @@ impl Room {
             for lost in all {
                 self.give_back(&lost, ErrorType::Wait, "remote-server-timeout", UNKNOWN);
             }
-            self.settle(said.row);
+            self.stop_waiting(said.row);
             let nick = self.nick_now(said.below.as_ref(), &said.user).unwrap_or(said.nick);
             return Some((said.user, nick));
         }
         // It comes after it was given up: the log has it now, and nothing else may keep its words.
         if let Some(at) = self.waiting.given_up.iter().position(|said| said.by == *by && *said.id == *id) {
             let said = self.waiting.given_up.remove(at);
-            self.settle(said.and_then(|said| said.row));
+            self.stop_waiting(said.and_then(|said| said.row));
         }
         // Or it was on its way when the room was loaded.
         let (user, there) = (fmuc.from.clone()?, there?);
@@ -320,7 +320,7 @@ impl Room {
 
     /// The author hears that his message is not shown.
     fn give_back(&mut self, said: &Said, kind: ErrorType, condition: &'static str, text: &'static str) {
-        self.settle(said.row.clone());
+        self.stop_waiting(said.row.clone());
         self.tell_author(said, kind, condition, text);
     }
 
@@ -339,10 +339,10 @@ impl Room {
     }
 
     /// How long a primary may be silent, and how long a sender waits.
-    fn patience(&self) -> (Duration, Duration) {
+    fn timeouts(&self) -> (Duration, Duration) {
         let primary = self.candidates().next();
         let timeout = primary.map(|peer| self.timers(peer).ack_timeout).unwrap_or_default();
-        (timeout, timeout * PATIENCE)
+        (timeout, timeout * CONFIRM_TIMEOUTS)
     }
 
     /// The primary that has not sent back what was sent to it, and since when. A later subject may have taken the place of one; and
@@ -356,14 +356,14 @@ impl Room {
     }
 
     pub(super) fn replica_deadline(&self) -> Option<Duration> {
-        let (silence, patience) = self.patience();
-        let gives_up = self.waiting.said.front().map(|said| said.since.mono + patience);
+        let (silence, timeout) = self.timeouts();
+        let gives_up = self.waiting.said.front().map(|said| said.since.mono + timeout);
         gives_up.into_iter().chain(self.silent_primary().map(|(_, since)| since + silence)).min()
     }
 
     pub(super) fn replica_tick(&mut self) {
-        let ((silence, patience), now) = (self.patience(), self.now.mono);
-        while self.waiting.said.front().is_some_and(|said| over(said.since.mono, patience, now)) {
+        let ((silence, timeout), now) = (self.timeouts(), self.now.mono);
+        while self.waiting.said.front().is_some_and(|said| over(said.since.mono, timeout, now)) {
             if self.when_cut() != Some(WhenCut::Refuse) {
                 self.go_on_alone();
             } else if let Some(said) = self.waiting.said.pop_front() {

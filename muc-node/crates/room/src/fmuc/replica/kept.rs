@@ -28,7 +28,7 @@ impl Room {
     }
 
     /// It waits no longer.
-    pub(super) fn settle(&mut self, row: Option<LogRow>) {
+    pub(super) fn stop_waiting(&mut self, row: Option<LogRow>) {
         if let Some(row) = row {
             self.persist(Row::Past(LogRow { payload: Payload::Waiting(None).encode(), ..row }));
         }
@@ -42,15 +42,15 @@ impl Room {
         self.waiting.given_up.push_back(said);
         if self.waiting.given_up.len() > MAX_GIVEN_UP {
             let oldest = self.waiting.given_up.pop_front();
-            self.settle(oldest.and_then(|said| said.row));
+            self.stop_waiting(oldest.and_then(|said| said.row));
         }
     }
 
     /// The room was loaded: what was on its way is at the end of the log, no older than a sender waits before the last message.
     pub(crate) fn find_waiting(&mut self) {
         if self.is_replica() {
-            let patience = u64::try_from(self.patience().1.as_millis()).unwrap_or(u64::MAX);
-            let marks = vec![Mark::Since(UnixMs(self.last_at.0.saturating_sub(patience.saturating_mul(2))))];
+            let timeout = u64::try_from(self.timeouts().1.as_millis()).unwrap_or(u64::MAX);
+            let marks = vec![Mark::Since(UnixMs(self.last_at.0.saturating_sub(timeout.saturating_mul(2))))];
             self.waiting.read = Some(self.read(Query::Find { room: self.row.id, marks }));
         }
     }
@@ -97,7 +97,7 @@ impl Room {
         }
         if self.seen.has(&id) {
             // It has come back in between.
-            return self.settle(Some(row));
+            return self.stop_waiting(Some(row));
         }
         let (from, to) = (Some(user.clone()), Some(Jid::from(self.jid.clone())));
         let type_ = Some("groupchat".into());
@@ -120,7 +120,7 @@ impl Room {
             return self.waiting.given_up.push_back(said);
         }
         // Once more, so that it is found if the room is loaded again: the search begins not long before the last message.
-        self.settle(Some(row));
+        self.stop_waiting(Some(row));
         said.row = Some(self.keep(&said));
         // Nothing that was said since is sent before all of these are found.
         let at = self.waiting.said.iter().position(|other| other.sent.is_none()).unwrap_or(self.waiting.said.len());

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, PeeringView, UnixMs};
+use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, PeeringStatus, UnixMs};
 
 use super::Peering;
 use crate::room::over;
@@ -59,16 +59,16 @@ impl Peering {
     }
 
     /// Where it stands in the words of status.
-    pub(crate) fn view(&self) -> PeeringView {
+    pub(crate) fn status(&self) -> PeeringStatus {
         let lost = self.lost_since.is_some();
         match self.row.state {
-            PeeringState::Idle => PeeringView::Idle,
-            PeeringState::Up | PeeringState::Leaving => PeeringView::Joined,
-            PeeringState::Syncing if lost || self.chained => PeeringView::Degraded,
-            PeeringState::Joining if lost => PeeringView::Unreachable,
-            PeeringState::Joining | PeeringState::Syncing => PeeringView::Connecting,
-            PeeringState::Down => PeeringView::Unreachable,
-            PeeringState::Rejected => PeeringView::Rejected,
+            PeeringState::Idle => PeeringStatus::Idle,
+            PeeringState::Up | PeeringState::Leaving => PeeringStatus::Joined,
+            PeeringState::Syncing if lost || self.chained => PeeringStatus::Degraded,
+            PeeringState::Joining if lost => PeeringStatus::Unreachable,
+            PeeringState::Joining | PeeringState::Syncing => PeeringStatus::Connecting,
+            PeeringState::Down => PeeringStatus::Unreachable,
+            PeeringState::Rejected => PeeringStatus::Rejected,
         }
     }
 
