@@ -48,6 +48,8 @@ struct Catchup {
     handed: usize,
     /// The room's position when it began: what is later was told by nobody yet.
     begun: Seq,
+    /// It brings the rows behind this one.
+    after: Seq,
 }
 
 /// The catch-ups that run.
@@ -112,6 +114,7 @@ impl Room {
             tail: Vec::new(),
             handed: 0,
             begun: self.head,
+            after,
         });
     }
 
@@ -168,6 +171,7 @@ impl Room {
         }
         match catchup.target {
             Target::Path(remote) => {
+                self.replay_statuses(&remote, catchup.after);
                 self.fx.push(Effect::Out(Output::Replay { remote: remote.clone(), mark: ReplayMark::End }));
                 if too_much {
                     self.remove_domain(&remote, "the backlog of this room has grown too long");
@@ -214,6 +218,18 @@ impl Room {
         }
     }
 
+    /// Changes of status are in no log: they may have been lost with the rows, and a join that is replayed shows an old one.
+    fn replay_statuses(&mut self, remote: &str, after: Seq) {
+        let changed = self.occupants.iter().filter(|occupant| occupant.status_changed && occupant.seq >= after);
+        let presences: Vec<_> = changed
+            .map(|occupant| self.presence_variants(&self.current_presence(occupant), occupant.session_ids()))
+            .collect();
+        for variants in presences {
+            // With a position they are queued, dropped and sent again together with the rows.
+            self.broadcast_on((Some(remote.into()), SmallVec::new()), Some(self.head), variants);
+        }
+    }
+
     /// One row again, for one path. A session that joined by this row gets its whole join sequence.
     fn replay_row(&mut self, remote: &str, logged: &Arc<Logged>) {
         let seq = logged.row.seq;
@@ -235,7 +251,7 @@ impl Room {
                 .filter(|occupant| occupant.sessions.iter().any(|s| &s.jid == jid && s.join_seq == seq))
                 // Nobody knows how much of the first one has arrived.
                 .map(|occupant| self.join_sequence(occupant, jid, seq, &HistoryLimits::default(), None, &Start::Over)),
-            Payload::Leave(_) => self.farewell(logged).map(|text| vec![text.to(jid)]),
+            Payload::Leave(_) => self.self_unavailable(logged).map(|text| vec![text.to(jid)]),
             _ => None,
         };
         for bytes in parts.into_iter().flatten() {

@@ -187,6 +187,8 @@ impl Room {
             presence: stored.presence.clone(),
             hidden: stored.hidden,
             seq: stored.seq,
+            // It is not stored. A presence too many does no harm.
+            status_changed: stored.seq > row.join_seq || !stored.presence.is_empty(),
             first_join_seq: row.join_seq,
         };
         self.occupants.add(&nick, &row.jid, row.join_seq, fresh);

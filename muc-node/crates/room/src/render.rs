@@ -377,7 +377,7 @@ impl Room {
     }
 
     /// What a leaver itself is told.
-    pub(crate) fn farewell(&self, logged: &Logged) -> Option<Template> {
+    pub(crate) fn self_unavailable(&self, logged: &Logged) -> Option<Template> {
         let (Payload::Leave(leave), Some(jid)) = (&logged.payload, &logged.row.jid) else { return None };
         if logged.row.kind != LogKind::Leave {
             return None;
@@ -395,7 +395,7 @@ pub(crate) fn status_bytes(status: Option<&str>) -> Bytes {
 }
 
 pub(crate) fn contains(bytes: &[u8], what: &[u8]) -> bool {
-    bytes.windows(what.len()).any(|window| window == what)
+    memchr::memmem::find(bytes, what).is_some()
 }
 
 /// XEP-0203.

@@ -67,6 +67,8 @@ pub struct Occupant {
     pub hidden: bool,
     /// Position of its last change. One that is in no log has that of the row before it.
     pub seq: Seq,
+    /// Its presence may be another one than the log has.
+    pub status_changed: bool,
     /// Position of the join of its first session: its place in the order of the room.
     pub first_join_seq: Seq,
 }

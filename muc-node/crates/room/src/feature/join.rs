@@ -300,6 +300,7 @@ impl Room {
             presence: presence.clone(),
             hidden,
             seq,
+            status_changed: false,
             first_join_seq: seq,
         });
         if let Some(occupant) = self.occupants.get_mut(nick) {
@@ -389,6 +390,7 @@ impl Room {
     pub(super) fn presence_changed(&mut self, nick: &str) {
         let Some(occupant) = self.occupants.get_mut(nick) else { return };
         occupant.seq = self.head;
+        occupant.status_changed = true;
         let row = |session: &Session| warren_model::Row::Presence {
             jid: session.jid.clone(),
             nick: Box::from(nick),

@@ -50,7 +50,7 @@ impl Room {
         let Some(session) = self.occupants.remove(nick, jid) else { return };
         self.persist(Row::OccupantGone { jid: jid.clone(), nick: Box::from(&**nick) });
         if ingress.is_none() {
-            if let Some(text) = self.farewell(&logged) {
+            if let Some(text) = self.self_unavailable(&logged) {
                 // Who is removed because he is not reached has not read what was said before.
                 let knows = session.annotated && leave.cause != Cause::Technical;
                 let text = if knows { text.with(&self.annotation(seq)) } else { text };

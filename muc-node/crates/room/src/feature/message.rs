@@ -18,13 +18,13 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if !incoming.is_message("groupchat") || incoming.nick.is_some() {
         return false;
     }
-    room.speak(incoming, LogKind::Message);
+    room.send_groupchat(incoming, LogKind::Message);
     true
 }
 
 impl Room {
     /// A message or subject of somebody who joined here.
-    pub(super) fn speak(&mut self, incoming: &Incoming<'_>, kind: LogKind) {
+    pub(super) fn send_groupchat(&mut self, incoming: &Incoming<'_>, kind: LogKind) {
         let head = &incoming.stanza.head;
         let Some(nick) = &incoming.sender else {
             return self.refuse(head, ErrorType::Modify, "not-acceptable", "only occupants may speak: join first");

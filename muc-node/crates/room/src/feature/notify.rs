@@ -107,6 +107,9 @@ impl Room {
     /// A message is in the log and was shown: now those are told who are not here.
     pub(crate) fn notify(&mut self, logged: &Logged, content: &Content) {
         let Payload::Message(message) = &logged.payload else { return };
+        if self.affiliations.is_empty() && self.notifications.everything.is_empty() {
+            return;
+        }
         let age = self.now.wall.since(logged.row.sent_at);
         // What has an id was never here before; without one it may come again with each sync.
         let history = age > RECENT || age > LATE && logged.row.id.is_none();

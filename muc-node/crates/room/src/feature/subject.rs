@@ -35,7 +35,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         };
         room.refuse(&incoming.stanza.head, ErrorType::Auth, "forbidden", text);
     } else {
-        room.speak(incoming, LogKind::Subject);
+        room.send_groupchat(incoming, LogKind::Subject);
     }
     true
 }

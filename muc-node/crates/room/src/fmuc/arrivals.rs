@@ -153,6 +153,7 @@ impl Room {
             presence: presence.clone(),
             hidden,
             seq,
+            status_changed: false,
             first_join_seq: seq,
         });
         self.persist_session(&nick, user);

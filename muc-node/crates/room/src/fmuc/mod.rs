@@ -67,7 +67,7 @@ impl Room {
     /// Whether a stanza is between nodes: it carries `fmuc` and does not come from one of our users, or
     /// it is an error from a peer. A client that sends `fmuc` is treated as any other client.
     pub(crate) fn is_federation(&self, stanza: &Stanza, from: &Jid) -> bool {
-        if self.peerings.contains_key(&from.to_bare()) {
+        if !self.peerings.is_empty() && self.peerings.contains_key(&from.to_bare()) {
             let (type_, id) = (stanza.head.type_.as_deref(), stanza.head.id.as_deref());
             return stanza.head.kind != Kind::Iq
                 || from.is_bare() && (type_, id) == (Some("result"), Some(openfire::WHO));

@@ -1,4 +1,4 @@
-//! A path that lacks rows which are deleted by now: whoever would have been shown them joins again.
+//! A path that lacks what the log does not have: rows that are deleted by now, and changes of status.
 
 use std::sync::Arc;
 
@@ -99,4 +99,25 @@ fn whoever_lacks_nothing_stays() {
     assert_eq!(world.replay("montague.lit", Seq(4)), [""; 0], "he was sent what is gone");
     assert_eq!(world.replay("capulet.lit", Seq(0)), [""; 0], "she came later");
     assert_eq!(world.replay("montague.lit", world.room.head()), [""; 0], "there is nothing after that");
+}
+
+#[test]
+fn a_replay_ends_with_the_statuses_that_have_changed() {
+    let mut world = World::new();
+    world.stanza(&format!("<presence from='juliet@capulet.lit/b' to='{ROOM}/Juliet'><show>away</show></presence>"));
+    world.speak();
+    world.speak();
+    // Juliet has joined with row 7.
+    for (after, is_sent) in [(6, true), (7, true), (8, false)] {
+        let asked = world.give(Input::Replay { remote: "montague.lit".into(), after: Seq(after) });
+        let Some(&Effect::Read { read, .. }) = asked.last() else { panic!("{asked:?}") };
+        let answer = Answer::Log(world.log.iter().filter(|row| row.seq.0 > after).cloned().collect());
+        let sent = world.give(Input::Answer { read, answer });
+        let [.., Effect::Out(Output::Broadcast(last)), _end] = &sent[..] else { panic!("{sent:?}") };
+        assert_eq!(
+            String::from_utf8_lossy(&last.variants.plain.bytes).contains("<show>away"),
+            is_sent,
+            "after {after}"
+        );
+    }
 }
