@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on fails")]
 
 mod control;
+mod controller;
 mod mesh;
 mod restarts;
 mod roles;

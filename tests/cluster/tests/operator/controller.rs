@@ -1,0 +1,46 @@
+//! Why the operator runs on kube's scheduler and not on its `Controller` (docs/design/0006-operator.md). If this fails with a
+//! later kube, `operator/src/queue.rs` may go.
+
+use std::{convert::Infallible, sync::Arc};
+
+use anyhow::ensure;
+use futures::StreamExt;
+use k8s_openapi::api::core::v1::ConfigMap;
+use kube::{
+    Api,
+    runtime::{
+        Controller,
+        controller::{Action, Error},
+        reflector::ObjectRef,
+        watcher,
+    },
+};
+use tokio::time::timeout;
+
+use crate::world::{LONG, story};
+
+#[test]
+fn a_controller_cannot_be_made_to_reconcile_what_was_deleted() {
+    story(async |cluster| {
+        let namespace = cluster.namespace("controller").await?;
+        let kubectl = async |verb| cluster.kubectl().run(&[verb, "configmap", "tea", "-n", namespace.name()]).await;
+        let api = Api::<ConfigMap>::namespaced(cluster.client().await?, namespace.name());
+        let tea = watcher::Config::default().fields("metadata.name=tea");
+        kubectl("create").await?;
+        kubectl("delete").await?;
+        // Another object asks for the deleted one, as pods do that still have a room.
+        cluster.kubectl().run(&["create", "configmap", "pods", "-n", namespace.name()]).await?;
+        let deleted = ObjectRef::new("tea").within(namespace.name());
+        let mut results = Controller::new(api.clone(), tea)
+            .watches(api, watcher::Config::default(), move |_| Some(deleted.clone()))
+            .run(
+                |_, _| async { Ok::<_, Infallible>(Action::await_change()) },
+                |_, _, _| Action::await_change(),
+                Arc::new(()),
+            )
+            .boxed();
+        let result = timeout(LONG, results.next()).await?;
+        ensure!(matches!(result, Some(Err(Error::ObjectNotFound(_)))), "{result:?}");
+        Ok(())
+    });
+}
