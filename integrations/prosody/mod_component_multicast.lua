@@ -8,9 +8,14 @@
 local st = require "util.stanza";
 local post = prosody.core_post_stanza;
 
+-- By this the component sees that the module was away, and sends again what nobody copied. Nothing is handled during a reload.
+local started = ("%.0f"):format(require "util.time".now() * 1e6);
+function module.save() return { started = started }; end
+function module.restore(saved) started = saved.started or started; end
+
 module:hook("iq-get/host/urn:xmpp:ping:ping", function (event)
 	if event.origin.type ~= "component" then return; end
-	event.origin.send(st.reply(event.stanza):tag("multicast", { xmlns = "urn:warren:multicast:0" }));
+	event.origin.send(st.reply(event.stanza):tag("multicast", { xmlns = "urn:warren:multicast:0", started = started }));
 	return true;
 end, 10);
 

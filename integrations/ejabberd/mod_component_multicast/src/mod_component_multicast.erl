@@ -9,10 +9,13 @@
 
 -export([start/2, stop/1, reload/3, depends/2, mod_options/1, mod_doc/0, sent/1]).
 
-start(_Host, _Options) ->
+%% By the time of the start a component sees that the module was away, and sends again what nobody copied.
+start(Host, _Options) ->
+    persistent_term:put({?MODULE, Host}, integer_to_binary(erlang:system_time(microsecond))),
     ejabberd_hooks:add(component_send_packet, ?MODULE, sent, 50).
 
 stop(Host) ->
+    persistent_term:erase({?MODULE, Host}),
     case gen_mod:is_loaded_elsewhere(Host, ?MODULE) of
         true -> ok;
         false -> ejabberd_hooks:delete(component_send_packet, ?MODULE, sent, 50)
@@ -35,7 +38,9 @@ sent({Stanza, State}) ->
 
 addressed(Stanza, [{xmlel, <<"ping">>, _, _}]) when element(1, Stanza) =:= iq ->
     xmpp:get_type(Stanza) =:= get andalso begin
-        Offer = {xmlel, <<"multicast">>, [{<<"xmlns">>, <<"urn:warren:multicast:0">>}], []},
+        {jid, _, _, _, _, Host, _} = xmpp:get_to(Stanza),
+        Started = {<<"started">>, persistent_term:get({?MODULE, Host}, <<"0">>)},
+        Offer = {xmlel, <<"multicast">>, [{<<"xmlns">>, <<"urn:warren:multicast:0">>}, Started], []},
         ejabberd_router:route(xmpp:make_iq_result(Stanza, Offer)),
         true
     end;
