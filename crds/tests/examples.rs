@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use warren_crds::manifests;
-use warren_model::{Body, Object, Vouch};
+use warren_model::{Body, Object, Transport, Vouch};
 
 fn examples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("examples")
@@ -37,6 +37,18 @@ fn every_directory_of_examples_is_right() {
         let read = manifests::read(dir);
         let report: Vec<_> = read.diagnostics.iter().map(ToString::to_string).collect();
         assert!(report.is_empty(), "{}", report.join("\n"));
+    }
+}
+
+#[test]
+fn the_standalone_sites_fit_together() {
+    let (hq, ship) = (objects("standalone/hq"), objects("standalone/ship"));
+    let (Body::Room { jid, .. }, Body::Room { config, .. }) = (&hq[2].body, &ship[2].body) else { panic!("order") };
+    assert_eq!(config.uplink().unwrap().room, *jid);
+    for (here, there) in [(&hq, &ship), (&ship, &hq)] {
+        let (Body::Peer(peer), Body::Service(service)) = (&here[1].body, &there[0].body) else { panic!("order") };
+        assert_eq!(peer.domain, service.domain);
+        assert!(matches!(service.transport, Transport::S2s(_)));
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
-use warren_mesh::Input as Told;
+use warren_mesh::Input as MemberInput;
 use warren_mesh::grpc::{Event, Events, Peers, proto};
 use warren_model::{Incarnation, Shard, View};
 use warren_node::{Input, Request};
@@ -14,7 +14,12 @@ use warren_node::{Input, Request};
 use crate::member::{Handle, LeaseStatus, MemberEvent};
 use crate::mesh::wire;
 
-/// Something that was heard.
+/// Once so many frames have gone within [`LINGER`], the next ones gather until its end: waking a thread here and two at the other
+/// node costs more than a frame does. Nothing waits on a quiet node.
+const BUSY_FRAMES: usize = 8;
+const LINGER: Duration = Duration::from_millis(10);
+
+/// What the member or a session reports.
 #[derive(Debug)]
 pub enum ClusterEvent {
     /// From the member.
@@ -44,8 +49,11 @@ pub struct Cluster {
     peers: Peers,
     events: Events,
     sessions: BTreeSet<Incarnation>,
-    /// What is said in this turn.
-    said: BTreeMap<Incarnation, Vec<proto::Frame>>,
+    /// Frames that wait for [`Cluster::flush`].
+    outbox: BTreeMap<Incarnation, Vec<proto::Frame>>,
+    /// The end of the current [`LINGER`], and the frames that have gone within it.
+    linger_until: Duration,
+    sent: usize,
     /// Shards that come to rest, or have, until it is known what became of their move.
     frozen: Vec<Shard>,
     /// Moves that were tried, ever.
@@ -70,9 +78,11 @@ impl Cluster {
             peers,
             events,
             sessions: BTreeSet::new(),
-            said: BTreeMap::new(),
+            outbox: BTreeMap::new(),
             frozen: Vec::new(),
             moves: 0,
+            linger_until: Duration::ZERO,
+            sent: 0,
             tried: false,
             end: End::No,
         }
@@ -99,7 +109,7 @@ impl Cluster {
         self.end == End::Over
     }
 
-    /// Waits until something is heard.
+    /// Waits until there is an event.
     pub async fn wait(&mut self) -> ClusterEvent {
         tokio::select! {
             Some(news) = self.news.recv() => ClusterEvent::Member(news),
@@ -108,8 +118,8 @@ impl Cluster {
         }
     }
 
-    /// What was heard and not taken yet.
-    pub fn heard(&mut self) -> Option<ClusterEvent> {
+    /// The next event, if there is one now.
+    pub fn poll(&mut self) -> Option<ClusterEvent> {
         self.news
             .try_recv()
             .ok()
@@ -118,10 +128,10 @@ impl Cluster {
     }
 
     /// What that means to the node.
-    pub fn hear(&mut self, heard: ClusterEvent) -> Vec<Input> {
-        match heard {
+    pub fn inputs(&mut self, event: ClusterEvent) -> Vec<Input> {
+        match event {
             ClusterEvent::Member(news) => self.news(news),
-            ClusterEvent::Session(event) => self.said(event),
+            ClusterEvent::Session(event) => self.session_event(event),
         }
     }
 
@@ -159,18 +169,18 @@ impl Cluster {
         self.peers.set(others.map(|node| (node.incarnation, node.address.to_string())).collect());
     }
 
-    fn said(&mut self, event: Event) -> Vec<Input> {
+    fn session_event(&mut self, event: Event) -> Vec<Input> {
         match event {
             Event::Connected(node) => {
                 tracing::info!(%node, "a session with another node");
                 self.sessions.insert(node);
-                self.member.tell(Told::Ready(self.sessions.clone()));
+                self.member.tell(MemberInput::Ready(self.sessions.clone()));
                 vec![Input::Connected(node)]
             }
             Event::Disconnected(node) => {
                 self.sessions.remove(&node);
-                self.said.remove(&node);
-                self.member.tell(Told::Ready(self.sessions.clone()));
+                self.outbox.remove(&node);
+                self.member.tell(MemberInput::Ready(self.sessions.clone()));
                 vec![Input::Disconnected(node)]
             }
             Event::Refused(node) => vec![Input::Refused(node)],
@@ -187,28 +197,47 @@ impl Cluster {
     /// Carries out what the node wants of others.
     pub fn execute(&mut self, request: Request) {
         match request {
-            Request::Frame(to, frame) => self.said.entry(to).or_default().push(wire::encode(&frame)),
-            Request::View => self.member.tell(Told::Poke),
-            Request::Home(home) => self.member.tell(Told::Home(home)),
+            Request::Frame(to, frame) => self.outbox.entry(to).or_default().push(wire::encode(&frame)),
+            Request::View => self.member.tell(MemberInput::Poke),
+            Request::Home(home) => self.member.tell(MemberInput::Home(home)),
             Request::Frozen(shards, known, undelivered) => self.member.frozen(shards, known, undelivered),
             Request::Drained(undelivered) => {
                 self.end = End::HandingOver;
                 self.member.hand_over(undelivered);
             }
-            Request::Suspect { node, by } => self.member.tell(Told::Refused { node, by }),
+            Request::Suspect { node, by } => self.member.tell(MemberInput::Refused { node, by }),
             _ => {}
         }
     }
 
-    /// Says what was said in this turn.
-    pub fn flush(&mut self) {
-        for (to, frames) in std::mem::take(&mut self.said) {
+    /// When [`Cluster::flush`] is due.
+    pub fn next_deadline(&self) -> Option<Duration> {
+        (!self.outbox.is_empty()).then_some(self.linger_until)
+    }
+
+    /// Sends the frames that wait, unless more are to gather.
+    pub fn flush(&mut self, now: Duration) {
+        if self.outbox.is_empty() {
+            return;
+        }
+        if now >= self.linger_until {
+            (self.linger_until, self.sent) = (now + LINGER, 0);
+        }
+        if self.sent < BUSY_FRAMES {
+            self.send();
+        }
+    }
+
+    fn send(&mut self) {
+        for (to, frames) in std::mem::take(&mut self.outbox) {
+            self.sent += frames.len();
             self.peers.send(to, frames);
         }
     }
 
     /// Ends all sessions when what was said is on its way.
-    pub async fn shutdown(self) {
+    pub async fn shutdown(mut self) {
+        self.send();
         self.peers.shutdown().await;
     }
 }

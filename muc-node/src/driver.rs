@@ -81,7 +81,7 @@ pub struct Driver {
     /// What the last wait has brought.
     answer: Option<Input>,
     call: Option<Call>,
-    heard: Option<ClusterEvent>,
+    event: Option<ClusterEvent>,
     requests: Vec<Request>,
     health: Arc<Health>,
     metrics: Metrics,
@@ -119,7 +119,7 @@ impl Driver {
             resting: false,
             answer: None,
             call: None,
-            heard: None,
+            event: None,
             requests,
             health,
             metrics,
@@ -234,7 +234,8 @@ impl Driver {
     fn deadline(&self, reading: bool, until: Option<Duration>) -> Duration {
         let link = self.link.as_ref().and_then(|link| link.next_deadline(reading));
         let stalled = self.stalled_at().filter(|_| !reading && !self.resting);
-        let all = [Some(self.metrics_at), self.node.next_deadline(), link, stalled, until];
+        let frames = self.cluster.as_ref().and_then(Cluster::next_deadline);
+        let all = [Some(self.metrics_at), self.node.next_deadline(), link, stalled, frames, until];
         all.into_iter().flatten().min().unwrap_or(self.metrics_at)
     }
 
@@ -260,7 +261,7 @@ impl Driver {
             answer = self.answers.recv() => self.answer = Some(answer.ok_or(Fatal::Readers)?),
             () = link => {}
             Some(call) = self.calls.recv() => self.call = Some(call),
-            heard = hear(self.cluster.as_mut()) => self.heard = Some(heard),
+            event = next_event(self.cluster.as_mut()) => self.event = Some(event),
             () = sleep_until(Instant::now() + due) => {}
         }
         Ok(())
@@ -276,9 +277,9 @@ impl Driver {
         while let Some(answer) = self.answer.take().or_else(|| self.answers.try_recv().ok()) {
             self.handle(answer, now)?;
         }
-        while let Some(heard) = self.heard.take().or_else(|| self.cluster.as_mut()?.heard()) {
+        while let Some(event) = self.event.take().or_else(|| self.cluster.as_mut()?.poll()) {
             if let Some(cluster) = &mut self.cluster {
-                for input in cluster.hear(heard) {
+                for input in cluster.inputs(event) {
                     let table = matches!(input, Input::View(_) | Input::Moved(_));
                     self.handle(input, now)?;
                     if table {
@@ -301,7 +302,7 @@ impl Driver {
         let given = self.store.hand_over();
         self.given(given)?;
         if let Some(cluster) = &mut self.cluster {
-            cluster.flush();
+            cluster.flush(now.mono);
             if !self.node.has_link() {
                 self.health.link(self.node.is_standby());
             }
@@ -331,7 +332,7 @@ impl Driver {
 }
 
 /// What other nodes say, or nothing for ever.
-async fn hear(cluster: Option<&mut Cluster>) -> ClusterEvent {
+async fn next_event(cluster: Option<&mut Cluster>) -> ClusterEvent {
     match cluster {
         Some(cluster) => cluster.wait().await,
         None => std::future::pending().await,

@@ -8,8 +8,8 @@ use std::time::Duration;
 use socket2::SockRef;
 use tokio::net::TcpStream;
 use warren_model::{Now, ServiceConfig, Transport};
-use warren_node::Node;
-use warren_xmpp::{Limits, Stanza};
+use warren_node::{Input, Node};
+use warren_xmpp::Limits;
 
 use crate::s2s::secrets::Secrets;
 use crate::s2s::{S2sArgs, Streams};
@@ -19,20 +19,10 @@ use component::ComponentLink;
 /// What the link has to say, in order.
 #[derive(Debug)]
 pub enum LinkEvent {
-    /// Stanzas may be written.
-    Up,
-    /// The connection is over. What was not proven to arrive may be lost.
-    Down,
-    /// A stanza.
-    Stanza(Stanza),
+    /// For the node.
+    Input(Input),
     /// A stanza was not taken; the name of the limit.
     Refused(&'static str),
-    /// Our stream to that domain has ended; whether in order.
-    StreamLost(Box<str>, bool),
-    /// A stream of that domain to us has ended; whether in order.
-    IncomingLost(Box<str>, bool),
-    /// No stream to that domain can be opened.
-    Unreachable(Box<str>),
 }
 
 /// How links are made.

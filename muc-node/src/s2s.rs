@@ -7,6 +7,7 @@
 mod accept;
 mod certificates;
 mod dial;
+mod identity;
 mod outgoing;
 mod peers;
 mod resolve;
@@ -28,7 +29,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Handle};
 use tokio::sync::{mpsc, watch};
 use warren_model::{Now, S2sConfig, ServiceConfig};
-use warren_node::Node;
+use warren_node::{Input, Node};
 use warren_room::Site;
 use warren_stream::{Backoff, CloseReason};
 use warren_xmpp::{Limits, Stanza};
@@ -47,8 +48,10 @@ const PORT: u16 = 5269;
 const RETRY: Duration = Duration::from_millis(500);
 /// So long until a node that may not act looks again whether it may.
 const IDLE: Duration = Duration::from_millis(50);
-/// Stanzas that may wait for the loop.
-const STANZAS: usize = 64;
+/// Stanzas that a connection hands to the loop at once: one by one, each would wake it.
+const BATCH: usize = 32;
+/// Batches that may wait for the loop.
+const BATCHES: usize = 2;
 
 /// Where and how other servers are spoken to.
 #[derive(Clone, Debug, Args)]
@@ -81,7 +84,7 @@ struct Shared {
     resolver: Resolver,
     peers: Peers,
     news: mpsc::UnboundedSender<StreamEvent>,
-    stanzas: mpsc::Sender<Arrival>,
+    stanzas: mpsc::Sender<Vec<Arrival>>,
     /// The loop wants to know when a buffer is written: it has more for somebody who has taken enough, or is about to end.
     awaited: AtomicBool,
     /// Whether all streams are to end.
@@ -97,6 +100,8 @@ enum StreamEvent {
     Online(Box<str>),
     /// A buffer was written, and the loop waits for that: see [`Shared::awaited`].
     Written,
+    /// The server has handled this write.
+    Acknowledged(Box<str>, u64),
     /// That stream has ended.
     Ended(Box<str>, CloseReason),
     /// There was none: why, for people.
@@ -139,7 +144,9 @@ struct Open {
     site: watch::Sender<Arc<Site>>,
     outgoing: Outgoing,
     news: mpsc::UnboundedReceiver<StreamEvent>,
-    stanzas: mpsc::Receiver<Arrival>,
+    stanzas: mpsc::Receiver<Vec<Arrival>>,
+    /// The rest of a batch. Dropped after `stanzas`, so that none of it is acknowledged.
+    unread: VecDeque<Arrival>,
     events: VecDeque<LinkEvent>,
     /// Errors to the senders of what was refused.
     replies: Vec<Bytes>,
@@ -216,15 +223,15 @@ impl Streams {
     /// Waits until there is something to do.
     pub async fn wait(&mut self, reading: bool) {
         let State::Open(open) = &mut self.state else { return pending().await };
-        if !open.events.is_empty() {
+        if !open.events.is_empty() || reading && !open.unread.is_empty() {
             return;
         }
         tokio::select! {
             news = open.news.recv(), if !open.over => match news {
-                Some(news) => self.hear(news),
+                Some(news) => self.handle(news),
                 None => open.over = true,
             },
-            Some(arrival) = open.stanzas.recv(), if reading => drop(open.take(arrival)),
+            Some(batch) = open.stanzas.recv(), if reading => open.unread = batch.into(),
             else => pending().await,
         }
     }
@@ -265,7 +272,7 @@ impl Streams {
         let State::Open(open) = &mut self.state else { return None };
         let mut read = 0;
         while read < most
-            && let Ok(arrival) = open.stanzas.try_recv()
+            && let Some(arrival) = open.next_arrival()
         {
             read += open.take(arrival);
         }
@@ -276,26 +283,26 @@ impl Streams {
     pub fn poll(&mut self) -> Option<LinkEvent> {
         let State::Open(open) = &mut self.state else { return None };
         let event = open.events.pop_front();
-        if event.is_some() || !open.over || !open.stanzas.is_empty() {
+        if event.is_some() || !open.over || !open.stanzas.is_empty() || !open.unread.is_empty() {
             return event;
         }
         tracing::info!("all streams to other servers have ended");
         self.state = State::Off;
-        Some(LinkEvent::Down)
+        Some(LinkEvent::Input(Input::LinkDown))
     }
 
     /// Takes what connections have told.
     fn listen(&mut self) {
         while let State::Open(open) = &mut self.state {
             match open.news.try_recv() {
-                Ok(news) => self.hear(news),
+                Ok(news) => self.handle(news),
                 Err(mpsc::error::TryRecvError::Empty) => break,
                 Err(mpsc::error::TryRecvError::Disconnected) => return open.over = true,
             }
         }
     }
 
-    fn hear(&mut self, news: StreamEvent) {
+    fn handle(&mut self, news: StreamEvent) {
         let State::Open(open) = &mut self.state else { return };
         let now = crate::clock::boot();
         match news {
@@ -304,18 +311,23 @@ impl Streams {
                 open.outgoing.online(&domain, now);
             }
             StreamEvent::Written => {}
+            StreamEvent::Acknowledged(domain, write) => {
+                open.events.push_back(LinkEvent::Input(Input::Acknowledged(domain, write)));
+            }
             StreamEvent::Ended(domain, reason) => {
                 open.outgoing.ended(&domain, &reason, now);
                 let clean = matches!(reason, CloseReason::Requested | CloseReason::ByPeer);
-                open.events.push_back(LinkEvent::StreamLost(domain, clean));
+                open.events.push_back(LinkEvent::Input(Input::StreamLost(domain, clean)));
             }
             StreamEvent::Failed(domain, why) => {
                 if let Some(wait) = open.outgoing.failed(&domain, now) {
                     tracing::info!(%domain, retry_ms = wait.as_millis(), "no stream to another server: {why}");
-                    open.events.push_back(LinkEvent::Unreachable(domain));
+                    open.events.push_back(LinkEvent::Input(Input::Unreachable(domain)));
                 }
             }
-            StreamEvent::Lost(domain, clean) => open.events.push_back(LinkEvent::IncomingLost(domain, clean)),
+            StreamEvent::Lost(domain, clean) => {
+                open.events.push_back(LinkEvent::Input(Input::IncomingLost(domain, clean)));
+            }
         }
     }
 
@@ -337,7 +349,7 @@ impl Open {
         let certificates = certificates(args, policy)?;
         let listener = bind(args.s2s)?;
         let (news_in, news) = mpsc::unbounded_channel();
-        let (stanzas_in, stanzas) = mpsc::channel(STANZAS);
+        let (stanzas_in, stanzas) = mpsc::channel(BATCHES);
         let (ending, end) = watch::channel(false);
         let (alive, mut over) = mpsc::channel(1);
         let runtime = runtime::Builder::new_current_thread().enable_all().build().context("no loop for streams")?;
@@ -368,10 +380,28 @@ impl Open {
             });
         };
         thread::Builder::new().name("s2s".to_owned()).spawn(run).context("no thread for streams")?;
-        let events = VecDeque::from([LinkEvent::Up]);
+        let events = VecDeque::from([LinkEvent::Input(Input::LinkUp)]);
         let outgoing = Outgoing::new(Backoff::new(RETRY.min(links.retry_max), links.retry_max), links.seed);
         let (shared, replies) = (Some((shared, handle)), Vec::new());
-        Ok(Self { shared, ending, site, outgoing, news, stanzas, events, replies, over: false })
+        Ok(Self {
+            shared,
+            ending,
+            site,
+            outgoing,
+            news,
+            stanzas,
+            unread: VecDeque::new(),
+            events,
+            replies,
+            over: false,
+        })
+    }
+
+    fn next_arrival(&mut self) -> Option<Arrival> {
+        if self.unread.is_empty() {
+            self.unread = self.stanzas.try_recv().ok()?.into();
+        }
+        self.unread.pop_front()
     }
 
     /// Returns about how many bytes it has.
@@ -379,7 +409,7 @@ impl Open {
         let (event, bytes) = match arrival {
             Arrival::Stanza(stanza) => {
                 let bytes = stanza.content.bytes().len();
-                (LinkEvent::Stanza(stanza), bytes)
+                (LinkEvent::Input(Input::Stanza(stanza)), bytes)
             }
             Arrival::Refused(limit, reply) => {
                 let bytes = reply.as_ref().map_or(0, Bytes::len);

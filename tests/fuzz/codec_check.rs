@@ -135,6 +135,7 @@ fn content(content: &Content) {
     let again = Content::parse(content.bytes()).expect("canonical bytes can be read");
     assert_eq!(again, *content);
     assert!(again.iter().eq(content.iter()));
+    assert!(Content::from_canonical(content.bytes()).expect("another node takes them").iter().eq(content.iter()));
     assert_eq!(content.filter(|_| true), *content);
     let mut parts = Content::empty();
     for child in content.iter() {

@@ -29,7 +29,10 @@ pub const INCOMING: [&str; 14] = [
 ];
 
 /// What another server may answer us.
-pub const OUTGOING: [&str; 12] = [
+pub const OUTGOING: [&str; 15] = [
+    "<stream:features><sm xmlns='urn:xmpp:sm:3'/></stream:features>",
+    "<enabled xmlns='urn:xmpp:sm:3'/>",
+    "<a xmlns='urn:xmpp:sm:3' h='1'/>",
     "<stream:stream xmlns='jabber:server' xmlns:db='jabber:server:dialback' \
      xmlns:stream='http://etherx.jabber.org/streams' id='1' version='1.0'>",
     "<stream:features/>",
@@ -103,7 +106,7 @@ pub fn outgoing(data: &[u8]) {
         let secret = DialbackSecrets::new(["rooms.lit"]);
         let asks = purpose != Purpose::Stanzas;
         let mut stream = Outgoing::new(("rooms.lit", "a.lit"), purpose, policy(require_tls), secret, true);
-        let (mut secured, mut proof, mut closed) = (false, false, false);
+        let (mut secured, mut proof, mut closed, mut acknowledged) = (false, false, false, 0);
         for piece in pieces(data, &OUTGOING) {
             stream.feed(piece);
             while let Some(event) = stream.poll() {
@@ -117,7 +120,14 @@ pub fn outgoing(data: &[u8]) {
                         secured = true;
                         drop(stream.secured());
                     }
-                    outgoing::Event::Online => assert!(!asks && proof && (secured || !require_tls)),
+                    outgoing::Event::Online => {
+                        assert!(!asks && proof && (secured || !require_tls));
+                        stream.send(&mut b"<iq/>".to_vec(), Some(1));
+                        stream.send(&mut b"<iq/><iq/>".to_vec(), Some(2));
+                    }
+                    outgoing::Event::Acknowledged(write) => {
+                        assert!(std::mem::replace(&mut acknowledged, write) < write);
+                    }
                     outgoing::Event::Verified(_) => assert!(asks && proof && (secured || !require_tls)),
                     outgoing::Event::Closed(_) => closed = true,
                 }

@@ -20,10 +20,13 @@ pub fn check(data: &[u8]) {
 
 /// What would end the process if it was not as it should be.
 fn apply(frame: &Frame) {
-    if let Frame::Stanza { stanza, .. } | Frame::Pong(stanza) | Frame::Service(stanza) = frame {
-        let _ = stanza.to_bytes();
-        for child in stanza.content.iter() {
-            let _ = (child.text(), child.children());
-        }
+    let stanza = match frame {
+        Frame::Stanza { stanza, .. } => &**stanza,
+        Frame::Pong(stanza) | Frame::Service(stanza) => stanza,
+        _ => return,
+    };
+    let _ = stanza.to_bytes();
+    for child in stanza.content.iter() {
+        let _ = (child.text(), child.children());
     }
 }

@@ -99,7 +99,7 @@ impl Driver {
             let read = self.link.as_mut().filter(|_| most > 0).and_then(|link| link.read(most, now));
             let Some(read) = read else { break };
             self.flow.read(read);
-            self.hear_link(now)?;
+            self.poll_link(now)?;
         }
         let reading = self.allowance(now.mono) > 0;
         if let Some(link) = &mut self.link {
@@ -107,31 +107,28 @@ impl Driver {
             let acts = self.cluster.as_ref().is_none_or(|cluster| cluster.acts(now.mono));
             link.tick(&self.node, now, reading, acts);
         }
-        self.hear_link(now)
+        self.poll_link(now)
     }
 
     /// Passes on what the link has to say.
-    fn hear_link(&mut self, now: Now) -> Result<(), Fatal> {
+    fn poll_link(&mut self, now: Now) -> Result<(), Fatal> {
         while let Some(said) = self.link.as_mut().and_then(|link| link.poll(now, self.node.at_boundary())) {
             match said {
-                LinkEvent::Stanza(stanza) => {
-                    self.metrics.stanza();
-                    self.handle(Input::Stanza(stanza), now)?;
-                }
                 LinkEvent::Refused(limit) => self.metrics.refused(limit),
-                LinkEvent::StreamLost(remote, clean) => self.handle(Input::StreamLost(remote, clean), now)?,
-                LinkEvent::IncomingLost(remote, clean) => self.handle(Input::IncomingLost(remote, clean), now)?,
-                LinkEvent::Unreachable(remote) => self.handle(Input::Unreachable(remote), now)?,
-                LinkEvent::Up => {
-                    self.health.link(true);
-                    self.metrics.link(true);
-                    self.handle(Input::LinkUp, now)?;
+                LinkEvent::Input(input @ (Input::LinkUp | Input::LinkDown)) => {
+                    let up = matches!(input, Input::LinkUp);
+                    self.health.link(up);
+                    self.metrics.link(up);
+                    self.handle(input, now)?;
+                    if !up {
+                        self.relink(now)?;
+                    }
                 }
-                LinkEvent::Down => {
-                    self.health.link(false);
-                    self.metrics.link(false);
-                    self.handle(Input::LinkDown, now)?;
-                    self.relink(now)?;
+                LinkEvent::Input(input) => {
+                    if matches!(input, Input::Stanza(_)) {
+                        self.metrics.stanza();
+                    }
+                    self.handle(input, now)?;
                 }
             }
         }

@@ -17,7 +17,7 @@ use warren_stream::{Backoff, CloseReason, Component, ComponentConfig, Event};
 
 use super::{LinkEvent, limits, send_at_once};
 
-use warren_node::Node;
+use warren_node::{Input, Node};
 
 /// How long one attempt to connect may take.
 const CONNECT: Duration = Duration::from_secs(10);
@@ -275,7 +275,7 @@ impl ComponentLink {
             let State::Open(open) = &mut self.state else { return None };
             match open.stream.poll()? {
                 Event::Send(bytes) => open.own.extend_from_slice(&bytes),
-                Event::Stanza(stanza) => return Some(LinkEvent::Stanza(stanza)),
+                Event::Stanza(stanza) => return Some(LinkEvent::Input(Input::Stanza(stanza))),
                 Event::Refused { why, reply, .. } => {
                     if let Some(reply) = reply.filter(|_| open.own.len() < OWN) {
                         open.own.extend_from_slice(&reply);
@@ -286,11 +286,11 @@ impl ComponentLink {
                     open.online = Some(now.mono);
                     self.connects += 1;
                     tracing::info!(server = self.server(), component = self.config.domain, "the link is up");
-                    return Some(LinkEvent::Up);
+                    return Some(LinkEvent::Input(Input::LinkUp));
                 }
                 Event::Closed(reason) => {
                     if self.closed(&reason, now, boundary) {
-                        return Some(LinkEvent::Down);
+                        return Some(LinkEvent::Input(Input::LinkDown));
                     }
                 }
             }

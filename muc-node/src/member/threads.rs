@@ -63,10 +63,10 @@ impl Coordinator {
                 Err(RecvTimeoutError::Disconnected) => return,
             };
             match told {
-                MemberCommand::Tell(input) => self.hear(input),
+                MemberCommand::Tell(input) => self.handle(input),
                 MemberCommand::Moved(shards, moved) => {
                     drop(self.news.send(MemberEvent::Moved(moved)));
-                    self.hear(Input::Moved(shards));
+                    self.handle(Input::Moved(shards));
                 }
                 MemberCommand::HandedOver(moved) => {
                     drop(self.news.send(MemberEvent::HandedOver(moved)));
@@ -77,14 +77,14 @@ impl Coordinator {
                 MemberCommand::HandOver(undelivered) if !leaving => {
                     leaving = true;
                     let assign = self.member.handover(clock::boot());
-                    self.hear(Input::Leaving);
+                    self.handle(Input::Leaving);
                     drop(self.job.send(Job::HandOver(assign, undelivered)));
                 }
                 MemberCommand::HandOver(_) => {}
                 // Nothing was handed over: it belongs to nobody then, and whoever sees that first takes it.
                 MemberCommand::Stop => {
                     leaving = true;
-                    self.hear(Input::Leaving);
+                    self.handle(Input::Leaving);
                     drop(self.job.send(Job::Goodbye));
                 }
             }
@@ -101,7 +101,7 @@ impl Coordinator {
         }
     }
 
-    fn hear(&mut self, input: Input) {
+    fn handle(&mut self, input: Input) {
         self.member.handle(input, clock::boot());
     }
 

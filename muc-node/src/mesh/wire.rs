@@ -2,11 +2,11 @@
 //!
 //! Whoever has a session has proved that he is one of our own nodes, so nothing here protects from malice. What is
 //! checked is what would otherwise end this process or go wrong far away: that nothing is missing, that numbers are in
-//! their range, that JIDs are JIDs. The content of a stanza
-//! is parsed, under the limits of whatever may be sent: rooms find their way in it by an index that only the parser
-//! makes.
+//! their range, that JIDs are JIDs.
 
 mod objects;
+
+use std::sync::Arc;
 
 use bytes::Bytes;
 use jid::Jid;
@@ -49,7 +49,19 @@ pub fn encode(frame: &Frame) -> proto::Frame {
             What::Stanza(proto::Stanza { n: *n, shard: shard.0, epoch: epoch.0, ..stanza_message(stanza) })
         }
         Frame::Handled(n, answer) => What::Handled(proto::Handled { n: n.clone(), answer: answer.clone() }),
-        Frame::Shards(entries) => What::Shards(proto::Shards { entries: entries.iter().map(entry_message).collect() }),
+        Frame::Shards(entries) => {
+            What::Shards(proto::Shards { entries: entries.iter().map(entry_message).collect(), sizes: None })
+        }
+        Frame::Sizes(sizes) => {
+            let rooms = sizes.iter().map(|(room, sessions)| proto::room_sizes::Room {
+                jid: room.to_string(),
+                sessions: u32::try_from(*sessions).unwrap_or(u32::MAX),
+            });
+            What::Shards(proto::Shards {
+                entries: Vec::new(),
+                sizes: Some(proto::RoomSizes { rooms: rooms.collect() }),
+            })
+        }
         Frame::Pong(stanza) => What::Pong(stanza_message(stanza)),
         Frame::Service(stanza) => What::Service(stanza_message(stanza)),
         Frame::StreamLost { remote, clean } => {
@@ -78,9 +90,13 @@ pub fn decode(frame: proto::Frame) -> Result<Frame, Malformed> {
             n: message.n,
             shard: shard(message.shard)?,
             epoch: Epoch(message.epoch),
-            stanza: Box::new(stanza(message)?),
+            stanza: Arc::new(stanza(message)?),
         },
         What::Handled(handled) => Frame::Handled(handled.n, handled.answer),
+        What::Shards(proto::Shards { sizes: Some(sizes), .. }) => {
+            let rooms = sizes.rooms.iter().map(|room| Ok((address(&room.jid)?.into_bare(), room.sessions as usize)));
+            Frame::Sizes(rooms.collect::<Result<_, Malformed>>()?)
+        }
         What::Shards(shards) => Frame::Shards(shards.entries.into_iter().map(entry).collect::<Result<_, Malformed>>()?),
         What::Pong(message) => Frame::Pong(Box::new(stanza(message)?)),
         What::Service(message) => Frame::Service(Box::new(stanza(message)?)),
@@ -111,8 +127,8 @@ fn owner(bytes: Option<Bytes>) -> Result<Option<Incarnation>, Malformed> {
 fn stanza_message(stanza: &Stanza) -> proto::Stanza {
     use proto::stanza::Kind as K;
     let Stanza { head: Head { kind, from, to, id, type_, lang }, content, .. } = stanza;
-    let jid = |jid: &Option<Jid>| jid.as_ref().map(Jid::to_string);
-    let text = |text: &Option<Box<str>>| text.as_ref().map(ToString::to_string);
+    let jid = |jid: &Option<Jid>| jid.as_ref().map(|jid| jid.as_str().to_owned());
+    let text = |text: &Option<Box<str>>| text.as_deref().map(str::to_owned);
     let kind = match kind {
         Kind::Message => K::Message,
         Kind::Presence => K::Presence,
@@ -147,6 +163,7 @@ fn stanza(message: proto::Stanza) -> Result<Stanza, Malformed> {
         type_: message.r#type.map(Into::into),
         lang: message.lang.map(Into::into),
     };
-    let content = Content::parse(&message.content).map_err(|e| Malformed(format!("the content of a stanza: {e}")))?;
+    let content = Content::from_canonical(&message.content)
+        .ok_or_else(|| Malformed("the content of a stanza is not whole elements".to_owned()))?;
     Ok(Stanza::new(head, content))
 }

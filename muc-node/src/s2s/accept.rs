@@ -13,8 +13,8 @@ use warren_model::Proof;
 use warren_stream::incoming::{Event, Incoming, Verdict};
 use warren_tls::{Boxed, ConnectionLimit};
 
-use super::dial::{prepare, verify};
-use super::{Arrival, Shared, StreamEvent};
+use super::dial::{prepare, send, verify};
+use super::{Arrival, BATCH, Shared, StreamEvent};
 use crate::entropy;
 
 /// Connections at once on which no domain has proved itself yet.
@@ -54,7 +54,8 @@ pub(super) async fn listen(listener: std::net::TcpListener, shared: Arc<Shared>)
                             connection.serve(true).await.then_some(connection)
                         };
                         let proving = tokio::select! {
-                            connection = timeout(HANDSHAKE, proving) => connection,
+                            // For those to whom no stream error can be written, as within the handshake of TLS.
+                            connection = timeout(HANDSHAKE + ENDING, proving) => connection,
                             () = ended(&ending, Duration::ZERO) => return,
                         };
                         if let Ok(Some(connection)) = proving {
@@ -95,6 +96,8 @@ struct Connection {
     ending: watch::Receiver<bool>,
     /// Domains that are being asked whether a key is theirs.
     questions: JoinSet<(Box<str>, Verdict)>,
+    /// Read, and not handed to the loop yet.
+    arrived: Vec<Arrival>,
     /// The other side has ended the stream in order.
     clean: bool,
 }
@@ -117,7 +120,8 @@ impl Connection {
         let stream = Incoming::new(&shared.domain, policy, shared.limits, secrets, tls, entropy::bytes().ok()?);
         let ending = shared.ending.clone();
         let questions = JoinSet::new();
-        let mut connection = Self { shared, io: Box::pin(socket), stream, ending, questions, clean: false };
+        let mut connection =
+            Self { shared, io: Box::pin(socket), stream, ending, questions, arrived: Vec::new(), clean: false };
         if tls && first == [TLS] {
             connection.secure().await?;
         }
@@ -138,6 +142,7 @@ impl Connection {
     async fn serve(&mut self, until_proved: bool) -> bool {
         let mut read = vec![0; if until_proved { 2 << 10 } else { 16 << 10 }];
         let mut ended = false;
+        let mut too_late = std::pin::pin!(sleep(HANDSHAKE));
         let mut secrets = self.shared.secrets.clone();
         let mut look = interval(LOOK);
         look.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -148,6 +153,9 @@ impl Connection {
                 if !self.act(event).await {
                     return false;
                 }
+            }
+            if !self.hand_over().await {
+                return false;
             }
             if until_proved && self.stream.is_proved() {
                 return true;
@@ -172,18 +180,31 @@ impl Connection {
                     drop(timeout(HANDLED, handled).await);
                     self.stream.close();
                 }
+                () = &mut too_late, if until_proved => {
+                    self.questions = JoinSet::new();
+                    self.stream.time_out();
+                }
                 Ok(()) = secrets.changed() => self.stream.renew(secrets.borrow_and_update().clone()),
                 _ = look.tick(), if self.stream.is_behind() => self.stream.acknowledge(),
             }
         }
     }
 
+    /// False: the loop is gone.
+    async fn hand_over(&mut self) -> bool {
+        self.arrived.is_empty() || self.shared.stanzas.send(std::mem::take(&mut self.arrived)).await.is_ok()
+    }
+
     /// False: the connection is over.
     async fn act(&mut self, event: Event) -> bool {
+        let gathers = matches!(event, Event::Stanza(_) | Event::Refused { .. }) && self.arrived.len() < BATCH;
+        if !gathers && !self.hand_over().await {
+            return false;
+        }
         match event {
             // Without the loop nothing is handled any more, whatever our acknowledgements say.
             Event::Send(_) if self.shared.stanzas.is_closed() => false,
-            Event::Send(bytes) => self.io.write_all(&bytes).await.is_ok(),
+            Event::Send(bytes) => send(&mut self.io, &bytes).await.is_ok(),
             Event::StartTls => self.secure().await.is_some(),
             Event::Verify { from, stream, key } => {
                 let peer = self.shared.peers.get(&from);
@@ -203,9 +224,13 @@ impl Connection {
                 }
                 true
             }
-            Event::Stanza(stanza) => self.shared.stanzas.send(Arrival::Stanza(stanza)).await.is_ok(),
+            Event::Stanza(stanza) => {
+                self.arrived.push(Arrival::Stanza(stanza));
+                true
+            }
             Event::Refused { why, reply } => {
-                self.shared.stanzas.send(Arrival::Refused(why.name(), reply)).await.is_ok()
+                self.arrived.push(Arrival::Refused(why.name(), reply));
+                true
             }
             Event::Closed(reason) => {
                 self.clean = reason.name() == "by-peer";

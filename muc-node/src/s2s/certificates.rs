@@ -8,7 +8,6 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
-use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::crypto::{
     CryptoProvider, WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls12_signature, verify_tls13_signature,
@@ -25,6 +24,7 @@ use warren_stream::dialback::ascii;
 use warren_stream::incoming::Certificate;
 use warren_tls::{Boxed, Files, Identity, Reloading};
 
+use super::identity::is_for;
 use super::peers::Peers;
 
 /// The application protocol of direct TLS (XEP-0368).
@@ -35,7 +35,7 @@ pub(super) struct Tls {
     client: Arc<ClientConfig>,
     /// `None`: we have no certificate.
     server: Option<Arc<ServerConfig>>,
-    judge: Arc<WebPkiServerVerifier>,
+    roots: RootCertStore,
 }
 
 /// Our certificate, and who judges those of others.
@@ -56,14 +56,14 @@ impl Certificates {
                 .with_client_cert_verifier(Arc::new(Unjudged(algorithms())))
                 .with_single_cert(chain, key)
                 .map_err(io::Error::other)?;
-            Ok(Tls { client: Arc::new(client), server: Some(Arc::new(server)), judge: judge(roots)? })
+            Ok(Tls { client: Arc::new(client), server: Some(Arc::new(server)), roots })
         })?))
     }
 
     /// There is none of our own.
     pub fn none(ca: &Path) -> io::Result<Self> {
         let client = Arc::new(client()?.with_no_client_auth());
-        Ok(Self::None(Arc::new(Tls { client, server: None, judge: judge(warren_tls::roots(&std::fs::read(ca)?)?)? })))
+        Ok(Self::None(Arc::new(Tls { client, server: None, roots: warren_tls::roots(&std::fs::read(ca)?)? })))
     }
 
     /// Whether there is one to show.
@@ -92,7 +92,7 @@ impl Certificates {
         }
         let name = ServerName::try_from(ascii(domain)).map_err(io::Error::other)?;
         let io = TlsConnector::from(client).connect(name, io).await?;
-        let is_good = is_good(&tls.judge, io.get_ref().1.peer_certificates().unwrap_or_default(), domain, peer);
+        let is_good = is_good(&tls.roots, io.get_ref().1.peer_certificates().unwrap_or_default(), domain, peer);
         Ok((Box::pin(io), is_good))
     }
 
@@ -102,16 +102,12 @@ impl Certificates {
         let server = tls.server.clone().ok_or_else(|| io::Error::other("there is no certificate"))?;
         let io = TlsAcceptor::from(server).accept(io).await?;
         let chain: Vec<_> = io.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-        let judge = tls.judge.clone();
-        Ok((Box::pin(io), Box::new(move |domain| is_good(&judge, &chain, domain, &peers.get(domain)))))
+        Ok((Box::pin(io), Box::new(move |domain| is_good(&tls.roots, &chain, domain, &peers.get(domain)))))
     }
 }
 
-/// Certificates between a server's own and its authority. More would only be there to be checked.
-const CHAIN: usize = 8;
-
 /// Whether a certificate is good for a domain. `peer`: what its FederationPeer asks for.
-fn is_good(judge: &WebPkiServerVerifier, chain: &[CertificateDer<'_>], domain: &str, peer: &PeerStreams) -> bool {
+fn is_good(roots: &RootCertStore, chain: &[CertificateDer<'_>], domain: &str, peer: &PeerStreams) -> bool {
     if peer.proof == Proof::Dialback {
         return false;
     }
@@ -119,13 +115,13 @@ fn is_good(judge: &WebPkiServerVerifier, chain: &[CertificateDer<'_>], domain: &
         return chain.first().and_then(key_digest).is_some_and(|key| peer.keys.contains(&*key));
     }
     if peer.authorities.is_empty() {
-        return is_for(judge, chain, domain);
+        return is_for(roots, chain, domain);
     }
-    let own = warren_tls::roots(peer.authorities.as_bytes()).and_then(self::judge);
+    let own = warren_tls::roots(peer.authorities.as_bytes());
     own.inspect_err(
         |error| tracing::warn!(domain, %error, "spec.auth.caBundleRef of its FederationPeer cannot be used"),
     )
-    .is_ok_and(|judge| is_for(&judge, chain, domain))
+    .is_ok_and(|roots| is_for(&roots, chain, domain))
 }
 
 /// SHA-256 of the public key, as in HPKP and DANE.
@@ -134,23 +130,12 @@ fn key_digest(certificate: &CertificateDer<'_>) -> Option<String> {
     Some(HEXLOWER.encode(&Sha256::digest(key)))
 }
 
-fn is_for(judge: &WebPkiServerVerifier, chain: &[CertificateDer<'_>], domain: &str) -> bool {
-    let (Some((own, others)), Ok(name)) = (chain.split_first(), ServerName::try_from(ascii(domain))) else {
-        return false;
-    };
-    others.len() <= CHAIN && judge.verify_server_cert(own, others, &name, &[], UnixTime::now()).is_ok()
-}
-
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(aws_lc_rs::default_provider())
 }
 
-fn algorithms() -> WebPkiSupportedAlgorithms {
+pub(super) fn algorithms() -> WebPkiSupportedAlgorithms {
     provider().signature_verification_algorithms
-}
-
-fn judge(roots: RootCertStore) -> io::Result<Arc<WebPkiServerVerifier>> {
-    WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build().map_err(io::Error::other)
 }
 
 fn client()
@@ -246,16 +231,16 @@ mod tests {
 
     use super::*;
 
+    fn certificates(ca: &Ca, name: &str) -> Certificates {
+        let pem = ca.issue(&[name]).unwrap();
+        Certificates::read(&pem.with_extension("crt"), &pem.with_extension("key"), &ca.path()).unwrap()
+    }
+
     #[tokio::test]
     async fn certificates_name_domains_in_ascii() {
         let dir = tempfile::tempdir().unwrap();
         let ca = Ca::new(dir.path()).unwrap();
-        let certificates = |name: &str| {
-            ca.issue(&[name]).unwrap();
-            let file = |ending| dir.path().join(format!("{name}.{ending}"));
-            Certificates::read(&file("crt"), &file("key"), &ca.path()).unwrap()
-        };
-        let (ours, theirs) = (certificates("rooms.lit"), certificates("xn--mnchen-3ya.lit"));
+        let (ours, theirs) = (certificates(&ca, "rooms.lit"), certificates(&ca, "xn--mnchen-3ya.lit"));
         let (peer, (_site, peers)) = (PeerStreams::default(), Peers::new(Arc::default()));
 
         let (a, b) = tokio::io::duplex(64 << 10);
@@ -272,14 +257,49 @@ mod tests {
         assert!(connected.unwrap().1 && good_for("münchen.lit") && !good_for("munchen.lit"));
     }
 
+    #[tokio::test]
+    async fn the_end_of_a_burst_reaches_a_server_that_reads_slowly() {
+        use tokio::io::AsyncReadExt;
+        let dir = tempfile::tempdir().unwrap();
+        let both = certificates(&Ca::new(dir.path()).unwrap(), "rooms.lit");
+        let (peer, (_site, peers)) = (PeerStreams::default(), Peers::new(Arc::default()));
+        let (a, b) = tokio::io::duplex(8 << 10);
+        let (ours, theirs) =
+            tokio::join!(both.connect(("rooms.lit", &peer), Box::pin(a), false), both.accept(Box::pin(b), peers));
+        let (mut ours, mut theirs) = (ours.unwrap().0, theirs.unwrap().0);
+        let (burst, mut read) = (vec![b'x'; 32 << 10], vec![0; 32 << 10]);
+        let reading = tokio::time::timeout(std::time::Duration::from_secs(5), theirs.read_exact(&mut read));
+        let (sent, all) = tokio::join!(crate::s2s::dial::send(&mut ours, &burst), reading);
+        assert!(sent.is_ok() && all.is_ok() && read == burst);
+    }
+
+    #[tokio::test]
+    async fn a_federation_peer_says_which_certificates_are_good() {
+        let dir = tempfile::tempdir().unwrap();
+        let [public, private] = ["public", "private"].map(|name| Ca::new(&dir.path().join(name)).unwrap());
+        let ours = certificates(&public, "rooms.lit");
+        let bundle = PeerStreams { authorities: private.pem().to_owned(), ..PeerStreams::default() };
+        let dialback = PeerStreams { proof: Proof::Dialback, ..PeerStreams::default() };
+        for (peer, ca, name, good) in [
+            (&PeerStreams::default(), &private, "ship.lit", false),
+            (&bundle, &private, "ship.lit", true),
+            (&bundle, &private, "other.lit", false),
+            (&bundle, &public, "ship.lit", false),
+            (&dialback, &public, "ship.lit", false),
+        ] {
+            let (theirs, (a, b)) = (certificates(ca, name), tokio::io::duplex(64 << 10));
+            let accept = theirs.accept(Box::pin(b), Peers::new(Arc::default()).1);
+            let (connected, _) = tokio::join!(ours.connect(("ship.lit", peer), Box::pin(a), false), accept);
+            assert_eq!(connected.unwrap().1, good, "{name} of {}: {peer:?}", ca.path().display());
+        }
+    }
+
     /// What comes so may come again (RFC 8446 section 8).
     #[test]
     fn early_data_is_not_taken() {
         let dir = tempfile::tempdir().unwrap();
         let ca = Ca::new(dir.path()).unwrap();
-        ca.issue(&["rooms.lit"]).unwrap();
-        let file = |ending| dir.path().join(format!("rooms.lit.{ending}"));
-        let certificates = Certificates::read(&file("crt"), &file("key"), &ca.path()).unwrap();
+        let certificates = certificates(&ca, "rooms.lit");
         assert_eq!(certificates.get().server.as_ref().unwrap().max_early_data_size, 0);
     }
 }

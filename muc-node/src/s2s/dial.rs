@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use rustix::net::sockopt::set_tcp_user_timeout;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
@@ -17,10 +17,10 @@ use warren_stream::CloseReason;
 use warren_stream::incoming::Verdict;
 use warren_stream::outgoing::{Event, Outgoing, Purpose};
 use warren_tls::Boxed;
-use warren_xmpp::{Limits, stanzas};
+use warren_xmpp::{Limits, elements};
 
 use super::accept::ended;
-use super::outgoing::SMALLEST_LIMIT;
+use super::outgoing::{Buffer, SMALLEST_LIMIT};
 use super::resolve::Target;
 use super::{Shared, StreamEvent};
 
@@ -43,7 +43,7 @@ const PARTING: Duration = Duration::from_secs(2);
 
 /// Opens a stream to a domain and writes what the loop gives, until one of the two ends it. `largest`: longer stanzas are left
 /// out.
-pub(super) async fn speak(shared: Arc<Shared>, domain: Box<str>, buffers: mpsc::Receiver<Vec<u8>>, largest: usize) {
+pub(super) async fn run(shared: Arc<Shared>, domain: Box<str>, buffers: mpsc::Receiver<Buffer>, largest: usize) {
     let news = match open(&shared, &domain, Purpose::Stanzas).await {
         Ok((io, stream, _)) => {
             drop(shared.news.send(StreamEvent::Online(domain.clone())));
@@ -51,7 +51,7 @@ pub(super) async fn speak(shared: Arc<Shared>, domain: Box<str>, buffers: mpsc::
             if largest < Limits::LARGEST {
                 tracing::info!(domain, bytes = largest, "longer stanzas are left out for this server");
             }
-            let reason = write(&shared, io, stream, buffers, largest).await;
+            let reason = write(&shared, &domain, io, stream, buffers, largest).await;
             tracing::debug!(domain, %reason, "a stream to another server has ended");
             StreamEvent::Ended(domain, reason)
         }
@@ -63,9 +63,10 @@ pub(super) async fn speak(shared: Arc<Shared>, domain: Box<str>, buffers: mpsc::
 /// Returns why the stream has ended.
 async fn write(
     shared: &Shared,
+    domain: &str,
     io: Boxed,
     mut stream: Outgoing,
-    mut buffers: mpsc::Receiver<Vec<u8>>,
+    mut buffers: mpsc::Receiver<Buffer>,
     largest: usize,
 ) -> CloseReason {
     let (mut reader, mut writer) = tokio::io::split(io);
@@ -74,11 +75,12 @@ async fn write(
     loop {
         tokio::select! {
             buffer = buffers.recv() => match buffer {
-                Some(mut buffer) => {
+                Some((mut buffer, write)) => {
                     if buffer.len() > largest {
-                        buffer = stanzas(&buffer).filter(|stanza| stanza.len() <= largest).collect::<Vec<_>>().concat();
+                        buffer = elements(&buffer).filter(|stanza| stanza.len() <= largest).collect::<Vec<_>>().concat();
                     }
-                    let Ok(Ok(())) = timeout(SLOW, writer.write_all(&buffer)).await else { return CloseReason::Lost };
+                    stream.send(&mut buffer, write);
+                    let Ok(Ok(())) = timeout(SLOW, send(&mut writer, &buffer)).await else { return CloseReason::Lost };
                     if shared.awaited.swap(false, Ordering::SeqCst) {
                         drop(shared.news.send(StreamEvent::Written));
                     }
@@ -94,7 +96,13 @@ async fn write(
         }
         while let Some(event) = stream.poll() {
             match event {
-                Event::Send(bytes) => drop(timeout(PARTING, writer.write_all(&bytes)).await),
+                Event::Send(bytes) => {
+                    let limit = if stream.is_closed() { PARTING } else { SLOW };
+                    if !matches!(timeout(limit, send(&mut writer, &bytes)).await, Ok(Ok(()))) && !stream.is_closed() {
+                        return CloseReason::Lost;
+                    }
+                }
+                Event::Acknowledged(write) => drop(shared.news.send(StreamEvent::Acknowledged(domain.into(), write))),
                 Event::Closed(reason) => {
                     drop(timeout(PARTING, writer.shutdown()).await);
                     return reason;
@@ -103,6 +111,12 @@ async fn write(
             }
         }
     }
+}
+
+/// TLS keeps what a full socket does not take until the next write, unless it is flushed.
+pub(super) async fn send(io: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+    io.write_all(bytes).await?;
+    io.flush().await
 }
 
 /// Asks a domain whether it has made a dialback key for a stream to us.
@@ -182,6 +196,7 @@ async fn connect(
                     }
                     Event::Online => return Ok((io, stream, true)),
                     Event::Verified(valid) => return Ok((io, stream, valid)),
+                    Event::Acknowledged(_) => {}
                     Event::Closed(reason) => bail!("{reason}"),
                 }
             }

@@ -35,6 +35,9 @@ pub(super) const SMALLEST_LIMIT: usize = 10_000;
 const LIMITED: usize = 1000;
 const LIMITED_FOR: Duration = Duration::from_hours(24);
 
+/// Whole stanzas, and the number of the write if the server is to acknowledge it.
+pub(super) type Buffer = (Vec<u8>, Option<u64>);
+
 /// All of them.
 pub(super) struct Outgoing {
     streams: BTreeMap<Box<str>, Stream>,
@@ -55,11 +58,11 @@ struct Stream {
 
 enum State {
     Connecting {
-        buffers: mpsc::Sender<Vec<u8>>,
+        buffers: mpsc::Sender<Buffer>,
         since: Duration,
     },
     Online {
-        buffers: mpsc::Sender<Vec<u8>>,
+        buffers: mpsc::Sender<Buffer>,
         since: Duration,
         /// When something was last written.
         used: Duration,
@@ -173,7 +176,7 @@ impl Outgoing {
                         }
                         (*used, *most) = (now.mono, buffer.len().max(*most));
                         written += buffer.len();
-                        place.send(buffer);
+                        place.send((buffer, node.egress().wants_acknowledgement(&domain)));
                     }
                 }
                 Some(State::Connecting { .. } | State::Ending) => {}
@@ -182,7 +185,7 @@ impl Outgoing {
                 _ => match self.connect(&domain, places, now.mono) {
                     Some(buffers) => {
                         let largest = self.largest(&domain, now.mono);
-                        drop(runtime.spawn(dial::speak(shared.clone(), domain, buffers, largest)));
+                        drop(runtime.spawn(dial::run(shared.clone(), domain, buffers, largest)));
                     }
                     // Nor for those behind it, who may have fewer places: they need not be counted for each.
                     None => full = true,
@@ -200,7 +203,7 @@ impl Outgoing {
     }
 
     /// Takes a place, if one of so many is free. Returns what is to be written.
-    fn connect(&mut self, domain: &str, places: usize, now: Duration) -> Option<mpsc::Receiver<Vec<u8>>> {
+    fn connect(&mut self, domain: &str, places: usize, now: Duration) -> Option<mpsc::Receiver<Buffer>> {
         let connecting =
             self.streams.values().filter(|stream| matches!(stream.state, State::Connecting { .. })).count();
         if connecting >= places {

@@ -56,9 +56,7 @@ impl Resolver {
         if found && servers.is_empty() {
             bail!("its DNS records say that it has no server");
         }
-        // Of equal priority the heavier one comes first more often (RFC 2782).
-        let seed = crate::entropy::bytes::<8>().map_or(0, u64::from_be_bytes);
-        servers.sort_by_cached_key(|(record, _)| (record.priority, lot(record, seed)));
+        servers.sort_by_cached_key(|(record, _)| rank(record));
         if servers.is_empty() {
             let name = format!("{domain}.").parse().context("it is no DNS name")?;
             servers.push((SRV::new(0, 0, PORT, name), false));
@@ -93,19 +91,19 @@ impl Resolver {
     }
 }
 
-/// Small for heavy records, mostly.
-fn lot(record: &SRV, seed: u64) -> u64 {
-    let mut mixed = seed ^ (u64::from(record.port) << 32);
-    for byte in record.target.to_ascii().bytes() {
-        mixed = (mixed ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-    }
-    (mixed >> 16) / (u64::from(record.weight) + 1)
+/// Sorts by priority, and within one puts a record first as often as its share of the weights says (RFC 2782): each draws a
+/// waiting time whose rate is its weight.
+fn rank(record: &SRV) -> (u16, u64) {
+    let random = crate::entropy::bytes().map_or(0, u32::from_be_bytes);
+    let time = (f64::from(u32::MAX) / f64::from(random)).ln() / f64::from(record.weight).max(0.01);
+    // Positive floats are ordered as their bits are.
+    (record.priority, time.to_bits())
 }
 
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
-    use std::net::Ipv4Addr;
+    use std::net::{Ipv4Addr, Ipv6Addr};
 
     use warren_testkit::peers::Dns;
 
@@ -141,5 +139,26 @@ mod tests {
         assert_eq!(targets(&dns, "münchen.lit").await, Ok([(PORT, false)].into()));
         dns.srv("xmpp-server", "münchen.lit", 77).await.unwrap();
         assert_eq!(targets(&dns, "münchen.lit").await, Ok([(77, false)].into()));
+    }
+
+    #[test]
+    fn servers_are_tried_by_priority_and_in_proportion_to_their_weights() {
+        let rank_of = |priority, weight| rank(&SRV::new(priority, weight, PORT, "a.lit.".parse().unwrap()));
+        assert!((0..1000).all(|_| rank_of(1, 0) < rank_of(2, 100)));
+        for (weights, share) in [((75, 25), 7500), ((3, 1), 7500), ((0, 0), 5000), ((0, 10), 0)] {
+            let first = (0..10_000).filter(|_| rank_of(0, weights.0) < rank_of(0, weights.1)).count();
+            assert!(first.abs_diff(share) < 300, "{weights:?}: first {first} times of 10,000");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_server_is_tried_at_its_addresses_of_both_families() {
+        let dns = Dns::start().await.unwrap();
+        let both = [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()];
+        for address in both {
+            dns.address("denmark.lit", address).await.unwrap();
+        }
+        let targets = Resolver::new(Some(dns.addr())).unwrap().targets("denmark.lit").await.unwrap();
+        assert_eq!(targets.iter().map(|target| target.addr.ip()).collect::<BTreeSet<_>>(), both.into());
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, PATIENCE, ROOM, SECRET, Site, groupchat, run};
+use crate::common::{ALICE, ROOM, SECRET, Site, TIMEOUT, groupchat, run};
 
 fn golden(name: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/node/golden").join(name);
@@ -84,14 +84,14 @@ async fn log_says_where_it_begins() {
     let yaml = std::fs::read_to_string(site.manifests().join("site.yaml")).unwrap();
     site.declare("site.yaml", &yaml.replace("  affiliations:", "  archive: {maxMessages: 5}\n  affiliations:"));
     let node = site.serve();
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
-    link.join(ALICE, &format!("{ROOM}/Alice"), PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
     for n in 0..20 {
         link.send(groupchat(ALICE, ROOM, &format!("m{n}"), "tea")).await.unwrap();
     }
-    link.expect("the last one", PATIENCE, |s| s.attr("id") == Some("m19")).await.unwrap();
+    link.expect("the last one", TIMEOUT, |s| s.attr("id") == Some("m19")).await.unwrap();
     // Who is still to be sent something keeps it; her server has everything when it answers the ping behind it.
-    let until = Instant::now() + 2 * PATIENCE;
+    let until = Instant::now() + 2 * TIMEOUT;
     loop {
         tokio::time::sleep(Duration::from_millis(300)).await;
         let said = run(&["log", ROOM, "--store", &site.store()], here()).await;
@@ -110,11 +110,11 @@ async fn log_prints_what_a_room_knows() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&acceptor);
     let node = site.serve();
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
-    link.join(ALICE, &format!("{ROOM}/Alice"), PATIENCE).await.unwrap();
-    link.join(ALICE, "den@rooms.wonderland.lit/Alice", PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
+    link.join(ALICE, "den@rooms.wonderland.lit/Alice", TIMEOUT).await.unwrap();
     link.send(groupchat(ALICE, ROOM, "m1", "one\nline")).await.unwrap();
-    let shown = link.expect("reflection", PATIENCE, |s| s.attr("id") == Some("m1")).await.unwrap();
+    let shown = link.expect("reflection", TIMEOUT, |s| s.attr("id") == Some("m1")).await.unwrap();
     let sid = shown.get_child("stanza-id", "urn:xmpp:sid:0").expect("a stanza-id").attr("id").unwrap().to_owned();
 
     // The node runs: reading needs no lock.

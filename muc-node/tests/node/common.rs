@@ -4,23 +4,24 @@ use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
-use tokio::process::{Child, Command};
+use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 use warren_model::ServiceLimits;
 use warren_testkit::acceptor::Acceptor;
+use warren_testkit::node::{binary, program};
+use warren_testkit::peers::Child;
 
 pub const SECRET: &str = "tea";
 pub const ROOM: &str = "lobby@rooms.wonderland.lit";
 pub const ALICE: &str = "alice@wonderland.lit/phone";
 pub const BOB: &str = "bob@wonderland.lit/laptop";
 /// Long enough for a machine that is busy with other tests.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What a node runs on.
 pub struct Site {
@@ -116,53 +117,30 @@ spec:
     )
 }
 
-/// The node under test.
-fn binary() -> PathBuf {
-    std::env::var_os("WARREN_NODE").map_or_else(|| env!("CARGO_BIN_EXE_muc-node").into(), PathBuf::from)
-}
-
 /// A running node.
 pub struct Node {
     child: Child,
-    log: Arc<Mutex<Vec<String>>>,
 }
 
 impl Node {
     pub fn start(args: &[String]) -> Self {
-        let mut child = Command::new(binary())
-            .args(args)
-            .env_clear()
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .unwrap();
-        let log = Arc::new(Mutex::new(Vec::new()));
-        let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
-        let into = log.clone();
-        tokio::spawn(async move {
-            while let Ok(Some(line)) = lines.next_line().await {
-                into.lock().unwrap().push(line);
-            }
-        });
-        Self { child, log }
+        Self { child: Child::start(program("muc-node", args).unwrap()).unwrap() }
     }
 
     pub fn log(&self) -> String {
-        self.log.lock().unwrap().join("\n")
+        self.child.log()
     }
 
     pub fn pid(&self) -> u32 {
-        self.child.id().expect("it runs")
+        self.child.pid().expect("it runs")
     }
 
     /// Waits for a line of the log that holds `text`, and gives it.
     pub async fn said(&self, text: &str) -> String {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
-            if let Some(line) = self.log.lock().unwrap().iter().find(|line| line.contains(text)) {
-                return line.clone();
+            if let Some(line) = self.child.line_with(text) {
+                return line;
             }
             assert!(Instant::now() < until, "it never says {text:?}:\n{}", self.log());
             sleep(Duration::from_millis(5)).await;
@@ -177,13 +155,11 @@ impl Node {
     }
 
     pub fn signal(&self, name: &str) {
-        let pid = self.pid().to_string();
-        assert!(std::process::Command::new("kill").args([name, &pid]).status().unwrap().success());
+        self.child.signal(name).unwrap();
     }
 
     pub async fn ended(&mut self) -> ExitStatus {
-        let ended = timeout(PATIENCE, self.child.wait()).await;
-        let status = ended.unwrap_or_else(|_| panic!("it does not end:\n{}", self.log())).unwrap();
+        let status = self.child.wait(TIMEOUT).await.unwrap();
         // The rest of its log.
         sleep(Duration::from_millis(50)).await;
         status
@@ -195,14 +171,12 @@ impl Node {
 
     /// Resident memory in bytes.
     pub fn resident(&self) -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap();
-        let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("VmRSS");
-        line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 1024
+        self.child.resident().unwrap()
     }
 
     /// Waits until the process takes SIGTERM itself.
     pub async fn listens_to_signals(&self) {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         while Instant::now() < until {
             let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap();
             let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).expect("SigCgt");
@@ -223,22 +197,16 @@ pub struct Said {
 }
 
 pub async fn run(args: &[&str], dir: &Path) -> Said {
-    let mut command = Command::new(binary());
+    let mut command = Command::new(binary().unwrap());
     let output = command.args(args).env_clear().current_dir(dir).stdin(Stdio::null()).output();
-    let output = timeout(PATIENCE, output).await.expect("it ends").unwrap();
+    let output = timeout(TIMEOUT, output).await.expect("it ends").unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Said { code: output.status.code().unwrap_or(-1), out: text(output.stdout), err: text(output.stderr) }
 }
 
 /// Status and body of a GET.
 pub async fn get(addr: SocketAddr, path: &str) -> (u16, String) {
-    let mut socket = TcpStream::connect(addr).await.unwrap();
-    let request = format!("GET {path} HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n");
-    socket.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    socket.read_to_string(&mut answer).await.unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
-    (head.split_whitespace().nth(1).unwrap().parse().unwrap(), body.to_owned())
+    warren_testkit::node::get(addr, path).await.unwrap()
 }
 
 /// Reads until the node has ended its stream.

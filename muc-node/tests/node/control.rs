@@ -14,7 +14,7 @@ use warren_model::{
 };
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, Node, PATIENCE, ROOM, SECRET, Site, run};
+use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, run};
 
 const DOMAIN: &str = "rooms.wonderland.lit";
 
@@ -82,7 +82,7 @@ async fn everything_comes_by_calls_and_stays() {
     assert_eq!(control.list(&[]).await, Ok(vec![]));
 
     assert_eq!(control.apply(&service(DOMAIN, server, 1)).await, Ok(Answer::Done(Applied::New)));
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     assert_eq!(control.apply(&room(ROOM, 1, "Tea")).await, Ok(Answer::Done(Applied::New)));
     assert_eq!(control.apply(&room(ROOM, 1, "Tea")).await, Ok(Answer::Done(Applied::Unchanged)));
     assert_eq!(control.apply(&room(ROOM, 3, "More tea")).await, Ok(Answer::Done(Applied::Changed)));
@@ -93,8 +93,8 @@ async fn everything_comes_by_calls_and_stays() {
     // What happens in the room is reported.
     let mut watch = Box::pin(control.watch().await.unwrap());
     let mut occupied = None;
-    link.join(ALICE, &format!("{ROOM}/Alice"), PATIENCE).await.unwrap();
-    let until = Instant::now() + PATIENCE;
+    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
+    let until = Instant::now() + TIMEOUT;
     while occupied != Some(true) {
         assert!(Instant::now() < until, "nobody is reported");
         let report = watch.next().await.unwrap().unwrap();
@@ -107,20 +107,20 @@ async fn everything_comes_by_calls_and_stays() {
     }
 
     // It is stored: the next life needs nobody.
-    node.signal("-TERM");
+    node.signal("TERM");
     drop(link);
     assert!(node.ended().await.success(), "{}", node.log());
     let node = Node::start(&args(&site));
     let control = client(&node).await;
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let listed: Vec<_> = control.list(&[]).await.unwrap().into_iter().map(|(name, _, g, _)| (name.name, g.0)).collect();
     assert_eq!(listed, [(DOMAIN.to_owned(), 1), ("lobby".to_owned(), 3)]);
-    link.join("bob@wonderland.lit/laptop", &format!("{ROOM}/Bob"), PATIENCE).await.unwrap();
+    link.join("bob@wonderland.lit/laptop", &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();
 
     // Another server: the link goes there.
     let other = Acceptor::bind(SECRET).await.unwrap();
     assert_eq!(control.apply(&service(DOMAIN, other.addr().unwrap(), 2)).await, Ok(Answer::Done(Applied::Changed)));
-    other.accept(PATIENCE).await.unwrap();
+    other.accept(TIMEOUT).await.unwrap();
 
     let gone = room(ROOM, 3, "");
     assert_eq!(control.remove(&gone.name, "uid-of-another").await, Ok(false));

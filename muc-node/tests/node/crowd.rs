@@ -13,7 +13,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, Node, PATIENCE, SECRET, Site, get, groupchat, run};
+use crate::common::{ALICE, BOB, Node, SECRET, Site, TIMEOUT, get, groupchat, run};
 
 /// A node that has not been heard of for so long is taken over.
 pub const TTL: Duration = Duration::from_secs(1);
@@ -123,7 +123,7 @@ impl Crowd {
         site.declare_rooms(rooms, "");
         let url = postgres.database_url().unwrap();
         let first = serve(&site, &url, first);
-        let mut link = acceptor.accept(PATIENCE).await.unwrap();
+        let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         for (user, nick) in [(ALICE, "Alice"), (BOB, "Bob")] {
             for n in 0..rooms {
                 let seat = format!("{}/{nick}", room(n));
@@ -138,7 +138,7 @@ impl Crowd {
                         && s.attr("from").is_some_and(|from| from.starts_with(&room(n)))
                         && s.children().any(|child| child.name() == "subject")
                 };
-                link.expect(&format!("subject of {}", room(n)), PATIENCE, subject).await.unwrap();
+                link.expect(&format!("subject of {}", room(n)), TIMEOUT, subject).await.unwrap();
             }
         }
         // The rest of Bob's coming.
@@ -172,7 +172,7 @@ impl Crowd {
 
     /// Everything that was said so far has been heard.
     pub async fn all_heard(&self) {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         let said: Vec<usize> = self.record().rooms.iter().map(|room| room.said).collect();
         loop {
             let missing = self.record().missing(&said);
@@ -186,7 +186,7 @@ impl Crowd {
 
     /// Waits until one of these nodes decides for all rooms and the others are ready to; which one that is.
     pub async fn owner(&self, nodes: &[Node]) -> usize {
-        let until = Instant::now() + PATIENCE;
+        let until = Instant::now() + TIMEOUT;
         loop {
             let (mut owned, mut ready) = (Vec::new(), true);
             for node in nodes {
@@ -272,7 +272,7 @@ async fn play(acceptor: Acceptor, mut link: Link, record: Arc<Mutex<Record>>, pa
         // As a server does: until it has ended the stream too, what it has sent is taken.
         link.send("</stream:stream>").await.ok();
         drop(link);
-        link = acceptor.accept(PATIENCE).await.expect("another node takes the link");
+        link = acceptor.accept(TIMEOUT).await.expect("another node takes the link");
         record.lock().unwrap().links.push((ended, Instant::now()));
     }
 }

@@ -10,7 +10,7 @@ use warren_control::grpc::Client;
 use warren_control::{Answer, Applied};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, Node, PATIENCE, SECRET, Site, get};
+use crate::common::{ALICE, BOB, Node, SECRET, Site, TIMEOUT, get};
 use crate::control::{client, room};
 
 fn address(n: usize) -> String {
@@ -39,7 +39,7 @@ async fn in_each_room(link: &mut Link, rooms: usize, stanza: impl Fn(&str, &str)
     link.send(all).await.unwrap();
     let mut missing = 2 * rooms;
     while missing > 0 {
-        let stanza = link.recv(PATIENCE).await.unwrap().expect("the link stays");
+        let stanza = link.recv(TIMEOUT).await.unwrap().expect("the link stays");
         missing -= usize::from(String::from(&stanza).contains(heard));
     }
 }
@@ -51,7 +51,7 @@ async fn ready(site: &Site, acceptor: &Acceptor) -> (Node, Link, Duration) {
         ["serve", "--store", &store, "--admin", "127.0.0.1:0", "--control", "127.0.0.1:0", "--control-plaintext"];
     let begun = Instant::now();
     let node = Node::start(&args.map(str::to_owned));
-    let link = acceptor.accept(PATIENCE).await.unwrap();
+    let link = acceptor.accept(TIMEOUT).await.unwrap();
     let admin = node.admin().await;
     while get(admin, "/ready").await.0 != 200 {
         sleep(Duration::from_millis(5)).await;
@@ -67,7 +67,7 @@ async fn a_declared_room_costs_little_until_somebody_comes() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&acceptor);
     let node = site.serve();
-    drop(acceptor.accept(PATIENCE).await.unwrap());
+    drop(acceptor.accept(TIMEOUT).await.unwrap());
     let few = node.resident();
     node.kill().await;
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{PATIENCE, ROOM, SECRET, Site, groupchat};
+use crate::common::{ROOM, SECRET, Site, TIMEOUT, groupchat};
 
 #[tokio::test]
 async fn a_burst_into_a_large_room_arrives_whole_and_at_once() {
@@ -13,10 +13,10 @@ async fn a_burst_into_a_large_room_arrives_whole_and_at_once() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&acceptor);
     let node = site.serve();
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let user = |n: usize| format!("u{n}@wonderland.lit/r");
     for n in 0..USERS {
-        link.join(&user(n), &format!("{ROOM}/u{n}"), PATIENCE).await.unwrap();
+        link.join(&user(n), &format!("{ROOM}/u{n}"), TIMEOUT).await.unwrap();
     }
     link.inbox().take();
     let body = "x".repeat(500);
@@ -25,7 +25,7 @@ async fn a_burst_into_a_large_room_arrives_whole_and_at_once() {
     link.send(burst).await.unwrap();
     let mut last = vec![None; USERS];
     while last.iter().any(|seen| *seen != Some(MESSAGES - 1)) {
-        let stanza = link.recv(PATIENCE).await.unwrap().expect("the link stays");
+        let stanza = link.recv(TIMEOUT).await.unwrap().expect("the link stays");
         if stanza.name() != "message" {
             continue;
         }

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, Node, PATIENCE, ROOM, SECRET, Site, get, manifest};
+use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, get, manifest};
 
 const TRIES: u32 = 1000;
 const GROWTH: u64 = 8 << 20;
@@ -55,7 +55,7 @@ async fn read_until(socket: &mut TcpStream, wanted: &str) {
     let mut read = String::new();
     let mut buffer = vec![0; 16 << 10];
     while !read.contains(wanted) {
-        let n = timeout(PATIENCE, socket.read(&mut buffer)).await.unwrap_or_else(|_| panic!("no {wanted} in {read}"));
+        let n = timeout(TIMEOUT, socket.read(&mut buffer)).await.unwrap_or_else(|_| panic!("no {wanted} in {read}"));
         let n = n.unwrap_or_default();
         assert!(n > 0, "the stream has ended without {wanted}: {read}");
         read.push_str(&String::from_utf8_lossy(&buffer[..n]));
@@ -65,7 +65,7 @@ async fn read_until(socket: &mut TcpStream, wanted: &str) {
 /// Writes while the node may answer or hang up.
 async fn send(socket: &mut TcpStream, bytes: &[u8]) {
     // A node that has heard enough does not read to the end.
-    drop(timeout(PATIENCE, socket.write_all(bytes)).await.expect("the node neither reads nor ends"));
+    drop(timeout(TIMEOUT, socket.write_all(bytes)).await.expect("the node neither reads nor ends"));
 }
 
 fn check_growth(what: &str, node: &Node, before: u64, tries: u32, since: Instant) {
@@ -78,7 +78,7 @@ fn check_growth(what: &str, node: &Node, before: u64, tries: u32, since: Instant
 /// One user's stanzas on one stream.
 async fn is_skipped(what: &str, stanza: &[u8]) {
     let (acceptor, _site, node) = start().await;
-    let (mut socket, _) = acceptor.accept_socket(PATIENCE).await.unwrap();
+    let (mut socket, _) = acceptor.accept_socket(TIMEOUT).await.unwrap();
     node.said("the link is up").await;
     let (before, since, mut tries) = (node.resident(), Instant::now(), 0);
     while !enough(tries, since) {
@@ -98,10 +98,10 @@ async fn is_skipped(what: &str, stanza: &[u8]) {
 /// Ends the stream with `condition`, after the handshake and before it.
 async fn is_fatal(what: &str, bytes: &[u8], condition: &str) {
     let (acceptor, _site, node) = start().await;
-    drop(acceptor.accept_socket(PATIENCE).await.unwrap());
+    drop(acceptor.accept_socket(TIMEOUT).await.unwrap());
     let (before, since, mut tries) = (node.resident(), Instant::now(), 0);
     while !enough(tries, since) {
-        let (mut socket, _) = acceptor.accept_socket(PATIENCE).await.unwrap();
+        let (mut socket, _) = acceptor.accept_socket(TIMEOUT).await.unwrap();
         send(&mut socket, bytes).await;
         read_until(&mut socket, condition).await;
         tries += 1;
@@ -112,11 +112,11 @@ async fn is_fatal(what: &str, bytes: &[u8], condition: &str) {
 /// Before the handshake anything but a handshake ends the stream.
 async fn is_fatal_early(what: &str, bytes: &[u8]) {
     let (acceptor, _site, node) = start().await;
-    drop(acceptor.accept_socket(PATIENCE).await.unwrap());
+    drop(acceptor.accept_socket(TIMEOUT).await.unwrap());
     let (before, since, mut tries) = (node.resident(), Instant::now(), 0);
     while !enough(tries, since) {
         for header in ["", HEADER] {
-            let mut socket = acceptor.accept_raw(PATIENCE).await.unwrap();
+            let mut socket = acceptor.accept_raw(TIMEOUT).await.unwrap();
             send(&mut socket, header.as_bytes()).await;
             send(&mut socket, bytes).await;
             read_until(&mut socket, "</stream:error></stream:stream>").await;
@@ -125,7 +125,7 @@ async fn is_fatal_early(what: &str, bytes: &[u8]) {
     }
     check_growth(&format!("{what}, before the handshake"), &node, before, tries, since);
     // And it still takes a proper server.
-    acceptor.accept_socket(PATIENCE).await.unwrap();
+    acceptor.accept_socket(TIMEOUT).await.unwrap();
 }
 
 #[tokio::test]
@@ -166,7 +166,7 @@ async fn invalid_utf8() {
 #[tokio::test]
 async fn probes_are_answered_among_half_open_requests() {
     let (acceptor, _site, node) = start().await;
-    let _link = acceptor.accept_socket(PATIENCE).await.unwrap();
+    let _link = acceptor.accept_socket(TIMEOUT).await.unwrap();
     node.said("the link is up").await;
     let admin = node.admin().await;
     let before = node.resident();

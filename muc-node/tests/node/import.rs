@@ -11,7 +11,7 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::Acceptor;
 use warren_testkit::peers::{Dns, Prosody, RunDir, User, body_of};
 
-use crate::common::{ALICE, Node, PATIENCE, SECRET, Said, Site, run};
+use crate::common::{ALICE, Node, SECRET, Said, Site, TIMEOUT, run};
 
 const DOMAIN: &str = "rooms.wonderland.lit";
 const PARTY: &str = "tea.party@rooms.wonderland.lit";
@@ -19,8 +19,8 @@ const PASSWORD: &str = "secret";
 
 async fn login(prosody: &Prosody, name: &str) -> User {
     let jid = format!("{name}@wonderland.lit/here");
-    let mut user = User::login(prosody.c2s(), &jid, PASSWORD, PATIENCE).await.unwrap();
-    user.available(PATIENCE).await.unwrap();
+    let mut user = User::login(prosody.c2s(), &jid, PASSWORD, TIMEOUT).await.unwrap();
+    user.available(TIMEOUT).await.unwrap();
     user
 }
 
@@ -29,7 +29,7 @@ async fn ask(user: &mut User, to: &str, kind: &str, payload: &str) -> Element {
     let id = user.fresh_id();
     user.send(&format!("<iq type='{kind}' to='{to}' id='{id}'>{payload}</iq>")).await.unwrap();
     let answer = |s: &Element| s.name() == "iq" && s.attr("id") == Some(&id) && s.attr("from") != Some("");
-    user.expect("an answer", PATIENCE, answer).await.unwrap()
+    user.expect("an answer", TIMEOUT, answer).await.unwrap()
 }
 
 async fn done(user: &mut User, to: &str, payload: &str) {
@@ -50,7 +50,7 @@ async fn configure(user: &mut User, room: &str, fields: &[(&str, &str)]) {
 async fn says(user: &mut User, room: &str, id: &str, content: &str) -> String {
     user.send(&format!("<message type='groupchat' to='{room}' id='{id}'>{content}</message>")).await.unwrap();
     let shown = |s: &Element| s.name() == "message" && s.attr("id") == Some(id) && s.attr("type") != Some("error");
-    let shown = user.expect(id, PATIENCE, shown).await.unwrap();
+    let shown = user.expect(id, TIMEOUT, shown).await.unwrap();
     let sid = shown.get_child("stanza-id", "urn:xmpp:sid:0").and_then(|sid| sid.attr("id"));
     sid.unwrap_or_default().to_owned()
 }
@@ -78,7 +78,7 @@ async fn import(site: &Site, from: &Path, more: &[&str]) -> Said {
 /// What people have made of rooms in a real Prosody.
 async fn live_in_prosody(prosody: &Prosody) -> Vec<String> {
     let (mut alice, mut hatter) = (login(prosody, "alice").await, login(prosody, "hatter").await);
-    alice.join(PARTY, "Alice", PATIENCE).await.unwrap();
+    alice.join(PARTY, "Alice", TIMEOUT).await.unwrap();
     let settings = [
         ("muc#roomconfig_roomname", "Tea &amp; \"cake\" — ☕"),
         ("muc#roomconfig_roomdesc", "Always six o'clock"),
@@ -95,7 +95,7 @@ async fn live_in_prosody(prosody: &Prosody) -> Vec<String> {
     let ban = "<query xmlns='http://jabber.org/protocol/muc#admin'>\
                <item affiliation='outcast' jid='queen@wonderland.lit'/></query>";
     done(&mut alice, PARTY, ban).await;
-    hatter.join(PARTY, "Mad Hatter", PATIENCE).await.unwrap();
+    hatter.join(PARTY, "Mad Hatter", TIMEOUT).await.unwrap();
     let mut ids = vec![says(&mut alice, PARTY, "m1", "<body>One\nline &lt;b&gt; 'and' \\ \"more\"</body>").await];
     let reply =
         "<body>No room!</body><reply xmlns='urn:xmpp:reply:0' id='x' to='tea.party@rooms.wonderland.lit/Alice'/>";
@@ -106,12 +106,12 @@ async fn live_in_prosody(prosody: &Prosody) -> Vec<String> {
         .unwrap();
     let subject =
         |s: &Element| s.get_child("subject", "jabber:client").is_some_and(|subject| subject.text() == "Riddles");
-    alice.expect("the subject", PATIENCE, subject).await.unwrap();
+    alice.expect("the subject", TIMEOUT, subject).await.unwrap();
     ids.push(says(&mut alice, PARTY, "m3", "<body>Why is a raven like a writing-desk? 🐦</body>").await);
 
     // One that shows who is who, and one that is no more.
     for room in ["garden", "gone"].map(|name| format!("{name}@{DOMAIN}")) {
-        alice.join(&room, "Alice", PATIENCE).await.unwrap();
+        alice.join(&room, "Alice", TIMEOUT).await.unwrap();
         configure(&mut alice, &room, &[("muc#roomconfig_persistentroom", "1"), ("muc#roomconfig_whois", "anyone")])
             .await;
         says(&mut alice, &room, "g1", "<body>Roses</body>").await;
@@ -162,9 +162,9 @@ async fn rooms_of_a_real_prosody_go_on_here() {
     assert!(busy.code == 1 && busy.err.contains("a node runs on the store"), "{}", busy.err);
 
     let mut hatter = login(&prosody, "hatter").await;
-    let own = hatter.join(PARTY, "Mad Hatter", PATIENCE).await.unwrap();
+    let own = hatter.join(PARTY, "Mad Hatter", TIMEOUT).await.unwrap();
     assert!(String::from(&own).contains("affiliation='member'"), "{}", String::from(&own));
-    let subject = hatter.expect("the subject", PATIENCE, |s| s.get_child("subject", "jabber:client").is_some()).await;
+    let subject = hatter.expect("the subject", TIMEOUT, |s| s.get_child("subject", "jabber:client").is_some()).await;
     let subject = subject.unwrap();
     assert_eq!(subject.get_child("subject", "jabber:client").unwrap().text(), "Riddles");
     assert_eq!(subject.attr("from"), Some("tea.party@rooms.wonderland.lit/Mad Hatter"));
@@ -180,7 +180,7 @@ async fn rooms_of_a_real_prosody_go_on_here() {
     assert!(behind[0].1.get_child("reply", "urn:xmpp:reply:0").is_some());
 
     let mut alice = login(&prosody, "alice").await;
-    alice.join(PARTY, "Alice", PATIENCE).await.unwrap();
+    alice.join(PARTY, "Alice", TIMEOUT).await.unwrap();
     let all = archive(&mut alice, PARTY, "").await;
     let first = String::from(&all[0].1);
     assert_eq!(body_of(&all[0].1).as_deref(), Some("One\nline <b> 'and' \\ \"more\""), "{first}");
@@ -193,11 +193,11 @@ async fn rooms_of_a_real_prosody_go_on_here() {
     let roses = archive(&mut alice, &format!("garden@{DOMAIN}"), "").await;
     assert_eq!(roses.first().and_then(|(_, said)| body_of(said)).as_deref(), Some("Roses"));
     for (name, says) in [("queen", "forbidden"), ("dormouse", "registration-required")] {
-        let refused = login(&prosody, name).await.join(PARTY, name, PATIENCE).await.unwrap_err();
+        let refused = login(&prosody, name).await.join(PARTY, name, TIMEOUT).await.unwrap_err();
         assert!(format!("{refused:#}").contains(says), "{refused:#}");
     }
     says(&mut alice, PARTY, "m4", "<body>I give it up</body>").await;
-    hatter.expect("m4", PATIENCE, |s| s.attr("id") == Some("m4")).await.unwrap();
+    hatter.expect("m4", TIMEOUT, |s| s.attr("id") == Some("m4")).await.unwrap();
     node.kill().await;
     prosody.stop().await.unwrap();
 }
@@ -256,8 +256,8 @@ fn count(rows: &[Value], what: &str, value: &str) -> usize {
 /// Begins a node once, so that the store knows its service.
 async fn once(acceptor: &Acceptor, args: &[String]) {
     let mut node = Node::start(args);
-    let link = acceptor.accept(PATIENCE).await.unwrap();
-    node.signal("-TERM");
+    let link = acceptor.accept(TIMEOUT).await.unwrap();
+    node.signal("TERM");
     drop(link);
     assert!(node.ended().await.success(), "{}", node.log());
 }
@@ -318,17 +318,17 @@ async fn on_a_file() {
 
     // The room goes on with what is left.
     let node = site.serve();
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let seat = format!("hall@{DOMAIN}/Alice");
     link.send(format!("<presence from='{ALICE}' to='{seat}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"))
         .await
         .unwrap();
-    link.expect("what she said", PATIENCE, |s| body_of(s).as_deref() == Some("cake")).await.unwrap();
+    link.expect("what she said", TIMEOUT, |s| body_of(s).as_deref() == Some("cake")).await.unwrap();
     link.send(format!("<iq type='set' id='a' from='{ALICE}' to='hall@{DOMAIN}'><query xmlns='urn:xmpp:mam:2'/></iq>"))
         .await
         .unwrap();
     let stone = |s: &Element| String::from(s).contains("<retracted ");
-    let stone = String::from(&link.expect("what is left of his words", PATIENCE, stone).await.unwrap());
+    let stone = String::from(&link.expect("what is left of his words", TIMEOUT, stone).await.unwrap());
     assert!(
         stone.contains(&format!("from='hall@{DOMAIN}'")) || stone.contains(&format!("from=\"hall@{DOMAIN}\"")),
         "{stone}"
@@ -349,7 +349,7 @@ async fn on_postgresql() {
     comes_and_goes(&site, &url, &args, &acceptor).await;
 
     let node = Node::start(&args);
-    let _link = acceptor.accept(PATIENCE).await.unwrap();
+    let _link = acceptor.accept(TIMEOUT).await.unwrap();
     let busy = run(&["erase", "alice@wonderland.lit", "--yes", "--store", &url], site.dir.path()).await;
     assert!(busy.code == 1 && busy.err.contains("nodes run on this database (one)"), "{}", busy.err);
     tokio::time::sleep(Duration::from_millis(100)).await;

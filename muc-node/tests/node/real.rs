@@ -3,7 +3,7 @@
 use warren_testkit::peers::world::Site as At;
 use warren_testkit::peers::{User, World, body_of};
 
-use crate::common::{Node, PATIENCE, SECRET, Site, manifest, run};
+use crate::common::{Node, SECRET, Site, TIMEOUT, manifest, run};
 
 /// A node at one of the two servers.
 struct Rooms {
@@ -31,13 +31,13 @@ impl Rooms {
         who.send(&format!("<message type='groupchat' to='{room}' id='{body}'><body>{body}</body></message>"))
             .await
             .unwrap();
-        to.expect(body, PATIENCE, |s| body_of(s).as_deref() == Some(body)).await.unwrap();
+        to.expect(body, TIMEOUT, |s| body_of(s).as_deref() == Some(body)).await.unwrap();
     }
 
     /// A user of this server and one of the other talk, also after a kill and a restart.
     async fn serve_users_of_both(mut self, mut here: User, mut there: User) {
-        here.join(&self.room, "Here", PATIENCE).await.unwrap();
-        there.join(&self.room, "There", PATIENCE).await.unwrap();
+        here.join(&self.room, "Here", TIMEOUT).await.unwrap();
+        there.join(&self.room, "There", TIMEOUT).await.unwrap();
         self.says(&here, &mut there, "question").await;
         self.says(&there, &mut here, "answer").await;
 
@@ -46,13 +46,13 @@ impl Rooms {
         self.node.said("the link is up").await;
         let room = self.room.clone();
         let seat = |nick: &str| format!("{room}/{nick}");
-        assert_eq!(there.self_ping(&seat("There"), PATIENCE).await.unwrap().attr("type"), Some("result"));
+        assert_eq!(there.self_ping(&seat("There"), TIMEOUT).await.unwrap().attr("type"), Some("result"));
         let again = Rooms { room: self.room, node: self.node, site: self.site };
         again.says(&there, &mut here, "still-there").await;
         again.says(&here, &mut there, "still-here").await;
 
         let Rooms { mut node, site, room } = again;
-        node.signal("-TERM");
+        node.signal("TERM");
         assert!(node.ended().await.success(), "{}", node.log());
         let log = run(&["log", &room, "--store", &site.store()], site.dir.path()).await;
         let said: Vec<_> = log.out.lines().filter(|line| line.contains(" message ")).collect();

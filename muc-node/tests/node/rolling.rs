@@ -25,7 +25,7 @@ async fn all_nodes_restart_while_everybody_talks() {
         let owner = crowd.owner(&nodes).await;
         let links = crowd.record().links.len();
         let stopped = Instant::now();
-        nodes[at].signal("-TERM");
+        nodes[at].signal("TERM");
         assert!(nodes[at].ended().await.success(), "{}", nodes[at].log());
         let took = stopped.elapsed();
         warren_testkit::figure!(

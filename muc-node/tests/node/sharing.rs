@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, Node, PATIENCE, ROOM, SECRET, Site, groupchat, manifest, run};
+use crate::common::{ALICE, BOB, Node, ROOM, SECRET, Site, TIMEOUT, groupchat, manifest, run};
 
 const TTL: Duration = Duration::from_secs(1);
 
@@ -34,10 +34,14 @@ impl Sharing {
     }
 
     fn serve(&self, name: &str) -> Node {
+        self.serve_with_ttl(name, "1s")
+    }
+
+    fn serve_with_ttl(&self, name: &str, ttl: &str) -> Node {
         let mut args = self.site.args();
         let store = args.iter().position(|arg| arg == "--store").unwrap();
         args[store + 1].clone_from(&self.url);
-        args.extend(["--name", name, "--ttl", "1s", "--reconnect-max", "100ms"].map(str::to_owned));
+        args.extend(["--name", name, "--ttl", ttl, "--reconnect-max", "100ms"].map(str::to_owned));
         args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
         Node::start(&args)
     }
@@ -46,15 +50,15 @@ impl Sharing {
     async fn pair(&self) -> (Node, Node, Link) {
         let first = self.serve("first");
         let mut link = self.link().await;
-        link.join(ALICE, &format!("{ROOM}/Alice"), PATIENCE).await.unwrap();
-        link.join(BOB, &format!("{ROOM}/Bob"), PATIENCE).await.unwrap();
+        link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
+        link.join(BOB, &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();
         let second = self.serve("second");
         second.said("a session with another node").await;
         (first, second, link)
     }
 
     async fn link(&self) -> Link {
-        self.acceptor.accept(PATIENCE).await.unwrap()
+        self.acceptor.accept(TIMEOUT).await.unwrap()
     }
 
     /// Ids of the messages in the room's log, in order.
@@ -77,7 +81,7 @@ fn message<'a>(to: &'a str, id: &'a str) -> impl Fn(&Element) -> bool + 'a {
 async fn talk(link: &mut Link, id: &str) {
     link.send(groupchat(ALICE, ROOM, id, id)).await.unwrap();
     for user in [ALICE, BOB] {
-        link.expect(&format!("{id} at {user}"), PATIENCE, message(user, id)).await.unwrap();
+        link.expect(&format!("{id} at {user}"), TIMEOUT, message(user, id)).await.unwrap();
     }
 }
 
@@ -94,8 +98,8 @@ async fn another_server_is_connected_to_whichever_node_is_told() {
     let (_first, second, _link) = sharing.pair().await;
     let next = Acceptor::bind("cake").await.unwrap();
     sharing.site.declare("site.yaml", &manifest(next.addr().unwrap()).replace(SECRET, "cake"));
-    second.signal("-HUP");
-    let mut link = next.accept(PATIENCE).await.unwrap();
+    second.signal("HUP");
+    let mut link = next.accept(TIMEOUT).await.unwrap();
     talk(&mut link, "m0").await;
 }
 
@@ -107,7 +111,7 @@ async fn a_node_of_another_service_ends_and_touches_nothing() {
     let first = sharing.serve("first");
     let mut link = sharing.link().await;
     for (user, nick) in [(ALICE, "Alice"), (BOB, "Bob")] {
-        link.join(user, &format!("{ROOM}/{nick}"), PATIENCE).await.unwrap();
+        link.join(user, &format!("{ROOM}/{nick}"), TIMEOUT).await.unwrap();
     }
     let stranger = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&stranger);
@@ -142,7 +146,7 @@ async fn a_killed_node_is_taken_over_and_nobody_notices() {
         for n in 0..20 {
             link.send(groupchat(ALICE, ROOM, &format!("r{round}-{n}"), "tea")).await.unwrap();
         }
-        link.expect("reflection", PATIENCE, message(ALICE, &format!("r{round}-5"))).await.unwrap();
+        link.expect("reflection", TIMEOUT, message(ALICE, &format!("r{round}-5"))).await.unwrap();
         let killed = Instant::now();
         first.kill().await;
         let mut next = sharing.link().await;
@@ -180,6 +184,25 @@ async fn a_killed_node_is_taken_over_and_nobody_notices() {
     }
 }
 
+/// Of three nodes two must find that the third refuses. These two have no session yet when they do.
+#[tokio::test]
+async fn a_node_that_has_just_started_does_not_delay_a_take_over() {
+    let postgres = postgres().await;
+    let sharing = Sharing::on(&postgres).await;
+    let first = sharing.serve_with_ttl("first", "12s");
+    let _link = sharing.link().await;
+    let second = sharing.serve_with_ttl("second", "12s");
+    second.said("a session with another node").await;
+    second.signal("STOP");
+    first.kill().await;
+    let third = sharing.serve_with_ttl("third", "12s");
+    third.said("its address refuses").await;
+    second.signal("CONT");
+    let begin = Instant::now();
+    sharing.link().await;
+    assert!(begin.elapsed() < Duration::from_secs(8), "it took {:?}:\n{}", begin.elapsed(), second.log());
+}
+
 #[tokio::test]
 async fn a_node_that_is_stopped_hands_over_at_once() {
     let postgres = postgres().await;
@@ -187,8 +210,8 @@ async fn a_node_that_is_stopped_hands_over_at_once() {
     let (mut first, second, mut link) = sharing.pair().await;
     talk(&mut link, "m1").await;
     link.inbox().take();
-    first.signal("-TERM");
-    let ended = link.ended(PATIENCE).await.unwrap();
+    first.signal("TERM");
+    let ended = link.ended(TIMEOUT).await.unwrap();
     assert!(!ended.iter().any(|arrival| arrival.stanza.name() == "presence"), "{ended:?}");
     let stopped = Instant::now();
     assert!(first.ended().await.success(), "{}", first.log());
@@ -212,7 +235,7 @@ async fn a_frozen_node_finds_itself_replaced() {
             link.send(groupchat(ALICE, ROOM, &format!("frozen-{round}-{n}"), "tea")).await.unwrap();
         }
         sleep(Duration::from_millis(7 * round)).await;
-        first.signal("-STOP");
+        first.signal("STOP");
         let frozen = Instant::now();
         let mut next = sharing.link().await;
         println!("a frozen node: another one has the link after {:?}", frozen.elapsed());
@@ -228,7 +251,7 @@ async fn a_frozen_node_finds_itself_replaced() {
         }
         drop(link);
         sleep((2 * TTL).saturating_sub(frozen.elapsed())).await;
-        first.signal("-CONT");
+        first.signal("CONT");
         let status = first.ended().await;
         assert_eq!(status.code(), Some(1), "{}", first.log());
         assert!(first.log().contains("another node has taken over"), "{}", first.log());
@@ -257,12 +280,12 @@ async fn an_outage_of_the_database_is_a_pause() {
     link.send(format!("<iq type='get' from='{ALICE}' to='{ROOM}/Alice' id='self'><ping xmlns='urn:xmpp:ping'/></iq>"))
         .await
         .unwrap();
-    let answer = link.expect("self-ping's answer", PATIENCE, |s| s.attr("id") == Some("self")).await.unwrap();
+    let answer = link.expect("self-ping's answer", TIMEOUT, |s| s.attr("id") == Some("self")).await.unwrap();
     assert_eq!(answer.attr("type"), Some("result"), "{}", String::from(&answer));
     link.send(groupchat(ALICE, ROOM, "m2", "when it is back")).await.unwrap();
     sleep(TTL).await;
     postgres.freeze(false).unwrap();
-    link.expect("the message that waited", PATIENCE, message(BOB, "m2")).await.unwrap();
+    link.expect("the message that waited", TIMEOUT, message(BOB, "m2")).await.unwrap();
     sleep(3 * TTL).await;
     talk(&mut link, "m3").await;
     nobody_flaps(&mut link).await;

@@ -1,8 +1,7 @@
-//! Prints figures; checks nothing. Name an optimised node, for example
+//! Prints figures; checks nothing. With an optimised node:
 //!
 //! ```text
-//! cargo build --profile ci -p warren-muc-node
-//! WARREN_NODE=target/ci/muc-node cargo test -p warren-muc-node --test node -- --ignored --nocapture speed
+//! cargo test --profile ci --workspace --test node -- --ignored --nocapture speed
 //! ```
 
 use std::fmt::Write as _;
@@ -15,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{Node, PATIENCE, SECRET, Site, get};
+use crate::common::{Node, SECRET, Site, TIMEOUT, get};
 
 /// User and system time of a process.
 fn cpu(node: &Node) -> Duration {
@@ -82,7 +81,7 @@ impl Run {
         site.declare_rooms(rooms, "  config: {history: {maxMessages: 5}}\n");
         let since = Instant::now();
         let node = site.serve();
-        let (socket, _) = acceptor.accept_socket(PATIENCE * 5).await.unwrap();
+        let (socket, _) = acceptor.accept_socket(TIMEOUT * 5).await.unwrap();
         println!("{rooms} rooms: up after {:?}, {:?} CPU, {} KiB", since.elapsed(), cpu(&node), node.resident() >> 10);
         let socket = socket.into_std().unwrap();
         socket.set_nonblocking(false).unwrap();

@@ -8,18 +8,18 @@ use tokio::net::TcpListener;
 use tokio::time::sleep;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, Node, PATIENCE, ROOM, SECRET, Site, get, groupchat, run};
+use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, get, groupchat, run};
 
 /// A site on which a message was sent, so that there is something to lose.
 async fn lived() -> (Acceptor, Site) {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&acceptor);
     let mut node = site.serve();
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
-    link.join(ALICE, &format!("{ROOM}/Alice"), PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
     link.send(groupchat(ALICE, ROOM, "m1", "precious")).await.unwrap();
-    link.expect("reflection", PATIENCE, |s| s.name() == "message" && s.attr("id") == Some("m1")).await.unwrap();
-    node.signal("-TERM");
+    link.expect("reflection", TIMEOUT, |s| s.name() == "message" && s.attr("id") == Some("m1")).await.unwrap();
+    node.signal("TERM");
     drop(link);
     assert!(node.ended().await.success(), "{}", node.log());
     (acceptor, site)
@@ -100,7 +100,7 @@ async fn a_full_store_says_so() {
     keeps_the_message(&site).await;
     // With room again, it goes on.
     let node = site.serve();
-    let _link = acceptor.accept(PATIENCE).await.unwrap();
+    let _link = acceptor.accept(TIMEOUT).await.unwrap();
     node.kill().await;
 }
 
@@ -173,7 +173,7 @@ async fn without_manifests_it_serves_what_is_stored() {
     let (acceptor, site) = lived().await;
     let args: Vec<_> = ["serve", "--store", &site.store(), "--admin", "off"].into_iter().map(str::to_owned).collect();
     let node = Node::start(&args);
-    assert_eq!(acceptor.accept(PATIENCE).await.unwrap().domain(), "rooms.wonderland.lit");
+    assert_eq!(acceptor.accept(TIMEOUT).await.unwrap().domain(), "rooms.wonderland.lit");
     node.kill().await;
     let empty = tempfile::tempdir().unwrap();
     let said = run(&["serve", "--store", "sqlite:new.db", "--admin", "off"], empty.path()).await;
@@ -188,7 +188,7 @@ async fn sigterm_during_the_start_is_an_orderly_end() {
         let mut node = site.serve();
         node.listens_to_signals().await;
         sleep(Duration::from_millis(after)).await;
-        node.signal("-TERM");
+        node.signal("TERM");
         assert_eq!(node.ended().await.code(), Some(0), "after {after} ms:\n{}", node.log());
     }
     keeps_the_message(&site).await;
@@ -203,13 +203,13 @@ async fn readiness_follows_the_link() {
     assert_eq!(get(admin, "/live").await.0, 200);
     let (status, missing) = get(admin, "/ready").await;
     assert!(status == 503 && missing.contains("link:"), "{status} {missing}");
-    let link = acceptor.accept(PATIENCE).await.unwrap();
+    let link = acceptor.accept(TIMEOUT).await.unwrap();
     node.said("the link is up").await;
     assert_eq!(get(admin, "/ready").await, (200, "ready\n".to_owned()));
     drop(link);
     node.said("the link is down").await;
     assert_eq!(get(admin, "/ready").await.0, 503);
-    let _again = acceptor.accept(PATIENCE).await.unwrap();
+    let _again = acceptor.accept(TIMEOUT).await.unwrap();
     sleep(Duration::from_millis(1500)).await;
     let (status, metrics) = get(admin, "/metrics").await;
     assert_eq!(status, 200);
@@ -227,8 +227,8 @@ async fn a_wrong_secret_is_explained_and_tried_again() {
     let acceptor = Acceptor::bind("another").await.unwrap();
     let site = Site::of(&acceptor);
     let node = site.serve();
-    assert!(acceptor.accept(PATIENCE).await.is_err());
+    assert!(acceptor.accept(TIMEOUT).await.is_err());
     node.said("the secret of component rooms.wonderland.lit was refused by the server").await;
-    assert!(acceptor.accept(PATIENCE).await.is_err(), "tried again");
+    assert!(acceptor.accept(TIMEOUT).await.is_err(), "tried again");
     assert!(!node.log().contains(SECRET), "the secret is in the log");
 }

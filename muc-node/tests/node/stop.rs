@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, BOB, PATIENCE, ROOM, SECRET, Site, end_of_stream, groupchat, run};
+use crate::common::{ALICE, BOB, ROOM, SECRET, Site, TIMEOUT, end_of_stream, groupchat, run};
 
 #[tokio::test]
 async fn sigterm_without_a_server_ends_at_once() {
@@ -15,7 +15,7 @@ async fn sigterm_without_a_server_ends_at_once() {
     let mut node = site.serve();
     node.said("cannot connect to the server").await;
     let start = Instant::now();
-    node.signal("-TERM");
+    node.signal("TERM");
     assert_eq!(node.ended().await.code(), Some(0), "{}", node.log());
     assert!(start.elapsed() < Duration::from_secs(3));
 }
@@ -25,16 +25,16 @@ async fn sigterm_under_load_loses_nothing_that_was_shown_or_read() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&acceptor);
     let mut node = site.serve();
-    let mut link = acceptor.accept(PATIENCE).await.unwrap();
-    link.join(ALICE, &format!("{ROOM}/Alice"), PATIENCE).await.unwrap();
-    link.join(BOB, &format!("{ROOM}/Bob"), PATIENCE).await.unwrap();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
+    link.join(BOB, &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();
     for n in 0..500 {
         if n == 250 {
-            node.signal("-TERM");
+            node.signal("TERM");
         }
         link.send(groupchat(ALICE, ROOM, &format!("m{n}"), &format!("number {n}"))).await.unwrap();
     }
-    let arrivals = link.ended(PATIENCE).await.unwrap();
+    let arrivals = link.ended(TIMEOUT).await.unwrap();
     assert_eq!(node.ended().await.code(), Some(0), "{}", node.log());
     let shown: Vec<_> = arrivals
         .iter()
@@ -57,9 +57,9 @@ async fn it_reads_on_after_its_end_of_the_stream() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&acceptor);
     let mut node = site.serve();
-    let (mut socket, _) = acceptor.accept_socket(PATIENCE).await.unwrap();
+    let (mut socket, _) = acceptor.accept_socket(TIMEOUT).await.unwrap();
     node.said("the link is up").await;
-    node.signal("-TERM");
+    node.signal("TERM");
     end_of_stream(&mut socket).await;
     // A server that takes its time, and has something left to say.
     sleep(Duration::from_secs(3)).await;

@@ -167,13 +167,10 @@ impl<'a> Draw<'a> {
     }
 
     pub fn frame(&mut self) -> Frame {
-        match self.below(11) {
-            0 => Frame::Stanza {
-                n: self.u64(),
-                shard: self.shard(),
-                epoch: self.epoch(),
-                stanza: Box::new(self.stanza()),
-            },
+        match self.below(12) {
+            0 => {
+                Frame::Stanza { n: self.u64(), shard: self.shard(), epoch: self.epoch(), stanza: self.stanza().into() }
+            }
             1 => Frame::Handled(self.some(Self::u64), self.maybe(Self::content).map(|content| content.bytes().clone())),
             2 => Frame::Shards(self.some(|d| Entry {
                 shard: d.shard(),
@@ -187,6 +184,7 @@ impl<'a> Draw<'a> {
             7 => Frame::Answered { call: self.u64(), outcome: self.outcome() },
             8 => Frame::Ask { call: self.u64(), objects: self.some(Self::name) },
             9 => Frame::Reports { call: self.u64(), reports: self.some(Self::report) },
+            10 => Frame::Sizes(self.some(|d| (d.bare(), d.u32() as usize)).into_iter().collect()),
             _ => Frame::Refused(self.incarnation()),
         }
     }

@@ -64,6 +64,7 @@ fn every_kind_is_drawn() {
         "Stanza",
         "Handled",
         "Shards",
+        "Sizes",
         "Pong",
         "StreamLost",
         "Changed",
@@ -88,7 +89,7 @@ fn what_is_wrong_is_said() {
         |xml: &'static str| What::Stanza(proto::Stanza { content: Bytes::from_static(xml.as_bytes()), ..stanza() });
     let entry = |shard, owner: Option<&'static [u8]>| {
         let entry = proto::shards::Entry { shard, owner: owner.map(Bytes::from_static), epoch: 1 };
-        What::Shards(proto::Shards { entries: vec![entry] })
+        What::Shards(proto::Shards { entries: vec![entry], sizes: None })
     };
     let apply = proto::Change { what: Some(proto::change::What::Apply(Bytes::from_static(b"\xff"))) };
     for (what, says) in [
@@ -99,7 +100,7 @@ fn what_is_wrong_is_said() {
         (Some(What::Stanza(proto::Stanza { shard: 4096, ..stanza() })), "no shard 4096"),
         (Some(content("<body>")), "content"),
         (Some(content("</message><message>")), "content"),
-        (Some(content("text")), ""),
+        (Some(content("text")), "content"),
         (Some(entry(4096, None)), "no shard 4096"),
         (Some(entry(1, Some(b"short"))), "5 bytes"),
         (Some(What::Refused(Bytes::new())), "0 bytes"),
@@ -109,8 +110,8 @@ fn what_is_wrong_is_said() {
     ] {
         let said = format!("{what:?}");
         match decode(proto::Frame { what }) {
-            Err(error) => assert!(!says.is_empty() && error.to_string().contains(says), "{said}: {error}"),
-            Ok(frame) => assert!(says.is_empty(), "{said}: {frame:?}"),
+            Err(error) => assert!(error.to_string().contains(says), "{said}: {error}"),
+            Ok(frame) => panic!("{said}: {frame:?}"),
         }
     }
 }

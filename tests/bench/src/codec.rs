@@ -20,9 +20,20 @@ const AT_ONCE: usize = 32;
 
 /// One pass of the codec over one message, in CPU nanoseconds.
 pub fn pass() -> f64 {
-    let chunk = MESSAGE.repeat(AT_ONCE);
-    let mut decoder = open();
-    time::per_op(100, || decode(&mut decoder, &chunk)) / count()
+    time::per_op(3200, one_pass())
+}
+
+/// Decodes one message at each call.
+pub fn one_pass() -> impl FnMut() {
+    let (chunk, mut decoder) = (MESSAGE.repeat(AT_ONCE), open());
+    move || {
+        let mut event = decoder.next();
+        if matches!(event, Ok(None)) {
+            decoder.feed(&chunk);
+            event = decoder.next();
+        }
+        assert!(matches!(black_box(event), Ok(Some(Event::Stanza(_)))), "the codec must take what it is measured with");
+    }
 }
 
 pub fn against_rxml() -> Bound {

@@ -15,9 +15,9 @@ use crate::{Bound, Limit};
 
 /// What is compared: a server, so many rooms, and users who are in all of them.
 const CASES: [(&str, Site, usize, u16); 4] = [
-    ("CPU of a delivery at home, 1 x 150, Prosody + node : Prosody's rooms", Site::Wonderland, 1, 150),
+    ("CPU of a delivery at home, 1 x 300, Prosody + node : Prosody's rooms", Site::Wonderland, 1, 300),
     ("CPU of a delivery at home, 30 x 20, Prosody + node : Prosody's rooms", Site::Wonderland, 30, 20),
-    ("CPU of a delivery at home, 1 x 150, ejabberd + node : ejabberd's rooms", Site::Denmark, 1, 150),
+    ("CPU of a delivery at home, 1 x 300, ejabberd + node : ejabberd's rooms", Site::Denmark, 1, 300),
     ("CPU of a delivery at home, 30 x 20, ejabberd + node : ejabberd's rooms", Site::Denmark, 30, 20),
 ];
 /// Copies of all messages.
@@ -28,7 +28,7 @@ const SOON: Duration = Duration::from_mins(1);
 
 pub fn bounds() -> Result<Vec<Bound>> {
     Runtime::new()?.block_on(async {
-        let options = format!("{{host: {}}}", OWN[1]);
+        let options = format!("{{host: {}, max_users: 1000, default_room_options: {{max_users: 1000}}}}", OWN[1]);
         let own = World::builder().prosody(|config| config.muc(OWN[0]).module("smacks"));
         let own = own.ejabberd(move |config| config.module("mod_muc", &options).module("mod_stream_mgmt", "{}"));
         let mut world = own.start().await?;

@@ -85,13 +85,12 @@ fn measure() -> Result<Vec<Bound>> {
         bail!("there is no part {unknown}: name some of {}, or none for all", known.join(", "));
     }
     let wanted = |part: &str| parts.is_empty() || parts.iter().any(|wanted| wanted == part);
-    let pass = codec::pass();
     let mut bounds = Vec::new();
     if wanted("codec") {
         bounds.push(codec::against_rxml());
     }
     if wanted("room") {
-        bounds.extend(room::bounds(pass));
+        bounds.extend(room::bounds());
     }
     if wanted("splice") {
         bounds.push(splice::against_memcpy());

@@ -16,7 +16,7 @@ use crate::{Bound, Limit, codec, time};
 
 /// Rounds in which things are compared in turn: what they cost, and what the kernel charges for them, changes from one
 /// moment to the next.
-const ROUNDS: u64 = 5;
+const ROUNDS: u64 = 7;
 
 pub fn bounds() -> Result<Vec<Bound>> {
     let dir = tempfile::tempdir()?;
@@ -27,18 +27,25 @@ pub fn bounds() -> Result<Vec<Bound>> {
     let (ratio, message, row) = in_turn(
         30,
         |numbers| Ok((many.flood(numbers)?, sqlite_row()?)),
-        |message, row| message / (4.0 * codec::pass() + row),
+        |message, row| message / (codec::pass() + row),
     )?;
     drop(many);
+    let pass = message / ratio - row;
     Ok(vec![
         fan_out("1 room x 1,000: deliveries/CPU s : batched loopback", one, None, 0.28)?,
         fan_out("1 room x 1,000 by S2S: the same, both with TLS", one, Some(&tls), 0.35)?,
         fan_out("100 rooms x 50 by S2S: the same, both with TLS", some, Some(&tls), 0.15)?,
         Bound {
-            what: "1,000 rooms x 5: a message : 4 codec passes + 1 SQLite row",
+            what: "1,000 rooms x 5: a message : 1 codec pass + 1 SQLite row",
             ratio,
-            limit: Limit::AtMost(1.0),
+            limit: Limit::AtMost(3.0),
             figures: format!("{message:.0} ns : {:.0} ns (row {row:.0} ns)", message / ratio),
+        },
+        Bound {
+            what: "1,000 rooms x 5: a message : 4 codec passes + 1 SQLite row",
+            ratio: message / (4.0 * pass + row),
+            limit: Limit::AtMost(1.0),
+            figures: format!("{message:.0} ns : {:.0} ns", 4.0 * pass + row),
         },
     ])
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread;
@@ -12,18 +11,18 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Handle, Runtime};
 use warren_model::ServiceLimits;
 use warren_model::ids::SHARDS;
-use warren_testkit::node::{binary, get, streams};
-use warren_testkit::peers::{Ca, Dns, Port};
+use warren_testkit::node::{get, program, streams};
+use warren_testkit::peers::{Ca, Child, Dns, Port};
 
 use crate::server::{HOME, Link, Tls};
 
 /// Where the rooms are.
 pub const DOMAIN: &str = "rooms.wonderland.lit";
 /// For everything that waits for a node.
-pub const PATIENCE: Duration = Duration::from_mins(1);
+pub const TIMEOUT: Duration = Duration::from_mins(1);
 
 const SECRET: &str = "secret";
 const NODES: [&str; 3] = ["hatter", "hare", "dormouse"];
@@ -77,21 +76,15 @@ pub struct Node {
     /// Where it takes streams, if it does.
     _streams: Option<Port>,
     process: Option<Child>,
+    runtime: Handle,
 }
 
 impl Node {
     fn spawn(&mut self, more: &[String]) -> Result<()> {
-        // Whatever becomes of this process, none of those may be left behind.
-        let process = Command::new("setpriv")
-            .args(["--pdeathsig", "KILL", "--", binary()?, "--log", "error", "serve"])
-            .args(["--admin", &self.admin.addr().to_string()])
-            .args(&self.args)
-            .args(more)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .spawn()
-            .context("cannot start muc-node (package util-linux brings setpriv)")?;
-        self.process = Some(process);
+        let mut node = program("muc-node", ["--log", "error", "serve", "--admin", &self.admin.addr().to_string()])?;
+        node.args.extend(self.args.iter().chain(more).map(Into::into));
+        let _within = self.runtime.enter();
+        self.process = Some(Child::start(node)?);
         Ok(())
     }
 
@@ -103,17 +96,15 @@ impl Node {
     /// Ends it as a crash does.
     pub fn kill9(&mut self) -> Result<()> {
         let mut process = self.process.take().context("the node does not run")?;
-        process.kill()?;
-        process.wait()?;
-        Ok(())
+        // Errors only.
+        process.log().lines().for_each(|line| eprintln!("{line}"));
+        self.runtime.block_on(process.kill())
     }
 }
 
 impl Drop for Node {
     fn drop(&mut self) {
-        if self.process.is_some() {
-            self.kill9().ok();
-        }
+        self.kill9().ok();
     }
 }
 
@@ -163,7 +154,8 @@ impl Site {
                 let flags = streams(own, dns.addr(), Some(&ca), DOMAIN)?;
                 args.extend(flags.into_iter().filter_map(|flag| flag.into_string().ok()));
             }
-            let mut node = Node { args, admin: Port::draw()?, _streams: port, process: None };
+            let mut node =
+                Node { args, admin: Port::draw()?, _streams: port, process: None, runtime: runtime.handle().clone() };
             // The others find everything in the store.
             let manifests = ["--manifests".to_owned(), manifests.display().to_string()];
             node.spawn(if nodes.is_empty() { &manifests } else { &[] })?;
@@ -239,7 +231,7 @@ impl Site {
     pub fn cpu(&self) -> Result<Cpu> {
         let mut threads = BTreeMap::new();
         for node in &self.nodes {
-            let pid = node.process.as_ref().context("a node does not run")?.id();
+            let pid = node.process.as_ref().and_then(Child::pid).context("a node does not run")?;
             for task in std::fs::read_dir(format!("/proc/{pid}/task"))? {
                 let path = task?.path();
                 // It may end meanwhile.
@@ -357,9 +349,9 @@ fn wait(what: &str, counter: &AtomicU64, expected: u64) -> Result<()> {
 }
 
 fn await_it(what: &str, mut is_so: impl FnMut() -> bool) -> Result<()> {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !is_so() {
-        ensure!(Instant::now() < end, "{what}: not within {PATIENCE:?}");
+        ensure!(Instant::now() < end, "{what}: not within {TIMEOUT:?}");
         thread::sleep(LOOK);
     }
     Ok(())

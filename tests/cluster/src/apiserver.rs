@@ -52,7 +52,7 @@ impl ApiServer {
         let pki = Pki::new(&dir.path().join("pki"))?;
         std::fs::write(dir.path().join("audit-policy.json"), audit::policy().to_string())?;
         let (port, etcd_port) = (Port::draw()?, Port::draw()?);
-        let etcd = start_etcd(programs, dir.path(), &etcd_port).await?;
+        let etcd = start_etcd(programs, dir.path(), &etcd_port)?;
         let admin = dir.path().join("admin.kubeconfig");
         let mut server = Self { programs, server: None, etcd, pki, port, etcd_port, admin, dir };
         server.write_kubeconfig(&server.admin, "admin", Some("system:masters"))?;
@@ -73,7 +73,7 @@ impl ApiServer {
             env: vec![],
             logs: vec![],
         });
-        let child = self.server.insert(child.await?);
+        let child = self.server.insert(child?);
         let client = kubeconfig::client(&self.admin, None).await?;
         let end = Instant::now() + READY;
         loop {
@@ -227,7 +227,7 @@ async fn readyz(client: &Client) -> Result<String> {
     Ok(timeout(Duration::from_secs(2), client.request_text(request)).await.context("no answer in 2 s")??)
 }
 
-async fn start_etcd(programs: Programs, dir: &Path, port: &Port) -> Result<Child> {
+fn start_etcd(programs: Programs, dir: &Path, port: &Port) -> Result<Child> {
     // Peers have a port too, though there are none; it is not needed again after the start.
     let peers = Port::draw()?;
     let client = format!("http://{}", port.addr());
@@ -250,5 +250,4 @@ async fn start_etcd(programs: Programs, dir: &Path, port: &Port) -> Result<Child
         env: vec![],
         logs: vec![],
     })
-    .await
 }

@@ -19,6 +19,7 @@ pub mod crowd;
 pub mod ledger;
 pub mod raw;
 pub mod tap;
+pub mod three_rooms;
 
 pub use calm::Calm;
 pub use client::{Client, Record};

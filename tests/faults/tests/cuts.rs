@@ -167,3 +167,26 @@ async fn quiet(sites: &Sites) -> Result<()> {
     }
     Ok(())
 }
+
+/// No ping has proved these messages yet, but Prosody has acknowledged them (XEP-0198).
+#[test]
+fn a_reset_repeats_nothing_that_the_server_has_acknowledged() {
+    run(async {
+        let world = World::builder().standalone().prosody(|config| config.module("smacks")).start().await?;
+        let sites = Sites::start(world, long_intervals).await?;
+        // Across the border, where streams can be reset.
+        let alice = sites.joins_room(Site::Wonderland, sites.node(Site::Denmark).room(), "alice").await?;
+        let hamlet = sites.joins(Site::Denmark, "hamlet").await?;
+        for text in ["h-000", "h-001", "h-002"] {
+            hamlet.say(text);
+            alice.reads(text, SOON).await?;
+        }
+        sleep(Duration::from_millis(500)).await;
+        sites.world.border().reset_all();
+        hamlet.say("h-003");
+        alice.reads("h-003", HEAL).await?;
+        let repeats = alice.record().repeats();
+        ensure!(repeats == 0, "{repeats} messages were shown twice\n{}", sites.report());
+        sites.stop().await
+    });
+}

@@ -2,17 +2,16 @@
 //! or all restart in turn. The site's people are on a real Prosody, whose component the nodes are, or to which they have streams
 //! of their own. Then each node has a room, and two of these are not federated: users of ejabberd are in them, too.
 
-use std::future::pending;
-use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use futures::future::{join_all, try_join_all};
+use futures::future::{try_join, try_join_all};
 use tokio::net::TcpStream;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
-use warren_faults::account::{Quit, account, settle};
+use warren_faults::account::Quit;
+use warren_faults::three_rooms::{self, MORE_ROOMS, NODES, ROOMS, talk};
 use warren_faults::{Crowd, SOON, Sites, run_within, spread};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::node::{Config, Node};
@@ -21,21 +20,6 @@ use warren_testkit::peers::{BlackHole, Port, Site, World};
 /// People at each server, and what they say together: 100 messages a second.
 const PEOPLE: usize = 5;
 const EVERY: Duration = Duration::from_millis(10);
-/// With streams of their own: each node with the room that is its own by their names, and the numbers of ten people at each
-/// server. `None` is the federated one.
-const ROOMS: [(Option<&str>, Range<usize>); 3] =
-    [(Some("kitchen@rooms.wonderland.lit"), 0..3), (Some("garden@rooms.wonderland.lit"), 3..6), (None, 6..10)];
-const MORE_ROOMS: &str = "
-apiVersion: warren.chat/v1alpha1
-kind: FederatedRoom
-metadata: {name: kitchen}
-spec: {serviceRef: {name: rooms}}
----
-apiVersion: warren.chat/v1alpha1
-kind: FederatedRoom
-metadata: {name: garden}
-spec: {serviceRef: {name: rooms}}
-";
 /// From the moment that all nodes are there until the next kill; each time a little later.
 const UP: Duration = Duration::from_millis(300);
 const LATER: Duration = Duration::from_millis(37);
@@ -78,9 +62,9 @@ impl Nodes {
             let config = config(Site::Wonderland)?.with("more.yaml", MORE_ROOMS.to_owned());
             anyhow::Ok(config.sharing(url, node, "1s"))
         };
-        let first = shared("hatter")?.start().await?;
+        let first = shared(NODES[0])?.start().await?;
         let (ports, mut others) = ([Port::draw()?, Port::draw()?], Vec::new());
-        for (node, port) in ["hare", "dormouse"].into_iter().zip(&ports) {
+        for (node, port) in NODES[1..].iter().zip(&ports) {
             others.push(shared(node)?.at_port(port).start().await?);
         }
         if let Some(first) = world.rooms(Site::Wonderland) {
@@ -136,15 +120,6 @@ impl Nodes {
     }
 }
 
-/// All talk for as long as `other` takes.
-async fn talk<T>(crowds: &mut [Crowd], other: impl Future<Output = T>) -> T {
-    let talks = join_all(crowds.iter_mut().map(|crowd| crowd.talks(pending::<()>())));
-    tokio::select! {
-        done = other => done,
-        _ = talks => unreachable!("they talk for ever"),
-    }
-}
-
 /// `KILLS` says how often (`make soak`). With streams of their own each node is killed in turn, else the one with the link.
 fn kills(standalone: bool) {
     let count = std::env::var("KILLS").map_or(6, |kills| kills.parse().expect("KILLS is a number"));
@@ -154,12 +129,12 @@ fn kills(standalone: bool) {
         let url = postgres.database_url()?;
         let mut nodes = Nodes::start(&url, standalone).await?;
         let rooms = if standalone { &ROOMS[..] } else { &[(None, 0..PEOPLE)] };
-        let (mut crowds, mut quits) = (Vec::new(), Vec::new());
-        for (room, people) in rooms {
-            let every = EVERY * u32::try_from(rooms.len())?;
-            crowds.push(Crowd::joins_room(&nodes.sites, *room, people.clone(), every).await?);
-            quits.push(Vec::new());
-        }
+        let mut crowds = if standalone {
+            three_rooms::crowds(&nodes.sites).await?
+        } else {
+            vec![Crowd::joins(&nodes.sites, PEOPLE, EVERY).await?]
+        };
+        let mut quits = [const { Vec::new() }; 3];
         let (mut at_the_room, mut silent, mut at_the_user) = (Vec::new(), Vec::new(), Vec::new());
 
         for kill in 0..count {
@@ -187,10 +162,7 @@ fn kills(standalone: bool) {
             silent.extend(crowds[at].people.iter().map(|person| person.silence(killed)).max());
             talk(&mut crowds, nodes.all().remove(victim).start_again()).await?;
         }
-        for (crowd, quits) in crowds.iter().zip(&quits) {
-            settle(&nodes.sites, crowd, quits).await?;
-            account(&nodes.sites, crowd, quits).await.with_context(|| nodes.report())?;
-        }
+        three_rooms::check(&nodes.sites, &crowds, &quits).await.with_context(|| nodes.report())?;
         warren_testkit::figure!(
             "{count} kills, {}; until a node decides for the room: {}",
             if standalone { "streams of their own" } else { "a component" },
@@ -200,7 +172,7 @@ fn kills(standalone: bool) {
         warren_testkit::figure!("until everybody has spoken and heard it: {}", spread(&mut at_the_user));
         let longest = at_the_room.last().copied().context("KILLS is 0")?;
         ensure!(longest <= LONGEST, "nobody decided for the room for {longest:.1?}\n{}", nodes.report());
-        let median = at_the_room[at_the_room.len() / 2];
+        let median = at_the_room[at_the_room.len() / 2].max(silent[silent.len() / 2]);
         ensure!(!standalone || median <= MEDIAN, "half of the times it took {median:.1?} and more\n{}", nodes.report());
         nodes.stop().await
     });
@@ -215,31 +187,35 @@ fn nodes_with_streams_of_their_own_restart_one_after_the_other() {
         let mut nodes = Nodes::start(&postgres.database_url()?, true).await?;
         let first = nodes.sites.world.rooms(Site::Wonderland).context("the rooms are a server")?;
         let all = [first, nodes.ports[0].addr(), nodes.ports[1].addr()];
-        let mut crowd = Crowd::joins(&nodes.sites, PEOPLE, EVERY).await?;
+        let (mut crowds, mut quits) = (three_rooms::crowds(&nodes.sites).await?, [const { Vec::new() }; 3]);
         // One after the other they are tried for longer than all restarts take.
         let holes = try_join_all((0..4).map(|_| BlackHole::dig())).await?;
         let holes: Vec<u16> = holes.iter().map(BlackHole::number).collect();
-        let mut left = vec![0, 1, 2];
-        while !left.is_empty() {
-            let owner = nodes.owner(None).await?;
-            let at = left.remove(left.iter().position(|at| *at == owner).unwrap_or(0));
+        for (at, (room, _)) in ROOMS.iter().enumerate() {
+            talk(&mut crowds, nodes.spread()).await?;
+            let room = room.unwrap_or(nodes.sites.nodes[0].room());
+            let name = format!("q{at:02}");
+            let quitter = crowds[at].another(&nodes.sites, Site::Wonderland, &name).await?;
+            crowds[at].sees(&name).await?;
             let _silent = TcpStream::connect(all[at]).await?;
             let nowhere = format!("nowhere{at}.lit");
             nodes.sites.world.dns(Site::Wonderland).srv_of("xmpp-server", &nowhere, &holes).await?;
             let invite = format!("<invite to='somebody@{nowhere}'/>");
             let x = format!("<x xmlns='http://jabber.org/protocol/muc#user'>{invite}</x>");
-            crowd.people[0].send(format!("<message to='{}'>{x}</message>", nodes.sites.nodes[0].room()));
-            crowd.talks(sleep(UP)).await;
+            crowds[at].people[0].send(format!("<message to='{room}'>{x}</message>"));
+            talk(&mut crowds, sleep(UP)).await;
             let stopped = Instant::now();
-            crowd.talks(nodes.all()[at].stop()).await?;
+            talk(&mut crowds, try_join(nodes.all()[at].stop(), quitter.quit(true))).await?;
             let took = stopped.elapsed();
-            let who = if at == owner { "the owner" } else { "another one" };
-            warren_testkit::figure!("node {at}, {who}, ended in {took:.1?}");
-            ensure!(took < END, "node {at}, {who}, waited for what never came: {took:.1?}\n{}", nodes.report());
-            crowd.speaks_again(Some(Site::Wonderland)).await.with_context(|| nodes.report())?;
-            crowd.talks(nodes.all().remove(at).start_again()).await?;
+            quits[at].push(Quit { name, back: Instant::now() });
+            warren_testkit::figure!("node {at} ended in {took:.1?}");
+            ensure!(took < END, "node {at} waited for what never came: {took:.1?}\n{}", nodes.report());
+            try_join_all(crowds.iter_mut().map(|crowd| crowd.speaks_again(None)))
+                .await
+                .with_context(|| nodes.report())?;
+            talk(&mut crowds, nodes.all().remove(at).start_again()).await?;
         }
-        account(&nodes.sites, &crowd, &[]).await.with_context(|| nodes.report())?;
+        three_rooms::check(&nodes.sites, &crowds, &quits).await.with_context(|| nodes.report())?;
         nodes.stop().await
     });
 }

@@ -29,7 +29,7 @@ fn forgeries() -> String {
 async fn tapped() -> Result<(Sites, [Tap; 2])> {
     let world = World::start().await?;
     let [wonderland, denmark] = Site::BOTH.map(|site| world.access(site, site.rooms()));
-    let taps = [Tap::start(wonderland?.addr).await?, Tap::start(denmark?.addr).await?];
+    let taps = [Tap::start(wonderland?.addr)?, Tap::start(denmark?.addr)?];
     let start = |site: Site| Node::config(&world, site).map(|config| config.through(taps[site as usize].addr()));
     let (one, two) = tokio::try_join!(start(Site::Wonderland)?.start(), start(Site::Denmark)?.start())?;
     Ok((Sites { nodes: vec![one, two], world }, taps))

@@ -76,7 +76,7 @@ fn nothing_said_to_a_node_that_ends_is_lost_without_a_word() {
         // Its server hears of it a moment later.
         sleep(Duration::from_millis(200)).await;
         let node = sites.node_mut(Site::Wonderland);
-        node.signal("STOP").await?;
+        node.child().signal("STOP")?;
         alice.say("lost");
         // It reaches a socket that nobody reads.
         sleep(Duration::from_secs(1)).await;

@@ -1,5 +1,5 @@
 //! Two sites without a server in front that nobody finds in the DNS: FederationPeer says where the other one is, and
-//! which key it has.
+//! which key it has. One of them begins with TLS (XEP-0368), the other one with STARTTLS.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep};
 use tokio_rustls::rustls::pki_types::{CertificateDer, pem::PemObject};
 use tokio_rustls::rustls::server::ParsedCertificate;
-use warren_faults::{SOON, Sites, run};
+use warren_faults::{RawStream, SOON, Sites, run};
 use warren_testkit::peers::{Site, World};
 
 /// What `pinnedSha256` wants of a certificate.
@@ -29,7 +29,7 @@ fn a_site_is_found_without_dns_and_believed_by_its_key() {
         let port = world.rooms(Site::Wonderland).context("no streams")?.port();
         let wrong = "00".repeat(32);
         let way = format!(
-            "  domain: {hidden}\n  endpoints: [{{host: 127.0.0.1, port: {port}}}]\n  auth: {{pinnedSha256: [\"{wrong}\"]}}\n"
+            "  domain: {hidden}\n  endpoints: [{{host: 127.0.0.1, port: {port}, directTls: true}}]\n  auth: {{pinnedSha256: [\"{wrong}\"]}}\n"
         );
         let domain = format!("  domain: {hidden}\n");
         let mut sites = Sites::start(world, |config| match config.site() {
@@ -47,10 +47,35 @@ fn a_site_is_found_without_dns_and_believed_by_its_key() {
         }
 
         let right = key_of(&sites.world, hidden)?;
-        sites.node_mut(Site::Denmark).change(&wrong, &right).await?;
+        sites.node_mut(Site::Denmark).change(&wrong, &right)?;
         hamlet.say("who is there?");
         alice.reads("who is there?", SOON).await.with_context(|| sites.report())?;
         alice.say("me");
         hamlet.reads("me", SOON).await.with_context(|| sites.report())
+    });
+}
+
+/// Without `spec.auth` the domain would be asked back, and the key would be `invalid`.
+#[test]
+fn no_dialback_is_taken_from_a_peer_that_must_show_a_certificate() {
+    run(async {
+        let world = World::builder().standalone().tls(false).start().await?;
+        let (from, to) = (Site::Wonderland.rooms(), Site::Denmark.rooms());
+        let domain = format!("  domain: {from}\n");
+        let sites = Sites::start(world, |config| {
+            let config = config.replace("s2s: {}", "s2s: {requireTls: false}");
+            match config.site() {
+                Site::Denmark => config.replace(&domain, &format!("{domain}  auth: {{mechanism: External}}\n")),
+                _ => config,
+            }
+        })
+        .await?;
+        let port = sites.world.rooms(Site::Denmark).context("no streams")?;
+        let mut stream = RawStream::connect([127, 0, 0, 1], port).await?;
+        stream.begin(from, to).await?;
+        stream.send(&format!("<db:result from='{from}' to='{to}'>00</db:result>")).await?;
+        let answer = stream.until("</db:result>", SOON).await?;
+        ensure!(answer.contains("type='error'") && answer.contains("<forbidden"), "{answer}");
+        Ok(())
     });
 }

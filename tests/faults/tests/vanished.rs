@@ -1,6 +1,6 @@
 //! A site of two nodes on one PostgreSQL, behind a real Prosody, federated with one on ejabberd. Each node is on a host
 //! of its own, and five times the host of the one that serves vanishes while ten people talk: its cable is pulled, so
-//! neither Prosody nor PostgreSQL nor the other node hears a word of an end. Or the nodes are a server of their own, and the host
+//! neither Prosody nor PostgreSQL nor the other node hears a word of an end. Or three nodes are a server of their own, and a host
 //! that is left takes over the address at which other servers reach them.
 
 use std::net::SocketAddr;
@@ -8,10 +8,11 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use futures::future::try_join_all;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
-use warren_faults::account::account;
-
+use warren_faults::account::{Quit, account};
+use warren_faults::three_rooms::{self, MORE_ROOMS, NODES, ROOMS, talk};
 use warren_faults::{Crowd, SOON, Sites, run, spread};
 use warren_test_netns::{Host, Lan};
 use warren_test_postgres::{Durability, Server};
@@ -133,43 +134,58 @@ fn the_other_host_takes_over_the_address_of_the_one_that_vanished() {
         let node = |node: &str, host: &Host| {
             // After SASL EXTERNAL, Prosody lets new messages overtake those that have waited for the stream.
             let config = Node::config(&world, Site::Wonderland)?.replace("s2s: {}", "s2s: {mechanisms: [Dialback]}");
-            anyhow::Ok(config.asking(dns.addr()).sharing(&url, node, "1s").on(host))
+            anyhow::Ok(
+                config.with("more.yaml", MORE_ROOMS.to_owned()).asking(dns.addr()).sharing(&url, node, "1s").on(host),
+            )
         };
         let (host, left) = (lan.host()?, lan.host()?);
         host.take(address)?;
-        let first = node("first", &host)?.start().await?;
-        let mut other = node("second", &left)?.start().await?;
+        let first = node(NODES[2], &host)?.start().await?;
+        let mut other = node(NODES[1], &left)?.start().await?;
+        let mut third = node(NODES[0], &lan.host()?)?.start().await?;
         let denmark = Node::start(&world, Site::Denmark).await?;
         let mut sites = Sites { nodes: vec![first, denmark], world };
-        let mut crowd = Crowd::joins(&sites, PEOPLE, EVERY).await?;
+        let (mut crowds, mut quits) = (three_rooms::crowds(&sites).await?, [const { Vec::new() }; 3]);
         let (mut at_the_room, mut at_the_user) = (Vec::new(), Vec::new());
 
         for time in 0..TAKEN_OVER {
-            crowd.talks(sleep(UP + LATER * time)).await;
+            // Two hosts have the address in turn.
+            let at = 2 - time as usize % 2;
+            let room = ROOMS[at].0.unwrap_or(third.room());
+            talk(&mut crowds, until("gets its room", &sites.nodes[0], async |node| node.owns(room).await)).await?;
+            let name = format!("q{time:02}");
+            let quitter = crowds[at].another(&sites, Site::Wonderland, &name).await?;
+            crowds[at].sees(&name).await?;
+            talk(&mut crowds, sleep(3 * UP + LATER * time)).await;
             let (lost, gone) = unplug(&mut sites, &mut other)?;
             let left = sites.node(Site::Wonderland);
-            crowd.talks(sleep(TTL)).await;
+            // His leave is written to the host that is gone.
+            talk(&mut crowds, quitter.quit(false)).await?;
+            talk(&mut crowds, sleep(TTL)).await;
             left.host().context("it has a host")?.take(address)?;
-            crowd.talks(until("decides for the room", left, Node::owns_room)).await?;
+            let taken_over = async |left: &Node| left.owns(room).await || third.owns(room).await;
+            talk(&mut crowds, until("decides for the room", left, taken_over)).await?;
+            quits[at].push(Quit { name, back: Instant::now() });
             at_the_room.push(gone.elapsed());
-            let again = crowd.speaks_again(Some(Site::Wonderland)).await;
+            let again = try_join_all(crowds.iter_mut().map(|crowd| crowd.speaks_again(None))).await;
             again.with_context(|| format!("the other one: {}\n{}", other.report(), sites.report()))?;
             at_the_user.push(gone.elapsed());
 
             lost.give_up(address)?;
             lost.plug()?;
-            let status = crowd.talks(other.child().wait(SOON)).await?;
+            let status = talk(&mut crowds, other.child().wait(SOON)).await?;
             ensure!(status.code() == Some(1), "the lost node ended with {status}\n{}", other.report());
-            crowd.talks(other.start_again()).await?;
+            talk(&mut crowds, other.start_again()).await?;
         }
-        account(&sites, &crowd, &[]).await?;
+        three_rooms::check(&sites, &crowds, &quits).await?;
         warren_testkit::figure!(
             "{TAKEN_OVER} hosts vanished, and another one took their address; until a node decides for the room: {}",
             spread(&mut at_the_room)
         );
-        warren_testkit::figure!("until everybody at the site has spoken and heard it: {}", spread(&mut at_the_user));
+        warren_testkit::figure!("until everybody has spoken and heard it: {}", spread(&mut at_the_user));
         let longest = at_the_room.last().copied().unwrap_or_default();
         ensure!(longest <= TTL + LOADED, "nobody decided for the room for {longest:.1?}");
+        third.stop().await?;
         other.stop().await?;
         sites.stop().await
     });

@@ -14,7 +14,7 @@ use tokio::{
     runtime::Runtime,
     time::{Instant, sleep_until},
 };
-use warren_testkit::peers::{Arrival, Component, StanzaError, World, WorldBuilder, body_of, component::ping, error_of};
+use warren_testkit::peers::{Arrival, Link, StanzaError, World, WorldBuilder, body_of, error_of, link::ping};
 
 /// How long a stanza may take that nothing delays, on a busy machine.
 pub const SOON: Duration = Duration::from_secs(10);
@@ -98,7 +98,7 @@ impl Flow {
     ///
     /// # Errors
     /// When the component's connection ends.
-    pub async fn send(&mut self, by: &Component, room: &str, to: &str, every: Every, time: Duration) -> Result<()> {
+    pub async fn send(&mut self, by: &Link, room: &str, to: &str, every: Every, time: Duration) -> Result<()> {
         let domain = to.split_once('@').map_or(to, |(_, rest)| rest.split('/').next().unwrap_or(rest));
         let start = Instant::now();
         let (mut message_due, mut ping_due) = self.due.unwrap_or((start, start));

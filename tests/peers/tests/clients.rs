@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use warren_faults::RawStream;
 use warren_peers::{QUIET, SOON, alone, groupchat, shared};
 use warren_testkit::peers::world::PASSWORD;
-use warren_testkit::peers::{Component, Site, User, World, error_of};
+use warren_testkit::peers::{Link, Site, User, World, error_of};
 
 /// How a client ends.
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +19,7 @@ enum End {
 }
 
 /// A user at `users` enters a room of `component` and dies; the room hears `unavailable` from him.
-async fn dies(world: &World, component: &mut Component, users: Site, end: End) -> Result<()> {
+async fn dies(world: &World, component: &mut Link, users: Site, end: End) -> Result<()> {
     let name = format!("{end:?}-{}", component.domain()).to_lowercase().replace('.', "-");
     let user: User = world.user(users, &name).await?;
     let (jid, seat) = (user.jid().to_string(), format!("room@{}/{name}", component.domain()));
@@ -177,4 +177,37 @@ fn each_copy_of_one_stanza_passes_what_any_stanza_passes() {
             config.module("mod_privacy", "{}").module("mod_blocking", "{}")
         });
     alone(world, async |world| try_join(copies(world, Site::Wonderland), copies(world, Site::Denmark)).await.map(drop));
+}
+
+/// Why Warren brings a module of its own for ejabberd (docs/running.md).
+#[test]
+fn mod_multicast_of_ejabberd_carries_no_iq_and_does_not_tell_that_it_was_away() {
+    warren_peers::run(async {
+        let site = Site::Denmark;
+        let mut world = World::builder().ejabberd(|config| config.module("mod_multicast", "{}")).start().await?;
+        let (mut component, mut user) = (world.component(site).await?, world.user(site, "hamlet").await?);
+        let route = format!("from='room@{}' to='multicast.{}'", site.rooms(), site.domain());
+        let address = format!("<address type='bcc' jid='{}'/>", user.jid());
+        let addresses = format!("<addresses xmlns='http://jabber.org/protocol/address'>{address}</addresses>");
+        let message = |id: &str| format!("<message type='groupchat' {route} id='{id}'>{addresses}</message>");
+        let query =
+            format!("<iq type='get' {route} id='q'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>");
+        let has_id = |id: &'static str| move |stanza: &minidom::Element| stanza.attr("id") == Some(id);
+
+        component
+            .send(format!("<iq type='result' {route} id='fin'>{addresses}</iq>{}{query}", message("copied")))
+            .await?;
+        user.expect("a copy", SOON, has_id("copied")).await?;
+        user.inbox().expect_none("the iq", QUIET, has_id("fin")).await?;
+        let before = component.expect("an answer", SOON, has_id("q")).await?;
+
+        world.ejabberd.set_module("mod_multicast", None).await?;
+        component.send(message("lost")).await?;
+        tokio::time::sleep(QUIET).await;
+        world.ejabberd.set_module("mod_multicast", Some("{}")).await?;
+        component.send(query).await?;
+        let after = component.expect("an answer", SOON, has_id("q")).await?;
+        ensure!(before == after && error_of(&after).is_none(), "{}", String::from(&after));
+        user.inbox().expect_none("a copy", QUIET, has_id("lost")).await
+    });
 }

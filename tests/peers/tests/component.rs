@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use warren_peers::{QUIET, SOON, alone, run};
 use warren_testkit::peers::{
-    Component, Dns, Mode, Prosody, Proxy, RunDir, Site, StanzaError, User, World, body_of, error_of,
+    Dns, Link, Mode, Prosody, Proxy, RunDir, Site, StanzaError, User, World, body_of, error_of,
 };
 
 /// Sends the room a message and returns the error that comes back.
@@ -30,7 +30,7 @@ async fn say_all(user: &User, room: &str, count: usize) -> Result<()> {
 }
 
 /// How many messages are here, after a pause for those under way.
-async fn heard(component: &mut Component) -> usize {
+async fn heard(component: &mut Link) -> usize {
     let arrivals = component.inbox().collect(QUIET).await;
     arrivals.iter().filter(|arrival| body_of(&arrival.stanza).is_some()).count()
 }
@@ -74,7 +74,7 @@ fn prosody_kick_old_takes_over_from_a_link_in_a_black_hole() {
         let room = "room@rooms.wonderland.lit";
         let access = world.access(Site::Wonderland, "rooms.wonderland.lit")?;
         let proxy = Proxy::start(access.addr)?;
-        let mut old = Component::connect(proxy.addr(), &access.domain, &access.secret).await?;
+        let mut old = Link::connect(proxy.addr(), &access.domain, &access.secret).await?;
         let mut alice = world.user(Site::Wonderland, "alice").await?;
         say(&alice, room).await?;
         old.expect("her message", SOON, |stanza| body_of(stanza).is_some()).await?;
@@ -96,7 +96,7 @@ fn prosody_kick_old_takes_over_from_a_link_in_a_black_hole() {
 fn prosody_tells_the_old_link_of_the_conflict_and_by_default_refuses_the_new_one() {
     run(async {
         let connect =
-            async |prosody: &Prosody| Component::connect(prosody.component(), "rooms.wonderland.lit", "secret").await;
+            async |prosody: &Prosody| Link::connect(prosody.component(), "rooms.wonderland.lit", "secret").await;
         for (policy, takes_over) in [("kick_old", true), ("kick_new", false)] {
             let (dir, dns) = (RunDir::new()?, Dns::start().await?);
             let policy = format!("component_conflict_resolve = \"{policy}\"");
@@ -168,7 +168,7 @@ fn ejabberd_splits_at_random_between_two_links_even_if_one_is_in_a_black_hole() 
         let room = "room@talk.denmark.lit";
         let access = world.access(Site::Denmark, "talk.denmark.lit")?;
         let proxy = Proxy::start(access.addr)?;
-        let mut old = Component::connect(proxy.addr(), &access.domain, &access.secret).await?;
+        let mut old = Link::connect(proxy.addr(), &access.domain, &access.secret).await?;
         let mut new = world.component(Site::Denmark).await?;
         let mut hamlet = world.user(Site::Denmark, "hamlet").await?;
 

@@ -5,7 +5,7 @@ use std::{os::unix::process::ExitStatusExt, time::Duration};
 use anyhow::{Context, ensure};
 use minidom::Element;
 use warren_peers::{SOON, run, shared};
-use warren_testkit::peers::{Component, Dns, Ejabberd, RunDir, Site, World, WorldBuilder, body_of};
+use warren_testkit::peers::{Dns, Ejabberd, Link, RunDir, Site, World, WorldBuilder, body_of};
 
 fn world() -> WorldBuilder {
     World::builder().component(Site::Wonderland, "large.wonderland.lit").component(Site::Denmark, "large.denmark.lit")
@@ -47,7 +47,7 @@ fn five_thousand_levels_kill_ejabberd() {
         let config = Ejabberd::config(dir.path(), dns.addr()).host("denmark.lit");
         let mut ejabberd = config.component("talk.denmark.lit", "secret").start().await?;
         let addr = ejabberd.component("talk.denmark.lit")?;
-        let talk = Component::connect(addr, "talk.denmark.lit", "secret").await?;
+        let talk = Link::connect(addr, "talk.denmark.lit", "secret").await?;
         talk.send(&nested("b@talk.denmark.lit", "nobody@denmark.lit", 1_000)).await?;
         tokio::time::sleep(Duration::from_millis(500)).await;
         ensure!(ejabberd.child().is_alive(), "1,000 levels killed it");

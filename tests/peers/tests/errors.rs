@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
 use warren_peers::{QUIET, SOON, shared};
-use warren_testkit::peers::{Site, World, WorldBuilder, body_of, component::ping, error_of};
+use warren_testkit::peers::{Site, World, WorldBuilder, body_of, error_of, link::ping};
 
 /// One component domain for each test, so that all share one world.
 fn world() -> WorldBuilder {
@@ -38,7 +38,7 @@ const MATRIX: [(&str, [Fate; 4]); 10] = [
     ("presence", [Delivered, Nothing, Nothing, Nothing]),
     ("leave", [Delivered, Nothing, Nothing, Nothing]),
     ("groupchat", [Delivered, Unavailable, Unavailable, Unavailable]),
-    ("audit", [Delivered, Unavailable, Unavailable, Unavailable]),
+    ("check", [Delivered, Unavailable, Unavailable, Unavailable]),
     // To another client of the user, into offline storage: a private message to a dead occupant is not bounced.
     ("chat", [Delivered, Delivered, Delivered, Unavailable]),
     ("normal", [Delivered, Delivered, Delivered, Unavailable]),
@@ -57,7 +57,7 @@ fn stanza(kind: &str, room: &str, to: &str, id: &str) -> String {
     match kind {
         "presence" => format!("<presence from='{seat}' to='{to}' id='{id}'/>"),
         "leave" => format!("<presence type='unavailable' from='{seat}' to='{to}' id='{id}'/>"),
-        "audit" => format!("<message type='groupchat' from='{room}' to='{to}' id='{id}'/>"),
+        "check" => format!("<message type='groupchat' from='{room}' to='{to}' id='{id}'/>"),
         "ping" => ping(&seat, to, id),
         "bare-ping" => ping(&seat, bare, id),
         "bare-groupchat" => message("groupchat", bare),
@@ -112,7 +112,7 @@ async fn matrix(world: &World, site: Site, domain: &str, users: Site) -> Result<
         let payload = answer.children().any(|child| matches!(child.name(), "body" | "ping"));
         match users {
             Site::Wonderland | Site::Verona => ensure!(error.text.is_none() && !payload, "{}", String::from(answer)),
-            Site::Denmark => ensure!(payload || kind == "audit", "no payload: {}", String::from(answer)),
+            Site::Denmark => ensure!(payload || kind == "check", "no payload: {}", String::from(answer)),
         }
         fates.insert(id, Unavailable);
     }
@@ -121,12 +121,15 @@ async fn matrix(world: &World, site: Site, domain: &str, users: Site) -> Result<
         ensure!(found == expected, "{kind} from {domain} to {users:?}: {found:?} instead of {expected:?}");
     }
 
-    let audit = read.iter().find(|arrival| arrival.stanza.attr("id") == Some("audit.live")).context("the audit")?;
-    let audit = &audit.stanza;
+    let ghost_check =
+        read.iter().find(|arrival| arrival.stanza.attr("id") == Some("check.live")).context("the ghost check")?;
+    let ghost_check = &ghost_check.stanza;
     ensure!(
-        audit.attr("from") == Some(&room) && audit.attr("type") == Some("groupchat") && audit.children().count() == 0,
-        "the audit came changed: {}",
-        String::from(audit)
+        ghost_check.attr("from") == Some(&room)
+            && ghost_check.attr("type") == Some("groupchat")
+            && ghost_check.children().count() == 0,
+        "the ghost check came changed: {}",
+        String::from(ghost_check)
     );
     let kept = read.iter().find(|arrival| arrival.stanza.attr("id") == Some("chat.offline")).context("the message")?;
     ensure!(kept.stanza.attr("from") == Some(&format!("{room}/cat")) && body_of(&kept.stanza).is_some(), "{kept:?}");
@@ -158,7 +161,7 @@ fn unknown_domains_bounce_everything_and_only_prosody_says_by_whom() {
     shared(world, async |world| {
         for (site, domain) in [(Site::Wonderland, "lost.wonderland.lit"), (Site::Denmark, "lost.denmark.lit")] {
             let mut component = world.component_as(site, domain).await?;
-            for kind in ["presence", "leave", "groupchat", "audit", "chat", "headline", "ping"] {
+            for kind in ["presence", "leave", "groupchat", "check", "chat", "headline", "ping"] {
                 let to = "x@nowhere.lit/r";
                 component.send(&stanza(kind, &format!("room@{domain}"), to, kind)).await?;
                 let answer = component.expect(kind, SOON, |answer| answer.attr("id") == Some(kind)).await?;

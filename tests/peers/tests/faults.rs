@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use futures::future::try_join;
 use tokio::time::{Instant, sleep};
 use warren_peers::{Every, Flow, SOON, alone};
-use warren_testkit::peers::{Component, Mode, Site, User, World, component::ping};
+use warren_testkit::peers::{Link, Mode, Site, User, World, link::ping};
 
 /// 50 messages and 2 pings a second.
 const EVERY: Every = Every { message: Duration::from_millis(20), ping: Duration::from_millis(500) };
@@ -21,7 +21,7 @@ const MARGIN: Duration = Duration::from_millis(200);
 
 /// One direction: a component at one site, a user at the other, a flow between them.
 struct Way {
-    component: Component,
+    component: Link,
     user: User,
     room: String,
     to: String,

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, time::Duration};
 use anyhow::{Context, Result, ensure};
 use futures::future::{try_join, try_join_all};
 use warren_peers::{Every, Flow, SOON, run};
-use warren_testkit::peers::{Ca, Component, Dns, Prosody, Proxy, RunDir, User};
+use warren_testkit::peers::{Ca, Dns, Link, Prosody, Proxy, RunDir, User};
 
 const LATENCY: Duration = Duration::from_millis(150);
 const EVERY: Every = Every { message: Duration::from_millis(20), ping: Duration::from_millis(100) };
@@ -32,7 +32,7 @@ async fn two_resets(options: &'static str, apart: Duration) -> Result<Flow> {
         dns.srv("xmpp-server", domain, proxy.port()).await?;
         proxy.latency(LATENCY, LATENCY);
     }
-    let mut component = Component::connect(here.component(), "rooms.wonderland.lit", "secret").await?;
+    let mut component = Link::connect(here.component(), "rooms.wonderland.lit", "secret").await?;
     let mut user = User::login(there.c2s(), "hamlet@denmark.lit", "secret", SOON).await?;
     user.available(SOON).await?;
     component.ping("denmark.lit", "open", SOON).await?;

@@ -41,6 +41,10 @@ pub struct Said {
     pub reflected: bool,
     /// So often the site itself refused it, as seen on its link.
     pub refused: usize,
+    /// When it was last refused.
+    pub refused_at: Option<Micros>,
+    /// So many of its refusals were in commits that the store has lost.
+    pub refusals_lost: usize,
     /// The site could not say what became of it.
     pub unconfirmed: bool,
     /// A server on the way said that it did not get through.

@@ -24,7 +24,7 @@ use warren_test_netns::Host;
 mod config;
 
 pub use crate::log_entry::LogEntry;
-use crate::peers::{Ca, Child, ComponentAccess, Port, Site, World};
+use crate::peers::{Ca, Child, ComponentAccess, Port, Site, World, child::Program};
 
 /// From the start of the process until it serves, on a busy machine.
 const READY: Duration = Duration::from_secs(20);
@@ -66,7 +66,6 @@ pub struct Config {
     way: Way,
     dir: PathBuf,
     manifests: Vec<(&'static str, String)>,
-    filter: String,
     shared: Option<Shared>,
     host: Option<Host>,
     wrong: Vec<String>,
@@ -124,7 +123,6 @@ impl Node {
             way,
             dir: world.dir().join("nodes").join(name),
             manifests,
-            filter: "info".to_owned(),
             shared: None,
             host: None,
             wrong: Vec::new(),
@@ -220,7 +218,7 @@ impl Node {
     /// # Errors
     /// When it takes too long or its exit status is not 0; with the end of its output.
     pub async fn stop(&mut self) -> Result<()> {
-        self.signal("TERM").await?;
+        self.child.signal("TERM")?;
         let status = self.child.wait(STOP).await?;
         ensure!(status.success(), "muc-node of {:?} ended with {status}\n{}", self.config.site, self.child.report());
         Ok(())
@@ -230,21 +228,10 @@ impl Node {
     ///
     /// # Errors
     /// When the text is not there once, or the node does not run.
-    pub async fn change(&mut self, old: &str, new: &str) -> Result<()> {
+    pub fn change(&mut self, old: &str, new: &str) -> Result<()> {
         self.config = self.config.clone().replace(old, new);
         self.config.write()?;
-        self.signal("HUP").await
-    }
-
-    /// Sends it a signal, by name.
-    ///
-    /// # Errors
-    /// When it does not run.
-    pub async fn signal(&self, name: &str) -> Result<()> {
-        let pid = self.child.pid().with_context(|| format!("{:?} does not run", self.config.site))?;
-        // A shell's own kill: procps need not be there.
-        Command::new("sh").args(["-c", "kill -\"$1\" \"$0\""]).args([&pid.to_string(), name]).status().await?;
-        Ok(())
+        self.child.signal("HUP")
     }
 
     /// The whole log of this site's room. The node may be running or not.
@@ -308,6 +295,17 @@ pub async fn log(room: &str, store: &str) -> Result<Vec<LogEntry>> {
     ensure!(output.status.success(), "muc-node log {room} ended with {}: {error}", output.status);
     let text = String::from_utf8(output.stdout)?;
     text.lines().map(|line| LogEntry::parse(line).with_context(|| format!("in the log entry {line}"))).collect()
+}
+
+/// One of our programs, such as "muc-node", for [`Child::start`]: so every test, the bench and the demos start them.
+///
+/// # Errors
+/// When it is not built.
+pub fn program(name: &str, args: impl IntoIterator<Item: Into<OsString>>) -> Result<Program> {
+    let file = Path::new(binary()?).with_file_name(name);
+    ensure!(file.is_file(), "there is no {}: cargo build --workspace --bins, with the same profile", file.display());
+    let (name, args) = (file.display().to_string().leak(), args.into_iter().map(Into::into).collect());
+    Ok(Program { name, packages: "none", args, env: Vec::new(), logs: Vec::new() })
 }
 
 /// The `muc-node` that was built together with this program: it lies beside it, or above `deps` for tests.

@@ -11,7 +11,7 @@ use warren_testkit::peers::world::{PASSWORD, Site};
 use warren_testkit::peers::{Port, World, body_of};
 
 /// On a busy machine; it takes ten seconds on an idle one.
-const PATIENCE: Duration = Duration::from_secs(150);
+const TIMEOUT: Duration = Duration::from_secs(150);
 const SOON: Duration = Duration::from_secs(20);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -58,7 +58,7 @@ async fn morning() -> Result<()> {
     });
     let mut client = Command::new("node");
     client.arg(browser.join("converse.mjs")).arg(wish.to_string()).kill_on_drop(true);
-    let seen = timeout(PATIENCE, client.output()).await.context("the browser does not end")??;
+    let seen = timeout(TIMEOUT, client.output()).await.context("the browser does not end")??;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     ensure!(seen.status.success(), "{}\n{}", text(&seen.stdout), text(&seen.stderr));
     warren_testkit::figure!("Converse.js: {}", text(&seen.stdout).trim());

@@ -19,8 +19,9 @@ struct World {
 }
 
 impl World {
-    fn new() -> Self {
-        let (mut site, now) = (MemorySite::new("rooms.s.lit", 1), Now { mono: Duration::ZERO, wall: UnixMs(1 << 40) });
+    fn new(nodes: usize) -> Self {
+        let (mut site, now) =
+            (MemorySite::new("rooms.s.lit", nodes), Now { mono: Duration::ZERO, wall: UnixMs(1 << 40) });
         site.start(now).unwrap();
         let limits = ServiceLimits { sent_bytes_per_second: 64 << 10, ..ServiceLimits::default().without_rates() };
         let service = ServiceConfig { limits, ..service("rooms.s.lit", "s.lit") };
@@ -66,7 +67,7 @@ impl World {
 
 #[test]
 fn who_has_changed_a_crowd_waits_before_he_changes_it_again_and_nobody_else_does() {
-    let mut world = World::new();
+    let mut world = World::new(1);
     let x = "<x xmlns='http://jabber.org/protocol/muc'/>";
     for n in 0..PEOPLE {
         world.give(&format!("<presence from='u{n}@s.lit/r' to='{ROOM}/u{n}'>{x}</presence>"));
@@ -78,4 +79,24 @@ fn who_has_changed_a_crowd_waits_before_he_changes_it_again_and_nobody_else_does
     world.now.mono += Duration::from_mins(1);
     world.site.tick(world.now).unwrap();
     assert!(world.heard() >= PEOPLE * PEOPLE);
+}
+
+/// Of three nodes one takes the streams of servers and another one has the room.
+#[test]
+fn who_says_much_to_a_crowd_waits_whichever_node_has_the_room() {
+    for nodes in [1, 3] {
+        let mut world = World::new(nodes);
+        for n in 0..PEOPLE {
+            let x = "<x xmlns='http://jabber.org/protocol/muc'/>";
+            world.give(&format!("<presence from='u{n}@s.lit/r' to='{ROOM}/u{n}'>{x}</presence>"));
+        }
+        world.now.mono += Duration::from_secs(1);
+        world.site.tick(world.now).unwrap();
+        world.heard();
+        let body = "x".repeat(10_000);
+        let says =
+            |user| format!("<message type='groupchat' from='{user}@s.lit/r' to='{ROOM}'><body>{body}</body></message>");
+        let heard = ["u0", "u0", "u1"].map(|user| world.give(&says(user)));
+        assert_eq!(heard, [PEOPLE, 0, PEOPLE], "{nodes} nodes");
+    }
 }

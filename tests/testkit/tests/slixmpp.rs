@@ -11,7 +11,7 @@ use warren_testkit::peers::World;
 use warren_testkit::peers::world::{PASSWORD, Site};
 
 /// On a busy machine; it takes a few seconds on an idle one.
-const PATIENCE: Duration = Duration::from_mins(2);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn people_with_another_library_feel_at_home() {
@@ -35,7 +35,7 @@ async fn both() -> Result<()> {
         // That of the distribution, which has its packages.
         let mut people = Command::new("/usr/bin/python3");
         people.arg(script).arg(wish.to_string()).kill_on_drop(true);
-        let seen = timeout(PATIENCE, people.output()).await.context("they do not end")??;
+        let seen = timeout(TIMEOUT, people.output()).await.context("they do not end")??;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         ensure!(seen.status.success(), "{}: {}\n{}", site.domain(), text(&seen.stdout), text(&seen.stderr));
         warren_testkit::figure!("slixmpp at {}: {}", site.domain(), text(&seen.stdout).trim().replace('\n', "; "));

@@ -21,6 +21,7 @@ impl Route {
         };
         self.last_answer = now;
         self.last_used = now;
+        self.bounced &= self.doubted.is_some() || self.chain.oldest().is_some();
         for room in self.gaps.prove(&answer.proven) {
             cx.events.push_back(Event::Delivered { path: self.path.clone(), room: BareJid::clone(&room) });
         }
@@ -33,7 +34,7 @@ impl Route {
             self.ping_due = false;
             if self.reported == PathState::Down {
                 // As after the loss of the link: leaves may have got lost on the way here.
-                self.audit_all();
+                self.check_for_ghosts();
             }
             self.report(cx, PathState::Up);
         }
@@ -84,11 +85,13 @@ impl Route {
         }
     }
 
-    /// Whether the other end copies one stanza to all whom it names, as its answer to a ping says. If it does not any more, what it
-    /// was to copy is lost. Errors do not tell: any user can make a server send one.
-    pub(crate) fn set_multicast(&mut self, cx: &mut Context, offered: bool) {
-        if std::mem::replace(&mut self.multicast, offered) && !offered {
+    /// The answer to a ping says whether the server has our multicast module, and since when. If the module is gone or was started
+    /// again, what it was to copy may be lost. Errors do not tell: any user can make a server send one.
+    pub(crate) fn set_multicast(&mut self, cx: &mut Context, started: Option<u64>) {
+        if std::mem::replace(&mut self.multicast, started).is_some_and(|before| Some(before) != started) {
             self.cut(cx);
+            // Without a ping before it the replay could not be proven, and would be sent twice.
+            self.ping_due = true;
             self.ask(cx);
         }
     }
@@ -97,6 +100,7 @@ impl Route {
     pub(crate) fn doubt(&mut self, cx: &Context, now: Duration) {
         if self.phase == Phase::Open {
             let earliest = self.last_ping.map_or(now, |last| last + DOUBT_INTERVAL);
+            self.bounced = true;
             self.doubted.get_or_insert(earliest);
             self.ping_due |= self.next_ping(cx).is_some_and(|at| now >= at);
         }

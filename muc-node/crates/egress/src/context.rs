@@ -19,6 +19,7 @@ pub(crate) struct Context {
     pub troubled: usize,
     prefix: String,
     ids: u64,
+    writes: u64,
 }
 
 /// What the ids of a process's pings begin with. Nobody but the servers that are pinged sees it, so nobody else can guess one.
@@ -43,6 +44,7 @@ impl Context {
             troubled: 0,
             prefix,
             ids: 0,
+            writes: 0,
         }
     }
 
@@ -53,10 +55,16 @@ impl Context {
         (self.ids, format!("{}{:x}", self.prefix, self.ids))
     }
 
-    /// The id of the next audit stanzas. Clients see it: it tells nothing of pings.
-    pub(crate) fn audit_id(&mut self) -> String {
+    /// A number for a write to a stream. It only rises, so that a late acknowledgement covers nothing newer.
+    pub(crate) fn next_write(&mut self) -> u64 {
+        self.writes += 1;
+        self.writes
+    }
+
+    /// The id of the next ghost checks. Clients see it: it tells nothing of pings.
+    pub(crate) fn ghost_check_id(&mut self) -> String {
         self.ids += 1;
-        format!("audit{:x}", self.ids)
+        format!("check{:x}", self.ids)
     }
 
     /// The number in an id of [`Context::ping_id`].
@@ -76,7 +84,7 @@ mod tests {
         let (n, id) = cx.ping_id();
         assert_eq!((n, id.as_str()), (1, "pingab-1"));
         assert_eq!(cx.ping_number(&id), Some(1));
-        for wrong in ["pingab-2", "pingac-1", "pingab-", "ping", "", "auditab-1", "pingab-+1"] {
+        for wrong in ["pingab-2", "pingac-1", "pingab-", "ping", "", "checkab-1", "pingab-+1"] {
             assert_eq!(cx.ping_number(wrong), None, "{wrong}");
         }
     }

@@ -30,21 +30,21 @@ pub(crate) struct Unproven {
     pub jid: Arc<BareJid>,
     pub low: Seq,
     /// The lowest batch; `None`: the rows were written by somebody else.
-    pub floor: Option<Batch>,
+    pub lowest_batch: Option<Batch>,
 }
 
 impl Unproven {
     pub(crate) fn of(row: &Row) -> Self {
-        Self { jid: Arc::clone(&row.jid), low: row.seq, floor: row.at }
+        Self { jid: Arc::clone(&row.jid), low: row.seq, lowest_batch: row.at }
     }
 
     pub(crate) fn note(&mut self, seq: Seq, at: Option<Batch>) {
         self.low = self.low.min(seq);
-        self.floor = self.floor.into_iter().chain(at).min();
+        self.lowest_batch = self.lowest_batch.into_iter().chain(at).min();
     }
 
     pub(crate) fn merge(&mut self, other: &Self) {
-        self.note(other.low, other.floor);
+        self.note(other.low, other.lowest_batch);
     }
 }
 
@@ -54,13 +54,13 @@ pub(crate) struct Interval {
     pub rows: BTreeMap<RoomId, Unproven>,
     /// Rooms whose replay ended here.
     pub ended: BTreeSet<RoomId>,
-    /// Rooms whose members were audited here.
-    pub audited: BTreeSet<RoomId>,
+    /// Rooms whose members were checked for ghosts here.
+    pub checked: BTreeSet<RoomId>,
 }
 
 impl Interval {
     pub(crate) fn is_empty(&self) -> bool {
-        self.rows.is_empty() && self.ended.is_empty() && self.audited.is_empty()
+        self.rows.is_empty() && self.ended.is_empty() && self.checked.is_empty()
     }
 
     fn merge(&mut self, other: Self) {
@@ -68,13 +68,13 @@ impl Interval {
             self.rows.entry(room).and_modify(|known| known.merge(&rows)).or_insert(rows);
         }
         self.ended.extend(other.ended);
-        self.audited.extend(other.audited);
+        self.checked.extend(other.checked);
     }
 
     fn forget(&mut self, room: RoomId) {
         self.rows.remove(&room);
         self.ended.remove(&room);
-        self.audited.remove(&room);
+        self.checked.remove(&room);
     }
 }
 
@@ -102,6 +102,10 @@ pub(crate) struct Chain {
     open: Interval,
     /// The ping before `pings[0]` was answered; only then does an answer to that one prove anything.
     anchored: bool,
+    /// The number of the current write to a stream of our own; 0 behind a component.
+    write: u64,
+    /// For each room the lowest row that the stream has not acknowledged (XEP-0198), and the last write with one of its rows.
+    unacknowledged: BTreeMap<RoomId, (Seq, u64)>,
 }
 
 impl Chain {
@@ -117,6 +121,44 @@ impl Chain {
                 self.open.rows.insert(row.room, Unproven::of(row));
             }
         }
+        if self.write > 0 {
+            let (low, last) = self.unacknowledged.entry(row.room).or_insert((row.seq, 0));
+            (*low, *last) = (row.seq.min(*low), self.write.max(*last));
+        }
+    }
+
+    pub(crate) fn begin_write(&mut self, write: u64) {
+        self.write = write;
+    }
+
+    /// The last write, if rows wait for an acknowledgement.
+    pub(crate) fn wants_acknowledgement(&self) -> Option<u64> {
+        (!self.unacknowledged.is_empty()).then_some(self.write)
+    }
+
+    /// The server has handled this write and all before it on the same stream.
+    pub(crate) fn acknowledged(&mut self, write: u64) {
+        self.unacknowledged.retain(|_, (_, last)| *last > write);
+    }
+
+    /// What the next stream acknowledges says nothing about rows that were written until now.
+    pub(crate) fn stream_ended(&mut self) {
+        self.unacknowledged.values_mut().for_each(|(_, last)| *last = u64::MAX);
+    }
+
+    /// Answers to pings will not come: rows that were acknowledged count as delivered. Not before that, since a server also
+    /// acknowledges what it bounces for a component that is away.
+    pub(crate) fn trust_acknowledgements(&mut self) {
+        if self.write == 0 {
+            return;
+        }
+        for interval in self.pings.iter_mut().map(|ping| &mut ping.covers).chain([&mut self.open]) {
+            interval.rows.retain(|room, rows| {
+                let Some((low, _)) = self.unacknowledged.get(room) else { return false };
+                rows.low = rows.low.max(*low);
+                true
+            });
+        }
     }
 
     /// The last row of a replay was written before this.
@@ -124,9 +166,9 @@ impl Chain {
         self.open.ended.insert(room);
     }
 
-    /// Audit stanzas for members of this room were written.
-    pub(crate) fn audited(&mut self, room: RoomId) {
-        self.open.audited.insert(room);
+    /// Ghost checks for members of this room were written.
+    pub(crate) fn checked(&mut self, room: RoomId) {
+        self.open.checked.insert(room);
     }
 
     /// Whether something was written since the last ping that wants proof.
@@ -170,6 +212,9 @@ impl Chain {
             all.merge(ping.covers);
         }
         self.anchored = true;
+        let mut unacknowledged = std::mem::take(&mut self.unacknowledged);
+        unacknowledged.retain(|room, _| self.knows(*room));
+        self.unacknowledged = unacknowledged;
         Some(if intact {
             Answer { proven: all, lost: Interval::default() }
         } else {

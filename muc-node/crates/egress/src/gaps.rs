@@ -12,13 +12,13 @@ use crate::evidence::{Interval, Row, Unproven};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Rows are missing, and no replay that was asked for will bring all of them.
-    Missing,
+    Needed,
     /// A replay was asked for; rows are dropped until its `Start`, the replay brings them.
-    Held,
+    Requested,
     /// Between `Start` and `End`: rows flow.
-    Running,
+    Replaying,
     /// `End` was written; the answer to a later ping proves the whole gap.
-    Ended,
+    Unconfirmed,
 }
 
 /// A room's rows that have to be sent to a path again.
@@ -35,7 +35,7 @@ pub(crate) struct Gap {
 
 impl Gap {
     fn is_due(&self) -> bool {
-        self.stage == Stage::Missing && !self.asked
+        self.stage == Stage::Needed && !self.asked
     }
 }
 
@@ -54,7 +54,7 @@ impl Gaps {
 
     /// Rows of this room must not be written: a replay that is yet to start brings them.
     pub(crate) fn hold(&self, room: RoomId) -> bool {
-        matches!(self.stage(room), Some(Stage::Missing | Stage::Held))
+        matches!(self.stage(room), Some(Stage::Needed | Stage::Requested))
     }
 
     /// A row will not be written now.
@@ -66,7 +66,7 @@ impl Gaps {
     /// Returns whether there is such a replay, or one to come.
     pub(crate) fn defer(&mut self, row: &Row) -> bool {
         match self.0.get_mut(&row.room) {
-            Some(gap) if gap.stage != Stage::Ended => {
+            Some(gap) if gap.stage != Stage::Unconfirmed => {
                 gap.rows.note(row.seq, row.at);
                 true
             }
@@ -80,13 +80,13 @@ impl Gaps {
             Some(gap) => {
                 // One that is held has not started: its replay will bring this too, if it lies behind
                 // what was asked for.
-                if gap.stage != Stage::Held || rows.low < gap.rows.low {
-                    gap.stage = Stage::Missing;
+                if gap.stage != Stage::Requested || rows.low < gap.rows.low {
+                    gap.stage = Stage::Needed;
                 }
                 gap.rows.merge(&rows);
             }
             None => {
-                self.0.insert(room, Gap { rows, stage: Stage::Missing, asked: false, stored: false });
+                self.0.insert(room, Gap { rows, stage: Stage::Needed, asked: false, stored: false });
             }
         }
     }
@@ -102,7 +102,7 @@ impl Gaps {
     /// These rooms have nobody there any more: what is left to be said to those who were removed holds back no watermark.
     pub(crate) fn let_go(&mut self, is_deserted: impl Fn(RoomId) -> bool) {
         for (_, gap) in self.0.iter_mut().filter(|(room, _)| is_deserted(**room)) {
-            gap.rows.floor = None;
+            gap.rows.lowest_batch = None;
         }
     }
 
@@ -112,23 +112,24 @@ impl Gaps {
             self.add(room, rows);
         }
         for room in interval.ended {
-            if let Some(gap) = self.0.get_mut(&room).filter(|gap| gap.stage == Stage::Ended) {
-                gap.stage = Stage::Missing;
+            if let Some(gap) = self.0.get_mut(&room).filter(|gap| gap.stage == Stage::Unconfirmed) {
+                gap.stage = Stage::Needed;
             }
         }
     }
 
     /// The path is in trouble: replays that run or were asked for must be asked for again.
     pub(crate) fn interrupt(&mut self) {
-        for gap in self.0.values_mut().filter(|gap| gap.stage != Stage::Ended) {
-            gap.stage = Stage::Missing;
+        for gap in self.0.values_mut().filter(|gap| gap.stage != Stage::Unconfirmed) {
+            gap.stage = Stage::Needed;
         }
     }
 
     /// An interval is proven. Rows that were missing before stay so; gaps whose end lies in it close. Returns the rooms of those
     /// that the store knows of.
     pub(crate) fn prove(&mut self, interval: &Interval) -> Vec<Arc<BareJid>> {
-        let closed = interval.ended.iter().filter(|room| self.0.get(room).is_some_and(|gap| gap.stage == Stage::Ended));
+        let closed =
+            interval.ended.iter().filter(|room| self.0.get(room).is_some_and(|gap| gap.stage == Stage::Unconfirmed));
         let closed: Vec<RoomId> = closed.copied().collect();
         let gaps = closed.into_iter().filter_map(|room| self.0.remove(&room));
         gaps.filter(|gap| gap.stored).map(|gap| gap.rows.jid).collect()
@@ -138,20 +139,20 @@ impl Gaps {
     pub(crate) fn started(&mut self, room: RoomId) {
         if let Some(gap) = self.0.get_mut(&room).filter(|gap| gap.asked) {
             gap.asked = false;
-            if gap.stage == Stage::Held {
-                gap.stage = Stage::Running;
+            if gap.stage == Stage::Requested {
+                gap.stage = Stage::Replaying;
             }
         }
     }
 
     /// The room was loaded again and knows nothing of a replay that was running.
     pub(crate) fn reloaded(&mut self, room: RoomId) {
-        self.step(room, Stage::Running, Stage::Missing);
+        self.step(room, Stage::Replaying, Stage::Needed);
     }
 
     /// Whether the room's replay has now ended.
     pub(crate) fn ended(&mut self, room: RoomId) -> bool {
-        self.step(room, Stage::Running, Stage::Ended)
+        self.step(room, Stage::Replaying, Stage::Unconfirmed)
     }
 
     fn step(&mut self, room: RoomId, from: Stage, to: Stage) -> bool {
@@ -162,7 +163,7 @@ impl Gaps {
     pub(crate) fn ask(&mut self) -> Vec<(RoomId, BareJid, Seq)> {
         let mut rooms = Vec::new();
         for (room, gap) in self.0.iter_mut().filter(|(_, gap)| gap.is_due()) {
-            gap.stage = Stage::Held;
+            gap.stage = Stage::Requested;
             gap.asked = true;
             rooms.push((*room, BareJid::clone(&gap.rows.jid), Seq(gap.rows.low.0.saturating_sub(1))));
         }

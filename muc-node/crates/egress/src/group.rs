@@ -7,7 +7,7 @@ use warren_xmpp::writer::escape_into;
 
 /// One member, 24 bytes; its address lies in the arena.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Slot {
+pub(crate) struct Recipient {
     pub session: SessionId,
     flags: u8,
     at: u32,
@@ -17,11 +17,11 @@ pub(crate) struct Slot {
 
 const SEES_REAL: u8 = 1;
 const MODERATOR: u8 = 2;
-/// Is to be audited.
-const AUDIT: u8 = 4;
+/// Is to be checked.
+const GHOST_CHECK: u8 = 4;
 const ANNOTATED: u8 = 8;
 
-impl Slot {
+impl Recipient {
     pub(crate) fn sees_real(&self) -> bool {
         self.flags & SEES_REAL != 0
     }
@@ -35,15 +35,15 @@ impl Slot {
     }
 
     pub(crate) fn is_marked(&self) -> bool {
-        self.flags & AUDIT != 0
+        self.flags & GHOST_CHECK != 0
     }
 }
 
-/// An egress group. Slots are in order of session, addresses escaped in one arena, so that a broadcast
+/// An egress group. Recipients are in order of session, addresses escaped in one arena, so that a broadcast
 /// reads memory from front to back.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Group {
-    slots: Vec<Slot>,
+    recipients: Vec<Recipient>,
     arena: Vec<u8>,
     /// Bytes of the arena that belong to nobody; compacted when they are more than half.
     garbage: usize,
@@ -53,17 +53,17 @@ pub(crate) struct Group {
 
 impl Group {
     pub(crate) fn is_empty(&self) -> bool {
-        self.slots.is_empty()
+        self.recipients.is_empty()
     }
 
-    pub(crate) fn slots(&self) -> &[Slot] {
-        &self.slots
+    pub(crate) fn recipients(&self) -> &[Recipient] {
+        &self.recipients
     }
 
     /// The escaped address.
-    pub(crate) fn address(&self, slot: &Slot) -> &[u8] {
-        let at = slot.at as usize;
-        self.arena.get(at..at + slot.len as usize).unwrap_or_default()
+    pub(crate) fn address(&self, recipient: &Recipient) -> &[u8] {
+        let at = recipient.at as usize;
+        self.arena.get(at..at + recipient.len as usize).unwrap_or_default()
     }
 
     pub(crate) fn apply(&mut self, version: Seq, change: &GroupChange) {
@@ -71,7 +71,7 @@ impl Group {
         match change {
             GroupChange::Reset(members) => {
                 *self = Self { version, ..Self::default() };
-                self.slots.reserve_exact(members.len());
+                self.recipients.reserve_exact(members.len());
                 for member in members {
                     self.put(member);
                 }
@@ -94,20 +94,26 @@ impl Group {
         }
         match self.find(member.session) {
             Ok(known) => {
-                let slot = self.slots[known];
+                let recipient = self.recipients[known];
                 // Usually only the flags differ.
-                let (at, len) = if self.address(&slot) == escaped(&member.jid) {
-                    (slot.at, slot.len)
+                let (at, len) = if self.address(&recipient) == escaped(&member.jid) {
+                    (recipient.at, recipient.len)
                 } else {
-                    self.garbage += slot.len as usize;
+                    self.garbage += recipient.len as usize;
                     self.store(&member.jid)
                 };
-                self.slots[known] =
-                    Slot { flags: flags | slot.flags & AUDIT, at, len, joined: member.join_seq, ..slot };
+                self.recipients[known] = Recipient {
+                    flags: flags | recipient.flags & GHOST_CHECK,
+                    at,
+                    len,
+                    joined: member.join_seq,
+                    ..recipient
+                };
             }
             Err(place) => {
                 let (at, len) = self.store(&member.jid);
-                self.slots.insert(place, Slot { session: member.session, flags, at, len, joined: member.join_seq });
+                self.recipients
+                    .insert(place, Recipient { session: member.session, flags, at, len, joined: member.join_seq });
             }
         }
         self.compact();
@@ -115,18 +121,18 @@ impl Group {
 
     fn remove(&mut self, session: SessionId) {
         if let Ok(known) = self.find(session) {
-            self.garbage += self.slots[known].len as usize;
-            self.slots.remove(known);
+            self.garbage += self.recipients[known].len as usize;
+            self.recipients.remove(known);
             self.compact();
         }
     }
 
     fn find(&self, session: SessionId) -> Result<usize, usize> {
         // Sessions are numbered as they come, so a new one nearly always goes to the end.
-        if self.slots.last().is_none_or(|last| last.session < session) {
-            return Err(self.slots.len());
+        if self.recipients.last().is_none_or(|last| last.session < session) {
+            return Err(self.recipients.len());
         }
-        self.slots.binary_search_by_key(&session, |slot| slot.session)
+        self.recipients.binary_search_by_key(&session, |recipient| recipient.session)
     }
 
     /// Appends an address. The arena of a group ends at 4 GiB: an address beyond it is stored empty.
@@ -146,41 +152,41 @@ impl Group {
             return;
         }
         let mut arena = Vec::with_capacity(self.arena.len() - self.garbage);
-        for slot in &mut self.slots {
-            let at = slot.at as usize;
-            let address = self.arena.get(at..at + slot.len as usize).unwrap_or_default();
+        for recipient in &mut self.recipients {
+            let at = recipient.at as usize;
+            let address = self.arena.get(at..at + recipient.len as usize).unwrap_or_default();
             // Never larger than the old arena, so the position fits.
-            slot.at = u32::try_from(arena.len()).unwrap_or_default();
+            recipient.at = u32::try_from(arena.len()).unwrap_or_default();
             arena.extend_from_slice(address);
         }
         self.arena = arena;
         self.garbage = 0;
     }
 
-    /// Marks all members for the audit; returns how many there are.
+    /// Marks all members for the ghost check; returns how many there are.
     pub(crate) fn mark_all(&mut self) -> usize {
-        for slot in &mut self.slots {
-            slot.flags |= AUDIT;
+        for recipient in &mut self.recipients {
+            recipient.flags |= GHOST_CHECK;
         }
-        self.slots.len()
+        self.recipients.len()
     }
 
-    /// How many members are still to be audited.
+    /// How many members are still to be checked.
     pub(crate) fn marked(&self) -> usize {
-        self.slots.iter().filter(|slot| slot.is_marked()).count()
+        self.recipients.iter().filter(|recipient| recipient.is_marked()).count()
     }
 
-    /// The member at this place is audited.
+    /// The member at this place is checked.
     pub(crate) fn unmark(&mut self, place: usize) {
-        if let Some(slot) = self.slots.get_mut(place) {
-            slot.flags &= !AUDIT;
+        if let Some(recipient) = self.recipients.get_mut(place) {
+            recipient.flags &= !GHOST_CHECK;
         }
     }
 
-    /// Nobody is to be audited any more.
+    /// Nobody is to be checked any more.
     pub(crate) fn unmark_all(&mut self) {
-        for slot in &mut self.slots {
-            slot.flags &= !AUDIT;
+        for recipient in &mut self.recipients {
+            recipient.flags &= !GHOST_CHECK;
         }
     }
 
@@ -212,7 +218,7 @@ mod tests {
     }
 
     fn addresses(group: &Group) -> Vec<&str> {
-        group.slots().iter().map(|slot| std::str::from_utf8(group.address(slot)).unwrap()).collect()
+        group.recipients().iter().map(|recipient| std::str::from_utf8(group.address(recipient)).unwrap()).collect()
     }
 
     #[test]
@@ -223,7 +229,11 @@ mod tests {
         assert_eq!(addresses(&group), ["a@x.lit/it&apos;s", "b@x.lit/b"]);
         group.mark_all();
         group.apply(Seq(3), &GroupChange::Put(Member { moderator: true, ..member(2, "b@x.lit/b") }));
-        assert!(group.slots()[1].moderator() && group.slots()[1].is_marked() && !group.slots()[0].moderator());
+        assert!(
+            group.recipients()[1].moderator()
+                && group.recipients()[1].is_marked()
+                && !group.recipients()[0].moderator()
+        );
         group.apply(Seq(4), &GroupChange::Remove(SessionId(1)));
         group.apply(Seq(4), &GroupChange::Remove(SessionId(7)));
         assert_eq!(addresses(&group), ["b@x.lit/b"]);

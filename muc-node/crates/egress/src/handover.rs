@@ -70,12 +70,12 @@ impl Egress {
     /// leaves.
     pub fn node_lost(&mut self, now: Now) {
         self.begin(now);
-        self.audits.open_window(now.mono, self.table.cx.settings.audit_window);
+        self.ghost_checks.open_window(now.mono, self.table.cx.settings.ghost_check_window);
         self.table.each(now.mono, |route, cx| {
-            if matches!(route.phase, Phase::Opening { .. } | Phase::Open) && route.chain.oldest().is_some() {
-                route.reset(cx);
+            if route.chain.oldest().is_some() {
+                route.answers_lost(cx);
             }
-            route.audit_all();
+            route.check_for_ghosts();
         });
         self.after();
     }
@@ -106,7 +106,7 @@ impl Route {
         self.queue.extract(|item| gone.contains(&item.room()));
         for room in gone {
             self.groups.remove(room);
-            self.audits.remove(room);
+            self.ghost_checks.remove(room);
             self.gaps.remove(*room);
             self.chain.forget(*room);
         }

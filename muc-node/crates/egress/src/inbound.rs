@@ -33,10 +33,12 @@ impl Egress {
         self.table.on(place, now.mono, |route, cx| match ping {
             Some(id) if transport => route.refused(cx, id, now.mono),
             Some(id) => {
-                route.set_multicast(cx, result && stanza.content.has("multicast", ns::MULTICAST));
+                route.set_multicast(cx, multicast_started(stanza).filter(|_| result));
                 route.answered(cx, id, now.mono);
             }
             None if transport => route.doubt(cx, now.mono),
+            // Perhaps its multicast module is gone.
+            None if error && route.multicast.is_some() && is_domain(from) => route.doubt(cx, now.mono),
             None => route.hint(cx, now.mono),
         });
         self.after();
@@ -56,6 +58,12 @@ impl Egress {
             _ => pong,
         }
     }
+}
+
+/// When the server's multicast module was started; 0 from versions of it that do not say.
+fn multicast_started(answer: &Stanza) -> Option<u64> {
+    let offer = answer.content.find("multicast", ns::MULTICAST)?;
+    Some(offer.attr("started").and_then(|started| started.parse().ok()).unwrap_or(0))
 }
 
 /// Whether it is a bare domain.

@@ -59,7 +59,7 @@ fn held_rooms_hold_rows(route: &Route) -> Result<(), String> {
     let row = route.queue.iter().filter_map(Item::row).find(|row| route.gaps.hold(row.room));
     ensure(row.is_none(), || format!("{row:?} is queued, its room is held"))?;
     let end = route.queue.iter().find_map(|item| match item {
-        Item::ReplayEnd(room) if route.gaps.stage(*room) != Some(Stage::Running) => Some(room),
+        Item::ReplayEnd(room) if route.gaps.stage(*room) != Some(Stage::Replaying) => Some(room),
         _ => None,
     });
     ensure(end.is_none(), || format!("the end of a replay of {end:?} is queued, none runs"))
@@ -73,7 +73,8 @@ fn nothing_is_under_way_without_a_link(egress: &Egress, route: &Route) -> Result
     })?;
     let missing = route.phase == Phase::Open && route.gaps.any_due();
     ensure(!missing, || "the path is open and a replay was not asked for".into())?;
-    let stage = route.gaps.iter().map(|(_, gap)| gap.stage).find(|stage| matches!(stage, Stage::Held | Stage::Running));
+    let stage =
+        route.gaps.iter().map(|(_, gap)| gap.stage).find(|stage| matches!(stage, Stage::Requested | Stage::Replaying));
     ensure(!route.phase.in_trouble() || stage.is_none(), || format!("a replay is {stage:?} in {:?}", route.phase))
 }
 
@@ -85,25 +86,27 @@ fn chain_is_bounded(route: &Route) -> Result<(), String> {
 fn watermarks_stay_below_what_is_outstanding(egress: &Egress, route: &Route) -> Result<(), String> {
     let on_write = egress.table.cx.settings.breakage.watermark_moved_on_write;
     let told = route.mark.map_or(Batch(0), |mark| mark.told);
-    let floor = route.floor(on_write).filter(|floor| told >= *floor);
-    ensure(floor.is_none(), || format!("told {told}, batch {floor:?} is not proven"))
+    let lowest_batch = route.lowest_batch(on_write).filter(|lowest_batch| told >= *lowest_batch);
+    ensure(lowest_batch.is_none(), || format!("told {told}, batch {lowest_batch:?} is not proven"))
 }
 
 fn groups_are_sound(route: &Route) -> Result<(), String> {
     for (room, group) in &route.groups {
         ensure(!group.is_empty(), || format!("room {room}: an empty group"))?;
-        ensure(group.slots().is_sorted_by(|a, b| a.session < b.session), || format!("room {room}: out of order"))?;
+        ensure(group.recipients().is_sorted_by(|a, b| a.session < b.session), || format!("room {room}: out of order"))?;
         let (used, all) = group.arena();
-        let addresses: usize = group.slots().iter().map(|slot| group.address(slot).len()).sum();
+        let addresses: usize = group.recipients().iter().map(|recipient| group.address(recipient).len()).sum();
         ensure(used == addresses && all <= 2 * used, || format!("room {room}: arena {used} of {all} for {addresses}"))?;
-        ensure(group.marked() == 0 || audit_is_due(route, *room), || format!("room {room}: an audit is forgotten"))?;
+        ensure(group.marked() == 0 || ghost_check_is_due(route, *room), || {
+            format!("room {room}: a ghost check is forgotten")
+        })?;
     }
     Ok(())
 }
 
-fn audit_is_due(route: &Route, room: RoomId) -> bool {
-    let queued = |item: &Item| matches!(item, Item::Audit { room: other, .. } if *other == room);
-    route.audits.contains(&room) || route.queue.iter().any(queued)
+fn ghost_check_is_due(route: &Route, room: RoomId) -> bool {
+    let queued = |item: &Item| matches!(item, Item::GhostCheck { room: other, .. } if *other == room);
+    route.ghost_checks.contains(&room) || route.queue.iter().any(queued)
 }
 
 /// Whatever can be written has its turn, whatever can become due has a timer, which is not late.
@@ -124,7 +127,7 @@ fn turns_are_taken(egress: &Egress, route: &Route, place: usize) -> Result<(), S
 fn members_add_up(egress: &Egress, route: &Route, place: usize) -> Result<(), String> {
     let mut groups: BTreeMap<RoomId, Vec<SessionId>> = BTreeMap::new();
     for (room, group) in &route.groups {
-        groups.insert(*room, group.slots().iter().map(|slot| slot.session).collect());
+        groups.insert(*room, group.recipients().iter().map(|recipient| recipient.session).collect());
     }
     for item in route.queue.iter() {
         match item {
@@ -149,7 +152,13 @@ fn members_add_up(egress: &Egress, route: &Route, place: usize) -> Result<(), St
     });
     let mut said = BTreeMap::new();
     for (room, entry) in &egress.rooms {
-        said.extend(entry.tails.iter().filter(|tail| tail.place == place).map(|tail| (*room, tail.sessions.clone())));
+        said.extend(
+            entry
+                .paths
+                .iter()
+                .filter(|members| members.place == place)
+                .map(|members| (*room, members.sessions.clone())),
+        );
     }
     ensure(groups == said, || format!("groups {groups:?}, the rooms said {said:?}"))
 }

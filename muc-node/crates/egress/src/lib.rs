@@ -29,10 +29,10 @@
 //!   A request whose `Start` was not released yet is handed to it again.
 
 mod answer;
-mod audit;
 mod context;
 mod evidence;
 mod gaps;
+mod ghost_check;
 mod group;
 mod handover;
 mod inbound;

@@ -11,7 +11,7 @@ use warren_model::{Batch, Now, Path, RoomId, ServiceTimers};
 use warren_xmpp::Limits;
 use warren_xmpp::broadcast::{PathState, SessionId};
 
-use crate::audit::Audits;
+use crate::ghost_check::GhostChecks;
 use crate::path::{Phase, Route};
 use crate::replies::Replies;
 use crate::settings::{Settings, Stats};
@@ -23,7 +23,7 @@ use crate::{Event, invariants};
 pub struct Egress {
     pub(crate) rooms: BTreeMap<RoomId, RoomEntry>,
     pub(crate) table: Table,
-    pub(crate) audits: Audits,
+    pub(crate) ghost_checks: GhostChecks,
     /// What did not fit of the last thing written: comes first, whatever happens meanwhile.
     partial: Bytes,
     /// What belongs to no path. It takes turns with the paths.
@@ -39,12 +39,12 @@ pub struct Egress {
 pub(crate) struct RoomEntry {
     pub jid: Arc<BareJid>,
     /// The paths with members.
-    pub tails: SmallVec<[Tail; 2]>,
+    pub paths: SmallVec<[Members; 2]>,
 }
 
 /// The members on one path once everything queued is applied, in order.
 #[derive(Debug)]
-pub(crate) struct Tail {
+pub(crate) struct Members {
     pub place: usize,
     pub sessions: Vec<SessionId>,
 }
@@ -55,7 +55,7 @@ impl Egress {
         Self {
             rooms: BTreeMap::new(),
             table: Table::new(domain, settings),
-            audits: Audits::default(),
+            ghost_checks: GhostChecks::default(),
             partial: Bytes::new(),
             replies: Replies::default(),
             away: None,
@@ -119,7 +119,7 @@ impl Egress {
     }
 
     /// The stream is established. All paths are opened by a lone ping when they are needed, and all
-    /// members are audited once.
+    /// members are checked for ghosts once.
     pub fn link_up(&mut self, now: Now) {
         if self.table.cx.link {
             self.link_down(now);
@@ -128,13 +128,13 @@ impl Egress {
         self.partial = Bytes::new();
         self.table.cx.link = true;
         self.table.cx.link_lost = false;
-        self.audits.open_window(now.mono, self.table.cx.settings.audit_window);
+        self.ghost_checks.open_window(now.mono, self.table.cx.settings.ghost_check_window);
         self.table.each(now.mono, |route, cx| {
             // That there was no link was not the path's fault.
             if route.phase != Phase::Cold {
                 route.reset(cx);
             }
-            route.audit_all();
+            route.check_for_ghosts();
         });
         self.after();
     }
@@ -184,7 +184,7 @@ impl Egress {
             self.table.cx.link_lost = true;
             self.table.each(now.mono, Route::link_lost);
         }
-        self.audit(now.mono);
+        self.ghost_check(now.mono);
         self.after();
     }
 
@@ -192,9 +192,9 @@ impl Egress {
     pub fn next_deadline(&self) -> Option<Duration> {
         let away = self.away.filter(|_| !self.table.cx.link_lost);
         let lost = away.map(|away| away + self.table.cx.settings.timers.suspect_after);
-        let audit = self.audits.deadline().filter(|_| self.table.cx.link);
+        let ghost_check = self.ghost_checks.deadline().filter(|_| self.table.cx.link);
         let timer = self.table.timers.first().map(|(at, _)| *at);
-        [lost, audit, timer].into_iter().flatten().min()
+        [lost, ghost_check, timer].into_iter().flatten().min()
     }
 
     /// The next event. As many may wait as there are paths that changed.
@@ -221,7 +221,7 @@ impl Egress {
                 out.extend(route.watermark(current, on_write));
                 // It may be of no use any more now, and then is to be forgotten in time.
                 let used = route.last_used;
-                self.table.settle(place, used);
+                self.table.reschedule(place, used);
             }
         }
         self.next_watermark = 0;
@@ -263,9 +263,9 @@ impl Egress {
         }
     }
 
-    /// After anything: paths touched may want an audit, and checks are made if they are asked for.
+    /// After anything: paths touched may want a ghost check, and checks are made if they are asked for.
     pub(crate) fn after(&mut self) {
-        for place in std::mem::take(&mut self.table.to_audit) {
+        for place in std::mem::take(&mut self.table.to_check) {
             self.enlist(place);
         }
         if self.table.cx.settings.check

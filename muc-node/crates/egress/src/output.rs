@@ -44,7 +44,7 @@ impl Route {
         let done = match self.queue.front()? {
             Item::Broadcast { room, broadcast, row } => match self.groups.get(room) {
                 Some(group) => {
-                    let served = if self.multicast && splice::can_multicast(group, broadcast) {
+                    let served = if self.multicast.is_some() && splice::can_multicast(group, broadcast) {
                         splice::multicast(group, broadcast, &self.path.remote, &mut cursor, out, stop)
                     } else {
                         splice::broadcast(group, broadcast, &mut cursor, out, stop)
@@ -55,7 +55,7 @@ impl Route {
                         self.chain.wrote(row);
                         self.wanted.1 = now;
                     }
-                    cursor >= group.slots().len()
+                    cursor >= group.recipients().len()
                 }
                 None => true,
             },
@@ -82,24 +82,24 @@ impl Route {
                 }
                 true
             }
-            Item::Audit { room, jid } => match self.groups.get_mut(room) {
+            Item::GhostCheck { room, jid } => match self.groups.get_mut(room) {
                 Some(group) => {
-                    let id = cx.audit_id();
-                    let template = splice::audit(jid, &id);
-                    while let Some(slot) = group.slots().get(cursor).copied() {
+                    let id = cx.ghost_check_id();
+                    let template = splice::ghost_check(jid, &id);
+                    while let Some(recipient) = group.recipients().get(cursor).copied() {
                         if out.len() >= stop {
                             break;
                         }
-                        if slot.is_marked() {
-                            template.splice(group.address(&slot), out);
+                        if recipient.is_marked() {
+                            template.splice(group.address(&recipient), out);
                             group.unmark(cursor);
                             proof |= !self.chain.wants_ping();
-                            self.chain.audited(*room);
+                            self.chain.checked(*room);
                             self.wanted.1 = now;
                         }
                         cursor += 1;
                     }
-                    cursor >= group.slots().len()
+                    cursor >= group.recipients().len()
                 }
                 None => true,
             },
@@ -149,22 +149,22 @@ impl Route {
     /// Does what an item does to the members when its turn has come.
     pub(crate) fn apply(&mut self, item: Item) {
         match item {
-            Item::Group { room, version, change, audit } => {
+            Item::Group { room, version, change, ghost_check } => {
                 let group = self.groups.entry(room).or_default();
-                // Members that were not audited yet come again under other numbers.
-                let audit = audit || (matches!(change, GroupChange::Reset(_)) && group.marked() > 0);
+                // Members that were not checked yet come again under other numbers.
+                let ghost_check = ghost_check || (matches!(change, GroupChange::Reset(_)) && group.marked() > 0);
                 group.apply(version, &change);
                 if group.is_empty() {
                     self.groups.remove(&room);
-                    self.audits.remove(&room);
-                } else if audit {
+                    self.ghost_checks.remove(&room);
+                } else if ghost_check {
                     group.mark_all();
-                    self.audits.insert(room);
+                    self.ghost_checks.insert(room);
                 }
             }
             Item::Close(room) => {
                 self.groups.remove(&room);
-                self.audits.remove(&room);
+                self.ghost_checks.remove(&room);
                 // Its log is gone with it: there is nothing that could be sent again.
                 self.gaps.remove(room);
                 self.chain.forget(room);
@@ -173,12 +173,12 @@ impl Route {
         }
     }
 
-    /// Marks everybody behind this path for an audit, also those whose coming is still queued.
-    pub(crate) fn audit_all(&mut self) {
-        self.queue.audit_changes();
+    /// Marks everybody behind this path for a ghost check, also those whose coming is still queued.
+    pub(crate) fn check_for_ghosts(&mut self) {
+        self.queue.check_changes();
         for (room, group) in &mut self.groups {
             group.mark_all();
-            self.audits.insert(*room);
+            self.ghost_checks.insert(*room);
         }
     }
 

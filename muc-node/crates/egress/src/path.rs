@@ -37,7 +37,7 @@ pub(crate) const DOUBT_INTERVAL: Duration = Duration::from_millis(100);
 const OPENING_PING: Duration = Duration::from_secs(1);
 
 /// Who was removed because his domain was away is told so if it returns within this time.
-const FAREWELLS: Duration = Duration::from_hours(24);
+const REMOVALS_KEPT: Duration = Duration::from_hours(24);
 
 /// Where a path stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,16 +79,18 @@ pub(crate) struct Route {
     pub groups: BTreeMap<RoomId, Group>,
     pub chain: Chain,
     pub gaps: Gaps,
-    /// Rooms with members that are still to be audited.
-    pub audits: BTreeSet<RoomId>,
+    /// Rooms with members that are still to be checked.
+    pub ghost_checks: BTreeSet<RoomId>,
     /// `None`: nobody needs it.
     pub mark: Option<Mark>,
     /// A ping goes out next.
     pub ping_due: bool,
     /// Somebody says that the path is broken, and it was not pinged since: it is to be, from then on.
     pub doubted: Option<Duration>,
-    /// The server at the other end copies one stanza to all whom it names.
-    pub multicast: bool,
+    /// A stanza has bounced, and no later ping was answered yet: acknowledgements prove nothing meanwhile.
+    pub bounced: bool,
+    /// The server at the other end copies one stanza to all whom it names: when its module for that was started.
+    pub multicast: Option<u64>,
     pub last_ping: Option<Duration>,
     pub last_answer: Duration,
     /// When the first and the last thing of the open interval was written.
@@ -100,7 +102,7 @@ pub(crate) struct Route {
     /// Bookkeeping of the table: part of the sum of all queues, place in the rings, timer.
     pub counted: Size,
     pub in_ring: bool,
-    pub in_audit: bool,
+    pub in_ghost_check: bool,
     pub timer: Option<Duration>,
 }
 
@@ -114,11 +116,12 @@ impl Route {
             groups: BTreeMap::new(),
             chain: Chain::default(),
             gaps: Gaps::default(),
-            audits: BTreeSet::new(),
+            ghost_checks: BTreeSet::new(),
             mark: None,
             ping_due: false,
             doubted: None,
-            multicast: false,
+            bounced: false,
+            multicast: None,
             last_ping: None,
             last_answer: now,
             wanted: (now, now),
@@ -127,7 +130,7 @@ impl Route {
             last_used: now,
             counted: Size::default(),
             in_ring: false,
-            in_audit: false,
+            in_ghost_check: false,
             timer: None,
         };
         if cx.link_lost {
@@ -198,7 +201,7 @@ impl Route {
         self.last_used = now;
         // What a running replay brings is bounded by how many the caller lets run at once. Counted here,
         // one page for a large room could exceed the budget, be dropped, and be replayed for ever.
-        let replayed = item.row().is_some_and(|row| self.gaps.stage(row.room) == Some(Stage::Running));
+        let replayed = item.row().is_some_and(|row| self.gaps.stage(row.room) == Some(Stage::Replaying));
         self.queue.push(item, if replayed { 0 } else { bytes });
         // Twice at most: the first time rows go, the second time the rest. One item alone is never too
         // much: dropped, it would only come again.
@@ -227,7 +230,7 @@ impl Route {
                 self.ask(cx);
             }
             // The end of a replay that was interrupted since means nothing, nor does that of one that was asked for twice.
-            ReplayMark::End if self.gaps.stage(room) == Some(Stage::Running) && !self.ends(room) => {
+            ReplayMark::End if self.gaps.stage(room) == Some(Stage::Replaying) && !self.ends(room) => {
                 self.push(cx, Item::ReplayEnd(room), 0, now);
             }
             ReplayMark::End => {}
@@ -294,7 +297,7 @@ impl Route {
             && (self.gaps.is_empty() || self.phase == Phase::Down)
             && self.queue.is_empty()
             && (self.phase.in_trouble() || self.chain.is_idle());
-        let kept = if self.gaps.is_empty() { cx.settings.cold_after } else { FAREWELLS };
+        let kept = if self.gaps.is_empty() { cx.settings.cold_after } else { REMOVALS_KEPT };
         is_unused.then_some(self.last_used + kept)
     }
 
@@ -338,8 +341,19 @@ impl Route {
         self.cut(cx);
         self.gaps.interrupt();
         self.ping_due = false;
-        self.multicast = false;
+        self.multicast = None;
         self.set_phase(cx, Phase::Cold);
+    }
+
+    /// A stream has ended by which pings go or their answers come.
+    pub(crate) fn answers_lost(&mut self, cx: &mut Context) {
+        if self.phase == Phase::Open && !self.bounced && self.multicast.is_none() {
+            self.chain.trust_acknowledgements();
+        }
+        if matches!(self.phase, Phase::Opening { .. } | Phase::Open) {
+            self.reset(cx);
+        }
+        self.chain.stream_ended();
     }
 
     /// The link has been away for so long that rooms must know.
@@ -358,11 +372,11 @@ impl Route {
     }
 
     pub(crate) fn lose(&mut self, mut lost: Interval) {
-        for room in std::mem::take(&mut lost.audited) {
-            // Who of them was audited then is not known any more: all are, again.
+        for room in std::mem::take(&mut lost.checked) {
+            // Who of them was checked then is not known any more: all are, again.
             if let Some(group) = self.groups.get_mut(&room) {
                 group.mark_all();
-                self.audits.insert(room);
+                self.ghost_checks.insert(room);
             }
         }
         self.gaps.lose(lost);
@@ -372,7 +386,7 @@ impl Route {
     pub(crate) fn drop_rows(&mut self, cx: &mut Context, of: impl Fn(&Gaps, RoomId) -> bool) {
         let gaps = &self.gaps;
         let taken = self.queue.extract(|item| match item {
-            Item::ReplayEnd(room) | Item::Audit { room, .. } => of(gaps, *room),
+            Item::ReplayEnd(room) | Item::GhostCheck { room, .. } => of(gaps, *room),
             _ => item.row().is_some_and(|row| of(gaps, row.room)),
         });
         for item in taken {
@@ -393,9 +407,9 @@ impl Route {
             self.gaps.miss(row);
         } else if item.is_transient() {
             cx.stats.transient_dropped += 1;
-        } else if let Item::Audit { room, .. } = item {
+        } else if let Item::GhostCheck { room, .. } = item {
             if self.groups.contains_key(&room) {
-                self.audits.insert(room);
+                self.ghost_checks.insert(room);
             }
         } else {
             self.apply(item);

@@ -31,13 +31,13 @@ pub(crate) enum Item {
         room: RoomId,
         version: Seq,
         change: GroupChange,
-        /// The members that the group has then are to be audited once.
-        audit: bool,
+        /// The members that the group has then are to be checked once.
+        ghost_check: bool,
     },
     /// The last row of a room's replay was before this.
     ReplayEnd(RoomId),
-    /// The members of the group that are marked are audited.
-    Audit { room: RoomId, jid: Arc<BareJid> },
+    /// The members of the group that are marked are checked.
+    GhostCheck { room: RoomId, jid: Arc<BareJid> },
     /// The room has ended.
     Close(RoomId),
 }
@@ -58,7 +58,7 @@ impl Item {
             | Self::Peer { room, .. }
             | Self::Group { room, .. }
             | Self::ReplayEnd(room)
-            | Self::Audit { room, .. }
+            | Self::GhostCheck { room, .. }
             | Self::Close(room) => *room,
         }
     }
@@ -242,11 +242,11 @@ impl Queue {
         taken
     }
 
-    /// Members whose coming is queued are to be audited too.
-    pub(crate) fn audit_changes(&mut self) {
+    /// Members whose coming is queued are to be checked too.
+    pub(crate) fn check_changes(&mut self) {
         for entry in self.aside.iter_mut().chain(&mut self.items) {
-            if let Item::Group { audit, .. } = &mut entry.item {
-                *audit = true;
+            if let Item::Group { ghost_check, .. } = &mut entry.item {
+                *ghost_check = true;
             }
         }
     }

@@ -11,7 +11,7 @@ use warren_xmpp::Limits;
 use warren_xmpp::broadcast::{Broadcast, GroupChange, Output};
 
 use crate::evidence::Row;
-use crate::link::{Egress, RoomEntry, Tail};
+use crate::link::{Egress, Members, RoomEntry};
 use crate::queue::Item;
 use crate::splice;
 
@@ -52,8 +52,8 @@ impl Egress {
     fn broadcast(&mut self, room: RoomId, at: Option<Batch>, broadcast: &Arc<Broadcast>, now: Duration) {
         let Some(entry) = self.rooms.get(&room) else { return };
         let row = broadcast.seq.map(|seq| Row { room, jid: Arc::clone(&entry.jid), seq, at });
-        for tail in &entry.tails {
-            let Some((route, cx)) = self.table.both(tail.place) else { continue };
+        for members in &entry.paths {
+            let Some((route, cx)) = self.table.both(members.place) else { continue };
             let remote = &*route.path.remote;
             if broadcast.only.as_deref().is_some_and(|only| only != remote) {
                 continue;
@@ -61,7 +61,7 @@ impl Egress {
             if splice::lists(&broadcast.except, remote) {
                 if let Some(row) = &row {
                     route.defer(cx, row);
-                    self.table.settle(tail.place, now);
+                    self.table.reschedule(members.place, now);
                 }
                 continue;
             }
@@ -69,14 +69,14 @@ impl Egress {
                 None => None,
                 Some(row) => match route.admit(row, now) {
                     None => {
-                        self.table.settle(tail.place, now);
+                        self.table.reschedule(members.place, now);
                         continue;
                     }
                     admitted => admitted,
                 },
             };
             let item = Item::Broadcast { room, broadcast: Arc::clone(broadcast), row };
-            self.table.push(tail.place, item, splice::spliced_len(broadcast, tail.sessions.len()), now);
+            self.table.push(members.place, item, splice::spliced_len(broadcast, members.sessions.len()), now);
         }
     }
 
@@ -107,19 +107,19 @@ impl Egress {
         if let Some(row) = admitted {
             self.table.push(place, Item::Send { room, bytes, row: Some(row) }, len, now);
         } else {
-            self.table.settle(place, now);
+            self.table.reschedule(place, now);
         }
     }
 
     fn group(&mut self, room: RoomId, jid: &BareJid, remote: &str, version: Seq, change: GroupChange, now: Duration) {
         let place = self.table.place(remote, now);
         let entry =
-            self.rooms.entry(room).or_insert_with(|| RoomEntry { jid: Arc::new(jid.clone()), tails: SmallVec::new() });
-        let tail = entry.tails.iter().position(|tail| tail.place == place).unwrap_or_else(|| {
-            entry.tails.push(Tail { place, sessions: Vec::new() });
-            entry.tails.len() - 1
+            self.rooms.entry(room).or_insert_with(|| RoomEntry { jid: Arc::new(jid.clone()), paths: SmallVec::new() });
+        let index = entry.paths.iter().position(|members| members.place == place).unwrap_or_else(|| {
+            entry.paths.push(Members { place, sessions: Vec::new() });
+            entry.paths.len() - 1
         });
-        let sessions = &mut entry.tails[tail].sessions;
+        let sessions = &mut entry.paths[index].sessions;
         let bytes = match &change {
             GroupChange::Reset(members) => {
                 *sessions = members.iter().map(|member| member.session).collect();
@@ -141,37 +141,37 @@ impl Egress {
             }
         };
         if sessions.is_empty() {
-            entry.tails.swap_remove(tail);
-            if entry.tails.is_empty() {
+            entry.paths.swap_remove(index);
+            if entry.paths.is_empty() {
                 self.rooms.remove(&room);
             }
         }
         if matches!(change, GroupChange::Reset(_)) {
-            for place in self.rooms.get(&room).iter().flat_map(|entry| &entry.tails).map(|tail| tail.place) {
+            for place in self.rooms.get(&room).iter().flat_map(|entry| &entry.paths).map(|members| members.place) {
                 self.table.on(place, now, |route, cx| route.reloaded(cx, room));
             }
         }
-        let audit = matches!(change, GroupChange::Reset(_)) && self.audits.covers(now, self.table.cx.link);
-        self.table.push(place, Item::Group { room, version, change, audit }, bytes, now);
+        let ghost_check = matches!(change, GroupChange::Reset(_)) && self.ghost_checks.covers(now, self.table.cx.link);
+        self.table.push(place, Item::Group { room, version, change, ghost_check }, bytes, now);
     }
 
     /// Whoever owns the room now states its groups anew.
     fn resend_members(&mut self, room: RoomId, now: Duration) {
-        let tails = self.rooms.remove(&room).map(|entry| entry.tails).unwrap_or_default();
-        for Tail { place, .. } in tails {
+        let paths = self.rooms.remove(&room).map(|entry| entry.paths).unwrap_or_default();
+        for Members { place, .. } in paths {
             if let Some((route, cx)) = self.table.both(place) {
                 route.reloaded(cx, room);
             }
             let gone = GroupChange::Reset(Vec::new());
-            self.table.push(place, Item::Group { room, version: Seq(0), change: gone, audit: false }, 0, now);
+            self.table.push(place, Item::Group { room, version: Seq(0), change: gone, ghost_check: false }, 0, now);
         }
     }
 
     pub(crate) fn close(&mut self, room: RoomId, now: Duration) {
-        let tails = self.rooms.remove(&room).map(|entry| entry.tails).unwrap_or_default();
+        let paths = self.rooms.remove(&room).map(|entry| entry.paths).unwrap_or_default();
         // Rooms end seldom, so a walk over all paths is better than an index of who knows whom.
         for place in 0..self.table.routes.len() {
-            let known = tails.iter().any(|tail| tail.place == place);
+            let known = paths.iter().any(|members| members.place == place);
             if known || self.table.route(place).is_some_and(|route| route.knows(room)) {
                 self.table.push(place, Item::Close(room), 0, now);
             }

@@ -22,12 +22,12 @@ pub struct Settings {
     pub link_budget: usize,
     /// Bytes that a path may write before the next one's turn. Default 16 KiB.
     pub quantum: usize,
-    /// Audit stanzas per second over all paths. The members of a room are audited in one go, and
+    /// Ghost checks per second over all paths. The members of a room are checked in one go, and
     /// then pay with time. Default 1000.
-    pub audit_per_second: u32,
-    /// A room that is loaded within this time after the link came up has its members audited: they
+    pub ghost_checks_per_second: u32,
+    /// A room that is loaded within this time after the link came up has its members checked for ghosts: they
     /// were there before. Default 10 min.
-    pub audit_window: Duration,
+    pub ghost_check_window: Duration,
     /// A path idle for longer is opened by a lone ping again. Default 10 min.
     pub cold_after: Duration,
     /// Probes of a Suspect or Down path come so long after one another at first; then twice as long
@@ -52,8 +52,8 @@ impl Default for Settings {
             path_budget: 64 << 20,
             link_budget: 256 << 20,
             quantum: 16 << 10,
-            audit_per_second: 1000,
-            audit_window: Duration::from_mins(10),
+            ghost_checks_per_second: 1000,
+            ghost_check_window: Duration::from_mins(10),
             cold_after: Duration::from_mins(10),
             probe_interval: Duration::from_secs(5),
             probe_max: Duration::from_secs(30),

@@ -10,7 +10,7 @@ use warren_xmpp::broadcast::{Audience, Broadcast, Variants};
 use warren_xmpp::writer::{Template, escape_into};
 use warren_xmpp::{Kind, Limits, StanzaWriter};
 
-use crate::group::{Group, Slot};
+use crate::group::{Group, Recipient};
 
 /// Appends the broadcast for members from `*cursor` on until `out` is `stop` bytes long or all are served;
 /// then `*cursor` is the number of members. Returns how many stanzas were appended.
@@ -26,25 +26,25 @@ pub(crate) fn broadcast(
     let first = *cursor;
     let recipients = recipients(group, broadcast, first);
     let mut served = 0;
-    *cursor = group.slots().len();
+    *cursor = group.recipients().len();
     if broadcast.variants.full.is_none() && broadcast.variants.own.is_none() && broadcast.annotated.is_none() {
         let mut run = Run::new(&broadcast.variants.plain);
-        for (at, slot) in recipients {
+        for (at, recipient) in recipients {
             if out.len() >= stop {
                 *cursor = first + at;
                 break;
             }
-            run.to(group.address(slot), out);
+            run.to(group.address(recipient), out);
             served += 1;
         }
         run.end(out);
     } else {
-        for (at, slot) in recipients {
+        for (at, recipient) in recipients {
             if out.len() >= stop {
                 *cursor = first + at;
                 break;
             }
-            variant(broadcast, slot).splice(group.address(slot), out);
+            variant(broadcast, recipient).splice(group.address(recipient), out);
             served += 1;
         }
     }
@@ -56,17 +56,17 @@ fn recipients<'a>(
     group: &'a Group,
     broadcast: &Broadcast,
     first: usize,
-) -> impl Iterator<Item = (usize, &'a Slot)> + use<'a> {
+) -> impl Iterator<Item = (usize, &'a Recipient)> + use<'a> {
     let before = broadcast.seq.unwrap_or(Seq(u64::MAX));
     let Variants { who, own, .. } = &broadcast.variants;
     let (who, own) = (*who, own.as_ref().filter(|_| *who == Audience::Own).map(|(own, _)| own.clone()));
-    let rest = group.slots()[first.min(group.slots().len())..].iter().enumerate();
-    rest.filter(move |(_, slot)| {
-        slot.joined < before
+    let rest = group.recipients()[first.min(group.recipients().len())..].iter().enumerate();
+    rest.filter(move |(_, recipient)| {
+        recipient.joined < before
             && match who {
                 Audience::All => true,
-                Audience::Moderators => slot.moderator(),
-                Audience::Own => own.as_ref().is_some_and(|own| own.contains(&slot.session)),
+                Audience::Moderators => recipient.moderator(),
+                Audience::Own => own.as_ref().is_some_and(|own| own.contains(&recipient.session)),
             }
     })
 }
@@ -81,7 +81,7 @@ const COPIES: usize = 512 << 10;
 pub(crate) fn can_multicast(group: &Group, broadcast: &Broadcast) -> bool {
     let Variants { plain, full, own, .. } = broadcast.annotated.as_ref().unwrap_or(&broadcast.variants);
     let all = [Some(plain), full.as_ref(), own.as_ref().map(|(_, own)| own)];
-    group.slots().len() > 1 && all.into_iter().flatten().all(|text| text.len() < Limits::LARGEST / 2)
+    group.recipients().len() > 1 && all.into_iter().flatten().all(|text| text.len() < Limits::LARGEST / 2)
 }
 
 /// As [`broadcast`], but in stanzas to the server of all members, with the addresses of those whom it copies them to (XEP-0033).
@@ -95,14 +95,14 @@ pub(crate) fn multicast(
 ) -> usize {
     let first = *cursor;
     let (mut texts, mut served, mut copies) = (SmallVec::<[(&Template, Vec<u8>); 3]>::new(), 0, 0);
-    *cursor = group.slots().len();
-    for (at, slot) in recipients(group, broadcast, first) {
+    *cursor = group.recipients().len();
+    for (at, recipient) in recipients(group, broadcast, first) {
         let written = out.len() + texts.iter().map(|(_, to)| to.len()).sum::<usize>();
         if served > 0 && (written >= stop || copies >= COPIES) {
             *cursor = first + at;
             break;
         }
-        let text = variant(broadcast, slot);
+        let text = variant(broadcast, recipient);
         copies += text.len();
         let known = texts.iter().position(|(known, _)| std::ptr::eq(*known, text));
         let known = known.unwrap_or_else(|| {
@@ -111,7 +111,7 @@ pub(crate) fn multicast(
         });
         let to = &mut texts[known].1;
         to.extend_from_slice(b"<address type='bcc' jid='");
-        to.extend_from_slice(group.address(slot));
+        to.extend_from_slice(group.address(recipient));
         to.extend_from_slice(b"'/>");
         served += 1;
         if to.len() >= ADDRESSES {
@@ -165,11 +165,11 @@ impl<'a> Run<'a> {
     }
 }
 
-fn variant<'a>(broadcast: &'a Broadcast, slot: &Slot) -> &'a Template {
-    let variants = broadcast.annotated.as_ref().filter(|_| slot.annotated()).unwrap_or(&broadcast.variants);
+fn variant<'a>(broadcast: &'a Broadcast, recipient: &Recipient) -> &'a Template {
+    let variants = broadcast.annotated.as_ref().filter(|_| recipient.annotated()).unwrap_or(&broadcast.variants);
     match (&variants.own, &variants.full) {
-        (Some((sessions, own)), _) if sessions.contains(&slot.session) => own,
-        (_, Some(full)) if slot.sees_real() => full,
+        (Some((sessions, own)), _) if sessions.contains(&recipient.session) => own,
+        (_, Some(full)) if recipient.sees_real() => full,
         _ => &variants.plain,
     }
 }
@@ -184,9 +184,9 @@ pub(crate) fn spliced_len(broadcast: &Broadcast, members: usize) -> usize {
     if variants.who == Audience::Own { own } else { members.saturating_mul(longest + TO).saturating_add(own) }
 }
 
-/// What a member is audited with: a groupchat message without body from the room itself. Live clients
+/// What a member is checked with: a groupchat message without body from the room itself. Live clients
 /// get it and show nothing, a server without that session bounces it.
-pub(crate) fn audit(from: &BareJid, id: &str) -> Template {
+pub(crate) fn ghost_check(from: &BareJid, id: &str) -> Template {
     StanzaWriter::new(Kind::Message).from(from.as_str()).type_(Some("groupchat")).id(Some(id)).finish()
 }
 
@@ -319,7 +319,7 @@ mod tests {
         let group = group();
         let mut whole = Vec::new();
         broadcast(&group, &plain(None), &mut 0, &mut whole, usize::MAX);
-        while cursor < group.slots().len() {
+        while cursor < group.recipients().len() {
             let stop = out.len() + 1;
             assert_eq!(broadcast(&group, &plain(None), &mut cursor, &mut out, stop), 1);
             calls += 1;
@@ -328,14 +328,14 @@ mod tests {
     }
 
     #[test]
-    fn pings_and_audits() {
+    fn pings_and_ghost_checks() {
         assert_eq!(
             ping(&Path::new("rooms.lit", "x.lit"), "w-1"),
             "<iq from='rooms.lit' to='x.lit' type='get' id='w-1'><ping xmlns='urn:xmpp:ping'/></iq>"
         );
         assert_eq!(
-            audit(&BareJid::new("room@rooms.lit").unwrap(), "audit-1").to(&Jid::new("u@x.lit/r").unwrap()),
-            "<message from='room@rooms.lit' to='u@x.lit/r' type='groupchat' id='audit-1'/>"
+            ghost_check(&BareJid::new("room@rooms.lit").unwrap(), "check-1").to(&Jid::new("u@x.lit/r").unwrap()),
+            "<message from='room@rooms.lit' to='u@x.lit/r' type='groupchat' id='check-1'/>"
         );
     }
 }

@@ -3,7 +3,6 @@
 use warren_model::Now;
 
 use crate::link::Egress;
-use crate::path::Phase;
 
 impl Egress {
     /// The domains with occupants or peers that something waits for, whoever has waited longest first.
@@ -32,6 +31,7 @@ impl Egress {
             self.table.ring.retain(|other| *other != place);
             self.table.on(place, now.mono, |route, cx| {
                 route.in_ring = false;
+                route.chain.begin_write(cx.next_write());
                 while let Some(rest) = route.write(cx, out, end, now.mono) {
                     out.extend_from_slice(&rest);
                 }
@@ -41,17 +41,27 @@ impl Egress {
         out.len() - start
     }
 
-    /// A stream to or from that domain has ended. What was written and not proven is missing; what was transient is lost.
-    /// `clean`: the other side has ended it in order, so nobody has left without a word.
+    /// The number of the last [`Egress::write_to`] that domain, if an acknowledgement of it (XEP-0198) would be of use.
+    pub fn wants_acknowledgement(&self, remote: &str) -> Option<u64> {
+        self.table.routes.get(self.table.find(remote)?)?.as_ref()?.chain.wants_acknowledgement()
+    }
+
+    /// That domain's server has handled this write, and all before it on the same stream.
+    pub fn acknowledged(&mut self, remote: &str, write: u64) {
+        if let Some(route) = self.table.find(remote).and_then(|place| self.table.route(place)) {
+            route.chain.acknowledged(write);
+        }
+    }
+
+    /// A stream to or from that domain has ended. What was written and neither proven nor acknowledged is missing; what was
+    /// transient is lost. `clean`: the other side has ended it in order, so nobody has left without a word.
     pub fn stream_lost(&mut self, remote: &str, clean: bool, now: Now) {
         self.begin(now);
         if let Some(place) = self.table.find(remote) {
             self.table.on(place, now.mono, |route, cx| {
-                if matches!(route.phase, Phase::Opening { .. } | Phase::Open) {
-                    route.reset(cx);
-                }
+                route.answers_lost(cx);
                 if !clean {
-                    route.audit_all();
+                    route.check_for_ghosts();
                 }
             });
         }
@@ -65,6 +75,7 @@ impl Egress {
         if let Some(place) = self.table.find(remote) {
             self.table.on(place, now.mono, |route, cx| {
                 route.clear(cx);
+                route.chain.stream_ended();
                 route.unreachable(cx, now.mono);
             });
         }

@@ -28,8 +28,8 @@ pub(crate) struct Table {
     /// At most one entry per path. It may be early, never late: looking at a path again costs less than
     /// moving its entry with every stanza.
     pub timers: BTreeSet<(Duration, usize)>,
-    /// Paths that may want their turn in the audit.
-    pub to_audit: Vec<usize>,
+    /// Paths that may want their turn in the ghost check.
+    pub to_check: Vec<usize>,
     /// Sum of all queues.
     pub size: Size,
 }
@@ -44,7 +44,7 @@ impl Table {
             names: BTreeMap::new(),
             ring: VecDeque::new(),
             timers: BTreeSet::new(),
-            to_audit: Vec::new(),
+            to_check: Vec::new(),
             size: Size::default(),
         }
     }
@@ -81,7 +81,7 @@ impl Table {
     pub(crate) fn on(&mut self, place: usize, now: Duration, act: impl FnOnce(&mut Route, &mut Context)) {
         if let Some((route, cx)) = self.both(place) {
             act(route, cx);
-            self.settle(place, now);
+            self.reschedule(place, now);
         }
     }
 
@@ -110,7 +110,7 @@ impl Table {
 
     /// After anything that touched a path: opens it if that is wanted, counts its bytes, gives it its
     /// turn and its timer.
-    pub(crate) fn settle(&mut self, place: usize, now: Duration) {
+    pub(crate) fn reschedule(&mut self, place: usize, now: Duration) {
         let Some(route) = self.routes.get_mut(place).and_then(Option::as_mut) else { return };
         route.open_if_wanted(&mut self.cx, now);
         self.size.remove(route.counted);
@@ -129,8 +129,8 @@ impl Table {
             route.timer = Some(at);
             self.timers.insert((at, place));
         }
-        if !route.audits.is_empty() && !route.in_audit {
-            self.to_audit.push(place);
+        if !route.ghost_checks.is_empty() && !route.in_ghost_check {
+            self.to_check.push(place);
         }
     }
 
@@ -148,7 +148,7 @@ impl Table {
                     }
                 }
             }
-            self.settle(place, now);
+            self.reschedule(place, now);
         }
     }
 

@@ -21,11 +21,11 @@ impl Route {
     }
 
     /// The lowest batch that is not proven.
-    pub(crate) fn floor(&self, on_write: bool) -> Option<Batch> {
+    pub(crate) fn lowest_batch(&self, on_write: bool) -> Option<Batch> {
         let queued = self.queue.iter().filter_map(|item| item.row()?.at);
-        let missing = self.gaps.iter().filter_map(|(_, gap)| gap.rows.floor);
+        let missing = self.gaps.iter().filter_map(|(_, gap)| gap.rows.lowest_batch);
         let written = self.chain.intervals().filter(|_| !on_write).flat_map(|interval| interval.rows.values());
-        queued.chain(missing).chain(written.filter_map(|rows| rows.floor)).min()
+        queued.chain(missing).chain(written.filter_map(|rows| rows.lowest_batch)).min()
     }
 
     /// The watermark, if it rose. Everything up to the batch `current` was released before.
@@ -33,13 +33,14 @@ impl Route {
         if self.phase == Phase::Down && self.queue.is_empty() {
             self.gaps.let_go(|room| !self.groups.contains_key(&room));
         }
-        let floor = self.floor(on_write);
+        let lowest_batch = self.lowest_batch(on_write);
         let mark = self.mark.get_or_insert_default();
         mark.high = mark.high.max(current);
-        let proven = floor.map_or(mark.high, |floor| mark.high.min(Batch(floor.0.saturating_sub(1))));
+        let proven =
+            lowest_batch.map_or(mark.high, |lowest_batch| mark.high.min(Batch(lowest_batch.0.saturating_sub(1))));
         let risen = (proven > mark.told).then(|| (self.path.clone(), proven));
         mark.told = mark.told.max(proven);
-        if self.groups.is_empty() && self.gaps.is_empty() && floor.is_none() {
+        if self.groups.is_empty() && self.gaps.is_empty() && lowest_batch.is_none() {
             self.mark = None;
         }
         risen

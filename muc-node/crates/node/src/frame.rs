@@ -1,11 +1,13 @@
 //! What nodes of a site say to one another (docs/design/0004). In order within a session; lost with it.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use warren_control::{Change, ObjectReport};
 use warren_model::{Epoch, Incarnation, ObjectName, Shard};
 use warren_xmpp::Stanza;
 
-use crate::Outcome;
+use crate::{Outcome, RoomSizes};
 
 /// An entry of the table of owners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,12 +32,14 @@ pub enum Frame {
         /// Ownership of the shard that the source believes in.
         epoch: Epoch,
         /// The stanza; the source vouches for its `from`.
-        stanza: Box<Stanza>,
+        stanza: Arc<Stanza>,
     },
     /// Owner to source: whatever these led to is durable. Or it was one, and its sender gets this answer.
     Handled(Vec<u64>, Option<Bytes>),
     /// These entries are newer than what the other one believes in.
     Shards(Vec<Entry>),
+    /// All large rooms of this node.
+    Sizes(RoomSizes),
     /// An answer to a ping of the other one came here.
     Pong(Box<Stanza>),
     /// A stanza to the service itself that all nodes have to see: a client wants to be told of activity in rooms, or no more; or a

@@ -1,14 +1,16 @@
 //! The source of stanzas: each one goes to the owner of its room, and is kept until that has handled it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use jid::{BareJid, Jid};
 use warren_model::{Epoch, Incarnation, Now, Routed, Shard};
 use warren_xmpp::{ErrorType, Stanza, error_reply};
 
 use crate::table::Owner;
-use crate::{Entry, Frame, Node};
+use crate::{Entry, Frame, Node, Request};
 
 /// Who waits for the owner of a room for longer is told so, as by a room that is not loaded (design: parking).
 const NO_OWNER_TIMEOUT: Duration = Duration::from_secs(12);
@@ -17,10 +19,7 @@ const NO_OWNER_TIMEOUT: Duration = Duration::from_secs(12);
 #[derive(Clone, Debug)]
 struct Kept {
     shard: Shard,
-    stanza: Stanza,
-    at: Duration,
-    /// It was said to somebody: then only an owner of the room knows whether it has happened.
-    sent: bool,
+    stanza: Arc<Stanza>,
 }
 
 impl Kept {
@@ -35,7 +34,7 @@ pub(crate) struct Ingress {
     last: u64,
     kept: BTreeMap<u64, Kept>,
     bytes: usize,
-    /// Stanzas that were never sent, by number: `tick` looks at these only.
+    /// Arrival times of stanzas that were never sent. Only these may time out: the others may have been stored.
     unsent: BTreeMap<u64, Duration>,
 }
 
@@ -50,11 +49,10 @@ impl Ingress {
         self.unsent.values().next().map(|at| *at + NO_OWNER_TIMEOUT)
     }
 
-    fn keep(&mut self, shard: Shard, stanza: Stanza, at: Duration) -> u64 {
+    fn keep(&mut self, shard: Shard, stanza: Arc<Stanza>) -> u64 {
         self.last += 1;
-        let kept = Kept { shard, stanza, at, sent: false };
+        let kept = Kept { shard, stanza };
         self.bytes += kept.weight();
-        self.unsent.insert(self.last, kept.at);
         self.kept.insert(self.last, kept);
         self.last
     }
@@ -72,6 +70,11 @@ impl Ingress {
     }
 }
 
+/// The newest refusals of what each other node has forwarded, by its numbers. One that is lost with a session is given again when
+/// the stanza comes again: the room would only say that it has had it.
+pub(crate) type Refusals = BTreeMap<Incarnation, BTreeMap<u64, Bytes>>;
+const REFUSALS_PER_NODE: usize = 1000;
+
 /// A stanza that came under an epoch that this node does not know yet.
 #[derive(Debug)]
 pub(crate) struct Ahead {
@@ -79,37 +82,42 @@ pub(crate) struct Ahead {
     n: u64,
     shard: Shard,
     epoch: Epoch,
-    stanza: Stanza,
+    stanza: Arc<Stanza>,
+}
+
+/// The room that a stanza is for. `Jid::to_bare` would format the address anew.
+pub(crate) fn room_of(stanza: &Stanza) -> Option<BareJid> {
+    stanza.head.to.clone().map(Jid::into_bare)
 }
 
 impl Node {
     /// A stanza for a room, from the link or from a room that this node had.
-    pub(super) fn route(&mut self, stanza: Stanza, now: Now) {
-        let Some(room) = stanza.head.to.as_ref().map(jid::Jid::to_bare) else { return };
+    pub(super) fn route(&mut self, stanza: impl Into<Arc<Stanza>>, now: Now) {
+        let stanza = stanza.into();
+        let Some(room) = room_of(&stanza) else { return };
         let shard = Shard::of(&room);
         if self.table.shard(shard).who == Some(self.me) {
             return self.give_room(room, stanza, None, now);
         }
-        let n = self.ingress.keep(shard, stanza, now.mono);
-        self.pass(n, now);
+        let n = self.ingress.keep(shard, stanza);
+        if !self.pass(n, now) {
+            self.ingress.unsent.insert(n, now.mono);
+        }
     }
 
-    /// Sends what is kept to whoever owns it now, if there is a way.
-    fn pass(&mut self, n: u64, now: Now) {
-        let Some(kept) = self.ingress.kept.get_mut(&n) else { return };
-        let Owner { who: Some(owner), epoch } = self.table.shard(kept.shard) else { return };
-        if owner != self.me && !self.sessions.contains(&owner) {
-            return;
-        }
-        kept.sent = true;
-        self.ingress.unsent.remove(&n);
-        let stanza = kept.stanza.clone();
+    /// Sends what is kept to whoever owns it now. False: there is no way.
+    fn pass(&mut self, n: u64, now: Now) -> bool {
+        let Some(Kept { shard, stanza }) = self.ingress.kept.get(&n).cloned() else { return false };
+        let Owner { who: Some(owner), epoch } = self.table.shard(shard) else { return false };
         if owner == self.me {
-            let Some(room) = stanza.head.to.as_ref().map(jid::Jid::to_bare) else { return };
-            return self.give_room(room, stanza, Some(Routed { source: self.me, n }), now);
+            self.routed(owner, n, shard, epoch, stanza, now);
+        } else if self.sessions.contains(&owner) {
+            self.requests.push(Request::Frame(owner, Frame::Stanza { n, shard, epoch, stanza }));
+        } else {
+            return false;
         }
-        let shard = kept.shard;
-        self.say(owner, Frame::Stanza { n, shard, epoch, stanza: Box::new(stanza) });
+        self.ingress.unsent.remove(&n);
+        true
     }
 
     /// These shards have another owner, or there is a new way to theirs: everything that is kept for them goes there, in
@@ -126,8 +134,29 @@ impl Node {
         self.send_answer(answer.filter(|_| known > 0));
     }
 
+    /// A forwarded stanza is refused. Its source tells the sender, so that it is not sent on to another owner afterwards.
+    pub(super) fn refuse_routed(&mut self, Routed { source, n }: Routed, answer: Bytes) {
+        if source == self.me {
+            return self.handled(&[n], Some(answer));
+        }
+        let kept = self.refusals.entry(source).or_default();
+        kept.insert(n, answer.clone());
+        if kept.len() > REFUSALS_PER_NODE {
+            kept.pop_first();
+        }
+        self.say(source, Frame::Handled(vec![n], Some(answer)));
+    }
+
     /// A stanza from another node's link.
-    pub(super) fn routed(&mut self, from: Incarnation, n: u64, shard: Shard, epoch: Epoch, stanza: Stanza, now: Now) {
+    pub(super) fn routed(
+        &mut self,
+        from: Incarnation,
+        n: u64,
+        shard: Shard,
+        epoch: Epoch,
+        stanza: Arc<Stanza>,
+        now: Now,
+    ) {
         if from != self.me && !self.table.is_open(from) {
             // It has ended for everybody else, and its numbers may be forgotten.
             return;
@@ -137,7 +166,10 @@ impl Node {
             self.ahead.push(Ahead { from, n, shard, epoch, stanza });
             self.want_view();
         } else if epoch == owner.epoch && owner.who == Some(self.me) {
-            let Some(room) = stanza.head.to.as_ref().map(jid::Jid::to_bare) else { return };
+            if let Some(answer) = self.refusals.get(&from).and_then(|kept| kept.get(&n)) {
+                return self.say(from, Frame::Handled(vec![n], Some(answer.clone())));
+            }
+            let Some(room) = room_of(&stanza) else { return };
             self.give_room(room, stanza, Some(Routed { source: from, n }), now);
         } else {
             let Owner { who, epoch } = owner;

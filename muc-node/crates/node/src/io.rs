@@ -43,6 +43,8 @@ pub enum Input {
     StreamLost(Box<str>, bool),
     /// A stream of that domain to us has ended; whether in order.
     IncomingLost(Box<str>, bool),
+    /// That domain's server has handled a write of ours: see [`warren_egress::Egress::wants_acknowledgement`].
+    Acknowledged(Box<str>, u64),
     /// No stream to that domain can be opened.
     Unreachable(Box<str>),
     /// A stanza came over it; the server vouches for `from`.

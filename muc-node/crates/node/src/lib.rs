@@ -18,6 +18,7 @@ mod rates;
 mod remove;
 mod report;
 mod rooms;
+mod sizes;
 mod start;
 mod table;
 mod watchers;
@@ -41,6 +42,7 @@ pub use frame::{Entry, Frame};
 pub use io::{Input, Request, Settings};
 pub use outgoing::home;
 pub use pace::LARGEST_MESSAGE;
+pub use sizes::RoomSizes;
 pub use start::{Stored, registry};
 
 /// Ids of the node's own writes begin here; those of the host of rooms count up from 1.
@@ -77,11 +79,15 @@ pub struct Node {
     leaving: own::Leaving,
     /// Nodes that can be spoken to.
     sessions: BTreeSet<Incarnation>,
+    /// Nodes whose addresses refuse, and that nobody has taken over yet.
+    not_listening: BTreeSet<Incarnation>,
     rates: rates::Rates,
     pace: pace::Pace,
+    sizes: sizes::Sizes,
     ingress: ingress::Ingress,
     ahead: Vec<ingress::Ahead>,
     acks: own::Acks,
+    refusals: ingress::Refusals,
     applying: BTreeMap<WriteId, apply::Pending>,
     calls: apply::Calls,
     endings: remove::Endings,
@@ -124,6 +130,7 @@ impl Node {
             Input::LinkFailed(why) => self.link_trouble = why,
             Input::StreamLost(remote, clean) => self.egress.stream_lost(&remote, clean, now),
             Input::IncomingLost(remote, clean) => self.incoming_lost(remote, clean, now),
+            Input::Acknowledged(remote, write) => self.egress.acknowledged(&remote, write),
             Input::Unreachable(remote) => self.egress.unreachable(&remote, now),
             Input::Stanza(stanza) => self.stanza(stanza, now),
             Input::Read(read, answer) => self.answer_of_store(read, answer, now),
@@ -134,10 +141,7 @@ impl Node {
             Input::Connected(node) => self.connected(node, now),
             Input::Disconnected(node) => self.disconnected(node),
             Input::Frame(from, frame) => self.frame(from, frame, now),
-            Input::Refused(node) => {
-                self.tell_all(&Frame::Refused(node));
-                self.requests.push(Request::Suspect { node, by: self.me });
-            }
+            Input::Refused(node) => self.connection_refused(node),
             Input::Freeze(shards) => self.freeze(shards, now),
             Input::Moved(moved) => self.moved(&moved, now),
             Input::Thaw(shards) => self.thaw(shards, now),
@@ -149,7 +153,8 @@ impl Node {
             }
             Input::Tick => self.tick(now),
         }
-        self.settle(now);
+        self.flush(now);
+        self.acknowledge();
         self.at_rest(now);
         std::mem::swap(&mut self.requests, requests);
     }
@@ -327,7 +332,7 @@ impl Node {
                 completion => self.host(In::Completed(completion), now),
             }
             if let Some(batch) = batch {
-                self.settle(now);
+                self.flush(now);
                 done = done.max(batch);
             }
         }
@@ -357,6 +362,7 @@ impl Node {
         self.read_rooms(now);
         self.read_declarations();
         self.ask_partners(now);
+        self.share_sizes();
         if self.objects_at.take_if(|at| *at <= now.mono).is_some() {
             self.read_objects();
         }
@@ -379,17 +385,18 @@ impl Node {
     }
 
     /// Passes on what one part says to the other until all is said.
-    fn settle(&mut self, now: Now) {
+    fn flush(&mut self, now: Now) {
         loop {
             if !self.out.is_empty() {
-                let said = std::mem::take(&mut self.out);
-                for out in said {
+                let mut said = std::mem::take(&mut self.out);
+                for out in said.drain(..) {
                     self.host_says(out, now);
                 }
+                // The allocation is used again.
+                said.append(&mut self.out);
+                self.out = said;
             } else if let Some(event) = self.egress.poll() {
                 self.egress_says(event, now);
-            } else if !self.acks.is_empty() {
-                self.acknowledge();
             } else {
                 return;
             }
@@ -402,10 +409,11 @@ impl Node {
             Frame::Stanza { n, shard, epoch, stanza } => {
                 // It may tell of the way to its server.
                 let _ = self.egress.stanza(&stanza, now);
-                self.routed(from, n, shard, epoch, *stanza, now);
+                self.routed(from, n, shard, epoch, stanza, now);
             }
             Frame::Handled(numbers, answer) => self.handled(&numbers, answer),
             Frame::Shards(entries) => self.learn_shards(&entries, now),
+            Frame::Sizes(sizes) => drop(self.sizes.theirs.insert(from, sizes)),
             Frame::Pong(stanza) => drop(self.egress.stanza(&stanza, now)),
             Frame::Service(stanza) if self.learn_partner(&stanza, now) => {}
             Frame::Service(stanza) => self.watches_there(&stanza),
@@ -433,8 +441,7 @@ impl Node {
             }
             Out::Reply(bytes) => self.egress.answer(bytes),
             Out::Handled(Routed { source, n }) => self.acks.entry(source).or_default().push(n),
-            Out::Answered(Routed { source, n }, answer) if source == self.me => self.handled(&[n], Some(answer)),
-            Out::Answered(Routed { source, n }, answer) => self.say(source, Frame::Handled(vec![n], Some(answer))),
+            Out::Answered(routed, answer) => self.refuse_routed(routed, answer),
             Out::Unhandled(stanza) => self.route(stanza, now),
             Out::Frozen(shard) => self.frozen(shard),
             Out::StaleEpoch(shard) => self.stale_epoch(shard, now),

@@ -78,6 +78,8 @@ impl Node {
             .any(|node| matches!(node.state, NodeState::Closed { .. }) && self.table.is_open(node.incarnation));
         let before = self.table.shards().to_vec();
         self.table.read(view);
+        self.refusals.retain(|node, _| self.table.is_open(*node));
+        self.not_listening.retain(|node| self.table.is_open(*node));
         self.table_changed(&before, now);
         if died && self.speaks_to_all() {
             self.egress.node_lost(now);
@@ -154,6 +156,8 @@ impl Node {
         self.leaving.waiting.retain(|shard| !lost.contains(shard));
         self.leaving.frozen.retain(|shard| !lost.contains(shard));
         self.egress.forget(|room| lost.contains(&Shard::of(room)), now);
+        // The next owner may take what was refused here.
+        self.refusals.clear();
         self.endings_lost(|shard| lost.contains(&shard));
     }
 
@@ -192,6 +196,12 @@ impl Node {
     /// There is a session with that node.
     pub(super) fn connected(&mut self, node: Incarnation, now: Now) {
         self.sessions.insert(node);
+        self.not_listening.remove(&node);
+        // A node that has just started may be the only second witness, and had no session when the others were told.
+        self.requests.extend(self.not_listening.iter().map(|dead| Request::Frame(node, Frame::Refused(*dead))));
+        if !self.sizes.ours.is_empty() {
+            self.say(node, Frame::Sizes(self.sizes.ours.clone()));
+        }
         let owned: Vec<bool> = self.table.shards().iter().map(|owner| owner.who == Some(node)).collect();
         let theirs =
             |shard: Shard| usize::try_from(shard.0).ok().and_then(|at| owned.get(at)).copied().unwrap_or(false);
@@ -202,11 +212,19 @@ impl Node {
         self.call_again(now);
     }
 
+    /// Nobody listens at that node's address. With a second witness it is taken over before the TTL.
+    pub(super) fn connection_refused(&mut self, node: Incarnation) {
+        self.not_listening.insert(node);
+        self.tell_all(&Frame::Refused(node));
+        self.requests.push(Request::Suspect { node, by: self.me });
+    }
+
     /// The session with that node is gone, with all that was on its way.
     pub(super) fn disconnected(&mut self, node: Incarnation) {
         self.sessions.remove(&node);
         self.forget_ahead(node);
         self.acks.remove(&node);
+        self.sizes.theirs.remove(&node);
         self.calls_failed(node);
         self.asks_failed(node);
     }
@@ -336,7 +354,7 @@ impl Node {
         self.look_at_link(now);
     }
 
-    /// What was handled, to those who wait for it.
+    /// Tells each source what was handled: one frame for all that a commit has made durable.
     pub(super) fn acknowledge(&mut self) {
         for (source, numbers) in std::mem::take(&mut self.acks) {
             if source == self.me {

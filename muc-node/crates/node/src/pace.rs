@@ -10,6 +10,7 @@ use warren_room::{MAX_PRESENCE, Room};
 use warren_xmpp::{Content, Kind, Stanza, escape_attr};
 
 use crate::Node;
+use crate::ingress::room_of;
 use crate::rates::answer;
 
 /// The limit: bytes of a user's stanzas, times all who get them.
@@ -139,7 +140,7 @@ impl Node {
         {
             return self.route(stanza, now);
         }
-        let to = head.to.as_ref().map(Jid::to_bare);
+        let to = room_of(&stanza);
         // Questions are answered to one.
         if head.kind == Kind::Iq && type_ == Some("get") {
             return self.go_on(stanza, to.as_ref(), 0, now);
@@ -180,7 +181,7 @@ impl Node {
         while (all || !self.is_busy())
             && let Some(stanza) = self.pace.pop(all, now.mono)
         {
-            let to = stanza.head.to.as_ref().map(Jid::to_bare);
+            let to = room_of(&stanza);
             let bytes = self.becomes(&stanza, to.as_ref());
             self.go_on(stanza, to.as_ref(), bytes, now);
         }
@@ -198,13 +199,13 @@ impl Node {
         self.pace.count(&user, bytes, self.site.limits.sent_bytes_per_second, now.mono);
     }
 
-    /// Bytes that a room sends because of a stanza. Of rooms that other nodes have nothing is known.
+    /// Bytes that a room sends because of a stanza.
     fn becomes(&self, stanza: &Stanza, room: Option<&BareJid>) -> usize {
         let head = &stanza.head;
         let for_all = head.kind == Kind::Presence || head.type_.as_deref() == Some("groupchat");
-        let room = room.filter(|_| for_all).and_then(|room| self.host.room(room));
+        let room = room.filter(|_| for_all);
         let most = if head.kind == Kind::Presence { MAX_PRESENCE } else { usize::MAX };
-        room.map_or(0, |room| len(stanza).min(most).saturating_mul(room.sessions()))
+        room.map_or(0, |room| len(stanza).min(most).saturating_mul(self.sessions_in(room)))
     }
 }
 

@@ -97,7 +97,7 @@ fn answer(stanza: &Stanza) -> Option<Bytes> {
 
 impl Node {
     /// A stanza for a room of ours.
-    pub(super) fn give_room(&mut self, room: BareJid, stanza: Stanza, routed: Option<Routed>, now: Now) {
+    pub(super) fn give_room(&mut self, room: BareJid, stanza: Arc<Stanza>, routed: Option<Routed>, now: Now) {
         let Some(answer) = self.is_one_too_many(&room, &stanza) else {
             return self.host(In::Stanza { room, stanza, routed }, now);
         };

@@ -105,11 +105,14 @@ impl Node {
             view_wanted: false,
             leaving: super::own::Leaving::default(),
             sessions: BTreeSet::new(),
+            not_listening: BTreeSet::new(),
             rates: super::rates::Rates::default(),
             pace: super::pace::Pace::default(),
+            sizes: super::sizes::Sizes::default(),
             ingress: super::ingress::Ingress::default(),
             ahead: Vec::new(),
             acks: BTreeMap::new(),
+            refusals: BTreeMap::new(),
             applying: BTreeMap::new(),
             calls: super::apply::Calls::default(),
             endings: super::remove::Endings::default(),
@@ -136,7 +139,7 @@ impl Node {
         } else {
             node.look_at_link(now);
         }
-        node.settle(now);
+        node.flush(now);
         std::mem::swap(&mut node.requests, requests);
         node
     }

@@ -8,20 +8,20 @@ use warren_room::{Declared, Effect, Input, Room, Site};
 use warren_xmpp::broadcast::{Output, PathState, ReplayMark};
 
 use crate::barrier::Entry;
+use crate::hosted::{Asked, Cx, HostedRoom, State};
 use crate::io::Out;
-use crate::item::{Item, What};
+use crate::item::{InputKind, QueuedInput};
 use crate::refuse;
-use crate::slot::{Asked, Cx, Slot, State};
 
-impl Slot {
+impl HostedRoom {
     /// Handles an input. The room must be live.
-    pub(crate) fn run(&mut self, item: Item, cx: &mut Cx<'_>) {
-        match &item.what {
-            What::Repeat => self.repeat(&item, cx),
-            What::Stanza(_) if item.routed.is_some_and(|routed| self.numbers.is_stored(routed)) => {
+    pub(crate) fn run(&mut self, item: QueuedInput, cx: &mut Cx<'_>) {
+        match &item.kind {
+            InputKind::Repeat => self.repeat(&item, cx),
+            InputKind::Stanza(_) if item.routed.is_some_and(|routed| self.numbers.is_stored(routed)) => {
                 self.repeat(&item, cx);
             }
-            What::Stanza(stanza) => {
+            InputKind::Stanza(stanza) => {
                 if !cx.shared.paths.is_empty()
                     && let Some(from) = &stanza.head.from
                 {
@@ -29,16 +29,18 @@ impl Slot {
                 }
                 self.act(Input::Stanza(stanza.clone()), Some(item), cx);
             }
-            What::Declare(declared) => {
+            InputKind::Declare(declared) => {
                 let declared = declared.clone();
                 self.declare(declared, item, cx);
             }
             // It has ended already, and users have made another one there since.
-            What::Withdraw { destroy: true } if self.room().is_some_and(|room| room.declared_by().0.is_empty()) => {
-                self.settle(Vec::new(), Entry { item: Some(item), ..Entry::default() }, cx);
+            InputKind::Withdraw { destroy: true }
+                if self.room().is_some_and(|room| room.declared_by().0.is_empty()) =>
+            {
+                self.queue_effects(Vec::new(), Entry { item: Some(item), ..Entry::default() }, cx);
             }
-            What::Withdraw { destroy: true } => self.act(Input::Destroy, Some(item), cx),
-            What::Withdraw { destroy: false } => {
+            InputKind::Withdraw { destroy: true } => self.act(Input::Destroy, Some(item), cx),
+            InputKind::Withdraw { destroy: false } => {
                 let Some(room) = self.room() else { return };
                 let (_, generation) = room.declared_by();
                 let config = Arc::new(room.config().clone());
@@ -49,9 +51,9 @@ impl Slot {
     }
 
     /// Whoever routed it is told when nothing of the first one waits any more.
-    fn repeat(&mut self, item: &Item, cx: &mut Cx<'_>) {
-        let item = Item::routed(What::Repeat, item.routed, item.arrived);
-        self.settle(Vec::new(), Entry { item: Some(item), ..Entry::default() }, cx);
+    fn repeat(&mut self, item: &QueuedInput, cx: &mut Cx<'_>) {
+        let item = QueuedInput::routed(InputKind::Repeat, item.routed, item.arrived);
+        self.queue_effects(Vec::new(), Entry { item: Some(item), ..Entry::default() }, cx);
     }
 
     /// A room learns of the path of a domain when somebody from there turns up.
@@ -86,10 +88,10 @@ impl Slot {
         }
     }
 
-    fn declare(&mut self, declared: Declared, item: Item, cx: &mut Cx<'_>) {
+    fn declare(&mut self, declared: Declared, item: QueuedInput, cx: &mut Cx<'_>) {
         let Some(room) = self.room() else { return };
         if room.is_declared_as(&declared.uid, declared.generation, &declared.config) {
-            return self.settle(Vec::new(), Entry { item: Some(item), ..Entry::default() }, cx);
+            return self.queue_effects(Vec::new(), Entry { item: Some(item), ..Entry::default() }, cx);
         }
         let Declared { uid, generation, config, .. } = declared;
         self.act(Input::Config { uid, generation, config }, Some(item), cx);
@@ -98,27 +100,35 @@ impl Slot {
     }
 
     /// Makes the room, since the store has none.
-    pub(crate) fn create(&mut self, declared: &Declared, item: Item, cx: &mut Cx<'_>) {
+    pub(crate) fn create(&mut self, declared: &Declared, item: QueuedInput, cx: &mut Cx<'_>) {
         let mut effects = Vec::new();
         let room = Room::create(declared.clone(), self.epoch, cx.shared.site.clone(), cx.now, &mut effects);
         self.live(room, cx);
-        self.settle(effects, Entry { item: Some(item), ..Entry::default() }, cx);
+        self.queue_effects(effects, Entry { item: Some(item), ..Entry::default() }, cx);
         self.tell_all(cx);
     }
 
     /// The room takes one input, if it is live.
-    pub(crate) fn act(&mut self, input: Input, item: Option<Item>, cx: &mut Cx<'_>) {
+    pub(crate) fn act(&mut self, input: Input, item: Option<QueuedInput>, cx: &mut Cx<'_>) {
         let State::Live(room) = &mut self.state else { return };
-        let mut effects = Vec::new();
+        let mut effects = std::mem::take(&mut cx.shared.effects);
         room.handle(input, cx.now, &mut effects);
-        self.settle(effects, Entry { item, ..Entry::default() }, cx);
+        self.queue_effects(effects.drain(..), Entry { item, ..Entry::default() }, cx);
+        cx.shared.effects = effects;
     }
 
     /// Sorts the effects of one input into what is written, what waits for that, and what nothing waits for.
-    pub(crate) fn settle(&mut self, effects: Vec<Effect>, mut entry: Entry, cx: &mut Cx<'_>) {
+    pub(crate) fn queue_effects(
+        &mut self,
+        effects: impl IntoIterator<Item = Effect>,
+        mut entry: Entry,
+        cx: &mut Cx<'_>,
+    ) {
         let breakage = cx.shared.settings.breakage;
         entry.handled = entry.item.as_ref().and_then(|item| item.routed);
-        let (mut rows, mut lazy) = (Vec::new(), Vec::new());
+        // A message is one row and two effects, which stay in memory until the commit.
+        let (mut rows, mut lazy) = (Vec::with_capacity(1), Vec::new());
+        entry.effects.reserve_exact(2);
         for effect in effects {
             match effect {
                 Effect::Persist(row) => rows.push(row),

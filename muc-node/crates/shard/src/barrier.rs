@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use warren_model::{Batch, Query, Routed, WriteId};
 use warren_room::{Effect, ReadId};
 
-use crate::item::Item;
+use crate::item::QueuedInput;
 
 /// What came of one input.
 #[derive(Debug, Default)]
@@ -15,7 +15,7 @@ pub(crate) struct Entry {
     /// Where those rows are, once they are durable.
     pub at: Option<Batch>,
     /// The input, to be handled again if a write fails.
-    pub item: Option<Item>,
+    pub item: Option<QueuedInput>,
     /// Output effects.
     pub effects: Vec<Effect>,
     /// What the room asks the store, each with the room's own number of it.
@@ -116,7 +116,7 @@ impl Barrier {
         std::mem::take(&mut self.entries)
     }
 
-    fn forget(&mut self, item: Option<&Item>) {
+    fn forget(&mut self, item: Option<&QueuedInput>) {
         if let Some(item) = item {
             self.bytes -= item.weight();
             self.stanzas -= usize::from(item.is_stanza());

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::slot::SlotKey;
+use crate::hosted::RoomKey;
 
 /// At most one entry per room; rooms remember theirs.
 #[derive(Debug, Default)]
-pub(crate) struct Deadlines(BTreeSet<(Duration, SlotKey)>);
+pub(crate) struct Deadlines(BTreeSet<(Duration, RoomKey)>);
 
 impl Deadlines {
     /// Moves the entry of a room.
-    pub(crate) fn set(&mut self, key: SlotKey, old: Option<Duration>, new: Option<Duration>) {
+    pub(crate) fn set(&mut self, key: RoomKey, old: Option<Duration>, new: Option<Duration>) {
         if old == new {
             return;
         }
@@ -28,7 +28,7 @@ impl Deadlines {
     }
 
     /// Rooms that are due, the longest overdue first. Their entries stay.
-    pub(crate) fn due(&self, now: Duration) -> Vec<SlotKey> {
+    pub(crate) fn due(&self, now: Duration) -> Vec<RoomKey> {
         self.0.iter().take_while(|(at, _)| *at <= now).map(|(_, key)| *key).collect()
     }
 

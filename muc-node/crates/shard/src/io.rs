@@ -93,7 +93,7 @@ pub enum In {
         /// Bare form of its `to`.
         room: BareJid,
         /// The stanza.
-        stanza: Stanza,
+        stanza: Arc<Stanza>,
         /// Who routed it here, with a number that rises over all that it routes, and is the same when it sends it again.
         /// Answered by [`Out::Handled`].
         routed: Option<Routed>,
@@ -242,7 +242,7 @@ pub enum Out {
         done: bool,
     },
     /// A stanza without a source that no room has taken, and none here will.
-    Unhandled(Stanza),
+    Unhandled(Arc<Stanza>),
     /// This shard is not ours any more; the store has said so.
     StaleEpoch(Shard),
     /// Nothing is outstanding in this shard: what its rooms have decided is durable and released.

@@ -9,7 +9,7 @@ use warren_xmpp::{Kind, Stanza};
 
 /// What came.
 #[derive(Clone, Debug)]
-pub(crate) enum What {
+pub(crate) enum InputKind {
     /// A stanza.
     Stanza(Arc<Stanza>),
     /// A routed stanza that came before: its source is answered when the first one is.
@@ -25,8 +25,8 @@ pub(crate) enum What {
 
 /// An input with what the host remembers of it.
 #[derive(Clone, Debug)]
-pub(crate) struct Item {
-    pub what: What,
+pub(crate) struct QueuedInput {
+    pub kind: InputKind,
     /// Who routed it, to be told when it is handled.
     pub routed: Option<Routed>,
     /// When it came, in monotonic time.
@@ -35,31 +35,31 @@ pub(crate) struct Item {
     pub attempts: u32,
 }
 
-impl Item {
-    pub(crate) fn new(what: What, arrived: Duration) -> Self {
-        Self { what, routed: None, arrived, attempts: 0 }
+impl QueuedInput {
+    pub(crate) fn new(kind: InputKind, arrived: Duration) -> Self {
+        Self { kind, routed: None, arrived, attempts: 0 }
     }
 
-    pub(crate) fn routed(what: What, routed: Option<Routed>, arrived: Duration) -> Self {
-        Self { routed, ..Self::new(what, arrived) }
+    pub(crate) fn routed(kind: InputKind, routed: Option<Routed>, arrived: Duration) -> Self {
+        Self { routed, ..Self::new(kind, arrived) }
     }
 
     /// Roughly how many bytes it takes.
     pub(crate) fn weight(&self) -> usize {
-        match &self.what {
-            What::Stanza(stanza) => 256 + stanza.content.bytes().len(),
-            What::Declare(_) => 1024,
-            What::Withdraw { .. } | What::Repeat => 128,
+        match &self.kind {
+            InputKind::Stanza(stanza) => 256 + stanza.content.bytes().len(),
+            InputKind::Declare(_) => 1024,
+            InputKind::Withdraw { .. } | InputKind::Repeat => 128,
         }
     }
 
     pub(crate) fn is_stanza(&self) -> bool {
-        matches!(self.what, What::Stanza(_))
+        matches!(self.kind, InputKind::Stanza(_))
     }
 
     /// Whether somebody waits for an answer, so that giving up is an answer too.
     pub(crate) fn is_request(&self) -> bool {
-        let What::Stanza(stanza) = &self.what else { return false };
+        let InputKind::Stanza(stanza) = &self.kind else { return false };
         let type_ = stanza.head.type_.as_deref();
         match stanza.head.kind {
             Kind::Iq => matches!(type_, Some("get" | "set")),
@@ -70,17 +70,17 @@ impl Item {
 
     /// Whether it says that somebody goes: nobody says so a second time, and without it a ghost stays.
     pub(crate) fn is_leave(&self) -> bool {
-        matches!(&self.what, What::Stanza(stanza)
+        matches!(&self.kind, InputKind::Stanza(stanza)
             if stanza.head.kind == Kind::Presence && stanza.head.type_.as_deref() == Some("unavailable"))
     }
 
     /// How often its write may fail.
     pub(crate) fn max_attempts(&self) -> u32 {
-        match self.what {
+        match self.kind {
             // Nobody would repeat these, so they are tried for longer; but not for ever, since the room waits.
-            What::Withdraw { .. } => 10,
-            What::Stanza(_) if self.is_leave() => 10,
-            What::Stanza(_) | What::Declare(_) | What::Repeat => 2,
+            InputKind::Withdraw { .. } => 10,
+            InputKind::Stanza(_) if self.is_leave() => 10,
+            InputKind::Stanza(_) | InputKind::Declare(_) | InputKind::Repeat => 2,
         }
     }
 }

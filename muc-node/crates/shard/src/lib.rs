@@ -15,12 +15,13 @@
 //! [`RoomHost::next_deadline`]. Answers to [`Out::Write`] keep the order of `warren_store::LaneQueue`: writes of a room
 //! complete in order, and after one that failed all later ones fail, up to one that is `fresh`.
 //!
-//! One input at a time: `slot` has what comes in and what is due, `act` what the room does, `life` how it is loaded,
+//! One input at a time: `hosted` has what comes in and what is due, `act` what the room does, `life` how it is loaded,
 //! dropped and ends, `owned` which shards are ours, `barrier` what waits, `parked` what was not handled yet.
 
 mod act;
 mod barrier;
 mod deadlines;
+mod hosted;
 mod io;
 mod item;
 mod lazy;
@@ -30,7 +31,6 @@ mod owned;
 mod parked;
 mod refuse;
 mod shared;
-mod slot;
 #[cfg(test)]
 mod tests;
 
@@ -45,18 +45,19 @@ use warren_room::{Room, Site};
 pub use io::{Breakage, Epochs, In, Out, Settings};
 
 use deadlines::Deadlines;
-use item::{Item, What};
+use hosted::{Cx, HostedRoom, RoomKey, State};
+use item::{InputKind, QueuedInput};
 use shared::Shared;
-use slot::{Cx, Slot, SlotKey, State};
 
 /// All rooms that one lane serves.
 #[derive(Debug)]
 pub struct RoomHost {
     shared: Shared,
     // Never iterated: its order is not reproducible.
-    names: HashMap<BareJid, SlotKey>,
-    slots: BTreeMap<SlotKey, Slot>,
-    last_slot: u64,
+    names: HashMap<BareJid, RoomKey>,
+    // Boxed, so that a search touches keys only.
+    rooms: BTreeMap<RoomKey, Box<HostedRoom>>,
+    last_key: u64,
     deadlines: Deadlines,
     bytes: usize,
     dead: bool,
@@ -68,8 +69,8 @@ impl RoomHost {
         Self {
             shared: Shared::new(settings, epochs, site),
             names: HashMap::new(),
-            slots: BTreeMap::new(),
-            last_slot: 0,
+            rooms: BTreeMap::new(),
+            last_key: 0,
             deadlines: Deadlines::default(),
             bytes: 0,
             dead: false,
@@ -86,64 +87,64 @@ impl RoomHost {
                 if routed.is_none() && !self.is_ours(&room) {
                     return out.push(Out::Unhandled(stanza));
                 }
-                self.at(room, now, out, |slot, cx| slot.stanza(stanza, routed, cx));
+                self.at(room, now, out, |hosted, cx| hosted.stanza(stanza, routed, cx));
             }
             In::Declare(declared) => {
-                let item = Item::new(What::Declare(declared.clone()), now.mono);
-                self.at(declared.jid, now, out, |slot, cx| {
-                    slot.undeclarable = false;
-                    slot.take(item, cx);
+                let item = QueuedInput::new(InputKind::Declare(declared.clone()), now.mono);
+                self.at(declared.jid, now, out, |hosted, cx| {
+                    hosted.undeclarable = false;
+                    hosted.take(item, cx);
                 });
             }
             In::Withdraw { room, destroy } => {
-                let item = Item::new(What::Withdraw { destroy }, now.mono);
-                self.at(room, now, out, |slot, cx| slot.take(item, cx));
+                let item = QueuedInput::new(InputKind::Withdraw { destroy }, now.mono);
+                self.at(room, now, out, |hosted, cx| hosted.take(item, cx));
             }
             In::Site(site) => {
                 self.shared.site = site.clone();
-                self.each(now, out, |slot, cx| slot.site(site.clone(), cx));
+                self.each(now, out, |hosted, cx| hosted.site(site.clone(), cx));
             }
-            In::Wake { room } => self.at(room, now, out, |slot, _| slot.woken = true),
+            In::Wake { room } => self.at(room, now, out, |hosted, _| hosted.pinned = true),
             In::Path { remote, state } => {
                 self.shared.path(&remote, state);
-                self.each(now, out, |slot, cx| slot.path(&remote, state, cx));
+                self.each(now, out, |hosted, cx| hosted.path(&remote, state, cx));
             }
             In::Replay { room, remote, after } => {
-                self.at(room, now, out, |slot, cx| slot.replay(remote, after, cx));
+                self.at(room, now, out, |hosted, cx| hosted.replay(remote, after, cx));
             }
             In::Delivered { room, remote } => {
                 if let Some(key) = self.names.get(&room).copied() {
-                    self.on(key, now, out, |slot, cx| slot.delivered(remote, cx));
+                    self.on(key, now, out, |hosted, cx| hosted.delivered(remote, cx));
                 }
             }
             In::Make { room, by, made } => {
                 if let Some(key) = self.names.get(&room).copied() {
-                    self.on(key, now, out, |slot, cx| slot.make(&by, made, cx));
+                    self.on(key, now, out, |hosted, cx| hosted.make(&by, made, cx));
                 }
             }
             In::Loaded { read, rows, declared } => {
                 if let Some(key) = self.shared.reads.remove(&read) {
-                    self.on(key, now, out, |slot, cx| slot.loaded(read, rows, declared, cx));
+                    self.on(key, now, out, |hosted, cx| hosted.loaded(read, rows, declared, cx));
                 }
             }
             In::Answer { read, answer } => {
                 if let Some(key) = self.shared.reads.get(&read).copied() {
-                    self.on(key, now, out, |slot, cx| slot.answer(read, answer, cx));
+                    self.on(key, now, out, |hosted, cx| hosted.answer(read, answer, cx));
                 }
             }
             In::Completed(Completion::Done { write_id, batch, .. }) => {
                 if let Some(key) = self.shared.writes.remove(&write_id) {
-                    self.on(key, now, out, |slot, cx| slot.done(write_id, batch, cx));
+                    self.on(key, now, out, |hosted, cx| hosted.done(write_id, batch, cx));
                 }
             }
             In::Completed(Completion::Failed { write_id, why }) => {
                 if let Some(key) = self.shared.writes.remove(&write_id) {
-                    self.on(key, now, out, |slot, cx| slot.failed(write_id, &why, cx));
+                    self.on(key, now, out, |hosted, cx| hosted.failed(write_id, &why, cx));
                 }
             }
             In::Completed(Completion::StaleEpoch { write_id }) => {
-                let slot = self.shared.writes.get(&write_id).and_then(|key| self.slots.get(key));
-                if let Some(shard) = slot.map(|slot| slot.shard) {
+                let hosted = self.shared.writes.get(&write_id).and_then(|key| self.rooms.get(key));
+                if let Some(shard) = hosted.map(|hosted| hosted.shard) {
                     out.push(Out::StaleEpoch(shard));
                     self.lost(&[shard].into(), true, out);
                 }
@@ -152,16 +153,16 @@ impl RoomHost {
             In::Lost(shards) => self.lost(&shards.into_iter().collect(), false, out),
             In::Freeze(shards) => self.freeze(shards, now, out),
             In::Thaw(shards) => self.thaw(shards, now, out),
-            In::Flush => self.each(now, out, Slot::flush),
+            In::Flush => self.each(now, out, HostedRoom::flush),
             In::Completed(Completion::Fenced) => {
                 self.die();
                 out.push(Out::Dead);
             }
             In::Tick => {
                 for key in self.deadlines.due(now.mono) {
-                    self.visit(key, now, out, |slot, cx| {
-                        slot.tick(cx);
-                        slot.ticked(cx.now.mono);
+                    self.visit(key, now, out, |hosted, cx| {
+                        hosted.tick(cx);
+                        hosted.ticked(cx.now.mono);
                     });
                 }
             }
@@ -190,75 +191,75 @@ impl RoomHost {
 
     /// A room, if it is in memory. What it says may not be durable yet.
     pub fn room(&self, room: &BareJid) -> Option<&Room> {
-        self.slots.get(self.names.get(room)?)?.room()
+        self.rooms.get(self.names.get(room)?)?.room()
     }
 
     /// All rooms in memory, in the order in which they came. What they say may not be durable yet.
     pub fn rooms(&self) -> impl Iterator<Item = &Room> {
-        self.slots.values().filter_map(Slot::room)
+        self.rooms.values().filter_map(|hosted| hosted.room())
     }
 
     fn die(&mut self) {
         self.dead = true;
         self.names.clear();
-        self.slots.clear();
+        self.rooms.clear();
         self.deadlines.clear();
         self.bytes = 0;
     }
 
     /// Something for a room of ours, whether it is in memory or not.
-    fn at(&mut self, room: BareJid, now: Now, out: &mut Vec<Out>, f: impl FnOnce(&mut Slot, &mut Cx<'_>)) {
+    fn at(&mut self, room: BareJid, now: Now, out: &mut Vec<Out>, f: impl FnOnce(&mut HostedRoom, &mut Cx<'_>)) {
         if let Some(key) = self.names.get(&room) {
             return self.on(*key, now, out, f);
         }
         let shard = warren_model::Shard::of(&room);
         let Some(epoch) = self.shared.epochs.of(shard) else { return };
-        self.last_slot += 1;
-        let key = SlotKey(self.last_slot);
-        let slot = Slot::new(key, room.clone(), (shard, epoch), &mut Cx { shared: &mut self.shared, now, out });
+        self.last_key += 1;
+        let key = RoomKey(self.last_key);
+        let hosted = HostedRoom::new(key, room.clone(), (shard, epoch), &mut Cx { shared: &mut self.shared, now, out });
         self.names.insert(room, key);
-        self.slots.insert(key, slot);
+        self.rooms.insert(key, Box::new(hosted));
         self.on(key, now, out, f);
     }
 
     /// Something for all rooms in memory, in the order in which they came. It is about the site, not about them, so it keeps no room
     /// from being forgotten.
-    fn each(&mut self, now: Now, out: &mut Vec<Out>, f: impl Fn(&mut Slot, &mut Cx<'_>)) {
-        let keys: Vec<SlotKey> = self.slots.keys().copied().collect();
+    fn each(&mut self, now: Now, out: &mut Vec<Out>, f: impl Fn(&mut HostedRoom, &mut Cx<'_>)) {
+        let keys: Vec<RoomKey> = self.rooms.keys().copied().collect();
         for key in keys {
-            self.visit(key, now, out, |slot, cx| {
-                f(slot, cx);
-                slot.ticked(cx.now.mono);
+            self.visit(key, now, out, |hosted, cx| {
+                f(hosted, cx);
+                hosted.ticked(cx.now.mono);
             });
         }
     }
 
-    fn on(&mut self, key: SlotKey, now: Now, out: &mut Vec<Out>, f: impl FnOnce(&mut Slot, &mut Cx<'_>)) {
-        self.visit(key, now, out, |slot, cx| {
-            f(slot, cx);
-            slot.touched(cx.now.mono);
+    fn on(&mut self, key: RoomKey, now: Now, out: &mut Vec<Out>, f: impl FnOnce(&mut HostedRoom, &mut Cx<'_>)) {
+        self.visit(key, now, out, |hosted, cx| {
+            f(hosted, cx);
+            hosted.mark_used(cx.now.mono);
         });
     }
 
-    /// Does something with a slot, then brings up to date what the host knows of it.
-    fn visit(&mut self, key: SlotKey, now: Now, out: &mut Vec<Out>, f: impl FnOnce(&mut Slot, &mut Cx<'_>)) {
-        let Some(slot) = self.slots.get_mut(&key) else { return };
-        let (bytes, resting) = (slot.bytes(), slot.is_resting());
+    /// Does something with a hosted room, then brings up to date what the host knows of it.
+    fn visit(&mut self, key: RoomKey, now: Now, out: &mut Vec<Out>, f: impl FnOnce(&mut HostedRoom, &mut Cx<'_>)) {
+        let Some(hosted) = self.rooms.get_mut(&key) else { return };
+        let (bytes, resting) = (hosted.bytes(), hosted.is_resting());
         let cx = &mut Cx { shared: &mut self.shared, now, out };
-        f(slot, cx);
-        if slot.frozen {
-            slot.flush(cx);
-            slot.say_if_frozen(cx);
+        f(hosted, cx);
+        if hosted.frozen {
+            hosted.flush(cx);
+            hosted.say_if_frozen(cx);
         }
-        self.bytes = self.bytes - bytes + slot.bytes();
-        let gone = matches!(slot.state, State::Gone);
-        self.shared.idle = self.shared.idle - usize::from(resting) + usize::from(slot.is_resting() && !gone);
-        let due = if gone { None } else { slot.deadline(&self.shared) };
-        self.deadlines.set(key, slot.timer, due);
-        slot.timer = due;
+        self.bytes = self.bytes - bytes + hosted.bytes();
+        let gone = matches!(hosted.state, State::Gone);
+        self.shared.idle = self.shared.idle - usize::from(resting) + usize::from(hosted.is_resting() && !gone);
+        let due = if gone { None } else { hosted.deadline(&self.shared) };
+        self.deadlines.set(key, hosted.timer, due);
+        hosted.timer = due;
         if gone {
-            self.names.remove(&slot.jid);
-            self.slots.remove(&key);
+            self.names.remove(&hosted.jid);
+            self.rooms.remove(&key);
         }
     }
 }

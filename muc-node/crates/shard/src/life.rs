@@ -5,12 +5,12 @@ use warren_model::{Query, RoomRows, WriteId};
 use warren_room::{Declared, Input, ReadId, Room, WINDOW};
 
 use crate::barrier::Entry;
+use crate::hosted::{Cx, HostedRoom, RETRY, State};
 use crate::io::Out;
-use crate::item::{Item, What};
+use crate::item::{InputKind, QueuedInput};
 use crate::refuse;
-use crate::slot::{Cx, RETRY, Slot, State};
 
-impl Slot {
+impl HostedRoom {
     /// Asks the store for the room.
     pub(crate) fn load(&mut self, cx: &mut Cx<'_>) {
         let read = cx.shared.read(self.key);
@@ -60,7 +60,7 @@ impl Slot {
         let mut effects = Vec::new();
         let room = Room::load(rows, self.epoch, cx.shared.site.clone(), cx.now, &mut effects);
         self.live(room, cx);
-        self.settle(effects, Entry::default(), cx);
+        self.queue_effects(effects, Entry::default(), cx);
         self.replays.values_mut().for_each(|replay| replay.begun = false);
         if self.frozen {
             return;
@@ -79,16 +79,16 @@ impl Slot {
         self.replays.clear();
         self.numbers.loaded(&[]);
         while let Some(item) = self.parked.pop() {
-            let why = match &item.what {
-                What::Declare(declared) => {
+            let why = match &item.kind {
+                InputKind::Declare(declared) => {
                     let declared = declared.clone();
                     return self.create(&declared, item, cx);
                 }
-                What::Stanza(stanza) if let Some(bytes) = warren_room::described(stanza, &cx.shared.site) => {
+                InputKind::Stanza(stanza) if let Some(bytes) = warren_room::described(stanza, &cx.shared.site) => {
                     refuse::reply(Some(bytes), item.routed, cx.out);
                     continue;
                 }
-                What::Stanza(stanza) => match warren_room::maker(stanza, &cx.shared.site) {
+                InputKind::Stanza(stanza) => match warren_room::maker(stanza, &cx.shared.site) {
                     Ok(by) => {
                         self.parked.put_back(std::iter::once(item));
                         self.state = State::Absent;
@@ -114,8 +114,8 @@ impl Slot {
             return;
         }
         if let Some(item) = self.parked.pop() {
-            let join = match &item.what {
-                What::Stanza(join) if warren_room::maker(join, &cx.shared.site).as_ref() == Ok(by) => join.clone(),
+            let join = match &item.kind {
+                InputKind::Stanza(join) if warren_room::maker(join, &cx.shared.site).as_ref() == Ok(by) => join.clone(),
                 _ => {
                     // He has waited for too long, and was told so. What was made for him counts no longer.
                     cx.out.push(Out::Absent(self.jid.clone()));
@@ -130,7 +130,7 @@ impl Slot {
                     let site = cx.shared.site.clone();
                     let room = Room::make(declared, join, self.epoch, site, cx.now, &mut effects);
                     self.live(room, cx);
-                    self.settle(effects, Entry { item: Some(item), ..Entry::default() }, cx);
+                    self.queue_effects(effects, Entry { item: Some(item), ..Entry::default() }, cx);
                     self.tell_all(cx);
                     return self.run_parked(cx);
                 }
@@ -166,7 +166,7 @@ impl Slot {
 
     /// Whether a room that is not in memory has to be.
     pub(crate) fn is_wanted(&self) -> bool {
-        self.woken || !self.parked.is_empty() || !self.replays.is_empty() || !self.lazy.is_empty()
+        self.pinned || !self.parked.is_empty() || !self.replays.is_empty() || !self.lazy.is_empty()
     }
 
     /// A write will never be durable. The room has decided things that are not so, and is dropped with all that it
@@ -178,7 +178,7 @@ impl Slot {
             lazy.retain_mut(|lazy| !std::mem::replace(&mut lazy.again, true));
             self.failures += 1;
             // It may have occupants, deadlines, peers: it has to come back although nobody asks it anything.
-            self.woken = true;
+            self.pinned = true;
             let rest = self.count_failure(write_id, why, cx);
             self.state = State::Failing { rest };
             for read in std::mem::take(&mut self.reads).into_keys() {
@@ -200,11 +200,11 @@ impl Slot {
         if item.attempts < item.max_attempts() {
             return item.attempts > 1;
         }
-        if matches!(item.what, What::Declare(_)) {
+        if matches!(item.kind, InputKind::Declare(_)) {
             self.undeclarable = true;
             cx.out.push(Out::Refused { room: self.jid.clone(), why: why.to_owned() });
         }
-        if matches!(item.what, What::Withdraw { .. }) {
+        if matches!(item.kind, InputKind::Withdraw { .. }) {
             cx.out.push(Out::Withdrawn { room: self.jid.clone(), done: false });
         }
         refuse::refuse(&self.jid, item, refuse::not_stored, cx.out);
@@ -238,8 +238,8 @@ impl Slot {
     }
 
     /// Whoever withdrew a declaration is told what became of that.
-    pub(crate) fn say_if_withdrawn(&self, item: Option<&Item>, done: bool, cx: &mut Cx<'_>) {
-        if let Some(Item { what: What::Withdraw { .. }, .. }) = item {
+    pub(crate) fn say_if_withdrawn(&self, item: Option<&QueuedInput>, done: bool, cx: &mut Cx<'_>) {
+        if let Some(QueuedInput { kind: InputKind::Withdraw { .. }, .. }) = item {
             cx.out.push(Out::Withdrawn { room: self.jid.clone(), done });
         }
     }

@@ -1,6 +1,6 @@
 //! Which routed stanzas a room has had: sources send again what they do not know to be handled.
 //!
-//! What came since the slot is in memory is told apart from what the store says. The first is decided when a stanza
+//! What came since the hosted room is in memory is told apart from what the store says. The first is decided when a stanza
 //! comes, so an input that is kept and handled again is not a repeat of itself. The second is decided when it is handled,
 //! since only then the rows are there.
 

@@ -1,7 +1,6 @@
 //! Which shards are ours: how they come, how they go, and what stands still before they do.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use jid::BareJid;
 use warren_model::{Epoch, Now, Shard};
@@ -9,15 +8,15 @@ use warren_room::Input;
 use warren_xmpp::broadcast::PathState;
 
 use crate::RoomHost;
+use crate::hosted::{Cx, HostedRoom, RoomKey, State};
 use crate::io::Out;
-use crate::item::What;
-use crate::slot::{Cx, Slot, SlotKey, State};
+use crate::item::InputKind;
 
 /// A shard that is about to go.
 #[derive(Debug)]
 pub(crate) struct Freeze {
     /// Rooms with something outstanding.
-    busy: BTreeSet<SlotKey>,
+    busy: BTreeSet<RoomKey>,
     /// It was said that there are none.
     said: bool,
 }
@@ -60,27 +59,27 @@ impl RoomHost {
             self.shared.epochs.remove(*shard);
             self.shared.frozen.remove(shard);
         }
-        for key in self.slots_of(shards) {
-            let Some(mut slot) = self.slots.remove(&key) else { continue };
-            self.names.remove(&slot.jid);
-            self.deadlines.set(key, slot.timer, None);
-            self.bytes -= slot.bytes();
-            self.shared.idle -= usize::from(slot.is_resting());
-            for (write_id, _) in &slot.sent {
+        for key in self.keys_of(shards) {
+            let Some(mut hosted) = self.rooms.remove(&key) else { continue };
+            self.names.remove(&hosted.jid);
+            self.deadlines.set(key, hosted.timer, None);
+            self.bytes -= hosted.bytes();
+            self.shared.idle -= usize::from(hosted.is_resting());
+            for (write_id, _) in &hosted.sent {
                 self.shared.writes.remove(write_id);
             }
-            for read in slot.reads.keys() {
+            for read in hosted.reads.keys() {
                 self.shared.reads.remove(read);
             }
-            if let State::Loading(read) = slot.state {
+            if let State::Loading(read) = hosted.state {
                 self.shared.reads.remove(&read);
             }
-            let taken = if undone { slot.barrier.abandon() } else { VecDeque::new() };
-            let waiting = std::iter::from_fn(|| slot.parked.pop());
+            let taken = if undone { hosted.barrier.abandon() } else { VecDeque::new() };
+            let waiting = std::iter::from_fn(|| hosted.parked.pop());
             for item in taken.into_iter().filter_map(|entry| entry.item).chain(waiting) {
                 // A source keeps its own.
-                if let (What::Stanza(stanza), None) = (item.what, item.routed) {
-                    out.push(Out::Unhandled(Arc::unwrap_or_clone(stanza)));
+                if let (InputKind::Stanza(stanza), None) = (item.kind, item.routed) {
+                    out.push(Out::Unhandled(stanza));
                 }
             }
         }
@@ -93,19 +92,19 @@ impl RoomHost {
             .into_iter()
             .filter(|shard| shared.epochs.of(*shard).is_some() && !shared.frozen.contains_key(shard))
             .collect();
-        let slots = self.slots_of(&shards);
+        let keys = self.keys_of(&shards);
         for shard in &shards {
             self.shared.frozen.insert(*shard, Freeze { busy: BTreeSet::new(), said: false });
         }
-        for key in &slots {
-            if let Some(slot) = self.slots.get(key)
-                && let Some(freeze) = self.shared.frozen.get_mut(&slot.shard)
+        for key in &keys {
+            if let Some(hosted) = self.rooms.get(key)
+                && let Some(freeze) = self.shared.frozen.get_mut(&hosted.shard)
             {
                 freeze.busy.insert(*key);
             }
         }
-        for key in slots {
-            self.visit(key, now, out, |slot, _| slot.freeze());
+        for key in keys {
+            self.visit(key, now, out, |hosted, _| hosted.freeze());
         }
         for shard in shards {
             if let Some(freeze) = self.shared.frozen.get_mut(&shard) {
@@ -118,20 +117,20 @@ impl RoomHost {
     pub(crate) fn thaw(&mut self, shards: Vec<Shard>, now: Now, out: &mut Vec<Out>) {
         let frozen = &mut self.shared.frozen;
         let shards: BTreeSet<Shard> = shards.into_iter().filter(|shard| frozen.remove(shard).is_some()).collect();
-        for key in self.slots_of(&shards) {
-            self.on(key, now, out, Slot::thaw);
+        for key in self.keys_of(&shards) {
+            self.on(key, now, out, HostedRoom::thaw);
         }
     }
 
-    fn slots_of(&self, shards: &BTreeSet<Shard>) -> Vec<SlotKey> {
+    fn keys_of(&self, shards: &BTreeSet<Shard>) -> Vec<RoomKey> {
         if shards.is_empty() {
             return Vec::new();
         }
-        self.slots.iter().filter(|(_, slot)| shards.contains(&slot.shard)).map(|(key, _)| *key).collect()
+        self.rooms.iter().filter(|(_, hosted)| shards.contains(&hosted.shard)).map(|(key, _)| *key).collect()
     }
 }
 
-impl Slot {
+impl HostedRoom {
     fn freeze(&mut self) {
         self.frozen = true;
         if matches!(self.state, State::Resting(_)) && self.lazy.is_empty() {

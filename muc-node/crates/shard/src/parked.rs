@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use warren_room::Declared;
 
-use crate::item::{Item, What};
+use crate::item::{InputKind, QueuedInput};
 
 /// A queue of inputs that no room has decided on: what is taken out of it has not happened.
 #[derive(Debug, Default)]
 pub(crate) struct Parked {
-    items: VecDeque<Item>,
+    items: VecDeque<QueuedInput>,
     bytes: usize,
     stanzas: usize,
     /// Arrival of the oldest request.
@@ -32,7 +32,7 @@ impl Parked {
 
     /// Whether somebody waits for a room, and not for its end.
     pub(crate) fn needs_room(&self) -> bool {
-        self.items.front().is_some_and(|item| !matches!(item.what, What::Withdraw { destroy: true }))
+        self.items.front().is_some_and(|item| !matches!(item.kind, InputKind::Withdraw { destroy: true }))
     }
 
     /// When the first request will have waited for `limit`.
@@ -40,13 +40,13 @@ impl Parked {
         self.oldest.map(|oldest| oldest.saturating_add(limit))
     }
 
-    pub(crate) fn push(&mut self, item: Item) {
+    pub(crate) fn push(&mut self, item: QueuedInput) {
         self.count(&item);
         self.items.push_back(item);
     }
 
     /// Puts inputs that were handled once before all others.
-    pub(crate) fn put_back(&mut self, items: impl DoubleEndedIterator<Item = Item>) {
+    pub(crate) fn put_back(&mut self, items: impl DoubleEndedIterator<Item = QueuedInput>) {
         for item in items.rev() {
             self.count(&item);
             self.items.push_front(item);
@@ -56,12 +56,12 @@ impl Parked {
     /// Puts a declaration before everything else, in the place of one that has failed and is there again.
     pub(crate) fn declare(&mut self, declared: Declared, now: Duration) {
         match self.items.front_mut() {
-            Some(Item { what: What::Declare(old), .. }) => *old = declared,
-            _ => self.put_back(std::iter::once(Item::new(What::Declare(declared), now))),
+            Some(QueuedInput { kind: InputKind::Declare(old), .. }) => *old = declared,
+            _ => self.put_back(std::iter::once(QueuedInput::new(InputKind::Declare(declared), now))),
         }
     }
 
-    pub(crate) fn pop(&mut self) -> Option<Item> {
+    pub(crate) fn pop(&mut self) -> Option<QueuedInput> {
         let item = self.items.pop_front()?;
         self.bytes -= item.weight();
         self.stanzas -= usize::from(item.is_stanza());
@@ -72,7 +72,7 @@ impl Parked {
     }
 
     /// Takes out the requests that have waited for `limit`.
-    pub(crate) fn expire(&mut self, now: Duration, limit: Duration) -> Vec<Item> {
+    pub(crate) fn expire(&mut self, now: Duration, limit: Duration) -> Vec<QueuedInput> {
         if self.deadline(limit).is_none_or(|at| at > now) {
             return Vec::new();
         }
@@ -90,7 +90,7 @@ impl Parked {
         expired
     }
 
-    fn count(&mut self, item: &Item) {
+    fn count(&mut self, item: &QueuedInput) {
         self.bytes += item.weight();
         self.stanzas += usize::from(item.is_stanza());
         if item.is_request() {

@@ -6,15 +6,15 @@ use warren_model::Routed;
 use warren_xmpp::{ErrorType, Kind, Stanza, error_reply, ns};
 
 use crate::io::Out;
-use crate::item::{Item, What};
+use crate::item::{InputKind, QueuedInput};
 
 /// One of the answers below.
 type Answer = fn(&BareJid, &Stanza) -> Option<Bytes>;
 
 /// Answers whoever sent this, and whoever routed it.
-pub(crate) fn refuse(room: &BareJid, item: &Item, answer: Answer, out: &mut Vec<Out>) {
-    let answer = match &item.what {
-        What::Stanza(stanza) => answer(room, stanza),
+pub(crate) fn refuse(room: &BareJid, item: &QueuedInput, answer: Answer, out: &mut Vec<Out>) {
+    let answer = match &item.kind {
+        InputKind::Stanza(stanza) => answer(room, stanza),
         _ => None,
     };
     reply(answer, item.routed, out);
@@ -63,8 +63,8 @@ fn try_later(room: &BareJid, stanza: &Stanza, text: &str) -> Option<Bytes> {
 }
 
 /// There is no such room; `why` tells whoever wanted to join why he has not made it (XEP-0045 7.2.11, 10.1.1).
-pub(crate) fn absent(room: &BareJid, item: &Item, why: &str, out: &mut Vec<Out>) {
-    let answer = if let What::Stanza(stanza) = &item.what {
+pub(crate) fn absent(room: &BareJid, item: &QueuedInput, why: &str, out: &mut Vec<Out>) {
+    let answer = if let InputKind::Stanza(stanza) = &item.kind {
         let join = stanza.content.has("x", ns::MUC);
         match (stanza.head.kind, stanza.head.type_.as_deref()) {
             (Kind::Presence, None) if join => error(room, stanza, ErrorType::Cancel, "not-allowed", why),
@@ -99,7 +99,7 @@ mod tests {
         let room = BareJid::new("room@rooms.lit").unwrap();
         let message = Stanza::parse(b"<message from='a@a.lit/x' to='room@rooms.lit' id='1'/>").unwrap();
         let refused = |routed| {
-            let item = Item::routed(What::Stanza(Arc::new(message.clone())), routed, Duration::ZERO);
+            let item = QueuedInput::routed(InputKind::Stanza(Arc::new(message.clone())), routed, Duration::ZERO);
             let mut out = Vec::new();
             refuse(&room, &item, not_stored, &mut out);
             out

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use warren_model::{Shard, WriteId};
-use warren_room::{ReadId, Site};
+use warren_room::{Effect, ReadId, Site};
 use warren_xmpp::broadcast::PathState;
 
+use crate::hosted::RoomKey;
 use crate::io::{Epochs, Settings};
 use crate::owned::Freeze;
-use crate::slot::SlotKey;
 
 /// More rooms than this stay in memory only [`BRIEFLY`] when nobody is in them: anybody may ask all rooms for their names.
 const IDLE: usize = 1000;
@@ -26,10 +26,12 @@ pub(crate) struct Shared {
     /// Paths that are not Up.
     pub paths: BTreeMap<Box<str>, PathState>,
     /// Whose write it is, of those that are not answered.
-    pub writes: BTreeMap<WriteId, SlotKey>,
+    pub writes: BTreeMap<WriteId, RoomKey>,
     /// Whose read it is, of those whose answer still matters.
-    pub reads: BTreeMap<ReadId, SlotKey>,
+    pub reads: BTreeMap<ReadId, RoomKey>,
     pub frozen: BTreeMap<Shard, Freeze>,
+    /// Empty: an allocation that each room uses in its turn.
+    pub effects: Vec<Effect>,
     last_write_id: u64,
     last_read: u64,
 }
@@ -45,6 +47,7 @@ impl Shared {
             writes: BTreeMap::new(),
             reads: BTreeMap::new(),
             frozen: BTreeMap::new(),
+            effects: Vec::new(),
             last_write_id: 0,
             last_read: 0,
         }
@@ -65,16 +68,16 @@ impl Shared {
     }
 
     /// A new write.
-    pub(crate) fn write_id(&mut self, slot: SlotKey) -> WriteId {
+    pub(crate) fn write_id(&mut self, room: RoomKey) -> WriteId {
         self.last_write_id += 1;
-        self.writes.insert(WriteId(self.last_write_id), slot);
+        self.writes.insert(WriteId(self.last_write_id), room);
         WriteId(self.last_write_id)
     }
 
     /// A new number for a read. Rooms count from 1 in each life, so theirs are no good outside.
-    pub(crate) fn read(&mut self, slot: SlotKey) -> ReadId {
+    pub(crate) fn read(&mut self, room: RoomKey) -> ReadId {
         self.last_read += 1;
-        self.reads.insert(ReadId(self.last_read), slot);
+        self.reads.insert(ReadId(self.last_read), room);
         ReadId(self.last_read)
     }
 }

@@ -225,6 +225,11 @@ impl Incoming {
         self.events.extend(self.wire.end().map(Event::Send));
     }
 
+    /// No domain has proved itself in time.
+    pub fn time_out(&mut self) {
+        self.fault(StreamFault::new(StreamCondition::ConnectionTimeout, "authentication has taken too long"));
+    }
+
     /// The connection has ended.
     pub fn eof(&mut self) {
         self.closed(CloseReason::Lost);
@@ -461,6 +466,10 @@ impl Incoming {
     }
 
     fn fault(&mut self, fault: StreamFault) {
+        // An error needs a stream to be in (RFC 6120 section 4.9.1.2).
+        if self.state == State::Opening && !self.wire.is_ended() {
+            self.events.push_back(Event::Send(Wire::server_header(&self.domain, "", Some(&self.id()))));
+        }
         self.events.extend(self.wire.fail(fault.condition, &fault.text).map(Event::Send));
         self.closed(CloseReason::Fault(fault));
     }

@@ -12,6 +12,7 @@ use warren_xmpp::{
     Content, El, Event as Wired, Limits, Nonza, StreamCondition, StreamError, StreamFault, StreamHeader, ns,
 };
 
+use crate::acks::{Acks, Sent};
 use crate::close::CloseReason;
 use crate::dialback::{DialbackSecrets, element};
 use crate::wire::Wire;
@@ -39,6 +40,8 @@ pub enum Event {
     StartTls,
     /// The server knows who we are: stanzas may be written.
     Online,
+    /// The server has handled this write of [`Outgoing::send`], and all before it.
+    Acknowledged(u64),
     /// The answer to [`Purpose::Verify`].
     Verified(bool),
     /// The stream is over: the connection is to be closed. Nothing follows.
@@ -63,6 +66,13 @@ enum State {
     Closed,
 }
 
+/// Stream management (XEP-0198).
+enum Management {
+    Unavailable,
+    Offered,
+    Enabled(Sent),
+}
+
 /// One stream.
 pub struct Outgoing {
     local: String,
@@ -80,6 +90,7 @@ pub struct Outgoing {
     authenticated: bool,
     /// The largest stanza that the server says it takes (XEP-0478).
     max_bytes: Option<usize>,
+    management: Management,
     events: VecDeque<Event>,
 }
 
@@ -105,6 +116,7 @@ impl Outgoing {
             encrypted: false,
             authenticated: false,
             max_bytes: None,
+            management: Management::Unavailable,
             events: VecDeque::new(),
         }
     }
@@ -129,6 +141,24 @@ impl Outgoing {
     /// The largest stanza that the server says it takes (XEP-0478).
     pub fn max_bytes(&self) -> Option<usize> {
         self.max_bytes
+    }
+
+    /// Makes whole stanzas ready to be written; all must pass here. `write`: a number that comes back as [`Event::Acknowledged`], if
+    /// the server gives acknowledgements. They are enabled with the first such write.
+    pub fn send(&mut self, stanzas: &mut Vec<u8>, write: Option<u64>) {
+        match &mut self.management {
+            Management::Offered if write.is_some() => {
+                let mut sent = Sent::default();
+                sent.count(stanzas, write);
+                self.management = Management::Enabled(sent);
+                stanzas.splice(..0, El::ns("enable", ns::STREAM_MANAGEMENT).to_bytes());
+            }
+            Management::Enabled(sent) => {
+                sent.count(stanzas, write);
+                stanzas.extend_from_slice(&sent.request().unwrap_or_default());
+            }
+            Management::Offered | Management::Unavailable => {}
+        }
     }
 
     /// Takes bytes from the server.
@@ -164,6 +194,11 @@ impl Outgoing {
     pub fn close(&mut self) {
         self.events.extend(self.wire.end().map(Event::Send));
         self.closed(CloseReason::Requested);
+    }
+
+    /// Whether only its last events are left.
+    pub fn is_closed(&self) -> bool {
+        self.state == State::Closed
     }
 
     /// The connection has ended.
@@ -227,6 +262,18 @@ impl Outgoing {
                 }
                 _ => self.refuse(format!("it does not say whether a key is its own: {}", reason(&element.children()))),
             },
+            (State::Online, ns::STREAM_MANAGEMENT, name) if let Management::Enabled(sent) = &mut self.management => {
+                match name {
+                    "enabled" | "a" => {
+                        let h = element.attr("h").and_then(|h| h.parse().ok()).unwrap_or(0);
+                        self.events.extend(sent.handled(h).map(Event::Acknowledged));
+                        self.events.extend(sent.request().map(Event::Send));
+                    }
+                    // Prosody asks a silent stream for a sign of life so.
+                    "r" => self.events.push_back(Event::Send(Acks::default().to_bytes())),
+                    _ => self.management = Management::Unavailable,
+                }
+            }
             _ => {}
         }
     }
@@ -252,6 +299,9 @@ impl Outgoing {
             return self.events.push_back(Event::Send(question));
         }
         if self.authenticated {
+            if features.has("sm", ns::STREAM_MANAGEMENT) {
+                self.management = Management::Offered;
+            }
             return self.online();
         }
         let mechanisms = features.find("mechanisms", ns::SASL).map(|offered| offered.children());

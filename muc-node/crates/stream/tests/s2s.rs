@@ -95,6 +95,15 @@ fn a_certificate_proves_a_domain() {
 }
 
 #[test]
+fn the_largest_stanza_is_advertised_and_understood() {
+    let limits = Limits { stanza_bytes: 123_456, ..Limits::default() };
+    let mut to = Incoming::new("rooms.lit", policy(), limits, secret("rooms.lit"), true, [5; 16]);
+    let mut from = outgoing(policy(), true);
+    assert_eq!(talk(&mut from, &mut to, "a.lit"), Some(outgoing::Event::Online));
+    assert_eq!(from.max_bytes(), Some(123_456));
+}
+
+#[test]
 fn dialback_proves_a_domain_without_a_good_certificate() {
     for certificate in [false, true] {
         let mut to = incoming(policy());
@@ -345,4 +354,28 @@ fn strangers_may_send_little() {
     let long = [HEADER, b"<x>", &vec![b'x'; 100_000]].concat();
     let answer = answers(&mut to, &long);
     assert!(answer.contains("<policy-violation") && answer.contains("Closed"), "{answer}");
+}
+
+#[test]
+fn a_write_is_acknowledged_where_the_server_offers_it() {
+    let (mut from, mut to) = (outgoing(policy(), true), incoming(policy()));
+    talk(&mut from, &mut to, "a.lit");
+    let send = |from: &mut Outgoing, write| {
+        let mut bytes = MESSAGE.to_vec();
+        from.send(&mut bytes, write);
+        bytes
+    };
+    assert_eq!(send(&mut from, None), MESSAGE, "nobody wants one yet");
+    let written = [Some(7), None, Some(8)].map(|write| send(&mut from, write)).concat();
+    let said = answers(&mut to, &written);
+    from.feed(said.split('[').next().unwrap().as_bytes());
+    let Some(outgoing::Event::Send(request)) = from.poll() else { panic!("no request after {said}") };
+    from.feed(answers(&mut to, &request).as_bytes());
+    assert_eq!((from.poll(), from.poll()), (Some(outgoing::Event::Acknowledged(8)), None));
+    from.feed(&request);
+    assert_eq!(from.poll(), Some(outgoing::Event::Send("<a xmlns='urn:xmpp:sm:3' h='0'/>".into())));
+
+    let mut by_dialback = outgoing(policy(), false);
+    talk(&mut by_dialback, &mut incoming(policy()), "other.lit");
+    assert_eq!(send(&mut by_dialback, Some(1)), MESSAGE);
 }

@@ -70,8 +70,12 @@ fn prepare(
     folds: bool,
     is_prohibited: impl Fn(char) -> bool,
 ) -> Result<Cow<'_, str>, Error> {
-    let stays = |c: char| c.is_ascii() && !(folds && c.is_ascii_uppercase()) && !is_prohibited(c);
-    if text.chars().all(stays) {
+    let stays = |byte: &u8| match byte {
+        b'a'..=b'z' | b'0'..=b'9' => true,
+        b'A'..=b'Z' => !folds,
+        _ => byte.is_ascii() && !is_prohibited(char::from(*byte)),
+    };
+    if text.as_bytes().iter().all(stays) {
         return Ok(Cow::Borrowed(text));
     }
     let kept = text.chars().map(map).filter(|c| !is_nothing(*c));

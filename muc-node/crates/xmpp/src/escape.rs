@@ -44,6 +44,7 @@ fn escape_with(out: &mut Vec<u8>, s: &[u8], reference: impl Fn(u8) -> Option<&'s
     out.extend_from_slice(&s[done..]);
 }
 
+#[inline]
 fn text_reference(byte: u8) -> Option<&'static str> {
     match byte {
         b'&' => Some("&amp;"),
@@ -54,6 +55,7 @@ fn text_reference(byte: u8) -> Option<&'static str> {
     }
 }
 
+#[inline]
 fn attr_reference(byte: u8) -> Option<&'static str> {
     match byte {
         b'\'' => Some("&apos;"),

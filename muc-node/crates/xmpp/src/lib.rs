@@ -28,6 +28,6 @@ pub use codec::{Decoder, Event, Nonza, StreamFault, StreamHeader};
 pub use error::{ErrorType, StanzaError, StreamCondition, StreamError, error_reply, result_reply};
 pub use limits::{HardLimits, Limits, Refusal};
 pub use stanza::{ChildRef, Content, Head, Kind, ParseError, Pending, Stanza};
-pub use walk::stanzas;
+pub use walk::elements;
 pub use writer::{El, StanzaWriter, Template, escape_attr, escape_into};
 pub use xml::is_ncname;

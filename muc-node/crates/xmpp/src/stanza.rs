@@ -24,7 +24,7 @@ use jid::Jid;
 
 use crate::escape::unescape;
 use crate::ns;
-use crate::walk::{Step, Tag, Walk};
+use crate::walk::{Step, Tag, Walk, elements};
 use crate::writer::{El, StanzaWriter};
 
 /// The three kinds of stanzas (RFC 6120 section 8).
@@ -210,6 +210,21 @@ impl Content {
         crate::fragment::content(xml)
     }
 
+    /// Takes what [`Content::bytes`] gave another node of this site, without parsing it again. `None`: it is not whole elements.
+    /// No more than that is checked, so it is not for what strangers send.
+    pub fn from_canonical(bytes: &[u8]) -> Option<Self> {
+        std::str::from_utf8(bytes).ok()?;
+        let (mut index, mut end) = (Vec::new(), 0);
+        for element in elements(bytes) {
+            let tag = Tag::first(element)?;
+            let ns = tag.xmlns().map_or(Child::STANZA_NS, |ns| position(ns.len()));
+            let start = position(end);
+            end += element.len();
+            index.push(Child { start, end: position(end), name: position(tag.name.len()), ns });
+        }
+        (end == bytes.len()).then(|| Self::from_parts(Bytes::copy_from_slice(bytes), &index))
+    }
+
     pub(crate) fn from_parts(bytes: Bytes, index: &[Child]) -> Self {
         Self { bytes, index: (!index.is_empty()).then(|| index.into()) }
     }
@@ -260,7 +275,9 @@ impl Content {
 
     /// The first child of this name and namespace ([`ns::CLIENT`] for the stanza namespace).
     pub fn find(&self, name: &str, ns: &str) -> Option<ChildRef<'_>> {
-        self.iter().find(|child| child.name == name && child.ns == ns)
+        // Rooms ask each message for a dozen children that it does not have: the length of the name rules out most.
+        let candidates = self.index().iter().filter(|child| child.name as usize == name.len());
+        candidates.map(|child| child.view(&self.bytes)).find(|child| child.is(name, ns))
     }
 
     /// Whether there is a child of this name and namespace.

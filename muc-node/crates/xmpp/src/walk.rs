@@ -120,15 +120,24 @@ impl<'a> Iterator for Walk<'a> {
     }
 }
 
-/// The whole stanzas that stand one after the other in what was written.
-pub fn stanzas(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let mut walk = Walk::new(bytes);
+/// The whole elements that stand one after the other in canonical bytes: stanzas, or the children of one.
+pub fn elements(bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let mut opening = memchr::memchr_iter(b'<', bytes);
+    let mut closing = memchr::memchr_iter(b'>', bytes);
     std::iter::from_fn(move || {
-        let at = walk.find_map(|step| match step {
-            Step::Start { at, .. } => Some(at),
-            _ => None,
-        })?;
-        bytes.get(at..walk.leave())
+        let (mut first, mut depth) = (None, 0_usize);
+        loop {
+            let (start, end) = (opening.next()?, closing.next()?);
+            let first = *first.get_or_insert(start);
+            match bytes.get(start + 1..end)? {
+                [b'/', ..] => depth = depth.checked_sub(1)?,
+                [.., b'/'] => {}
+                _ => depth += 1,
+            }
+            if depth == 0 {
+                return bytes.get(first..=end);
+            }
+        }
     })
 }
 
@@ -140,7 +149,7 @@ mod tests {
     fn stanzas_are_told_apart() {
         let all = ["<iq id='1'/>", "<message><body>a &lt; b</body><x xmlns='y'/></message>", "<presence/>"];
         let written = all.concat();
-        let found: Vec<_> = stanzas(written.as_bytes()).collect();
+        let found: Vec<_> = elements(written.as_bytes()).collect();
         assert_eq!(found, all.map(str::as_bytes));
     }
 

@@ -137,6 +137,7 @@ proptest! {
         let again = Content::parse(content.bytes()).unwrap();
         prop_assert_eq!(&again, &content);
         prop_assert!(again.iter().eq(content.iter()));
+        prop_assert!(Content::from_canonical(content.bytes()).unwrap().iter().eq(content.iter()));
     }
 
     #[test]

@@ -17,7 +17,7 @@ const HEADER: &str = "<stream:stream xmlns='jabber:server' xmlns:db='jabber:serv
 /// What connections share without TLS, and the ends of the loop.
 struct World {
     shared: Arc<Shared>,
-    stanzas: mpsc::Receiver<Arrival>,
+    stanzas: mpsc::Receiver<Vec<Arrival>>,
     dns: Dns,
     _news: mpsc::UnboundedReceiver<StreamEvent>,
     ending: watch::Sender<bool>,
@@ -57,8 +57,15 @@ impl World {
         stream.verified("a.lit", Verdict::Valid);
         let (io, remote) = tokio::io::duplex(1 << 10);
         let ending = shared.ending.clone();
-        let connection =
-            Connection { shared, io: Box::pin(io), stream, ending, questions: JoinSet::new(), clean: false };
+        let connection = Connection {
+            shared,
+            io: Box::pin(io),
+            stream,
+            ending,
+            questions: JoinSet::new(),
+            arrived: Vec::new(),
+            clean: false,
+        };
         tokio::spawn(connection.run());
         remote
     }
@@ -86,7 +93,7 @@ async fn refused_stanzas_are_read_only_as_fast_as_others() {
     let mut remote = world.proved();
     let written = timeout(Duration::from_millis(500), remote.write_all(wrong.as_bytes())).await;
     assert!(written.is_err(), "nobody has taken one, and all are read");
-    assert!(matches!(world.stanzas.recv().await, Some(Arrival::Refused(..))));
+    assert!(matches!(world.stanzas.recv().await.as_deref(), Some([Arrival::Refused(..), ..])));
 }
 
 /// Another domain on the same stream has a server that answers nothing.
@@ -99,7 +106,7 @@ async fn stanzas_come_while_another_domain_is_asked_back() {
     let mut remote = world.proved();
     remote.write_all(said.as_bytes()).await.unwrap();
     let came = timeout(Duration::from_secs(5), world.stanzas.recv()).await.expect("it does not wait");
-    assert!(matches!(came, Some(Arrival::Stanza(_))));
+    assert!(matches!(came.as_deref(), Some([Arrival::Stanza(_)])));
 }
 
 #[tokio::test(start_paused = true)]
@@ -111,15 +118,15 @@ async fn whoever_says_a_byte_a_second_has_a_minute() {
     tokio::spawn(listen(listener, world.shared.clone()));
     let mut slow = TcpStream::connect(addr).await.unwrap();
     let begun = tokio::time::Instant::now();
+    let mut answer = Vec::new();
     for byte in HEADER.as_bytes() {
-        if slow.write_all(&[*byte]).await.is_err() {
-            break;
-        }
-        if let Ok(end) = timeout(Duration::from_secs(1), slow.read(&mut [0])).await {
-            assert!(matches!(end, Ok(0) | Err(_)), "nothing can be answered yet");
+        let sent = slow.write_all(&[*byte]).await;
+        if timeout(Duration::from_secs(1), slow.read_to_end(&mut answer)).await.is_ok() || sent.is_err() {
             break;
         }
     }
+    let answer = String::from_utf8(answer).unwrap();
+    assert!(answer.contains("<stream:stream ") && answer.contains("<connection-timeout "), "{answer}");
     let took = begun.elapsed();
     assert!(took >= HANDSHAKE && took < HANDSHAKE + Duration::from_secs(5), "{took:?}");
 }

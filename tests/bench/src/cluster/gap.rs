@@ -13,7 +13,7 @@ const EVERY: Duration = Duration::from_millis(10);
 const BEFORE: Duration = Duration::from_millis(300);
 const LATER: Duration = Duration::from_millis(37);
 /// Longer than any gap may be.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The room that is looked at.
 const WATCHED: u32 = 0;
@@ -30,8 +30,8 @@ pub fn kills(site: &mut Site, rooms: u32, numbers: &mut Numbers, times: u32) -> 
         talk.site.link_again()?;
         // What was sent before may have been reflected before.
         let after = talk.numbers.next();
-        let said = talk.until(PATIENCE, |heard| heard.room == WATCHED && heard.n > after)?;
-        let said = said.with_context(|| format!("the room says nothing for {PATIENCE:?} after a kill"))?;
+        let said = talk.until(TIMEOUT, |heard| heard.room == WATCHED && heard.n > after)?;
+        let said = said.with_context(|| format!("the room says nothing for {TIMEOUT:?} after a kill"))?;
         gaps.push(said.saturating_duration_since(killed));
         site.nodes[owner].start_again()?;
     }

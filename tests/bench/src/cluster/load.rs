@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use crate::site::{Site, message};
 
 /// So long nothing may come.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What a site did under load.
 #[derive(Debug)]
@@ -80,8 +80,8 @@ pub fn run(site: &Site, rooms: &[u32], numbers: &mut Numbers, time: Duration) ->
     site.send(out)?;
     let mut latencies = Vec::new();
     while !under_way.is_empty() {
-        let some = site.heard.recv_timeout(PATIENCE);
-        let some = some.with_context(|| format!("{} rooms say nothing for {PATIENCE:?}", under_way.len()))?;
+        let some = site.heard.recv_timeout(TIMEOUT);
+        let some = some.with_context(|| format!("{} rooms say nothing for {TIMEOUT:?}", under_way.len()))?;
         let mut out = String::new();
         for heard in some {
             let Some(room) = under_way.get_mut(&heard.room) else { continue };

@@ -46,7 +46,7 @@ impl Nodes {
         world.apply(&service(&world.domain(), acceptor.addr()?)).await?;
         for (n, name) in NAMES.into_iter().enumerate() {
             let control = free()?;
-            processes.push(world.node_of_many(name, control, &url)?);
+            processes.push(World::node_of_many(name, control, &url)?);
             world.apply(&nth_slice("chat", n, control.port())).await?;
             controls.push(control);
         }
@@ -167,7 +167,7 @@ fn rooms_of_many_nodes_are_ready_and_any_node_is_asked() {
             }
         });
         let begin = Instant::now();
-        nodes.processes[called_first].signal("-KILL")?;
+        nodes.processes[called_first].signal("KILL")?;
         nodes.processes[called_first].ended().await?;
         let edited = "r1";
         let mut more = uplink.clone();
@@ -206,7 +206,7 @@ fn rooms_do_not_notice_that_nobody_governs() {
         talk(&mut link, &tea, "before").await?;
         link.inbox().collect(Duration::from_millis(500)).await;
 
-        operator.signal("-KILL")?;
+        operator.signal("KILL")?;
         operator.ended().await?;
         cluster.server()?.kill().await?;
         drop(turn);

@@ -36,10 +36,10 @@ fn a_restart_finds_what_was_missed_and_writes_nothing_else() {
             Ok(())
         })
         .await?;
-        operator.signal("-KILL")?;
+        operator.signal("KILL")?;
         operator.ended().await?;
         // Meanwhile: an edit, a deletion, a new room, and a new life of the node. Nobody needs the operator for it.
-        node.signal("-TERM")?;
+        node.signal("TERM")?;
         drop(link);
         ensure!(node.ended().await?, "{}", node.log());
         let _node = world.node("node", control)?;
@@ -95,7 +95,7 @@ fn of_two_replicas_one_leads() {
         ensure!(leads(&first).await? > 0.5 && leads(&second).await? < 0.5, "one leads");
         // A good end hands over at once.
         let begin = Instant::now();
-        first.signal("-TERM")?;
+        first.signal("TERM")?;
         ensure!(first.ended().await?, "{}", first.log());
         eventually("the second leads", async || {
             ensure!(leads(&second).await? > 0.5);
@@ -110,7 +110,7 @@ fn of_two_replicas_one_leads() {
         drop(turn);
         sleep(Duration::from_secs(3)).await;
         let begin = Instant::now();
-        second.signal("-KILL")?;
+        second.signal("KILL")?;
         second.ended().await?;
         let end = begin + Duration::from_secs(25);
         while leads(&third).await? < 0.5 {

@@ -1,31 +1,27 @@
 //! Operators and nodes as processes, with the rights of operator/yaml/rbac.yaml and no others.
 
 use std::{
-    fs::File,
     net::{SocketAddr, TcpListener},
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    path::PathBuf,
     time::Duration,
 };
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
     sync::{Mutex, MutexGuard},
     time::{Instant, sleep},
 };
 use warren_cluster::{Capability, Cluster, Kubectl, Namespace, run_longer, shared};
-use warren_testkit::{acceptor::Acceptor, node};
+use warren_testkit::{acceptor::Acceptor, node, peers::Child};
 
 pub const SECRET: &str = "sesame";
 pub const LONG: Duration = Duration::from_secs(20);
 pub const NEEDS: &[Capability] = &[Capability::Crd, Capability::Rbac, Capability::Lease];
 /// A program that does not do it in this time does not do it.
-const PATIENCE: Duration = Duration::from_secs(40);
+const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// One namespace with an operator's rights.
 pub struct World {
@@ -60,7 +56,6 @@ pub fn story_alone(idle: Duration, test: impl AsyncFnOnce(Cluster, Turn) -> Resu
 /// A process that ends with the test.
 pub struct Process {
     child: Child,
-    log: PathBuf,
     pub admin: SocketAddr,
 }
 
@@ -98,24 +93,8 @@ impl World {
         format!("system:serviceaccount:{}:warren-operator", self.name())
     }
 
-    fn start(&self, program: &Path, name: &str, args: &[String], admin: SocketAddr) -> Result<Process> {
-        let log = self.dir.path().join(format!("{name}.log"));
-        let file = File::options().create(true).append(true).open(&log)?;
-        let child = Command::new(program)
-            .args(args)
-            .env_clear()
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(file)
-            .spawn()
-            .with_context(|| program.display().to_string())?;
-        Ok(Process { child, log, admin })
-    }
-
     /// An operator that looks at this namespace, or at all.
     pub fn operator(&self, name: &str, all: bool) -> Result<Process> {
-        let program = Path::new(node::binary()?).with_file_name("warren-operator");
-        ensure!(program.is_file(), "there is no warren-operator beside muc-node: cargo build -p warren-operator");
         let admin = free()?;
         let file = self.operator.display().to_string();
         let mut args = ["--kubeconfig", &file, "--lease-namespace", self.name(), "--name", name, "--control-plaintext"]
@@ -125,7 +104,7 @@ impl World {
         if !all {
             args.extend(["--namespace".to_owned(), self.name().to_owned()]);
         }
-        self.start(&program, name, &args, admin)
+        Process::start("warren-operator", &args, admin)
     }
 
     /// A node that is told everything by its operator. The same name has the same store.
@@ -139,11 +118,11 @@ impl World {
         let (control, admins) = (control.to_string(), admin.to_string());
         let args = ["serve", "--store", &store, "--admin", &admins, "--control", &control, "--name", name];
         let args: Vec<_> = args.iter().chain(security).map(|arg| (*arg).to_owned()).collect();
-        self.start(Path::new(node::binary()?), name, &args, admin)
+        Process::start("muc-node", &args, admin)
     }
 
     /// One of several nodes on a PostgreSQL. Names differ.
-    pub fn node_of_many(&self, name: &str, control: SocketAddr, store: &str) -> Result<Process> {
+    pub fn node_of_many(name: &str, control: SocketAddr, store: &str) -> Result<Process> {
         let admin = free()?;
         let (control, admins) = (control.to_string(), admin.to_string());
         let args = [
@@ -165,7 +144,7 @@ impl World {
             "--reconnect-max",
             "200ms",
         ];
-        self.start(Path::new(node::binary()?), name, &args.map(str::to_owned), admin)
+        Process::start("muc-node", &args.map(str::to_owned), admin)
     }
 
     /// A node that speaks control with those only whose certificate is of the same authority; the Secret
@@ -225,7 +204,7 @@ impl World {
 
     /// Waits until a condition says so; what it says then.
     pub async fn until(&self, kind: &str, name: &str, type_: &str, status: &str) -> Result<Value> {
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         loop {
             let object = self.get(kind, name).await?;
             let found = condition(&object, type_);
@@ -289,41 +268,31 @@ pub fn nth_slice(service: &str, n: usize, port: u16) -> Value {
 }
 
 impl Process {
+    fn start(program: &str, args: &[String], admin: SocketAddr) -> Result<Self> {
+        Ok(Self { child: Child::start(node::program(program, args)?)?, admin })
+    }
+
     pub fn log(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap_or_default()
+        self.child.log()
     }
 
     pub fn signal(&mut self, name: &str) -> Result<()> {
-        let sent = Command::new("kill").args([name, &self.child.id().to_string()]).status()?;
-        ensure!(sent.success(), "kill {name}");
-        Ok(())
+        self.child.signal(name)
     }
 
-    /// Waits for its end.
+    /// Waits for its end; whether it went well.
     pub async fn ended(&mut self) -> Result<bool> {
-        let end = Instant::now() + PATIENCE;
-        loop {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok(status.success());
-            }
-            ensure!(Instant::now() < end, "it does not end:\n{}", self.log());
-            sleep(Duration::from_millis(20)).await;
-        }
+        Ok(self.child.wait(TIMEOUT).await?.success())
     }
 
     /// Resident memory in MiB.
     pub fn resident(&self) -> Result<u64> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        let line = status.lines().find(|line| line.starts_with("VmRSS:")).context("VmRSS")?;
-        Ok(line.split_whitespace().nth(1).context("a number")?.parse::<u64>()? / 1024)
+        Ok(self.child.resident()? >> 20)
     }
 
     /// The sum of a metric over its labels.
     pub async fn metric(&self, name: &str) -> Result<f64> {
-        let mut socket = TcpStream::connect(self.admin).await?;
-        socket.write_all(b"GET /metrics HTTP/1.1\r\nHost: operator\r\nConnection: close\r\n\r\n").await?;
-        let mut answer = String::new();
-        socket.read_to_string(&mut answer).await?;
+        let (_, answer) = node::get(self.admin, "/metrics").await?;
         let lines =
             answer.lines().filter(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with([' ', '{'])));
         let values: Vec<f64> = lines.filter_map(|line| line.rsplit(' ').next()?.parse().ok()).collect();
@@ -336,10 +305,8 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
         if std::thread::panicking() {
-            eprintln!("--- {}\n{}", self.log.display(), self.log());
+            eprintln!("{}", self.child.report());
         }
     }
 }

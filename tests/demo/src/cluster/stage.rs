@@ -2,7 +2,7 @@
 //! loopback and gone with its value.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -36,17 +36,10 @@ pub struct Process {
 }
 
 impl Process {
-    async fn start(
-        name: &'static str,
-        program: &'static str,
-        args: &[&str],
-        env: Vec<(&'static str, OsString)>,
-    ) -> Result<Self> {
+    fn start(name: &'static str, program: &str, args: &[&str], env: Vec<(&'static str, OsString)>) -> Result<Self> {
         let admin = Port::draw()?;
-        let mut all: Vec<OsString> = args.iter().map(Into::into).collect();
-        all.extend(["--admin".into(), admin.addr().to_string().into()]);
-        let packages = "none: make cluster-demo builds it";
-        let child = Child::start(Program { name: program, packages, args: all, env, logs: Vec::new() }).await?;
+        let program = node::program(program, [args, &["--admin", &admin.addr().to_string()]].concat())?;
+        let child = Child::start(Program { env, ..program })?;
         Ok(Self { name, child, admin })
     }
 }
@@ -87,14 +80,6 @@ pub struct Stage {
     _postgres: Server,
 }
 
-/// A program that was built beside `muc-node`; leaked, since it is for the life of this program.
-fn beside(name: &str) -> Result<&'static str> {
-    let file = Path::new(node::binary()?).with_file_name(name);
-    ensure!(file.is_file(), "there is no {name} beside muc-node: build the whole workspace");
-    let file = file.into_os_string().into_string().ok().with_context(|| format!("the path of {name} is not UTF-8"))?;
-    Ok(Box::leak(file.into_boxed_str()))
-}
-
 impl Stage {
     /// Starts everything but rooms.
     ///
@@ -124,10 +109,10 @@ impl Stage {
             _postgres: postgres,
         };
         for name in ["operator-0", "operator-1"] {
-            stage.operator(name).await?;
+            stage.operator(name)?;
         }
         for name in ["pod-0", "pod-1", "pod-2"] {
-            stage.pod(name).await?;
+            stage.pod(name)?;
         }
         Ok(stage)
     }
@@ -136,20 +121,20 @@ impl Stage {
     ///
     /// # Errors
     /// When it cannot be started.
-    pub async fn operator(&mut self, name: &'static str) -> Result<()> {
+    pub fn operator(&mut self, name: &'static str) -> Result<()> {
         let rights = self.rights.display().to_string();
         let args = ["--kubeconfig", &rights, "--name", name, "--control-plaintext"];
-        self.operators.push(Process::start(name, beside("warren-operator")?, &args, Vec::new()).await?);
+        self.operators.push(Process::start(name, "warren-operator", &args, Vec::new())?);
         Ok(())
     }
 
-    async fn pod(&mut self, name: &'static str) -> Result<()> {
+    fn pod(&mut self, name: &'static str) -> Result<()> {
         let control = Port::draw()?;
         let address = control.addr().to_string();
         let mut args = vec!["serve", "--name", name, "--ttl", TTL, "--control", &address, "--control-plaintext"];
         args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"]);
         let env = vec![("WARREN_STORE", OsString::from(&self.url))];
-        self.pods.push(Process::start(name, node::binary()?, &args, env).await?);
+        self.pods.push(Process::start(name, "muc-node", &args, env)?);
         self.controls.push(control);
         Ok(())
     }

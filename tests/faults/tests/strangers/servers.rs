@@ -130,10 +130,17 @@ async fn himself(to: SocketAddr, world: &World) -> Result<()> {
     Ok(())
 }
 
+fn memory_is_bounded(node: &mut Node) -> Result<()> {
+    let mib = node.child().resident()? >> 20;
+    warren_testkit::figure!("after the attack the node takes {mib} MiB");
+    ensure!(mib < 256, "the node takes {mib} MiB");
+    Ok(())
+}
+
 #[test]
 fn whoever_reaches_the_port_for_servers_speaks_for_himself_at_most() {
     run(async {
-        let calm = Calm::start_in(World::builder().standalone().start().await?, |config| config).await?;
+        let mut calm = Calm::start_in(World::builder().standalone().start().await?, |config| config).await?;
         let port = calm.world.rooms(Site::Wonderland).context("the rooms are a server")?;
         calm.bears(async {
             before_tls(port).await.context("before TLS")?;
@@ -145,7 +152,7 @@ fn whoever_reaches_the_port_for_servers_speaks_for_himself_at_most() {
             let skipped = calm.metric(&format!("warren_stanzas_refused_total{{limit=\"{limit}\"}}")).await?;
             ensure!(skipped == 5, "{skipped} stanzas were beyond {limit} and not 5");
         }
-        Ok(())
+        memory_is_bounded(&mut calm.node)
     });
 }
 
@@ -158,7 +165,7 @@ fn what_a_server_still_says_when_a_limit_changes_is_not_lost() {
         let tls = tls(ca, &ca.issue_server_only(&["mallory.lit"])?)?;
         let mut node = Node::start(&world, Site::Wonderland).await?;
         let mut stream = proved(port, &tls).await?;
-        node.change("suspectAfter: 4s", "suspectAfter: 4s\n  limits: {maxStanzaBytes: 200000}").await?;
+        node.change("suspectAfter: 4s", "suspectAfter: 4s\n  limits: {maxStanzaBytes: 200000}")?;
         stream.until("</stream:stream>", SOON).await.with_context(|| node.report())?;
         let (from, room) = ("m@mallory.lit/x", node.room());
         let join =
@@ -176,7 +183,7 @@ fn what_a_server_still_says_when_a_limit_changes_is_not_lost() {
     });
 }
 
-/// Of so many at a time each one has said something, and then nothing more.
+/// Of so many at a time each one has said something, and then nothing more. That is twice what a node keeps open.
 const SILENT: usize = 2_000;
 
 #[test]
@@ -204,12 +211,6 @@ fn ten_thousand_connections_that_say_nothing_keep_nobody_out() {
             Ok(())
         })
         .await?;
-        let pid = calm.node.child().pid().context("the node runs")?;
-        let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-        let rss = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("VmRSS")?;
-        let rss: u64 = rss.trim().trim_end_matches(" kB").parse()?;
-        warren_testkit::figure!("10,000 connections, {SILENT} at a time: the node takes {} MiB", rss >> 10);
-        ensure!(rss < 256 << 10, "the node takes {} MiB", rss >> 10);
-        Ok(())
+        memory_is_bounded(&mut calm.node)
     });
 }

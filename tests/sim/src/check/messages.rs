@@ -54,8 +54,10 @@ fn once(history: &History, site: usize, found: &mut Findings) {
         }
         // Between nodes a refusal may also come twice: it leaves no row by which another owner would know of it.
         let refused = if NODES[site] > 1 { said.refused.min(arrived) } else { said.refused };
-        // A replica says once more to its primary what its store has lost, and each of these may be refused.
-        let refused = if history.is_replica(site) { refused.saturating_sub(lost) } else { refused };
+        // A replica says once more to its primary what its store has lost, and each of these may be refused. What it has
+        // lost may also be the note that the primary has refused a message.
+        let again = lost.max(said.refusals_lost);
+        let refused = if history.is_replica(site) { refused.saturating_sub(again) } else { refused };
         if logged + refused > arrived {
             let text = format!("m{token}: {arrived} arrived, {logged} in the log of {name}, {} refused", said.refused);
             found.add(if said.refused > 0 && logged <= arrived { "refused and logged" } else { "logged twice" }, text);

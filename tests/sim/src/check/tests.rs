@@ -138,6 +138,19 @@ fn messages() {
 }
 
 #[test]
+fn a_replica_may_log_what_it_refused_only_if_its_store_lost_the_refusal() {
+    for (refusals_lost, is_wrong) in [(0, true), (1, false)] {
+        let rules = rules(|h| {
+            h.replica = Some(WhenCut::Refuse);
+            h.sites[1].tail_lost = true;
+            h.sites[1].log[3].foreign = false;
+            h.said[1] = Said { site: 1, session: 1, refused: 1, refusals_lost, ..h.said[1].clone() };
+        });
+        assert_eq!(rules.contains("refused and logged"), is_wrong, "{rules:?}");
+    }
+}
+
+#[test]
 fn ids() {
     breaks("an id twice in a log", |h| h.sites[0].log[3].id = "c".into());
     breaks("an id for two messages", |h| h.receipts[1].id = "c".into());

@@ -1,6 +1,8 @@
 //! What a component wrote to one domain, and which of its pings were answered: by this it is judged whether
 //! a loss could be known.
 
+use std::collections::BTreeMap;
+
 use crate::history::Token;
 
 /// One path from a site's component to a domain.
@@ -9,6 +11,10 @@ pub(crate) struct Ledger {
     place: u64,
     pings: Vec<Ping>,
     lost: Vec<Lost>,
+    /// Up to this place the server has everything that was written on the present stream.
+    handled: u64,
+    /// Writes that the node wants acknowledged, by the place of their last stanza.
+    writes: BTreeMap<u64, u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -35,6 +41,26 @@ impl Ledger {
             self.pings.push(Ping { place: self.place, id, connection, answered: false });
         }
         self.place
+    }
+
+    /// What was written last is the end of this write.
+    pub(crate) fn request(&mut self, write: u64) {
+        self.writes.insert(self.place, write);
+    }
+
+    /// A stanza is at its server. Returns the write that is acknowledged now; none behind a loss, as on a real stream.
+    pub(crate) fn arrived(&mut self, place: u64) -> Option<u64> {
+        if place != self.handled + 1 {
+            return None;
+        }
+        self.handled = place;
+        self.writes.remove(&place)
+    }
+
+    /// The node knows that what it writes next goes on another stream.
+    pub(crate) fn new_stream(&mut self) {
+        self.handled = self.place;
+        self.writes.clear();
     }
 
     /// An answer reached the node.

@@ -216,13 +216,14 @@ impl World {
             // What is read next makes room.
             return;
         }
-        let mut bytes = Vec::new();
+        let (mut bytes, mut request) = (Vec::new(), None);
         if streams {
             let egress = process.node.egress();
             let next = egress.waiting().next();
             let remote = next.or_else(|| egress.waiting_for_answers().next()).cloned();
             if let Some(remote) = remote {
                 process.node.write_to(&remote, &mut bytes, max, now);
+                request = process.node.egress().wants_acknowledgement(&remote).map(|write| (remote, write));
             }
         } else {
             process.node.write(&mut bytes, max, now);
@@ -230,6 +231,11 @@ impl World {
         self.trace.bytes(&bytes);
         let alive = self.written(at, &bytes);
         if alive {
+            if let Some((remote, write)) = request.filter(|_| !bytes.is_empty())
+                && let Some(ledger) = self.ledger(at, &remote)
+            {
+                ledger.request(write);
+            }
             self.settle(at);
         }
     }
@@ -339,7 +345,7 @@ impl World {
     /// Looks at what the node wrote: pings are counted, refusals noted. Returns its place on its path.
     fn wrote(&mut self, at: Place, stanza: &warren_xmpp::Stanza) -> u64 {
         let head = &stanza.head;
-        let is_replica = self.plan.replica.is_some();
+        let (is_replica, now) = (self.plan.replica.is_some(), self.now);
         let to_user = head.to.as_ref().and_then(Domain::of).is_some_and(|to| !to.is_component());
         if head.kind == Kind::Message
             && is_type(stanza, "error")
@@ -350,7 +356,10 @@ impl World {
         {
             let unconfirmed = is_replica && at.site == 1 && error.condition == "remote-server-timeout";
             said.unconfirmed |= unconfirmed;
-            said.refused += usize::from(!unconfirmed);
+            if !unconfirmed {
+                said.refused += 1;
+                said.refused_at = Some(now);
+            }
         }
         let Some(to) = head.to.as_ref().and_then(Domain::of) else {
             self.history.broken.push(format!("{at} wrote to nobody: {}", show(stanza)));

@@ -40,6 +40,7 @@ impl World {
             Ok(stored) => stored,
             Err(error) => return self.history.broken.push(format!("the store cannot be read: {error}")),
         };
+        self.ledgers.iter_mut().filter(|((of, _), _)| *of == at).for_each(|(_, ledger)| ledger.new_stream());
         let settings = self.settings(pid, incarnation, own);
         let home = warren_node::home(Domain::rooms(at.site).name(), self.has_streams(at.site));
         let mut requests = Vec::new();
@@ -105,6 +106,11 @@ impl World {
 
     /// One input of the running process.
     pub(super) fn input(&mut self, at: Place, input: Input) {
+        if let Input::StreamLost(remote, _) | Input::Unreachable(remote) = &input
+            && let Some(ledger) = self.ledger(at, remote)
+        {
+            ledger.new_stream();
+        }
         let now = self.clock(at);
         let mut requests = std::mem::take(&mut self.requests);
         if let Some(process) = self.process(at) {

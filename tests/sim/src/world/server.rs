@@ -18,6 +18,7 @@ impl World {
         } else if domain.is_component() {
             self.for_component(server, parcel);
         } else {
+            self.acknowledge(domain, &parcel);
             self.for_user(server, parcel);
         }
     }

@@ -100,7 +100,7 @@ pub(crate) struct Site {
     /// Epoch of the first ownership.
     pub first_epoch: Option<Epoch>,
     /// Earlier states of the store.
-    pub snapshots: VecDeque<Model>,
+    pub snapshots: VecDeque<(Micros, Model)>,
     /// When something happened to a process or a link.
     pub troubles: Vec<Micros>,
     /// When its rooms joined those of the other site last.

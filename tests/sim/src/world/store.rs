@@ -194,7 +194,7 @@ impl World {
     /// Keeps the state of the store for a restore.
     pub(super) fn snapshot(&mut self, site: usize) {
         let here = &mut self.sites[site];
-        here.snapshots.push_back(here.store.durable().clone());
+        here.snapshots.push_back((self.now, here.store.durable().clone()));
         // Three seconds are lost at most.
         if here.snapshots.len() > 6 {
             here.snapshots.pop_front();
@@ -212,7 +212,7 @@ impl World {
         let keep = self.rng.index(self.sites[site].snapshots.len());
         let here = &self.sites[site];
         let rows = |store: &Model| super::end::log(store, site).len();
-        let loses = here.snapshots.get(keep).is_some_and(|earlier| rows(earlier) < rows(here.store.durable()));
+        let loses = here.snapshots.get(keep).is_some_and(|(_, earlier)| rows(earlier) < rows(here.store.durable()));
         if !loses && self.now + 10 * SEC < self.plan.end {
             // Better when somebody has just spoken.
             return self.after(SEC / 2, Event::LoseTail(site));
@@ -225,7 +225,7 @@ impl World {
             *cut_off = back.max(*cut_off);
         }
         let here = &mut self.sites[site];
-        let Some(earlier) = here.snapshots.get(keep).cloned() else { return };
+        let Some((taken, earlier)) = here.snapshots.get(keep).cloned() else { return };
         let old = super::end::log(here.store.durable(), site);
         here.store.fail_over(earlier);
         here.view = None;
@@ -236,5 +236,8 @@ impl World {
         let end = &mut self.history.sites[site];
         end.tail_lost = true;
         end.tail = lost;
+        for said in self.history.said.iter_mut().filter(|said| said.site == site) {
+            said.refusals_lost += usize::from(said.refused_at.is_some_and(|at| at >= taken));
+        }
     }
 }

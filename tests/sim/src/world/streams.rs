@@ -2,10 +2,12 @@
 
 use warren_node::Input;
 
+use super::ledger::Ledger;
 use super::queue::Event;
 use super::s2s::StreamId;
 use super::{Parcel, World};
 use crate::names::{Domain, MS, Place};
+use crate::plan::Flavour;
 
 impl World {
     /// Whether each node of a site has streams of its own; otherwise one has the link to the one server.
@@ -67,6 +69,25 @@ impl World {
             && let Some(node) = self.sites[to.server()].taken_by.remove(&from)
         {
             self.tell_later(Place { site: to.server(), node }, Input::IncomingLost(from.name().into(), false));
+        }
+    }
+
+    /// What a node has written to that domain.
+    pub(super) fn ledger(&mut self, at: Place, remote: &str) -> Option<&mut Ledger> {
+        let domain = Domain::ALL.into_iter().find(|domain| domain.name() == remote)?;
+        self.ledgers.get_mut(&(at, domain))
+    }
+
+    /// A stanza has reached the server of users. Prosody tells a node so (XEP-0198).
+    pub(super) fn acknowledge(&mut self, to: Domain, parcel: &Parcel) {
+        let Some(from) = parcel.stanza.head.from.as_ref().and_then(Domain::of) else { return };
+        let at = Place { site: from.server(), node: parcel.node };
+        if self.is_of_a_node(from)
+            && self.plan.flavours[to.server()] == Flavour::Prosody
+            && let Some(write) = self.ledgers.get_mut(&(at, to)).and_then(|ledger| ledger.arrived(parcel.place))
+            && let Some(pid) = self.process(at).map(|process| process.pid)
+        {
+            self.after(self.plan.latency, Event::Input(pid, Box::new(Input::Acknowledged(to.name().into(), write))));
         }
     }
 

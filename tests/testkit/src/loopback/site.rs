@@ -10,8 +10,8 @@ use warren_model::{Body, Generation, Object, ObjectKind, ObjectName, ServiceConf
 use warren_store::{Backend, Incarnation, Options, Sqlite, Work};
 
 use crate::acceptor::{Acceptor, Link};
-use crate::node::binary;
-use crate::peers::{Child, child::Program};
+use crate::node::program;
+use crate::peers::Child;
 use crate::story::SiteDecl;
 
 /// From the start of the process until its component has introduced itself, on a busy machine.
@@ -32,18 +32,9 @@ impl Site {
         let acceptor = Acceptor::bind(SECRET).await?;
         let store = dir.join(format!("{}.db", decl.name));
         fill(&store, decl, &server_at(acceptor.addr()?))?;
-        let mut child = Child::start(Program {
-            name: binary()?,
-            packages: "none: cargo build -p warren-muc-node",
-            args: ["--log-format", "text", "serve", "--admin", "off", "--store"]
-                .map(Into::into)
-                .into_iter()
-                .chain([format!("sqlite:{}", store.display()).into()])
-                .collect(),
-            env: vec![],
-            logs: vec![],
-        })
-        .await?;
+        let store = format!("sqlite:{}", store.display());
+        let mut child =
+            Child::start(program("muc-node", ["--log-format", "text", "serve", "--admin", "off", "--store", &store])?)?;
         let link = match acceptor.accept(READY).await {
             Ok(link) => link,
             Err(error) => {

@@ -16,7 +16,7 @@ use crate::story::{Fault, Place, Scene, Seen, Stage, Story, Until};
 /// and not time: on a busy machine they take longer, as messages do.
 const QUIET: u32 = 30;
 /// How long an expected stanza is waited for.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// Between two looks at the links.
 const LOOK: Duration = Duration::from_millis(2);
 
@@ -63,7 +63,7 @@ impl NodeStage {
         let to = stanza.attr("to").and_then(|to| Jid::new(to).ok()).context("a stanza without an address")?;
         let Some(decl) = self.scene.sites.iter().find(|site| site.name == from).cloned() else { return Ok(()) };
         let Some(place) = self.scene.place(&decl, &to) else { return self.bounce(from, stanza, &to) };
-        // A body-less groupchat message is the audit of occupants, no story's business.
+        // A body-less groupchat message is the ghost check, no story's business.
         if stanza.name() == "message" && stanza.attr("type") == Some("groupchat") && stanza.children().next().is_none()
         {
             return Ok(());
@@ -118,7 +118,7 @@ impl Stage for NodeStage {
         loop {
             silent = if self.look()? { 0 } else { silent + 1 };
             let enough = match until {
-                Until::At(place) => self.seen.iter().any(|seen| seen.place == *place) || begin.elapsed() > PATIENCE,
+                Until::At(place) => self.seen.iter().any(|seen| seen.place == *place) || begin.elapsed() > TIMEOUT,
                 Until::Quiet => silent > QUIET,
             };
             if enough {

@@ -236,14 +236,15 @@ impl Stage for CoreStage {
     }
 }
 
-/// Pings of a path and their answers, and the audit of occupants: no story tells them.
+/// Pings of a path and their answers, and the ghost check: no story tells them.
 fn is_plumbing(stanza: &Stanza) -> bool {
     let head = &stanza.head;
     let to_domain = head.to.as_ref().is_some_and(|to| to.node().is_none());
     let from_domain = head.from.as_ref().is_some_and(|from| from.node().is_none());
     let ping = head.kind == Kind::Iq && to_domain && from_domain;
-    let audit = head.kind == Kind::Message && head.type_.as_deref() == Some("groupchat") && stanza.content.is_empty();
-    ping || audit
+    let ghost_check =
+        head.kind == Kind::Message && head.type_.as_deref() == Some("groupchat") && stanza.content.is_empty();
+    ping || ghost_check
 }
 
 fn answer(ping: &Stanza, by: &Jid) -> Result<Stanza> {

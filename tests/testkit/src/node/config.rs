@@ -10,8 +10,8 @@ use anyhow::{Context, Result, bail, ensure};
 use tokio::time::{Instant, sleep};
 use warren_test_netns::Host;
 
-use super::{Config, Node, READY, Shared, Way, binary, get};
-use crate::peers::{Child, ComponentAccess, Port, Site, child::Program};
+use super::{Config, Node, READY, Shared, Way, get, program};
+use crate::peers::{Child, ComponentAccess, Port, Site};
 
 impl Config {
     /// Where it will be.
@@ -46,13 +46,6 @@ impl Config {
     #[must_use]
     pub fn with(mut self, file: &'static str, text: String) -> Self {
         self.manifests.push((file, text));
-        self
-    }
-
-    /// What is logged (default `info`). See `muc-node --log`.
-    #[must_use]
-    pub fn log(mut self, filter: &str) -> Self {
-        filter.clone_into(&mut self.filter);
         self
     }
 
@@ -175,28 +168,18 @@ impl Config {
         let mesh = if self.shared.is_some() { self.mesh()? } else { Vec::new() };
         let manifests = self.manifest_dir();
         let admin = self.admin(admin);
-        let (name, packages, before): (_, _, Vec<OsString>) = match &self.host {
-            None => (binary()?, "none: cargo build -p warren-muc-node", Vec::new()),
-            Some(host) => {
-                let (nsenter, args) = host.prefix();
-                (nsenter, "util-linux", args.into_iter().chain([binary()?.into()]).collect())
-            }
-        };
-        let mut child = Child::start(Program {
-            name,
-            packages,
-            args: before
-                .into_iter()
-                .chain(["serve".into(), "--manifests".into(), manifests.into(), "--store".into(), store.into()])
-                .chain(["--admin".into(), admin.to_string().into()])
-                .chain(if let Way::Streams(args) = &self.way { args.clone() } else { Vec::new() })
-                .chain(member.map(Into::into))
-                .chain(mesh)
-                .collect(),
-            env: vec![],
-            logs: vec![],
-        })
-        .await?;
+        let mut node = program("muc-node", ["serve", "--store", &store, "--admin", &admin.to_string()])?;
+        node.args.extend(member.map(Into::into));
+        node.args.extend(["--manifests".into(), manifests.into()].into_iter().chain(mesh));
+        if let Way::Streams(args) = &self.way {
+            node.args.extend_from_slice(args);
+        }
+        if let Some(host) = &self.host {
+            let (nsenter, args) = host.prefix();
+            node.args.splice(..0, args.into_iter().chain([node.name.into()]));
+            (node.name, node.packages) = (nsenter, "util-linux");
+        }
+        let mut child = Child::start(node)?;
         let end = Instant::now() + READY;
         let mut missing = String::from("nobody answers at its admin address");
         loop {

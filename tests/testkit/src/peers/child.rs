@@ -10,13 +10,12 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader},
     net::TcpStream,
     process::Command,
     runtime::Handle,
-    sync::oneshot,
     time::{Instant, sleep, timeout},
 };
 
@@ -24,7 +23,7 @@ use tokio::{
 const TAIL: usize = 40;
 
 /// How many lines of output are kept, so that a line somebody waits for is still there when it is looked for.
-const KEPT: usize = 400;
+const KEPT: usize = 20_000;
 
 /// What to start.
 #[derive(Debug)]
@@ -35,7 +34,7 @@ pub struct Program {
     pub packages: &'static str,
     /// Arguments.
     pub args: Vec<OsString>,
-    /// Environment, added to ours.
+    /// Environment, added to ours. What begins with `WARREN_` is not inherited.
     pub env: Vec<(&'static str, OsString)>,
     /// Log files whose ends a failure shows.
     pub logs: Vec<PathBuf>,
@@ -57,15 +56,18 @@ struct Output {
 }
 
 impl Child {
-    /// Starts a program with no input; its output is read all the time, so it never blocks on it.
+    /// Starts a program with no input; its output is read all the time, so it never blocks on it. Within a runtime.
     ///
     /// # Errors
     /// When a binary is missing; the error names the packages that bring it.
-    pub async fn start(program: Program) -> Result<Self> {
+    pub fn start(program: Program) -> Result<Self> {
         require(program.name, program.packages)?;
         require("setpriv", "util-linux")?;
         // The kernel sends the parent-death signal when the *thread* ends that spawned, hence the one that stays.
         let mut command = Command::new("setpriv");
+        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("WARREN_")) {
+            command.env_remove(name);
+        }
         command
             .args(["--pdeathsig", "KILL", "--", program.name])
             .args(&program.args)
@@ -75,7 +77,6 @@ impl Child {
             .stderr(Stdio::piped())
             .kill_on_drop(true);
         let mut process = spawn_from_lasting_thread(command)
-            .await
             .with_context(|| format!("cannot start {} (packages: {})", program.name, program.packages))?;
         let output = Arc::new(Output::default());
         if let Some(pipe) = process.stdout.take() {
@@ -157,6 +158,27 @@ impl Child {
         self.process.id()
     }
 
+    /// Its output, as far as that is kept.
+    pub fn log(&self) -> String {
+        lock(&self.output.tail).make_contiguous().join("\n")
+    }
+
+    /// Sends it a signal, such as "HUP".
+    pub fn signal(&self, name: &str) -> Result<()> {
+        let pid = self.pid().with_context(|| format!("{} does not run", self.name))?.to_string();
+        // A shell's own kill: procps need not be there.
+        let sent = std::process::Command::new("sh").args(["-c", "kill -\"$1\" \"$0\"", &pid, name]).status()?;
+        ensure!(sent.success(), "{} cannot be sent SIG{name}", self.name);
+        Ok(())
+    }
+
+    /// Resident memory in bytes.
+    pub fn resident(&self) -> Result<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid().context("it does not run")?))?;
+        let kib = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB")).context("VmRSS")?;
+        Ok(kib.trim().parse::<u64>()? * 1024)
+    }
+
     /// Waits for it to end by itself.
     ///
     /// # Errors
@@ -179,12 +201,8 @@ impl Child {
     /// # Errors
     /// When it cannot be waited for.
     pub async fn stop(&mut self, grace: Duration) -> Result<()> {
-        if let Some(pid) = self.process.id() {
-            // A shell's own kill: procps need not be there.
-            let asked = Command::new("sh").args(["-c", "kill -TERM \"$0\""]).arg(pid.to_string()).status().await;
-            if asked.is_ok_and(|status| status.success()) && timeout(grace, self.process.wait()).await.is_ok() {
-                return Ok(());
-            }
+        if self.signal("TERM").is_ok() && timeout(grace, self.process.wait()).await.is_ok() {
+            return Ok(());
         }
         self.kill().await
     }
@@ -228,21 +246,21 @@ async fn answers(addr: std::net::SocketAddr, header: &str) -> bool {
 
 type Job = Box<dyn FnOnce() + Send>;
 
-async fn spawn_from_lasting_thread(mut command: Command) -> Result<tokio::process::Child> {
+fn spawn_from_lasting_thread(mut command: Command) -> Result<tokio::process::Child> {
     static SPAWNER: OnceLock<mpsc::Sender<Job>> = OnceLock::new();
     let spawner = SPAWNER.get_or_init(|| {
         let (jobs, todo) = mpsc::channel::<Job>();
         std::thread::spawn(move || todo.into_iter().for_each(|job| job()));
         jobs
     });
-    let (answer, spawned) = oneshot::channel();
+    let (answer, spawned) = mpsc::channel();
     let runtime = Handle::current();
     let job = move || {
         let _entered = runtime.enter();
         answer.send(command.spawn()).ok();
     };
     spawner.send(Box::new(job)).map_err(|_| anyhow!("the thread that starts processes is gone"))?;
-    Ok(spawned.await.context("the thread that starts processes is gone")??)
+    Ok(spawned.recv().context("the thread that starts processes is gone")??)
 }
 
 async fn drain(pipe: impl AsyncRead + Unpin, output: Arc<Output>) {

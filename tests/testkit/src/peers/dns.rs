@@ -11,7 +11,7 @@ use hickory_server::{
     Server,
     proto::rr::{
         Name, RData, Record, RecordType,
-        rdata::{A, SOA, SRV},
+        rdata::{SOA, SRV},
     },
     store::in_memory::InMemoryZoneHandler,
     zone_handler::{AxfrPolicy, Catalog, ZoneHandler, ZoneType},
@@ -109,9 +109,9 @@ impl Dns {
     ///
     /// # Errors
     /// When it is no DNS name.
-    pub async fn address(&self, domain: &str, addr: Ipv4Addr) -> Result<()> {
+    pub async fn address(&self, domain: &str, addr: impl Into<std::net::IpAddr>) -> Result<()> {
         let name: Name = format!("{domain}.").parse()?;
-        self.zone.upsert(Record::from_rdata(name, 0, RData::A(A(addr))), 0).await;
+        self.zone.upsert(Record::from_rdata(name, 0, RData::from(addr.into())), 0).await;
         Ok(())
     }
 

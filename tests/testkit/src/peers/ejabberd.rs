@@ -162,6 +162,17 @@ impl Ejabberd {
         serde_json::from_str(body).with_context(|| format!("{command} answers {body}"))
     }
 
+    /// Starts a module with these options, or stops it, as `ejabberdctl reload_config` does.
+    ///
+    /// # Errors
+    /// When ejabberd does not take the configuration.
+    pub async fn set_module(&mut self, name: &str, options: Option<&str>) -> Result<()> {
+        self.config.modules.retain(|(known, _)| known != name);
+        self.config.modules.extend(options.map(|options| (name.to_owned(), options.to_owned())));
+        std::fs::write(self.config.dir.join("ejabberd.yml"), self.config.text(&self.ports))?;
+        self.api("reload_config", &serde_json::json!({})).await.map(drop)
+    }
+
     /// Ends it in good order, which takes a second; killing it is as good for tests.
     ///
     /// # Errors
@@ -315,8 +326,7 @@ impl Config {
                 ("EJABBERD_LOG_PATH", self.log().into()),
             ],
             logs: vec![self.log()],
-        })
-        .await?;
+        })?;
         child.wait_for_line("READY", START).await?;
         let host = self.hosts.first().map(String::as_str).unwrap_or_default();
         child.wait_for_stream(ports.c2s.addr(), "jabber:client", host, START).await?;

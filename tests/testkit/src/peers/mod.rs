@@ -9,11 +9,11 @@
 
 pub mod ca;
 pub mod child;
-pub mod component;
 pub mod dir;
 pub mod dns;
 pub mod ejabberd;
 pub mod inbox;
+pub mod link;
 pub mod openfire;
 pub mod ports;
 pub mod prosody;
@@ -24,11 +24,11 @@ pub mod xml;
 
 pub use ca::Ca;
 pub use child::Child;
-pub use component::Component;
 pub use dir::RunDir;
 pub use dns::Dns;
 pub use ejabberd::Ejabberd;
 pub use inbox::Arrival;
+pub use link::Link;
 pub use openfire::Openfire;
 pub use ports::{BlackHole, Port};
 pub use prosody::Prosody;

@@ -175,8 +175,7 @@ impl Config {
             ],
             env: vec![],
             logs: vec![self.dir.join("logs/openfire.log")],
-        })
-        .await?;
+        })?;
         child.wait_for_stream(c2s.addr(), "jabber:client", &self.host, START).await?;
         child.wait_for_stream(s2s.addr(), "jabber:server", &self.host, START).await?;
         Ok(child)

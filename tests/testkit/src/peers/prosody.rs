@@ -101,6 +101,17 @@ impl Prosody {
         self.config.write_account(jid, password)
     }
 
+    /// Runs a line of `prosodyctl shell`. It needs the module `admin_shell`.
+    ///
+    /// # Errors
+    /// When the command fails.
+    pub async fn shell(&self, line: &str) -> Result<()> {
+        let mut command = tokio::process::Command::new("prosodyctl");
+        let done = command.arg("--config").arg(self.config.file()).args(["shell", line]).output().await?;
+        anyhow::ensure!(done.status.success(), "{line}: {}", String::from_utf8_lossy(&done.stdout));
+        Ok(())
+    }
+
     /// Ends it in good order.
     ///
     /// # Errors
@@ -216,8 +227,7 @@ impl Config {
             args: ["-F".into(), "--config".into(), self.file().into()].into(),
             env: vec![],
             logs: vec![self.log()],
-        })
-        .await?;
+        })?;
         let host = self.hosts.first().map(String::as_str).unwrap_or_default();
         child.wait_for_stream(c2s.addr(), "jabber:client", host, START).await?;
         child.wait_for_stream(s2s.addr(), "jabber:server", host, START).await?;

@@ -12,6 +12,7 @@ use std::{
 };
 
 use anyhow::Result;
+use minidom::Element;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{
@@ -23,7 +24,10 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use super::ports::Port;
+use super::{
+    ports::Port,
+    xml::{Incoming, StreamReader},
+};
 
 /// What the proxy does with connections, old and new.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -103,7 +107,7 @@ pub struct Proxy {
 #[derive(Debug)]
 struct Shared {
     state: watch::Sender<State>,
-    lanes: [Lane; 2],
+    traffic: [Traffic; 2],
     accepted: AtomicU64,
     live: AtomicU64,
 }
@@ -115,12 +119,24 @@ struct State {
     generation: u64,
     latency: [Duration; 2],
     lines: Option<[Line; 2]>,
+    records: bool,
 }
 
 #[derive(Debug, Default)]
-struct Lane {
+struct Traffic {
     passed: AtomicU64,
     swallowed: AtomicU64,
+    stanzas: Mutex<Vec<Element>>,
+}
+
+impl Traffic {
+    fn record(&self, reader: &mut StreamReader, bytes: &[u8]) {
+        for incoming in reader.feed(bytes).unwrap_or_default() {
+            if let Incoming::Stanza(stanza) = incoming {
+                self.stanzas.lock().unwrap_or_else(PoisonError::into_inner).push(stanza);
+            }
+        }
+    }
 }
 
 const UP: usize = 0;
@@ -133,10 +149,11 @@ impl Proxy {
     /// When no port is free.
     pub fn start(upstream: SocketAddr) -> Result<Self> {
         let port = Arc::new(Port::draw()?);
-        let state = State { mode: Mode::Pass, generation: 0, latency: [Duration::ZERO; 2], lines: None };
+        let state =
+            State { mode: Mode::Pass, generation: 0, latency: [Duration::ZERO; 2], lines: None, records: false };
         let shared = Arc::new(Shared {
             state: watch::Sender::new(state),
-            lanes: Default::default(),
+            traffic: Default::default(),
             accepted: AtomicU64::new(0),
             live: AtomicU64::new(0),
         });
@@ -187,6 +204,19 @@ impl Proxy {
         self.shared.state.send_modify(|state| state.lines = Some([up, down]));
     }
 
+    /// Keeps the stanzas of connections that begin from now on. They must be without TLS.
+    pub fn record(&self) {
+        self.shared.state.send_modify(|state| state.records = true);
+    }
+
+    /// The stanzas that were recorded, towards the server and back.
+    pub fn recorded(&self) -> [Vec<Element>; 2] {
+        self.shared
+            .traffic
+            .each_ref()
+            .map(|traffic| traffic.stanzas.lock().unwrap_or_else(PoisonError::into_inner).clone())
+    }
+
     /// The mode it is in.
     pub fn mode(&self) -> Mode {
         self.shared.state.borrow().mode
@@ -194,7 +224,7 @@ impl Proxy {
 
     /// What went through so far.
     pub fn counters(&self) -> Counters {
-        let [up, down] = &self.shared.lanes;
+        let [up, down] = &self.shared.traffic;
         Counters {
             passed_up: up.passed.load(Relaxed),
             passed_down: down.passed.load(Relaxed),
@@ -299,7 +329,7 @@ fn disarm(stream: &TcpStream) {
 }
 
 /// One direction of one connection: reads, lets the bytes age by the latency, writes.
-async fn pump(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, lane: usize, shared: &Shared) -> io::Result<()> {
+async fn pump(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, direction: usize, shared: &Shared) -> io::Result<()> {
     /// More than this under way makes the reader wait, as a real path's window would.
     const WINDOW: usize = 4 << 20;
     /// The same on a slow line, and what is read at a time there.
@@ -309,14 +339,15 @@ async fn pump(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, lane: usize, shared
     let mut bytes = 0;
     let mut buffer = vec![0; 64 << 10];
     let mut open = true;
-    let count = &shared.lanes[lane];
+    let traffic = &shared.traffic[direction];
+    let mut reader = state.borrow().records.then(StreamReader::default);
     loop {
         let State { mode, latency, lines, .. } = state.borrow_and_update().clone();
-        let line = lines.map(|lines| lines[lane].clone());
+        let line = lines.map(|lines| lines[direction].clone());
         let (window, piece) = if line.is_some() { SLOW } else { (WINDOW, buffer.len()) };
         let holed = mode == Mode::Hole;
         if holed {
-            count.swallowed.fetch_add(bytes as u64, Relaxed);
+            traffic.swallowed.fetch_add(bytes as u64, Relaxed);
             bytes = 0;
             under_way.retain(|(_, chunk)| chunk.is_empty()); // an end under way is remembered, not passed on
         }
@@ -331,8 +362,11 @@ async fn pump(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, lane: usize, shared
                     return to.shutdown().await;
                 }
                 bytes -= chunk.len();
+                if let Some(reader) = &mut reader {
+                    traffic.record(reader, &chunk);
+                }
                 to.write_all(&chunk).await?;
-                count.passed.fetch_add(chunk.len() as u64, Relaxed);
+                traffic.passed.fetch_add(chunk.len() as u64, Relaxed);
             }
             read = from.read(&mut buffer[..piece]), if open && mode != Mode::Stall && bytes < window => {
                 let read = match read {
@@ -342,11 +376,11 @@ async fn pump(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, lane: usize, shared
                 };
                 open = read > 0;
                 if holed && read > 0 {
-                    count.swallowed.fetch_add(read as u64, Relaxed);
+                    traffic.swallowed.fetch_add(read as u64, Relaxed);
                 } else {
                     bytes += read;
                     let sent = line.map_or_else(Instant::now, |line| line.passes(read));
-                    under_way.push_back((sent + latency[lane], buffer[..read].to_vec()));
+                    under_way.push_back((sent + latency[direction], buffer[..read].to_vec()));
                 }
             }
         }

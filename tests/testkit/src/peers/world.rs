@@ -6,10 +6,10 @@ use anyhow::{Context, Result};
 
 use super::{
     ca::Ca,
-    component::Component,
     dir::RunDir,
     dns::Dns,
     ejabberd::{self, Ejabberd},
+    link::Link,
     ports::Port,
     prosody::{self, Prosody},
     proxy::{Counters, Line, Mode, Proxy},
@@ -96,13 +96,13 @@ pub struct World {
     dns: Vec<Dns>,
     /// Where each site's rooms take streams, if they are servers of their own.
     rooms: Vec<Option<Port>>,
-    links: Vec<Link>,
+    links: Vec<Crossing>,
     // The last field: the servers must be gone before their directory.
     dir: RunDir,
 }
 
 #[derive(Debug)]
-struct Link {
+struct Crossing {
     from: Site,
     to: Site,
     domain: String,
@@ -218,18 +218,18 @@ impl World {
     /// Connects a fake component as a site's first component domain.
     ///
     /// # Errors
-    /// As [`Component::connect`].
-    pub async fn component(&self, site: Site) -> Result<Component> {
+    /// As [`Link::connect`].
+    pub async fn component(&self, site: Site) -> Result<Link> {
         self.component_as(site, site.rooms()).await
     }
 
     /// Connects a fake component as `domain`.
     ///
     /// # Errors
-    /// As [`Component::connect`].
-    pub async fn component_as(&self, site: Site, domain: &str) -> Result<Component> {
+    /// As [`Link::connect`].
+    pub async fn component_as(&self, site: Site, domain: &str) -> Result<Link> {
         let access = self.access(site, domain)?;
-        Component::connect(access.addr, &access.domain, &access.secret).await
+        Link::connect(access.addr, &access.domain, &access.secret).await
     }
 
     /// Everything between the servers.
@@ -242,7 +242,7 @@ impl World {
         self.links_where(|link| [(one, other), (other, one)].contains(&(link.from, link.to)))
     }
 
-    fn links_where(&self, wanted: impl Fn(&Link) -> bool) -> Border<'_> {
+    fn links_where(&self, wanted: impl Fn(&Crossing) -> bool) -> Border<'_> {
         Border(self.links.iter().filter(|link| wanted(link)).map(|link| &link.proxy).collect())
     }
 
@@ -429,7 +429,7 @@ impl WorldBuilder {
                 for (domain, addr) in &places {
                     let proxy = Proxy::start(*addr)?;
                     world.dns(from).srv("xmpp-server", domain, proxy.port()).await?;
-                    world.links.push(Link { from, to: site, domain: (*domain).to_owned(), proxy });
+                    world.links.push(Crossing { from, to: site, domain: (*domain).to_owned(), proxy });
                 }
             }
         }

@@ -17,18 +17,29 @@ use warren_store::{Backend, Incarnation, Postgres, PostgresOptions};
 use warren_test_postgres::Server;
 
 use crate::loopback::{declared, fill};
-use crate::node::{binary, get, streams};
-use crate::peers::{Child, Dns, Port, RunDir, Site, User, World, child::Program};
+use crate::node::{get, program, streams};
+use crate::peers::{Ca, Child, Dns, Port, RunDir, Site, User, World};
 use crate::story::{Fault, Place, Scene, Seen, SiteDecl, Stage, Story, Until};
 
 /// Nothing comes any more when nothing has come for so long, over two servers and their streams.
 const QUIET: Duration = Duration::from_millis(250);
 /// How long an expected stanza is waited for.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// From the start of a `muc-node` until it serves.
 const READY: Duration = Duration::from_secs(20);
 /// Between two looks at the inboxes.
 const LOOK: Duration = Duration::from_millis(5);
+
+/// Whose certificates the other side of a stream believes. Who has none that is believed proves himself by dialback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trusted {
+    /// Those of servers and nodes.
+    Both,
+    /// Those of nodes.
+    Nodes,
+    /// There is no TLS.
+    Nobody,
+}
 
 /// The two servers; one for all stories of a run.
 pub struct Servers {
@@ -37,6 +48,8 @@ pub struct Servers {
     dns: Option<Dns>,
     /// Each site has two nodes on a database there.
     shared: Option<&'static Server>,
+    /// The authority that nodes believe, if not the one that has signed all certificates.
+    authority: Option<Ca>,
     runtime: Runtime,
 }
 
@@ -45,12 +58,13 @@ impl Servers {
     pub fn start() -> Result<Rc<Self>> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let world = runtime.block_on(World::start())?;
-        Ok(Rc::new(Self { world: Some(world), dns: None, shared: None, runtime }))
+        Ok(Rc::new(Self { world: Some(world), dns: None, shared: None, authority: None, runtime }))
     }
 
-    /// Starts them, with the sites' nodes as servers of their own. `tls`: certificates prove who is who; without it there is
-    /// only dialback. `shared`: each site has two nodes on a database of this server.
-    pub fn beside_nodes(tls: bool, shared: Option<&'static Server>) -> Result<Rc<Self>> {
+    /// Starts them, with the sites' nodes as servers of their own. `shared`: each site has two nodes on a database of this
+    /// server.
+    pub fn beside_nodes(trusted: Trusted, shared: Option<&'static Server>) -> Result<Rc<Self>> {
+        let tls = trusted != Trusted::Nobody;
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
         let (world, dns) = runtime.block_on(async {
             // Prosody asks for acknowledgements (XEP-0198), but only after SASL EXTERNAL.
@@ -62,7 +76,8 @@ impl Servers {
             }
             anyhow::Ok((world, dns))
         })?;
-        Ok(Rc::new(Self { world: Some(world), dns: Some(dns), shared, runtime }))
+        let authority = (trusted == Trusted::Nodes).then(|| Ca::new(&world.dir().join("other"))).transpose()?;
+        Ok(Rc::new(Self { world: Some(world), dns: Some(dns), shared, authority, runtime }))
     }
 
     fn world(&self) -> Result<&World> {
@@ -145,7 +160,10 @@ async fn transport(servers: &Servers, decl: &SiteDecl) -> Result<(Transport, Vec
         dns.srv_of("xmpp-server", &decl.domain, &numbers).await?;
     }
     let args = |port: Port| {
-        let args = streams(port.addr(), dns.addr(), world.ca(), &decl.domain)?;
+        let mut args = streams(port.addr(), dns.addr(), world.ca(), &decl.domain)?;
+        if let (Some(other), Some(flag)) = (&servers.authority, args.iter().position(|arg| arg == "--s2s-ca")) {
+            args[flag + 1] = other.path().into();
+        }
         Ok((args, Some(port)))
     };
     let nodes = ports.into_iter().map(args).collect::<Result<_>>()?;
@@ -187,20 +205,9 @@ async fn start(servers: &Servers, decl: &SiteDecl, dir: &Path) -> Result<Vec<Chi
     let (mut children, mut admins) = (Vec::new(), Vec::new());
     for (n, (streams, _port)) in nodes.iter().enumerate() {
         let admin = Port::draw()?;
-        let child = Child::start(Program {
-            name: binary()?,
-            packages: "none: cargo build -p warren-muc-node",
-            args: ["--log-format", "text", "serve"]
-                .map(OsString::from)
-                .into_iter()
-                .chain(store(n).into_iter().map(Into::into))
-                .chain(["--admin".into(), admin.addr().to_string().into()])
-                .chain(streams.iter().cloned())
-                .collect(),
-            env: vec![],
-            logs: vec![],
-        });
-        children.push(child.await?);
+        let mut node = program("muc-node", ["--log-format", "text", "serve", "--admin", &admin.addr().to_string()])?;
+        node.args.extend(store(n).into_iter().map(Into::into).chain(streams.iter().cloned()));
+        children.push(Child::start(node)?);
         admins.push(admin);
     }
     let end = Instant::now() + READY;
@@ -246,7 +253,7 @@ impl Stage for RealStage {
             }
             all.extend(seen);
             let enough = match until {
-                Until::At(place) => all.iter().any(|seen| seen.place == *place) || begin.elapsed() > PATIENCE,
+                Until::At(place) => all.iter().any(|seen| seen.place == *place) || begin.elapsed() > TIMEOUT,
                 Until::Quiet => last.elapsed() > QUIET,
             };
             if enough {

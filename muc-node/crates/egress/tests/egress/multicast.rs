@@ -31,5 +31,29 @@ fn a_server_that_copies_gets_one_stanza_for_all_its_users() {
     world.answer("x.lit");
     assert_eq!(world.events(), ["x.lit replay 1>10"]);
     world.replay(1, "x.lit", [11]);
-    assert_eq!(world.write()[..2], ["u1@x.lit/r 1/11", "u2@x.lit/r 1/11"]);
+    assert_eq!(world.write()[..3], ["ping x.lit", "u1@x.lit/r 1/11", "u2@x.lit/r 1/11"]);
+}
+
+#[test]
+fn what_a_module_was_to_copy_is_sent_again_once_if_it_was_restarted() {
+    let mut world = World::open(settings(), &["x.lit"]);
+    let answer = |world: &mut World, started: u32| {
+        let id = world.last_ping("x.lit");
+        let offer = format!("<multicast xmlns='urn:warren:multicast:0' started='{started}'/>");
+        let _ = world.stanza(&format!("<iq type='result' from='x.lit' to='{OURS}' id='{id}'>{offer}</iq>"));
+        world.events()
+    };
+    for (seq, started, events) in [(10, 1, &[][..]), (11, 1, &[]), (12, 2, &["x.lit replay 1>11"])] {
+        world.broadcast(1, Some(seq));
+        world.write();
+        world.wait(3000);
+        assert_eq!(world.write(), ["ping x.lit"]);
+        assert_eq!(answer(&mut world, started), events);
+    }
+    world.replay(1, "x.lit", [12]);
+    assert_eq!(world.write(), ["ping x.lit", "u1@x.lit/r 1/12"]);
+    assert!(answer(&mut world, 2).is_empty());
+    world.wait(3000);
+    assert_eq!(world.write(), ["ping x.lit"]);
+    assert!(!answer(&mut world, 2).iter().any(|event| event.contains("replay")));
 }

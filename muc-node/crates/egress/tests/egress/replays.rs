@@ -215,7 +215,7 @@ fn a_node_that_dies_may_have_had_answers_and_leaves() {
     world.replay(1, "x.lit", [10]);
     world.wait(1_000);
     let written = world.write();
-    assert!(written.contains(&"u1@x.lit/r audit".to_owned()) && written.contains(&"u2@x.lit/r audit".to_owned()));
+    assert!(written.contains(&"u1@x.lit/r check".to_owned()) && written.contains(&"u2@x.lit/r check".to_owned()));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Up, Suspect, Down; cold paths; the link itself; budgets; the audit.
+//! Up, Suspect, Down; cold paths; the link itself; budgets; the ghost check.
 
 use warren_egress::{Consumed, Settings};
 use warren_model::Seq;
@@ -348,7 +348,7 @@ fn transient_floods_are_dropped() {
 }
 
 #[test]
-fn everybody_is_audited_once_after_the_link_came_up() {
+fn everybody_is_checked_once_after_the_link_came_up() {
     let mut world = World::open(settings(), &["x.lit"]);
     world.put(1, member(2, "x.lit", 5));
     world.put(2, member(3, "y.lit", 5));
@@ -359,20 +359,20 @@ fn everybody_is_audited_once_after_the_link_came_up() {
     assert_eq!(world.write(), ["ping x.lit", "ping y.lit"]);
     world.answer("x.lit");
     world.wait(100);
-    assert_eq!(world.write(), ["u1@x.lit/r audit", "u2@x.lit/r audit"]);
+    assert_eq!(world.write(), ["u1@x.lit/r check", "u2@x.lit/r check"]);
     world.wait(2_000);
     assert_eq!(world.write(), ["ping y.lit", "ping x.lit"], "once more, and the fence");
     world.answer("x.lit");
     world.answer("y.lit");
     world.wait(100);
-    assert_eq!(world.write(), ["u3@y.lit/r audit"]);
+    assert_eq!(world.write(), ["u3@y.lit/r check"]);
     world.wait(600_000);
     let rest = world.write();
-    assert!(!rest.iter().any(|line| line.ends_with("audit")), "{rest:?}");
+    assert!(!rest.iter().any(|line| line.ends_with("check")), "{rest:?}");
 }
 
 #[test]
-fn rooms_loaded_after_a_start_are_audited() {
+fn rooms_loaded_after_a_start_are_checked() {
     let reset = |n| Output::Group {
         remote: "x.lit".into(),
         version: Seq(9),
@@ -387,7 +387,7 @@ fn rooms_loaded_after_a_start_are_audited() {
     world.answer("x.lit");
     world.release(2, None, reset(2));
     world.wait(1_000);
-    assert_eq!(world.write(), ["u1@x.lit/r audit", "u2@x.lit/r audit"]);
+    assert_eq!(world.write(), ["u1@x.lit/r check", "u2@x.lit/r check"]);
     world.wait(2_000);
     world.write();
     world.answer("x.lit");
@@ -398,8 +398,8 @@ fn rooms_loaded_after_a_start_are_audited() {
 }
 
 #[test]
-fn the_audit_keeps_its_rate_and_survives_a_break() {
-    let mut world = World::open(Settings { audit_per_second: 10, ..settings() }, &["x.lit"]);
+fn the_ghost_check_keeps_its_rate_and_survives_a_break() {
+    let mut world = World::open(Settings { ghost_checks_per_second: 10, ..settings() }, &["x.lit"]);
     for n in 1..=5 {
         for m in 0..10 {
             world.put(n, member(100 * u32::try_from(n).unwrap() + m, "x.lit", 5));
@@ -410,11 +410,11 @@ fn the_audit_keeps_its_rate_and_survives_a_break() {
     world.wait(10);
     world.write();
     world.answer("x.lit");
-    let mut audited = 0;
+    let mut checked = 0;
     for second in 1..=3 {
         world.wait(1_000);
-        audited += world.write().iter().filter(|line| line.ends_with("audit")).count();
-        assert!(audited <= 11 * second, "{audited} after {second} s");
+        checked += world.write().iter().filter(|line| line.ends_with("check")).count();
+        assert!(checked <= 11 * second, "{checked} after {second} s");
     }
     world.answer_error("x.lit", "remote-server-timeout", None);
     world.wait(1_000);
@@ -423,11 +423,11 @@ fn the_audit_keeps_its_rate_and_survives_a_break() {
     let mut again = 0;
     for _ in 0..60 {
         world.wait(1_000);
-        again += world.write().iter().filter(|line| line.ends_with("audit")).count();
+        again += world.write().iter().filter(|line| line.ends_with("check")).count();
         if !world.pings.is_empty() {
             world.answer("x.lit");
         }
     }
-    assert!(again >= 51 - audited, "{audited}, then {again}");
-    assert!(again + audited <= 102, "those without proof come again, once");
+    assert!(again >= 51 - checked, "{checked}, then {again}");
+    assert!(again + checked <= 102, "those without proof come again, once");
 }

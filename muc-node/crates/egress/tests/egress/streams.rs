@@ -12,6 +12,22 @@ impl World {
         self.read(&out)
     }
 
+    /// Writes a row to x.lit; the number by which it is acknowledged.
+    fn write_row(&mut self, seq: u64) -> u64 {
+        self.broadcast(1, Some(seq));
+        self.write_to("x.lit");
+        self.egress.wants_acknowledgement("x.lit").expect("a row was written")
+    }
+
+    /// Ends the stream to x.lit and opens another; what rooms are told then.
+    fn reconnect(&mut self) -> Vec<String> {
+        self.egress.stream_lost("x.lit", true, self.now);
+        self.broadcast(1, None);
+        assert_eq!(self.write_to("x.lit"), ["ping x.lit"]);
+        self.answer("x.lit");
+        self.events()
+    }
+
     fn waiting(&self) -> Vec<String> {
         self.egress.waiting().chain(self.egress.waiting_for_answers()).map(ToString::to_string).collect()
     }
@@ -72,7 +88,7 @@ fn who_may_have_left_with_a_stream_is_asked_for() {
     assert_eq!(world.write_to("x.lit"), ["ping x.lit"]);
     world.answer("x.lit");
     world.wait(1);
-    assert_eq!(world.write_to("x.lit"), ["u1@x.lit/r audit"]);
+    assert_eq!(world.write_to("x.lit"), ["u1@x.lit/r check"]);
     assert!(world.write_to("y.lit").is_empty());
 }
 
@@ -89,4 +105,38 @@ fn a_domain_without_a_way_is_suspect_then_down_and_keeps_nothing() {
     assert_eq!(world.write_to("x.lit"), ["ping x.lit"]);
     world.answer("x.lit");
     assert_eq!(world.events(), ["x.lit Up", "x.lit replay 1>9"]);
+}
+
+#[test]
+fn what_a_stream_has_acknowledged_is_not_sent_again() {
+    let mut world = World::streams();
+    let write = world.write_row(10);
+    world.egress.acknowledged("x.lit", write);
+    assert!(world.reconnect().is_empty());
+    let write = world.write_row(11);
+    world.egress.acknowledged("x.lit", write);
+    world.write_row(12);
+    assert_eq!(world.reconnect(), ["x.lit replay 1>11"]);
+}
+
+#[test]
+fn an_acknowledgement_covers_no_later_write() {
+    let mut world = World::streams();
+    let write = world.write_row(10);
+    world.write_row(11);
+    world.egress.acknowledged("x.lit", write);
+    assert_eq!(world.reconnect(), ["x.lit replay 1>9"], "one position is kept for each room");
+}
+
+#[test]
+fn what_was_acknowledged_and_bounced_is_sent_again() {
+    let mut world = World::streams();
+    let write = world.write_row(10);
+    world.egress.acknowledged("x.lit", write);
+    world.wait(200);
+    let bounce = b"<message type='error' from='u1@x.lit/r' to='room@rooms.lit'><error type='wait'>\
+        <remote-server-timeout xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>";
+    let _ = world.egress.stanza(&warren_xmpp::Stanza::parse(bounce).unwrap(), world.now);
+    assert_eq!(world.write_to("x.lit"), ["ping x.lit"]);
+    assert_eq!(world.reconnect(), ["x.lit replay 1>9"]);
 }

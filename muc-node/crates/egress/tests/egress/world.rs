@@ -149,8 +149,8 @@ impl World {
                 assert_eq!(attr(stanza, "from"), OURS);
                 lines.push(format!("ping {to}"));
                 self.pings.push((id, to));
-            } else if id.starts_with("audit") {
-                lines.push(format!("{to} audit"));
+            } else if id.starts_with("check") {
+                lines.push(format!("{to} check"));
             } else {
                 lines.push(format!("{to} {id}"));
             }

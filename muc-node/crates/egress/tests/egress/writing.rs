@@ -65,7 +65,7 @@ fn sends_keep_their_place_among_casts() {
 
 #[test]
 fn a_reset_replaces_the_group() {
-    let mut world = World::open(Settings { audit_window: Duration::ZERO, ..settings() }, &["x.lit"]);
+    let mut world = World::open(Settings { ghost_check_window: Duration::ZERO, ..settings() }, &["x.lit"]);
     world.wait(1);
     let members = vec![member(70, "x.lit", 1), member(71, "x.lit", 2)];
     let remote: Box<str> = "x.lit".into();

@@ -18,7 +18,7 @@ use warren_tls::{ClientSide, Cut, Io};
 use super::hello::Identity;
 use super::hub::{Flow, Hub};
 use super::proto::mesh_client::MeshClient;
-use super::session::{Outbound, hear, said};
+use super::session::{Outbound, receive, said};
 use super::{ANSWER_TIMEOUT, BACKOFF, MAX_FRAME, WINDOW, proto};
 
 /// The first wait that is one.
@@ -53,7 +53,7 @@ pub(super) async fn call(
         match caller.session(&hub, peer, &address).await {
             Ok((id, flow, inbound)) => {
                 let since = Instant::now();
-                hear(hub.clone(), peer, id, flow, inbound).await;
+                receive(hub.clone(), peer, id, flow, inbound).await;
                 unreported = true;
                 complaint.clear();
                 // One that ends as soon as it has begun is not begun again and again without a pause.
@@ -191,7 +191,7 @@ impl Caller<'_> {
             MeshClient::new(channel).max_decoding_message_size(MAX_FRAME).max_encoding_message_size(MAX_FRAME);
         let mut inbound = client.session(outbound).await.map_err(|status| said(&status))?.into_inner();
         let first = inbound.message().await.map_err(|status| said(&status))?;
-        let node = self.identity.hear_called(first, peer).map_err(|wrong| wrong.to_string())?;
+        let node = self.identity.check_called(first, peer).map_err(|wrong| wrong.to_string())?;
         Ok((inbound, node))
     }
 }

@@ -62,7 +62,7 @@ impl Identity {
     }
 
     /// Who says this, and the name of its node, if it may speak to us.
-    pub fn hear(&self, first: Option<proto::Frame>) -> Result<(Incarnation, String), Wrong> {
+    pub fn check_hello(&self, first: Option<proto::Frame>) -> Result<(Incarnation, String), Wrong> {
         let Some(proto::Frame { what: Some(What::Hello(hello)) }) = first else { return Err(Wrong::NoHello) };
         // Before the rest, which another version may say otherwise.
         if hello.version == 0 || hello.version.abs_diff(VERSION) > 1 {
@@ -79,8 +79,8 @@ impl Identity {
     }
 
     /// The same of one who calls.
-    pub fn hear_caller(&self, first: Option<proto::Frame>) -> Result<(Incarnation, String), Wrong> {
-        let (them, node) = self.hear(first)?;
+    pub fn check_caller(&self, first: Option<proto::Frame>) -> Result<(Incarnation, String), Wrong> {
+        let (them, node) = self.check_hello(first)?;
         if them >= self.me {
             return Err(Wrong::Order { them, me: self.me });
         }
@@ -88,8 +88,8 @@ impl Identity {
     }
 
     /// The same of one whom we called.
-    pub fn hear_called(&self, first: Option<proto::Frame>, expected: Incarnation) -> Result<String, Wrong> {
-        let (them, node) = self.hear(first)?;
+    pub fn check_called(&self, first: Option<proto::Frame>, expected: Incarnation) -> Result<String, Wrong> {
+        let (them, node) = self.check_hello(first)?;
         if them != expected {
             return Err(Wrong::NotThem { them, expected });
         }

@@ -64,8 +64,15 @@ impl Flow {
     }
 }
 
-/// The end of a queue at which frames are put in, each with its size.
-pub(super) type Pipe = UnboundedSender<(proto::Frame, usize)>;
+/// Frames, each with its size. They pass between threads in batches, to wake the other thread once.
+pub(super) type Frames = Vec<(proto::Frame, usize)>;
+/// The end of a queue at which frames are put in.
+pub(super) type Pipe = UnboundedSender<Frames>;
+
+pub(super) fn with_size(frame: proto::Frame) -> (proto::Frame, usize) {
+    let size = frame.encoded_len();
+    (frame, size)
+}
 
 struct Live {
     id: u64,
@@ -90,7 +97,7 @@ struct State {
     told: BTreeMap<Incarnation, u64>,
     next: u64,
     /// `None`: it is over.
-    events: Option<UnboundedSender<Item>>,
+    events: Option<UnboundedSender<Vec<Item>>>,
     stopping: bool,
 }
 
@@ -107,7 +114,8 @@ pub(super) struct Hub {
 
 /// What [`super::Peers`] has to say, in order.
 pub struct Events {
-    items: UnboundedReceiver<Item>,
+    items: UnboundedReceiver<Vec<Item>>,
+    received: std::vec::IntoIter<Item>,
     hub: Arc<Hub>,
 }
 
@@ -122,13 +130,18 @@ impl Events {
     ///
     /// Cancel safe.
     pub async fn recv(&mut self) -> Option<Event> {
-        let item = self.items.recv().await?;
-        Some(self.take(item))
+        if self.received.len() == 0 {
+            self.received = self.items.recv().await?.into_iter();
+        }
+        self.try_recv()
     }
 
     /// The next one, if there is one now.
     pub fn try_recv(&mut self) -> Option<Event> {
-        let item = self.items.try_recv().ok()?;
+        if self.received.len() == 0 {
+            self.received = self.items.try_recv().ok()?.into_iter();
+        }
+        let item = self.received.next()?;
         Some(self.take(item))
     }
 
@@ -149,10 +162,14 @@ impl Events {
 }
 
 impl State {
-    fn say(&self, session: u64, event: Event, flow: Option<(Arc<Flow>, usize)>) {
+    fn say(&self, session: u64, event: Event) {
+        self.say_all(vec![Item { session, event, flow: None }]);
+    }
+
+    fn say_all(&self, items: Vec<Item>) {
         if let Some(events) = &self.events {
             // Nobody listens any more: we are about to end.
-            drop(events.send(Item { session, event, flow }));
+            drop(events.send(items));
         }
     }
 }
@@ -171,7 +188,7 @@ impl Hub {
             stopping: false,
         };
         let hub = Arc::new(Self { state: Mutex::new(state), changed: watch::Sender::new(0), ended, max_queued });
-        (hub.clone(), Events { items, hub }, endings)
+        (hub.clone(), Events { items, received: Vec::new().into_iter(), hub }, endings)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -225,7 +242,7 @@ impl Hub {
         state.next += 1;
         tracing::debug!(%peer, node, "a session has begun");
         state.live.insert(peer, Live { id, pipe: Some(pipe), flow, cut, node });
-        state.say(id, Event::Connected(peer), None);
+        state.say(id, Event::Connected(peer));
         Some(id)
     }
 
@@ -251,18 +268,21 @@ impl Hub {
         live.flow.ended.store(true, Ordering::Release);
         live.flow.moved.notify_one();
         live.cut.cut();
-        state.say(live.id, Event::Disconnected(peer), None);
+        state.say(live.id, Event::Disconnected(peer));
         let _ = self.ended.send(peer);
     }
 
-    /// A frame came; false: its session is over.
-    pub fn frame(&self, peer: Incarnation, id: u64, frame: proto::Frame) -> bool {
-        let size = frame.encoded_len();
+    /// Frames came, at least one; false: their session is over.
+    pub fn frames(&self, peer: Incarnation, id: u64, frames: Frames) -> bool {
         let state = self.lock();
         let Some(live) = state.live.get(&peer).filter(|live| live.id == id) else { return false };
-        live.flow.unread.fetch_add(size, Ordering::AcqRel);
-        let flow = Some((live.flow.clone(), size));
-        state.say(id, Event::Frame(peer, frame), flow);
+        live.flow.unread.fetch_add(frames.iter().map(|(_, size)| size).sum(), Ordering::AcqRel);
+        let item = |(frame, size)| Item {
+            session: id,
+            event: Event::Frame(peer, frame),
+            flow: Some((live.flow.clone(), size)),
+        };
+        state.say_all(frames.into_iter().map(item).collect());
         true
     }
 
@@ -271,35 +291,28 @@ impl Hub {
         let state = self.lock();
         if state.wanted.contains_key(&peer) && !state.live.contains_key(&peer) {
             tracing::info!(%peer, "its address refuses");
-            state.say(0, Event::Refused(peer), None);
+            state.say(0, Event::Refused(peer));
         }
     }
 
     /// Puts frames into the session that the owner knows of.
     pub fn send(&self, to: Incarnation, frames: Vec<proto::Frame>) {
         // What takes long is done before the lock.
-        let frames: Vec<_> = frames.into_iter().map(|frame| (frame.encoded_len(), frame)).collect();
+        let frames: Frames = frames.into_iter().map(with_size).collect();
         let mut state = self.lock();
         let State { live, told, .. } = &mut *state;
         let Some(live) = live.get(&to).filter(|live| told.get(&to) == Some(&live.id)) else { return };
         let Some(pipe) = &live.pipe else { return };
-        let mut why = None;
-        for (size, frame) in frames {
-            if size > MAX_FRAME {
-                tracing::error!(peer = %to, size, max = MAX_FRAME, "a frame is too long to be said");
-                why = Some("a frame is too long to be said");
-                break;
-            }
-            let queued = live.flow.queued.fetch_add(size, Ordering::AcqRel) + size;
-            drop(pipe.send((frame, size)));
-            if queued > self.max_queued {
-                tracing::warn!(peer = %to, queued, max = self.max_queued, "a peer does not take what it is told");
-                why = Some("too much waits for it");
-                break;
-            }
+        if let Some((_, size)) = frames.iter().find(|(_, size)| *size > MAX_FRAME) {
+            tracing::error!(peer = %to, size, max = MAX_FRAME, "a frame is too long to be said");
+            return self.finish(&mut state, to, "a frame is too long to be said");
         }
-        if let Some(why) = why {
-            self.finish(&mut state, to, why);
+        let size: usize = frames.iter().map(|(_, size)| size).sum();
+        let queued = live.flow.queued.fetch_add(size, Ordering::AcqRel) + size;
+        drop(pipe.send(frames));
+        if queued > self.max_queued {
+            tracing::warn!(peer = %to, queued, max = self.max_queued, "a peer does not take what it is told");
+            self.finish(&mut state, to, "too much waits for it");
         }
     }
 

@@ -20,7 +20,7 @@ use super::hub::{Events, Hub};
 use super::{MAX_QUEUED, client, proto, server};
 
 /// What was said last has so long to arrive when the node stops.
-const FAREWELL: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What sessions are made with.
 #[derive(Debug)]
@@ -183,7 +183,7 @@ impl Main {
         };
         drop(deaf);
         self.hub.drain();
-        let until = Instant::now() + FAREWELL;
+        let until = Instant::now() + SHUTDOWN_TIMEOUT;
         while orderly && self.hub.count() > 0 && Instant::now() < until {
             sleep(Duration::from_millis(5)).await;
         }

@@ -2,21 +2,22 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
-use futures::Stream;
+use futures::{FutureExt, Stream};
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tonic::{Status, Streaming};
 use warren_model::Incarnation;
 
-use super::hub::{Flow, Hub, Pipe};
+use super::hub::{Flow, Frames, Hub, Pipe, with_size};
 use super::proto::{self, frame::What};
 
 /// What is said in one session: the hello, then what comes through the pipe. Frames that wait are taken together, and
 /// written together.
 pub(super) struct Outbound {
     hello: Option<proto::Frame>,
-    frames: UnboundedReceiver<(proto::Frame, usize)>,
+    frames: UnboundedReceiver<Frames>,
+    taken: std::vec::IntoIter<(proto::Frame, usize)>,
     flow: Arc<Flow>,
 }
 
@@ -25,7 +26,7 @@ impl Outbound {
     pub fn new(hello: proto::Frame) -> (Self, Pipe, Arc<Flow>) {
         let (pipe, frames) = mpsc::unbounded_channel();
         let flow = Arc::new(Flow::default());
-        (Self { hello: Some(hello), frames, flow: flow.clone() }, pipe, flow)
+        (Self { hello: Some(hello), frames, taken: Vec::new().into_iter(), flow: flow.clone() }, pipe, flow)
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Option<proto::Frame>> {
@@ -35,11 +36,14 @@ impl Outbound {
         if self.flow.has_ended() {
             return Poll::Ready(None);
         }
-        self.frames.poll_recv(cx).map(|taken| {
-            let (frame, size) = taken?;
-            self.flow.written(size);
-            Some(frame)
-        })
+        loop {
+            if let Some((frame, size)) = self.taken.next() {
+                self.flow.written(size);
+                return Poll::Ready(Some(frame));
+            }
+            let Some(frames) = ready!(self.frames.poll_recv(cx)) else { return Poll::Ready(None) };
+            self.taken = frames.into_iter();
+        }
     }
 }
 
@@ -64,30 +68,37 @@ impl Stream for Answering {
 }
 
 /// Hands in what comes until the session ends, and ends it.
-pub(super) async fn hear(
+pub(super) async fn receive(
     hub: Arc<Hub>,
     peer: Incarnation,
     id: u64,
     flow: Arc<Flow>,
     mut inbound: Streaming<proto::Frame>,
 ) {
-    let why = loop {
-        if !flow.readable().await {
+    while flow.readable().await {
+        let (mut frames, mut next) = (Frames::new(), Some(inbound.message().await));
+        // All that has arrived, which the window of the connection bounds.
+        let end = loop {
+            let frame = match next {
+                Some(Ok(Some(frame))) => frame,
+                Some(Ok(None)) => break Some("the other side has ended it".to_owned()),
+                Some(Err(status)) => break Some(said(&status)),
+                None => break None,
+            };
+            match frame.what {
+                None => break Some("it said something that is not known here".to_owned()),
+                Some(What::Hello(_)) => break Some("it said hello twice".to_owned()),
+                Some(_) => frames.push(with_size(frame)),
+            }
+            next = inbound.message().now_or_never();
+        };
+        if !frames.is_empty() && !hub.frames(peer, id, frames) {
             return;
         }
-        let frame = match inbound.message().await {
-            Ok(Some(frame)) => frame,
-            Ok(None) => break "the other side has ended it".to_owned(),
-            Err(status) => break said(&status),
-        };
-        match frame.what {
-            None => break "it said something that is not known here".to_owned(),
-            Some(What::Hello(_)) => break "it said hello twice".to_owned(),
-            Some(_) if hub.frame(peer, id, frame) => {}
-            Some(_) => return,
+        if let Some(why) = end {
+            return hub.end(peer, id, &why);
         }
-    };
-    hub.end(peer, id, &why);
+    }
 }
 
 /// A status with what it follows from, for people.

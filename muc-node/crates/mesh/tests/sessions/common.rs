@@ -1,23 +1,19 @@
-//! Nodes, and a wire between them that can fail.
+//! Nodes with sessions between them.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use warren_mesh::grpc::proto::{self, frame::What};
 use warren_mesh::grpc::{Event, Events, PeerOptions, Peers};
 use warren_model::Incarnation;
+pub use warren_testkit::peers::{Mode, Proxy};
 use warren_tls::{ClientSide, ServerSide};
 
 pub const SITE: &str = "chat.denmark.lit";
-pub const PATIENCE: Duration = Duration::from_secs(10);
+pub const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The lower calls the higher.
 pub const LOW: Incarnation = Incarnation(7);
@@ -56,7 +52,7 @@ pub fn introduce(a: &Node, b: &Node) {
 
 impl Node {
     pub async fn next(&mut self) -> Event {
-        timeout(PATIENCE, self.events.recv()).await.expect("an event in time").expect("the peers are there")
+        timeout(TIMEOUT, self.events.recv()).await.expect("an event in time").expect("the peers are there")
     }
 
     /// Nothing happens for so long.
@@ -100,60 +96,5 @@ pub fn number(frame: &proto::Frame) -> u64 {
     match &frame.what {
         Some(What::Stanza(stanza)) => stanza.n,
         other => panic!("{other:?}"),
-    }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Wire {
-    Whole,
-    /// Nothing passes; the ends do not learn of it.
-    Frozen,
-    /// What passes is cut at each change of the number.
-    Cut(u32),
-}
-
-/// A proxy in front of a node.
-pub struct Proxy {
-    pub addr: SocketAddr,
-    pub wire: Arc<watch::Sender<Wire>>,
-    task: JoinHandle<()>,
-}
-
-impl Drop for Proxy {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
-}
-
-impl Proxy {
-    pub async fn start(to: SocketAddr) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addr = listener.local_addr().unwrap();
-        let wire = Arc::new(watch::Sender::new(Wire::Whole));
-        let state = wire.clone();
-        let task = tokio::spawn(async move {
-            loop {
-                let (mut down, _) = listener.accept().await.unwrap();
-                let mut state = state.subscribe();
-                tokio::spawn(async move {
-                    let Ok(mut up) = TcpStream::connect(to).await else { return };
-                    loop {
-                        if *state.borrow_and_update() == Wire::Frozen {
-                            state.changed().await.unwrap();
-                            continue;
-                        }
-                        tokio::select! {
-                            _ = copy_bidirectional(&mut down, &mut up) => return,
-                            _ = state.changed() => {}
-                        }
-                        // Not to be gone on with: what was under way is in neither socket.
-                        if matches!(*state.borrow(), Wire::Cut(_)) {
-                            return;
-                        }
-                    }
-                });
-            }
-        });
-        Self { addr, wire, task }
     }
 }

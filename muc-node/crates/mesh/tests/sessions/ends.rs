@@ -11,8 +11,8 @@ use crate::common::*;
 async fn through_a_proxy(keepalive: Duration) -> (Node, Node, Proxy) {
     let change = |options: &mut warren_mesh::grpc::PeerOptions| options.keepalive = keepalive;
     let (mut a, mut b) = (start_with(LOW, plain(), change), start_with(HIGH, plain(), change));
-    let proxy = Proxy::start(b.addr).await;
-    a.peers.set(BTreeMap::from([(HIGH, proxy.addr.to_string())]));
+    let proxy = Proxy::start(b.addr).unwrap();
+    a.peers.set(BTreeMap::from([(HIGH, proxy.addr().to_string())]));
     b.peers.set(BTreeMap::from([(LOW, a.addr.to_string())]));
     a.connected(HIGH).await;
     b.connected(LOW).await;
@@ -25,13 +25,13 @@ async fn a_session_that_is_cut_begins_again_at_once() {
     for n in 0..5 {
         sleep(Duration::from_millis(1100)).await;
         let since = Instant::now();
-        proxy.wire.send_replace(Wire::Cut(n));
+        proxy.reset_all();
         for (node, peer) in [(&mut a, HIGH), (&mut b, LOW)] {
             assert_eq!(node.next().await, Event::Disconnected(peer));
             node.connected(peer).await;
         }
         assert!(since.elapsed() < Duration::from_millis(900), "{:?}", since.elapsed());
-        a.peers.send(HIGH, vec![frame(u64::from(n), 10)]);
+        a.peers.send(HIGH, vec![frame(n, 10)]);
         assert!(matches!(b.next().await, Event::Frame(..)));
     }
 }
@@ -76,16 +76,15 @@ async fn a_silent_peer_is_noticed_on_both_sides() {
     // Idle sessions live on.
     a.silent(keepalive * 5).await;
     let since = Instant::now();
-    proxy.wire.send_replace(Wire::Frozen);
+    proxy.set(Mode::Stall);
     a.peers.send(HIGH, vec![frame(1, 10)]);
     assert_eq!(a.next().await, Event::Disconnected(HIGH));
     assert_eq!(b.next().await, Event::Disconnected(LOW));
     let took = since.elapsed();
     assert!(took > keepalive && took < keepalive * 8, "{took:?}");
-    proxy.wire.send_replace(Wire::Cut(1));
+    proxy.heal();
     a.connected(HIGH).await;
     b.connected(LOW).await;
-    proxy.wire.send_replace(Wire::Whole);
 }
 
 #[tokio::test]

@@ -105,7 +105,7 @@ async fn a_second_session_takes_the_place_of_the_first() {
     second.send(frame(3, 10)).unwrap();
     assert_eq!(node.next().await, Event::Frame(LOW, frame(3, 10)));
     let ended = async { while let Ok(Some(_)) = heard.message().await {} };
-    timeout(PATIENCE, ended).await.unwrap();
+    timeout(TIMEOUT, ended).await.unwrap();
 }
 
 #[tokio::test]
@@ -122,7 +122,7 @@ async fn what_is_not_known_ends_the_session() {
         says.send(frame(2, 1)).unwrap();
         assert_eq!(node.rest(LOW).await, [1]);
         let ended = async { while let Ok(Some(_)) = heard.message().await {} };
-        timeout(PATIENCE, ended).await.unwrap();
+        timeout(TIMEOUT, ended).await.unwrap();
     }
 }
 

@@ -51,8 +51,8 @@ async fn the_longest_frame_passes_and_a_longer_one_ends_the_session() {
 async fn nothing_is_said_in_a_session_that_is_not_known_yet() {
     let (mut a, mut b) = (start(LOW), start(HIGH));
     a.peers.send(HIGH, vec![frame(0, 1)]);
-    let proxy = Proxy::start(b.addr).await;
-    a.peers.set(BTreeMap::from([(HIGH, proxy.addr.to_string())]));
+    let proxy = Proxy::start(b.addr).unwrap();
+    a.peers.set(BTreeMap::from([(HIGH, proxy.addr().to_string())]));
     b.peers.set(BTreeMap::from([(LOW, a.addr.to_string())]));
     b.connected(LOW).await;
     // The beginning has not been taken.
@@ -61,7 +61,7 @@ async fn nothing_is_said_in_a_session_that_is_not_known_yet() {
     a.peers.send(HIGH, vec![frame(2, 1)]);
     let Event::Frame(_, said) = b.next().await else { panic!("no frame") };
     assert_eq!(number(&said), 2);
-    proxy.wire.send_replace(Wire::Cut(1));
+    proxy.reset_all();
     assert_eq!(b.next().await, Event::Disconnected(LOW));
     b.connected(LOW).await;
     sleep(Duration::from_millis(200)).await;

@@ -24,8 +24,8 @@ async fn both_prove_themselves_with_the_newest_certificates() {
     let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let mut a = start_with(LOW, sides(&old, dirs[0].path()), |_| {});
     let mut b = start_with(HIGH, sides(&old, dirs[1].path()), |_| {});
-    let proxy = Proxy::start(b.addr).await;
-    a.peers.set(BTreeMap::from([(HIGH, proxy.addr.to_string())]));
+    let proxy = Proxy::start(b.addr).unwrap();
+    a.peers.set(BTreeMap::from([(HIGH, proxy.addr().to_string())]));
     b.peers.set(BTreeMap::from([(LOW, a.addr.to_string())]));
     a.connected(HIGH).await;
     b.connected(LOW).await;
@@ -38,7 +38,7 @@ async fn both_prove_themselves_with_the_newest_certificates() {
     new.write(dirs[0].path(), HOST);
     sleep(Duration::from_millis(5500)).await;
     a.silent(Duration::from_millis(1)).await;
-    proxy.wire.send_replace(Wire::Cut(1));
+    proxy.reset_all();
     assert_eq!(a.next().await, Event::Disconnected(HIGH));
     assert_eq!(b.next().await, Event::Disconnected(LOW));
     a.silent(Duration::from_millis(500)).await;

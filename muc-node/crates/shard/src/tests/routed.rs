@@ -46,7 +46,7 @@ fn a_repeat_changes_nothing_and_waits_for_the_first_one() {
     world.route(2, &message(ROMEO, "two"));
     world.give(In::Stanza {
         room: super::world::room(ROOM),
-        stanza: warren_xmpp::Stanza::parse(message(JULIET, "three").as_bytes()).unwrap(),
+        stanza: warren_xmpp::Stanza::parse(message(JULIET, "three").as_bytes()).unwrap().into(),
         routed: None,
     });
     world.drain();

@@ -222,7 +222,7 @@ impl World {
             }
             Out::Unhandled(stanza) => {
                 self.said.push(format!("back: {}", stanza.head.id.as_deref().unwrap_or_default()));
-                self.back.push(stanza);
+                self.back.push(Arc::unwrap_or_clone(stanza));
             }
             Out::Reply(bytes) => self.said.push(format!("reply {}", text(&bytes))),
             Out::Answered(routed, bytes) => {
@@ -236,7 +236,7 @@ impl World {
     pub fn stanza(&mut self, xml: &str) {
         let stanza = Stanza::parse(xml.as_bytes()).unwrap();
         let room = stanza.head.to.as_ref().unwrap().to_bare();
-        self.give(In::Stanza { room, stanza, routed: None });
+        self.give(In::Stanza { room, stanza: stanza.into(), routed: None });
     }
 
     /// A source routes this; the number it gets.
@@ -254,7 +254,7 @@ impl World {
         for ((source, n), stanza) in kept {
             let room = stanza.head.to.as_ref().unwrap().to_bare();
             *self.owed.entry((source, n)).or_default() += 1;
-            self.give(In::Stanza { room, stanza, routed: Some(Routed { source, n }) });
+            self.give(In::Stanza { room, stanza: stanza.into(), routed: Some(Routed { source, n }) });
         }
     }
 
@@ -280,7 +280,7 @@ impl World {
     pub fn give_back(&mut self) {
         for stanza in std::mem::take(&mut self.back) {
             let room = stanza.head.to.as_ref().unwrap().to_bare();
-            self.give(In::Stanza { room, stanza, routed: None });
+            self.give(In::Stanza { room, stanza: stanza.into(), routed: None });
         }
     }
 

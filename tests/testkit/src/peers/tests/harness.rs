@@ -22,7 +22,7 @@ fn sleeper(seconds: &str) -> Program {
 
 #[tokio::test]
 async fn child_dies_with_its_value_and_shows_its_output() -> Result<()> {
-    let mut child = Child::start(sleeper("60")).await?;
+    let mut child = Child::start(sleeper("60"))?;
     child.wait_for_line("begun", Duration::from_secs(5)).await?;
     let error = child.wait_for_line("never", Duration::from_millis(200)).await.err().context("no error")?;
     ensure!(error.to_string().contains("trouble"), "{error}");
@@ -40,7 +40,7 @@ async fn child_dies_with_its_value_and_shows_its_output() -> Result<()> {
 
 #[tokio::test]
 async fn child_that_ends_early_is_told_apart_from_a_slow_one() -> Result<()> {
-    let mut child = Child::start(sleeper("0")).await?;
+    let mut child = Child::start(sleeper("0"))?;
     let error = child.wait_for_line("never", Duration::from_secs(5)).await.err().context("no error")?;
     ensure!(error.to_string().contains("ended with exit status: 0"), "{error}");
     Ok(())

@@ -1,4 +1,4 @@
-//! The audit: who left while the link was away?
+//! The ghost check: who left while the link was away?
 //!
 //! Leaves are lost then, for no server queues them. So everybody who was a member before the link
 //! came up is once sent a groupchat message without body from the room itself: a live client takes no
@@ -18,12 +18,12 @@ use crate::link::Egress;
 use crate::path::Phase;
 use crate::queue::Item;
 
-/// Bytes of an audit stanza, about.
+/// Bytes of a ghost check, about.
 const LEN: usize = 128;
 
-/// Paths with rooms to audit, and when the next may be.
+/// Paths with rooms to check, and when the next may be.
 #[derive(Debug, Default)]
-pub(crate) struct Audits {
+pub(crate) struct GhostChecks {
     /// Places of paths in the table.
     ring: VecDeque<usize>,
     next: Duration,
@@ -31,7 +31,7 @@ pub(crate) struct Audits {
     window: Duration,
 }
 
-impl Audits {
+impl GhostChecks {
     /// Members may have gone unnoticed until now.
     pub(crate) fn open_window(&mut self, now: Duration, window: Duration) {
         self.window = now.saturating_add(window);
@@ -64,49 +64,49 @@ impl Audits {
 }
 
 impl Egress {
-    /// Audits rooms as far as the rate allows.
-    pub(crate) fn audit(&mut self, now: Duration) {
-        let per_second = self.table.cx.settings.audit_per_second;
+    /// Checks rooms as far as the rate allows.
+    pub(crate) fn ghost_check(&mut self, now: Duration) {
+        let per_second = self.table.cx.settings.ghost_checks_per_second;
         while self.table.cx.link
-            && let Some(place) = self.audits.pop(now)
+            && let Some(place) = self.ghost_checks.pop(now)
         {
             let Some((route, cx)) = self.table.both(place) else { continue };
-            route.in_audit = false;
+            route.in_ghost_check = false;
             match route.phase {
                 Phase::Cold => {
                     route.open(cx, now);
-                    self.audits.spend(1, per_second, now);
+                    self.ghost_checks.spend(1, per_second, now);
                 }
                 Phase::Open => {
-                    let Some(room) = route.audits.pop_first() else { continue };
+                    let Some(room) = route.ghost_checks.pop_first() else { continue };
                     let marked = route.groups.get(&room).map_or(0, Group::marked);
                     // A room whose last members are about to leave has no entry any more.
                     if let Some(entry) = self.rooms.get(&room) {
-                        let item = Item::Audit { room, jid: Arc::clone(&entry.jid) };
+                        let item = Item::GhostCheck { room, jid: Arc::clone(&entry.jid) };
                         self.table.push(place, item, marked * LEN, now);
                     } else if let Some(group) = route.groups.get_mut(&room) {
                         // Their leaves are queued: there is nobody to ask for.
                         group.unmark_all();
                     }
-                    self.audits.spend(marked, per_second, now);
+                    self.ghost_checks.spend(marked, per_second, now);
                 }
                 // Its turn comes again when it is open.
                 Phase::Opening { .. } | Phase::Suspect { .. } | Phase::Down => {}
             }
-            self.table.settle(place, now);
+            self.table.reschedule(place, now);
             self.enlist(place);
         }
     }
 
-    /// Puts a path in the ring of audits if it is its turn to be there.
+    /// Puts a path in the ring of ghost checks if it is its turn to be there.
     pub(crate) fn enlist(&mut self, place: usize) {
         if let Some(route) = self.table.route(place)
-            && !route.in_audit
-            && !route.audits.is_empty()
+            && !route.in_ghost_check
+            && !route.ghost_checks.is_empty()
             && matches!(route.phase, Phase::Cold | Phase::Open)
         {
-            route.in_audit = true;
-            self.audits.push(place);
+            route.in_ghost_check = true;
+            self.ghost_checks.push(place);
         }
     }
 }
@@ -117,16 +117,16 @@ mod tests {
 
     #[test]
     fn the_rate_holds() {
-        let mut audits = Audits::default();
-        assert_eq!(audits.deadline(), None);
+        let mut ghost_checks = GhostChecks::default();
+        assert_eq!(ghost_checks.deadline(), None);
         for place in 0..3 {
-            audits.push(place);
+            ghost_checks.push(place);
         }
         let second = Duration::from_secs(1);
-        assert_eq!(audits.pop(second), Some(0));
-        audits.spend(500, 1000, second);
-        assert_eq!((audits.pop(second), audits.deadline()), (None, Some(second * 3 / 2)));
-        assert_eq!(audits.pop(second * 2), Some(1));
-        assert_eq!(audits.pop(second * 2), Some(2));
+        assert_eq!(ghost_checks.pop(second), Some(0));
+        ghost_checks.spend(500, 1000, second);
+        assert_eq!((ghost_checks.pop(second), ghost_checks.deadline()), (None, Some(second * 3 / 2)));
+        assert_eq!(ghost_checks.pop(second * 2), Some(1));
+        assert_eq!(ghost_checks.pop(second * 2), Some(2));
     }
 }

@@ -13,7 +13,7 @@ use warren_xmpp::broadcast::PathState;
 
 use crate::barrier::Barrier;
 use crate::io::{Out, Settings};
-use crate::item::{Item, What};
+use crate::item::{InputKind, QueuedInput};
 use crate::lazy::{Lazy, LazyRow};
 use crate::numbers::Numbers;
 use crate::parked::Parked;
@@ -25,9 +25,9 @@ pub(crate) const RETRY: Duration = Duration::from_secs(1);
 /// A room that says right after a tick that it is due is ticked again after this, so that it cannot spin the node.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A slot; never reused.
+/// Names a hosted room; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct SlotKey(pub u64);
+pub(crate) struct RoomKey(pub u64);
 
 /// Whether there is a room.
 #[derive(Debug)]
@@ -54,7 +54,7 @@ pub(crate) enum State {
     Gone,
 }
 
-/// What is given to everything that a slot does.
+/// What is given to everything that a hosted room does.
 pub(crate) struct Cx<'a> {
     pub shared: &'a mut Shared,
     pub now: Now,
@@ -83,11 +83,11 @@ pub(crate) struct Replay {
 
 #[expect(clippy::struct_excessive_bools, reason = "they are about things that have nothing to do with one another")]
 #[derive(Debug)]
-pub(crate) struct Slot {
-    pub key: SlotKey,
+pub(crate) struct HostedRoom {
+    pub key: RoomKey,
     pub jid: BareJid,
     pub shard: Shard,
-    /// That of the shard as long as the slot lives.
+    /// That of the shard as long as the hosted room lives.
     pub epoch: Epoch,
     /// The room takes nothing and decides nothing.
     pub frozen: bool,
@@ -108,7 +108,7 @@ pub(crate) struct Slot {
     /// No write was submitted since the room was loaded or made.
     pub fresh: bool,
     /// It has to be in memory although nobody asks it anything.
-    pub woken: bool,
+    pub pinned: bool,
     /// The store does not take its declaration.
     pub undeclarable: bool,
     /// Failures since a write was done.
@@ -119,10 +119,10 @@ pub(crate) struct Slot {
     idle_since: Option<Duration>,
 }
 
-impl Slot {
-    /// A slot whose room is being loaded, or will be when its shard is frozen no more.
-    pub(crate) fn new(key: SlotKey, jid: BareJid, (shard, epoch): (Shard, Epoch), cx: &mut Cx<'_>) -> Self {
-        let mut slot = Self {
+impl HostedRoom {
+    /// A room that is being loaded, or will be when its shard is frozen no more.
+    pub(crate) fn new(key: RoomKey, jid: BareJid, (shard, epoch): (Shard, Epoch), cx: &mut Cx<'_>) -> Self {
+        let mut hosted = Self {
             key,
             jid,
             shard,
@@ -140,17 +140,17 @@ impl Slot {
             next_replay: 0,
             reads: BTreeMap::new(),
             fresh: true,
-            woken: false,
+            pinned: false,
             undeclarable: false,
             failures: 0,
             timer: None,
             not_before: Duration::ZERO,
             idle_since: None,
         };
-        if !slot.frozen {
-            slot.load(cx);
+        if !hosted.frozen {
+            hosted.load(cx);
         }
-        slot
+        hosted
     }
 
     pub(crate) fn room(&self) -> Option<&Room> {
@@ -166,12 +166,12 @@ impl Slot {
     }
 
     /// A stanza; refused when too many wait already.
-    pub(crate) fn stanza(&mut self, stanza: Stanza, routed: Option<Routed>, cx: &mut Cx<'_>) {
+    pub(crate) fn stanza(&mut self, stanza: Arc<Stanza>, routed: Option<Routed>, cx: &mut Cx<'_>) {
         if routed.is_some_and(|routed| !self.numbers.come(routed)) {
             // It is bounded by what its source keeps, and small.
-            return self.take(Item::routed(What::Repeat, routed, cx.now.mono), cx);
+            return self.take(QueuedInput::routed(InputKind::Repeat, routed, cx.now.mono), cx);
         }
-        let item = Item::routed(What::Stanza(Arc::new(stanza)), routed, cx.now.mono);
+        let item = QueuedInput::routed(InputKind::Stanza(stanza), routed, cx.now.mono);
         let waiting = self.barrier.stanzas() + self.parked.stanzas();
         let limit = cx.shared.settings.room_queue * if item.is_leave() { 2 } else { 1 };
         if waiting >= limit {
@@ -189,7 +189,7 @@ impl Slot {
     }
 
     /// An input: handled now if there is a room, else parked.
-    pub(crate) fn take(&mut self, item: Item, cx: &mut Cx<'_>) {
+    pub(crate) fn take(&mut self, item: QueuedInput, cx: &mut Cx<'_>) {
         if self.takes_inputs() {
             self.run(item, cx);
         } else {
@@ -335,7 +335,7 @@ impl Slot {
     }
 
     /// Something has happened: the time after which the room may be forgotten begins anew.
-    pub(crate) fn touched(&mut self, now: Duration) {
+    pub(crate) fn mark_used(&mut self, now: Duration) {
         self.idle_since = self.is_idle().then_some(now);
     }
 
@@ -356,7 +356,7 @@ impl Slot {
         self.idle_since.is_some()
     }
 
-    /// When [`Slot::tick`] is due.
+    /// When [`HostedRoom::tick`] is due.
     pub(crate) fn deadline(&self, shared: &Shared) -> Option<Duration> {
         let settings = &shared.settings;
         let waits = !self.takes_inputs();

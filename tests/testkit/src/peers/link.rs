@@ -1,0 +1,259 @@
+//! Either end of a component link (XEP-0114), without Warren's code: a component for tests of real servers, and a server for
+//! tests of `muc-node`.
+
+use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
+
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use minidom::Element;
+use sha1::{Digest, Sha1};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt, AsyncWriteExt},
+    net::{
+        TcpStream,
+        tcp::{OwnedReadHalf, OwnedWriteHalf},
+    },
+    sync::{Mutex, oneshot},
+    task::JoinHandle,
+    time::{Instant, timeout},
+};
+
+use super::{
+    inbox::{Arrival, Inbox},
+    xml::{Incoming, StreamReader},
+};
+
+const HANDSHAKE: Duration = Duration::from_secs(10);
+
+/// A link behind its handshake. Dropping it closes the connection without a word, as a killed process does.
+#[derive(Debug)]
+pub struct Link {
+    domain: String,
+    write: Arc<Mutex<OwnedWriteHalf>>,
+    reader: JoinHandle<OwnedReadHalf>,
+    /// Ends the reader when it is dropped.
+    stop: oneshot::Sender<()>,
+    inbox: Inbox,
+}
+
+impl Link {
+    /// Connects as the component `domain`, which answers nothing by itself, no ping either.
+    ///
+    /// # Errors
+    /// When the server refuses; the error holds its stream error (`conflict`, `not-authorized` …).
+    pub async fn connect(addr: SocketAddr, domain: &str, secret: &str) -> Result<Self> {
+        let attempt = async {
+            let mut socket = TcpStream::connect(addr).await?;
+            socket.set_nodelay(true)?;
+            let mut reader = Reader::default();
+            socket.write_all(header(&format!("to='{domain}'")).as_bytes()).await?;
+            let id = reader.header(&mut socket, "id").await?;
+            socket.write_all(format!("<handshake>{}</handshake>", digest(&id, secret)).as_bytes()).await?;
+            reader.handshake(&mut socket).await?;
+            Ok(Self::start(socket, reader, domain.to_owned(), false))
+        };
+        let connected = timeout(HANDSHAKE, attempt).await.map_err(|_| anyhow!("no answer within {HANDSHAKE:?}"));
+        connected.flatten().with_context(|| format!("component {domain} at {addr}"))
+    }
+
+    pub(crate) fn start(socket: TcpStream, mut reader: Reader, domain: String, answers_pings: bool) -> Self {
+        let (mut read, write) = socket.into_split();
+        let write = Arc::new(Mutex::new(write));
+        let answers = answers_pings.then(|| write.clone());
+        let (arrivals, inbox) = Inbox::new(format!("the link of {domain}"));
+        let (stop, stopped) = oneshot::channel();
+        let reader = tokio::spawn(async move {
+            let fill = async {
+                while let Ok(Incoming::Stanza(stanza)) = reader.next(&mut read).await {
+                    if let (Some(write), Some(answer)) = (&answers, answer(&stanza)) {
+                        // A component that went away needs no answer.
+                        write.lock().await.write_all(answer.as_bytes()).await.ok();
+                    } else {
+                        arrivals.send(Arrival { at: Instant::now(), stanza }).ok();
+                    }
+                }
+            };
+            tokio::select! {
+                biased;
+                _ = stopped => {}
+                () = fill => {}
+            }
+            read
+        });
+        Self { domain, write, reader, stop, inbox }
+    }
+
+    /// The component's domain.
+    pub fn domain(&self) -> &str {
+        &self.domain
+    }
+
+    /// Writes raw text or bytes to the stream.
+    ///
+    /// # Errors
+    /// When the connection is gone.
+    pub async fn send(&self, xml: impl AsRef<[u8]>) -> Result<()> {
+        self.write
+            .lock()
+            .await
+            .write_all(xml.as_ref())
+            .await
+            .with_context(|| format!("the link of {} is gone", self.domain))
+    }
+
+    /// The next stanza, in the namespace `jabber:component:accept`; `None` when the stream has ended.
+    ///
+    /// # Errors
+    /// When nothing comes within `deadline`.
+    pub async fn recv(&mut self, deadline: Duration) -> Result<Option<Element>> {
+        self.inbox.recv(deadline).await
+    }
+
+    /// The first stanza that `wanted` accepts; all others stay to be read. See [`Inbox::expect`].
+    ///
+    /// # Errors
+    /// When none comes within `deadline`.
+    pub async fn expect(
+        &mut self,
+        what: &str,
+        deadline: Duration,
+        wanted: impl Fn(&Element) -> bool,
+    ) -> Result<Element> {
+        self.inbox.expect(what, deadline, wanted).await
+    }
+
+    /// What has arrived, for all other ways of reading.
+    pub fn inbox(&mut self) -> &mut Inbox {
+        &mut self.inbox
+    }
+
+    /// Pings `to` from the bare domain and returns the answer, `result` or `error`.
+    ///
+    /// # Errors
+    /// When none comes within `deadline`.
+    pub async fn ping(&mut self, to: &str, id: &str, deadline: Duration) -> Result<Element> {
+        let domain = self.domain.clone();
+        self.send(&ping(&domain, to, id)).await?;
+        self.expect(&format!("answer to ping {id}"), deadline, |stanza| {
+            stanza.name() == "iq" && stanza.attr("id") == Some(id) && stanza.attr("type") != Some("get")
+        })
+        .await
+    }
+
+    /// A user joins a room: sends it and waits for the subject, which comes last.
+    ///
+    /// # Errors
+    /// When the room does not let the user in within `deadline`.
+    pub async fn join(&mut self, user: &str, seat: &str, deadline: Duration) -> Result<()> {
+        self.send(format!(
+            "<presence from='{user}' to='{seat}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+        ))
+        .await?;
+        let subject = |stanza: &Element| {
+            stanza.attr("to") == Some(user)
+                && (stanza.attr("type") == Some("error") || stanza.children().any(|child| child.name() == "subject"))
+        };
+        let stanza = self.expect(&format!("subject for {user}"), deadline, subject).await?;
+        ensure!(stanza.attr("type") != Some("error"), "{user} is not let in: {}", String::from(&stanza));
+        Ok(())
+    }
+
+    /// Waits until the other side has ended its stream, ends ours, and returns what came until then.
+    ///
+    /// # Errors
+    /// When it does not end within `deadline`.
+    pub async fn ended(mut self, deadline: Duration) -> Result<Vec<Arrival>> {
+        let ended = timeout(deadline, &mut self.reader).await;
+        ended.map_err(|_| anyhow!("the stream of {} does not end within {deadline:?}", self.domain))??;
+        self.send("</stream:stream>").await.ok();
+        Ok(self.inbox.take())
+    }
+
+    /// Closes the stream in good order and returns what arrived until then.
+    ///
+    /// # Errors
+    /// When the server does not close within a few seconds.
+    pub async fn close(self) -> Result<Vec<Arrival>> {
+        self.send("</stream:stream>").await?;
+        self.write.lock().await.shutdown().await.ok();
+        self.ended(Duration::from_secs(5)).await
+    }
+
+    /// Ends the connection with a reset (RST), as a crash of the machine's neighbour would.
+    pub async fn kill(self) {
+        self.write.lock().await.as_ref().set_zero_linger().ok();
+        self.hang_up().await;
+    }
+
+    /// Ends the connection with a FIN and without `</stream:stream>`, as a killed process does.
+    pub async fn hang_up(self) {
+        drop(self.stop);
+        let _read = self.reader.await;
+        if let Some(write) = Arc::into_inner(self.write) {
+            write.into_inner().forget(); // no shutdown of its own: dropping the other half closes all at once
+        }
+    }
+}
+
+/// A ping (XEP-0199), as text.
+pub fn ping(from: &str, to: &str, id: &str) -> String {
+    format!("<iq type='get' from='{from}' to='{to}' id='{id}'><ping xmlns='urn:xmpp:ping'/></iq>")
+}
+
+pub(crate) fn header(attributes: &str) -> String {
+    format!(
+        "<?xml version='1.0'?><stream:stream xmlns='jabber:component:accept' \
+         xmlns:stream='http://etherx.jabber.org/streams' {attributes}>"
+    )
+}
+
+pub(crate) fn digest(stream_id: &str, secret: &str) -> String {
+    data_encoding::HEXLOWER.encode(&Sha1::digest(format!("{stream_id}{secret}")))
+}
+
+/// Reads a stream element by element.
+#[derive(Default)]
+pub(crate) struct Reader {
+    parser: StreamReader,
+    complete: VecDeque<Incoming>,
+}
+
+impl Reader {
+    async fn next(&mut self, socket: &mut (impl AsyncRead + Unpin)) -> Result<Incoming> {
+        loop {
+            if let Some(next) = self.complete.pop_front() {
+                return Ok(next);
+            }
+            let mut buffer = Vec::with_capacity(64 << 10);
+            ensure!(socket.read_buf(&mut buffer).await? > 0, "the other side closed the connection");
+            self.complete = self.parser.feed(&buffer)?.into();
+        }
+    }
+
+    /// Reads the stream header, and returns one of its attributes.
+    pub(crate) async fn header(&mut self, socket: &mut TcpStream, attribute: &str) -> Result<String> {
+        match self.next(socket).await? {
+            Incoming::Header(header) => Ok(header.attr(attribute).unwrap_or_default().to_owned()),
+            other => bail!("no stream header but {other:?}"),
+        }
+    }
+
+    /// Reads `<handshake/>`, and returns its text.
+    pub(crate) async fn handshake(&mut self, socket: &mut TcpStream) -> Result<String> {
+        match self.next(socket).await? {
+            Incoming::Stanza(first) if first.name() == "handshake" => Ok(first.text()),
+            Incoming::Stanza(first) => bail!("refused: {}", String::from(&first)),
+            other => bail!("no handshake but {other:?}"),
+        }
+    }
+}
+
+/// What a server does with a ping to a domain; `None` for everything else.
+fn answer(stanza: &Element) -> Option<String> {
+    let (from, to, id) = (stanza.attr("from")?, stanza.attr("to")?, stanza.attr("id")?);
+    let is_ping =
+        stanza.name() == "iq" && stanza.attr("type") == Some("get") && stanza.has_child("ping", "urn:xmpp:ping");
+    if !is_ping || to.contains(['@', '/']) {
+        return None;
+    }
+    Some(if from == to { ping(from, to, id) } else { format!("<iq type='result' from='{to}' to='{from}' id='{id}'/>") })
+}
