@@ -4,7 +4,7 @@ PROFILE ?= ci
 CARGO   ?= cargo
 SEEDS   ?= 1000
 SECONDS ?= 60
-KILLS   ?= 50
+KILLS   ?= 60
 MINUTES ?= 5
 FLAGS   := --profile $(PROFILE) --locked
 OUT     := $(or $(CARGO_TARGET_DIR),target)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
@@ -45,18 +45,19 @@ cluster-test: deps cluster-tools ## The charts on a Kubernetes with pods: helm i
 	$(BUILD)
 	WARREN_BEFORE=$(BEFORE) $(CARGO) test $(FLAGS) --workspace --test pods -- --ignored --nocapture $(STORY)
 
-soak: deps       ## What takes long: KILLS kills of each kind, MINUTES of three sites with bad links, 2,000,000 messages with retention, an archive of 1,000,000, 100,000 rooms
+soak: deps       ## What takes long: KILLS kills of each kind, MINUTES of three sites with bad links, 2,000,000 messages with retention, an archive of 1,000,000, all stories by dialback, 100,000 rooms
 	$(BUILD)
 	KILLS=$(KILLS) $(CARGO) test $(FLAGS) --workspace --test failover -- --nocapture
 	MINUTES=$(MINUTES) $(CARGO) test $(FLAGS) --workspace --test three_sites -- --nocapture
 	MESSAGES=100000 $(CARGO) test $(FLAGS) --workspace --test store -- --include-ignored --nocapture a_store_stops_growing a_million
+	ALL_STORIES=1 $(CARGO) test $(FLAGS) --workspace --test stories_s2s -- --nocapture dialback
 	ROOMS=100000 $(CARGO) test $(FLAGS) --workspace --test node -- --nocapture a_declared_room
 
 openfire: deps   ## Federation with a real Openfire, a release that you have unpacked: OPENFIRE_HOME=DIR
 	$(BUILD)
 	$(CARGO) test $(FLAGS) --workspace --test openfire -- --ignored --nocapture --test-threads=1
 
-images:          ## OCI archives of our programs, made without a daemon, in target/images; PREFIX=ghcr.io/…
+images:          ## OCI archives of our programs, made without a daemon, in target/images; PREFIX=REGISTRY/…
 	$(BUILD)
 	@./images/build $(OUT) $(dir $(OUT))images $(PREFIX)
 
