@@ -93,8 +93,8 @@ fn two_releases_share_a_room_and_all_pods_of_one_are_killed() {
                 kill(cluster, &north, pod).await?;
                 pause(6).await?;
                 // Kubernetes waits longer each time before it starts one again, and without any there is nobody who could go on.
-                let ready = ["--for=condition=Ready", "--timeout=55s"];
-                north.kubectl(&[&["wait", &format!("pod/{pod}")], &ready[..]].concat()).await.map(drop)
+                let three = "--for=jsonpath={.status.readyReplicas}=3";
+                north.kubectl(&["wait", "deployment/chat", three, "--timeout=55s"]).await.map(drop)
             });
             match done.await {
                 Ok(gap) => ensure!(gap <= Duration::from_secs(2), "nobody could talk for {gap:?}"),
