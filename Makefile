@@ -11,7 +11,7 @@ OUT     := $(or $(CARGO_TARGET_DIR),target)/$(if $(filter dev,$(PROFILE)),debug,
 # All programs at once: a selection of packages would build their dependencies again with other features.
 BUILD   := $(CARGO) build $(FLAGS) --workspace --bins
 
-.PHONY: help demo cluster-demo test cluster-test soak openfire images deb lint bench sim fuzz deps browser cluster-tools
+.PHONY: help demo cluster-demo test cluster-test cluster-kind soak openfire images deb lint bench sim fuzz deps browser cluster-tools
 
 help:            ## What there is
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 14
@@ -36,14 +36,19 @@ cluster-demo: cluster-tools ## From kubectl apply to a room that outlives its po
 	$(BUILD)
 	@$(OUT)/warren-demo --cluster
 
-test: deps browser cluster-tools ## All tests but cluster-test and soak
+test: deps browser cluster-tools ## All tests but those with pods, and soak
 	$(BUILD)
 	@CARGO="$(CARGO)" ./tests/run $(FLAGS)
 
 cluster-test: deps cluster-tools ## The charts on a Kubernetes with pods: helm install, three commands, people talk (as root; STORY=part-of-a-name: only these)
-	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack openssl
+	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl
 	$(BUILD)
 	WARREN_BEFORE=$(BEFORE) $(CARGO) test $(FLAGS) --workspace --test pods -- --ignored --nocapture $(STORY)
+
+cluster-kind: deps cluster-tools images ## The same stories on kind, which needs Docker and no root
+	@./images/build $(OUT) $(dir $(OUT))images/next localhost/next
+	@./tests/cluster/images $(dir $(OUT))images
+	./tests/cluster/kind $(dir $(OUT))images $(CARGO) test $(FLAGS) --workspace --test pods -- --ignored --nocapture $(STORY)
 
 soak: deps       ## What takes long: KILLS kills of each kind, MINUTES of three sites with bad links, 2,000,000 messages with retention, an archive of 1,000,000, all stories by dialback, 100,000 rooms
 	$(BUILD)

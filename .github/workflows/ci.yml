@@ -68,32 +68,11 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - run: sudo make deps
-      - run: make cluster-tools images
-      - run: ./images/build target/ci target/images/next localhost/next
-      - run: ./tests/cluster/images target/images
-      - run: |
-          kind create cluster --config - << 'YAML'
-          kind: Cluster
-          apiVersion: kind.x-k8s.io/v1alpha4
-          nodes: [{role: control-plane}, {role: worker}, {role: worker}]
-          YAML
-      - run: for image in target/images/{,*/}*.tar; do kind load image-archive "$image"; done
+      - run: kind create cluster --config tests/cluster/kind.yaml
       - run: |
           kubectl apply -f https://github.com/cert-manager/cert-manager/releases/download/v1.21.3/cert-manager.yaml
           kubectl wait deployment --all -n cert-manager --for=condition=Available --timeout=180s
-      - run: cargo test --profile ci --locked --workspace --test pods -- --ignored --nocapture
-        env:
-          WARREN_KUBECONFIG: /home/runner/.kube/config
-          WARREN_CAPABILITIES: crd,rbac,lease,gc,pods,certificates
-          WARREN_SKIPS: ${{ github.workspace }}/skips
-      - name: Only what that cluster cannot do was skipped
-        run: |
-          cat > expected << 'END'
-          a_node_without_a_cable_is_replaced: machines
-          an_earlier_version_becomes_this_one: before
-          the_operator_uses_each_of_its_rights: audit
-          END
-          sort skips | diff expected -
+      - run: make cluster-kind
 
   # What that cluster cannot do, on one that the tests start; and from the programs of yesterday to those of today.
   cluster:
