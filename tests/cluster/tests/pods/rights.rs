@@ -70,7 +70,8 @@ fn the_operator_uses_each_of_its_rights() {
             [("froom/lobby", "federatedrooms"), ("fpeer/denmark", "federationpeers"), ("mucs/chat", "mucservices")]
         {
             // The pods stay: the operator asks for nothing that no pod has.
-            chat.kubectl(&["delete", object, "--cascade=orphan", "--timeout=30s"]).await?;
+            // The garbage collector, which ends such a deletion, looks for new definitions every 30 s only.
+            chat.kubectl(&["delete", object, "--cascade=orphan", "--timeout=55s"]).await?;
             eventually(&format!("it looks whether {object} is gone"), async || {
                 ensure!(used(cluster, &system)?.contains(&(kind.to_owned(), "get".to_owned())));
                 Ok(())
