@@ -64,14 +64,15 @@ fn the_operator_uses_each_of_its_rights() {
         .await?;
         let gone = |text: &str| !text.lines().any(|line| line.ends_with("/other"));
         until(&chat, &["get", "deployment,pdb,networkpolicy,service", "-o", "name"], gone).await?;
+        // Kubernetes' garbage collector learns of new CRDs every 30 s, and the deletions below need it. This one ends when it has.
+        chat.kubectl(&["delete", "froom/cellar", "--cascade=orphan", "--timeout=55s"]).await?;
         // What pods have may be gone, or the watch may be wrong.
         chat.kubectl(&["wait", "froom/lobby", "--for=condition=Programmed", "--timeout=55s"]).await?;
         for (object, kind) in
             [("froom/lobby", "federatedrooms"), ("fpeer/denmark", "federationpeers"), ("mucs/chat", "mucservices")]
         {
             // The pods stay: the operator asks for nothing that no pod has.
-            // The garbage collector, which ends such a deletion, looks for new definitions every 30 s only.
-            chat.kubectl(&["delete", object, "--cascade=orphan", "--timeout=55s"]).await?;
+            chat.kubectl(&["delete", object, "--cascade=orphan", "--timeout=30s"]).await?;
             eventually(&format!("it looks whether {object} is gone"), async || {
                 ensure!(used(cluster, &system)?.contains(&(kind.to_owned(), "get".to_owned())));
                 Ok(())
