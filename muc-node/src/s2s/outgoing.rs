@@ -24,8 +24,13 @@ const LASTING: Duration = Duration::from_secs(5);
 const HEALTHY: Duration = Duration::from_secs(1);
 /// So long it is remembered that a domain could not be reached.
 const REMEMBERED: Duration = Duration::from_mins(10);
-/// What is written at once to one server.
+/// What is written at once to one server, and to one that is fast: each buffer wakes two threads, but no room can overtake it.
 const WRITE: usize = 32 << 10;
+const FAST_WRITE: usize = 256 << 10;
+/// The same of all servers together, as far as it is more than [`WRITE`] for each.
+const FAST_WRITES: usize = 16 << 20;
+/// A server that lets us wait for longer is not fast.
+const PAUSE: Duration = Duration::from_millis(50);
 /// Buffers that may wait for one server.
 const BUFFERS: usize = 2;
 
@@ -68,6 +73,8 @@ enum State {
         used: Duration,
         /// The most that was written at once.
         most: usize,
+        /// Bytes of the full buffers that it has taken without a [`PAUSE`].
+        streak: usize,
     },
     /// It gives way to another.
     Ending,
@@ -108,7 +115,7 @@ impl Outgoing {
         if let Some(stream) = self.streams.get_mut(domain)
             && let State::Connecting { buffers, .. } = &stream.state
         {
-            stream.state = State::Online { buffers: buffers.clone(), since: now, used: now, most: 0 };
+            stream.state = State::Online { buffers: buffers.clone(), since: now, used: now, most: 0, streak: 0 };
         }
     }
 
@@ -159,10 +166,13 @@ impl Outgoing {
         let rooms = egress.waiting().map(|domain| (domain.clone(), CONNECTING));
         let answers = egress.waiting_for_answers().map(|domain| (domain.clone(), CONNECTING / 2));
         let waiting: Vec<_> = rooms.chain(answers).collect();
-        let (mut written, mut full) = (0, false);
+        let (mut written, mut full, streams) = (0, false, self.streams.len());
         for (domain, places) in waiting {
             match self.streams.get_mut(&domain).map(|stream| &mut stream.state) {
-                Some(State::Online { buffers, used, most, .. }) => {
+                Some(State::Online { buffers, used, most, streak, .. }) => {
+                    if now.mono > *used + PAUSE {
+                        *streak = 0;
+                    }
                     loop {
                         let place = match buffers.try_reserve() {
                             Ok(place) => place,
@@ -170,8 +180,11 @@ impl Outgoing {
                             Err(TrySendError::Full(())) if !shared.awaited.swap(true, Ordering::SeqCst) => continue,
                             Err(_) => break,
                         };
-                        let mut buffer = Vec::with_capacity(4 << 10);
-                        if node.write_to(&domain, &mut buffer, WRITE, now) == 0 {
+                        let size = write_size(*streak, streams);
+                        let mut buffer = Vec::with_capacity(if *streak > 0 { size } else { 0 } + (4 << 10));
+                        let filled = node.write_to(&domain, &mut buffer, size, now);
+                        *streak = if filled < size { 0 } else { streak.saturating_add(filled) };
+                        if filled == 0 {
                             break;
                         }
                         (*used, *most) = (now.mono, buffer.len().max(*most));
@@ -237,6 +250,12 @@ impl Outgoing {
     }
 }
 
+/// Bytes of the next buffer for one of so many servers. A socket takes its first few hundred KiB at once however slow the link is,
+/// so buffers grow only after those.
+fn write_size(streak: usize, streams: usize) -> usize {
+    (streak / 16).min(FAST_WRITES / streams.max(1)).clamp(WRITE, FAST_WRITE)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -264,6 +283,15 @@ mod tests {
         assert!(matches!(&ending[..], [(name, _)] if &***name == "7.lit"));
         outgoing.ended("7.lit", &CloseReason::Requested, secs(9));
         assert!(outgoing.connect("new.lit", CONNECTING, secs(9)).is_some());
+    }
+
+    #[test]
+    fn only_few_and_fast_servers_get_large_buffers() {
+        assert_eq!(write_size(0, 1), WRITE);
+        assert_eq!(write_size(512 << 10, 1), WRITE, "the socket of a slow link takes as much");
+        assert_eq!(write_size(usize::MAX, 1), FAST_WRITE);
+        assert_eq!(write_size(usize::MAX, 128) * 128, FAST_WRITES);
+        assert_eq!(write_size(usize::MAX, STREAMS), WRITE);
     }
 
     #[test]
