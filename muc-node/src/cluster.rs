@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use warren_mesh::Input as MemberInput;
-use warren_mesh::grpc::{Event, Events, Peers, proto};
+use warren_mesh::grpc::{Event, Events, Outbox, Peers};
 use warren_model::{Incarnation, Shard, View};
 use warren_node::{Input, Request};
 
@@ -18,6 +18,8 @@ use crate::mesh::wire;
 /// node costs more than a frame does. Nothing waits on a quiet node.
 const BUSY_FRAMES: usize = 8;
 const LINGER: Duration = Duration::from_millis(10);
+/// After so many frames at once the next ones gather for twice as long.
+const FLOOD: usize = 64;
 
 /// What the member or a session reports.
 #[derive(Debug)]
@@ -50,7 +52,7 @@ pub struct Cluster {
     events: Events,
     sessions: BTreeSet<Incarnation>,
     /// Frames that wait for [`Cluster::flush`].
-    outbox: BTreeMap<Incarnation, Vec<proto::Frame>>,
+    outbox: BTreeMap<Incarnation, Outbox>,
     /// The end of the current [`LINGER`], and the frames that have gone within it.
     linger_until: Duration,
     sent: usize,
@@ -221,7 +223,8 @@ impl Cluster {
             return;
         }
         if now >= self.linger_until {
-            (self.linger_until, self.sent) = (now + LINGER, 0);
+            let waiting: usize = self.outbox.values().map(Outbox::frames).sum();
+            (self.linger_until, self.sent) = (now + if waiting < FLOOD { LINGER } else { 2 * LINGER }, 0);
         }
         if self.sent < BUSY_FRAMES {
             self.send();
@@ -229,9 +232,9 @@ impl Cluster {
     }
 
     fn send(&mut self) {
-        for (to, frames) in std::mem::take(&mut self.outbox) {
-            self.sent += frames.len();
-            self.peers.send(to, frames);
+        for (to, outbox) in std::mem::take(&mut self.outbox) {
+            self.sent += outbox.frames();
+            self.peers.send(to, outbox);
         }
     }
 

@@ -161,10 +161,10 @@ impl Caller<'_> {
         let cut = io.cut();
         let mut guard = Guard(Some(cut.clone()));
         let (outbound, pipe, flow) = Outbound::new(self.identity.hello(peer));
-        let (inbound, node) = timeout(ANSWER_TIMEOUT, self.hello(io, outbound, peer))
+        let (inbound, hello) = timeout(ANSWER_TIMEOUT, self.hello(io, outbound, peer))
             .await
             .map_err(|_| format!("no hello within {} s", ANSWER_TIMEOUT.as_secs()))??;
-        let id = hub.begin(peer, node, pipe, flow.clone(), cut);
+        let id = hub.begin(peer, hello, pipe, flow.clone(), cut);
         let id = id.ok_or_else(|| "it is not in the table any more".to_owned())?;
         // From now on it is the hub that cuts.
         guard.0 = None;
@@ -176,7 +176,7 @@ impl Caller<'_> {
         io: Io,
         outbound: Outbound,
         peer: Incarnation,
-    ) -> Result<(Streaming<proto::Frame>, String), Failed> {
+    ) -> Result<(Streaming<proto::Frame>, proto::Hello), Failed> {
         // The connection is there already; the name is for the protocol alone.
         let channel = Endpoint::from_static("http://node.invalid")
             .http2_keep_alive_interval(self.keepalive)
@@ -191,8 +191,8 @@ impl Caller<'_> {
             MeshClient::new(channel).max_decoding_message_size(MAX_FRAME).max_encoding_message_size(MAX_FRAME);
         let mut inbound = client.session(outbound).await.map_err(|status| said(&status))?.into_inner();
         let first = inbound.message().await.map_err(|status| said(&status))?;
-        let node = self.identity.check_called(first, peer).map_err(|wrong| wrong.to_string())?;
-        Ok((inbound, node))
+        let hello = self.identity.check_called(first, peer).map_err(|wrong| wrong.to_string())?;
+        Ok((inbound, hello))
     }
 }
 

@@ -57,12 +57,13 @@ impl Identity {
                 node: self.node.clone(),
                 site: self.site.clone(),
                 to: to_bytes(to),
+                batches: true,
             })),
         }
     }
 
-    /// Who says this, and the name of its node, if it may speak to us.
-    pub fn check_hello(&self, first: Option<proto::Frame>) -> Result<(Incarnation, String), Wrong> {
+    /// Who says this, and his hello, if it may speak to us.
+    pub fn check_hello(&self, first: Option<proto::Frame>) -> Result<(Incarnation, proto::Hello), Wrong> {
         let Some(proto::Frame { what: Some(What::Hello(hello)) }) = first else { return Err(Wrong::NoHello) };
         // Before the rest, which another version may say otherwise.
         if hello.version == 0 || hello.version.abs_diff(VERSION) > 1 {
@@ -75,24 +76,24 @@ impl Identity {
         if to != self.me {
             return Err(Wrong::NotMe { me: self.me, to });
         }
-        Ok((them, hello.node))
+        Ok((them, hello))
     }
 
     /// The same of one who calls.
-    pub fn check_caller(&self, first: Option<proto::Frame>) -> Result<(Incarnation, String), Wrong> {
-        let (them, node) = self.check_hello(first)?;
+    pub fn check_caller(&self, first: Option<proto::Frame>) -> Result<(Incarnation, proto::Hello), Wrong> {
+        let (them, hello) = self.check_hello(first)?;
         if them >= self.me {
             return Err(Wrong::Order { them, me: self.me });
         }
-        Ok((them, node))
+        Ok((them, hello))
     }
 
     /// The same of one whom we called.
-    pub fn check_called(&self, first: Option<proto::Frame>, expected: Incarnation) -> Result<String, Wrong> {
-        let (them, node) = self.check_hello(first)?;
+    pub fn check_called(&self, first: Option<proto::Frame>, expected: Incarnation) -> Result<proto::Hello, Wrong> {
+        let (them, hello) = self.check_hello(first)?;
         if them != expected {
             return Err(Wrong::NotThem { them, expected });
         }
-        Ok(node)
+        Ok(hello)
     }
 }

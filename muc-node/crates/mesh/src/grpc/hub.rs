@@ -1,17 +1,19 @@
 //! Who should be connected, who is, and what the owner of the peers has been told of it. The one place where sessions
 //! begin and end, so that their order is the order of this lock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use bytes::Bytes;
 use prost::Message as _;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::sync::{Notify, watch};
 use warren_model::Incarnation;
 use warren_tls::Cut;
 
-use super::{MAX_FRAME, MAX_UNREAD, proto};
+use super::proto::{self, frame::What};
+use super::{MAX_FRAME, MAX_UNREAD, Outbox, batch};
 
 /// What happens to sessions.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,6 +83,8 @@ struct Live {
     flow: Arc<Flow>,
     cut: Cut,
     node: String,
+    /// The peer takes batches.
+    batches: bool,
 }
 
 struct Item {
@@ -116,6 +120,10 @@ pub(super) struct Hub {
 pub struct Events {
     items: UnboundedReceiver<Vec<Item>>,
     received: std::vec::IntoIter<Item>,
+    /// The rest of a batch, with its peer and session.
+    batch: (Incarnation, u64, Bytes),
+    /// Sessions that end since a batch could not be read: what came behind it would leave a gap.
+    unreadable: BTreeSet<u64>,
     hub: Arc<Hub>,
 }
 
@@ -130,22 +138,49 @@ impl Events {
     ///
     /// Cancel safe.
     pub async fn recv(&mut self) -> Option<Event> {
-        if self.received.len() == 0 {
+        loop {
+            if let Some(event) = self.try_recv() {
+                return Some(event);
+            }
             self.received = self.items.recv().await?.into_iter();
         }
-        self.try_recv()
     }
 
     /// The next one, if there is one now.
     pub fn try_recv(&mut self) -> Option<Event> {
-        if self.received.len() == 0 {
-            self.received = self.items.try_recv().ok()?.into_iter();
+        loop {
+            if let Some(event) = self.unpack() {
+                return Some(event);
+            }
+            if self.received.len() == 0 {
+                self.received = self.items.try_recv().ok()?.into_iter();
+            }
+            let item = self.received.next()?;
+            let session = item.session;
+            match self.take(item) {
+                Event::Frame(..) if self.unreadable.contains(&session) => {}
+                Event::Frame(peer, proto::Frame { what: Some(What::Batch(frames)) }) => {
+                    self.batch = (peer, session, frames);
+                }
+                event => return Some(event),
+            }
         }
-        let item = self.received.next()?;
-        Some(self.take(item))
     }
 
-    fn take(&self, item: Item) -> Event {
+    fn unpack(&mut self) -> Option<Event> {
+        let (peer, session, rest) = &mut self.batch;
+        match batch::unpack(rest)? {
+            Ok(frame) => Some(Event::Frame(*peer, frame)),
+            Err(why) => {
+                rest.clear();
+                self.unreadable.insert(*session);
+                self.hub.end(*peer, *session, why);
+                None
+            }
+        }
+    }
+
+    fn take(&mut self, item: Item) -> Event {
         if let Some((flow, size)) = item.flow {
             let before = flow.unread.fetch_sub(size, Ordering::AcqRel);
             if before >= MAX_UNREAD && before - size < MAX_UNREAD {
@@ -154,7 +189,10 @@ impl Events {
         }
         match &item.event {
             Event::Connected(peer) => drop(self.hub.lock().told.insert(*peer, item.session)),
-            Event::Disconnected(peer) => drop(self.hub.lock().told.remove(peer)),
+            Event::Disconnected(peer) => {
+                self.unreadable.remove(&item.session);
+                self.hub.lock().told.remove(peer);
+            }
             _ => {}
         }
         item.event
@@ -188,7 +226,8 @@ impl Hub {
             stopping: false,
         };
         let hub = Arc::new(Self { state: Mutex::new(state), changed: watch::Sender::new(0), ended, max_queued });
-        (hub.clone(), Events { items, received: Vec::new().into_iter(), hub }, endings)
+        let (received, batch) = (Vec::new().into_iter(), (Incarnation(0), 0, Bytes::new()));
+        (hub.clone(), Events { items, received, batch, unreadable: BTreeSet::new(), hub }, endings)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -232,7 +271,8 @@ impl Hub {
     }
 
     /// A session begins and takes the place of the one that there may be. `None`: it is not wanted.
-    pub fn begin(&self, peer: Incarnation, node: String, pipe: Pipe, flow: Arc<Flow>, cut: Cut) -> Option<u64> {
+    pub fn begin(&self, peer: Incarnation, hello: proto::Hello, pipe: Pipe, flow: Arc<Flow>, cut: Cut) -> Option<u64> {
+        let proto::Hello { node, batches, .. } = hello;
         let mut state = self.lock();
         if state.stopping || !state.wanted.contains_key(&peer) {
             return None;
@@ -241,7 +281,7 @@ impl Hub {
         let id = state.next;
         state.next += 1;
         tracing::debug!(%peer, node, "a session has begun");
-        state.live.insert(peer, Live { id, pipe: Some(pipe), flow, cut, node });
+        state.live.insert(peer, Live { id, pipe: Some(pipe), flow, cut, node, batches });
         state.say(id, Event::Connected(peer));
         Some(id)
     }
@@ -296,13 +336,12 @@ impl Hub {
     }
 
     /// Puts frames into the session that the owner knows of.
-    pub fn send(&self, to: Incarnation, frames: Vec<proto::Frame>) {
-        // What takes long is done before the lock.
-        let frames: Frames = frames.into_iter().map(with_size).collect();
+    pub fn send(&self, to: Incarnation, outbox: Outbox) {
         let mut state = self.lock();
         let State { live, told, .. } = &mut *state;
         let Some(live) = live.get(&to).filter(|live| told.get(&to) == Some(&live.id)) else { return };
         let Some(pipe) = &live.pipe else { return };
+        let frames: Frames = outbox.messages(live.batches).into_iter().map(with_size).collect();
         if let Some((_, size)) = frames.iter().find(|(_, size)| *size > MAX_FRAME) {
             tracing::error!(peer = %to, size, max = MAX_FRAME, "a frame is too long to be said");
             return self.finish(&mut state, to, "a frame is too long to be said");

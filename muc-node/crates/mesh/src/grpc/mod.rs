@@ -8,6 +8,7 @@
 //! - What nobody has taken yet is bounded on both sides: a receiver that does not come along makes the sender's queue
 //!   grow, and at its bound the session ends.
 
+mod batch;
 mod client;
 mod hello;
 mod hub;
@@ -17,6 +18,7 @@ mod session;
 
 use std::time::Duration;
 
+pub use batch::Outbox;
 pub use hello::VERSION;
 pub use hub::{Event, Events};
 pub use peers::{PeerOptions, Peers};

@@ -17,7 +17,7 @@ use warren_tls::{ClientSide, ServerSide};
 
 use super::hello::Identity;
 use super::hub::{Events, Hub};
-use super::{MAX_QUEUED, client, proto, server};
+use super::{MAX_QUEUED, Outbox, client, server};
 
 /// What was said last has so long to arrive when the node stops.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -117,7 +117,7 @@ impl Peers {
 
     /// Says these in order, in the session of which [`Events`] has handed out the beginning and not the end. Without one
     /// they are dropped.
-    pub fn send(&self, to: Incarnation, frames: Vec<proto::Frame>) {
+    pub fn send(&self, to: Incarnation, frames: Outbox) {
         self.hub.send(to, frames);
     }
 

@@ -69,12 +69,12 @@ impl Mesh for Called {
         let cut = request.extensions().get::<Cut>().cloned().ok_or_else(|| Status::internal("no connection"))?;
         let mut inbound = request.into_inner();
         let first = timeout(ANSWER_TIMEOUT, inbound.message()).await.map_err(|_| Status::from(Wrong::NoHello))??;
-        let (peer, node) = self.identity.check_caller(first).inspect_err(|wrong| {
+        let (peer, hello) = self.identity.check_caller(first).inspect_err(|wrong| {
             tracing::warn!(%wrong, "a node that called is not talked to");
         })?;
         let (outbound, pipe, flow) = Outbound::new(self.identity.hello(peer));
         self.known(peer).await?;
-        let id = self.hub.begin(peer, node, pipe, flow.clone(), cut).ok_or(Wrong::Unknown(peer))?;
+        let id = self.hub.begin(peer, hello, pipe, flow.clone(), cut).ok_or(Wrong::Unknown(peer))?;
         tokio::spawn(receive(self.hub.clone(), peer, id, flow, inbound));
         Ok(Response::new(Box::pin(Answering(outbound))))
     }

@@ -10,7 +10,7 @@ use tonic::{Status, Streaming};
 use warren_model::Incarnation;
 
 use super::hub::{Flow, Frames, Hub, Pipe, with_size};
-use super::proto::{self, frame::What};
+use super::{batch, proto};
 
 /// What is said in one session: the hello, then what comes through the pipe. Frames that wait are taken together, and
 /// written together.
@@ -85,11 +85,10 @@ pub(super) async fn receive(
                 Some(Err(status)) => break Some(said(&status)),
                 None => break None,
             };
-            match frame.what {
-                None => break Some("it said something that is not known here".to_owned()),
-                Some(What::Hello(_)) => break Some("it said hello twice".to_owned()),
-                Some(_) => frames.push(with_size(frame)),
+            if let Err(why) = batch::check(&frame) {
+                break Some(why.to_owned());
             }
+            frames.push(with_size(frame));
             next = inbound.message().now_or_never();
         };
         if !frames.is_empty() && !hub.frames(peer, id, frames) {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::timeout;
+pub use warren_mesh::grpc::Outbox;
 use warren_mesh::grpc::proto::{self, frame::What};
 use warren_mesh::grpc::{Event, Events, PeerOptions, Peers};
 use warren_model::Incarnation;

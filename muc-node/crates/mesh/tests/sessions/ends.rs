@@ -31,7 +31,7 @@ async fn a_session_that_is_cut_begins_again_at_once() {
             node.connected(peer).await;
         }
         assert!(since.elapsed() < Duration::from_millis(900), "{:?}", since.elapsed());
-        a.peers.send(HIGH, vec![frame(n, 10)]);
+        a.peers.send(HIGH, Outbox::from_iter([frame(n, 10)]));
         assert!(matches!(b.next().await, Event::Frame(..)));
     }
 }
@@ -77,7 +77,7 @@ async fn a_silent_peer_is_noticed_on_both_sides() {
     a.silent(keepalive * 5).await;
     let since = Instant::now();
     proxy.set(Mode::Stall);
-    a.peers.send(HIGH, vec![frame(1, 10)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(1, 10)]));
     assert_eq!(a.next().await, Event::Disconnected(HIGH));
     assert_eq!(b.next().await, Event::Disconnected(LOW));
     let took = since.elapsed();
@@ -120,7 +120,7 @@ async fn who_does_not_take_what_he_is_told_loses_the_session() {
     let mut said = 0;
     // It takes nothing, so it reads no more than what is bounded there and in the sockets.
     while a.peers.queued_bytes(HIGH) < max / 2 {
-        a.peers.send(HIGH, vec![frame(said, chunk)]);
+        a.peers.send(HIGH, Outbox::from_iter([frame(said, chunk)]));
         said += 1;
         assert!(said < 1000, "somebody takes it all");
         sleep(Duration::from_millis(2)).await;
@@ -132,7 +132,7 @@ async fn who_does_not_take_what_he_is_told_loses_the_session() {
     }
     let mut said = 0;
     let ended = loop {
-        a.peers.send(HIGH, vec![frame(said, chunk)]);
+        a.peers.send(HIGH, Outbox::from_iter([frame(said, chunk)]));
         said += 1;
         assert!(said < 1000, "somebody takes it all");
         if let Some(event) = a.events.try_recv() {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::Stream;
+use prost::Message as _;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout};
 use tonic::transport::Endpoint;
@@ -26,6 +27,7 @@ fn hello(me: Incarnation, to: Incarnation) -> proto::Hello {
         node: "somebody".to_owned(),
         site: SITE.to_owned(),
         to: bytes(to),
+        batches: false,
     }
 }
 
@@ -114,7 +116,10 @@ async fn what_is_not_known_ends_the_session() {
     // Somebody listens there, so that nothing is refused.
     let there = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     node.peers.set(BTreeMap::from([(LOW, there.local_addr().unwrap().to_string())]));
-    for bad in [proto::Frame { what: None }, said(hello(LOW, HIGH))] {
+    let (unknown, again) = (proto::Frame { what: None }, said(hello(LOW, HIGH)));
+    let cut_short = proto::Frame { what: Some(What::Batch(Bytes::from_static(b"\x09\x12"))) };
+    let within = [&unknown, &again, &batch(&[frame(3, 1)])].map(|bad| batch(&[bad.clone(), frame(4, 1)]));
+    for bad in [unknown, again, cut_short].into_iter().chain(within) {
         let (says, mut heard) = call(&node, said(hello(LOW, HIGH))).await.unwrap();
         node.connected(LOW).await;
         says.send(frame(1, 1)).unwrap();
@@ -123,6 +128,29 @@ async fn what_is_not_known_ends_the_session() {
         assert_eq!(node.rest(LOW).await, [1]);
         let ended = async { while let Ok(Some(_)) = heard.message().await {} };
         timeout(TIMEOUT, ended).await.unwrap();
+    }
+}
+
+fn batch(frames: &[proto::Frame]) -> proto::Frame {
+    let bytes = frames.iter().flat_map(proto::Frame::encode_length_delimited_to_vec).collect();
+    proto::Frame { what: Some(What::Batch(bytes)) }
+}
+
+/// A node of the version before would end the session at the first batch.
+#[tokio::test]
+async fn only_a_node_that_asks_for_batches_gets_them() {
+    let frames = [frame(1, 10), frame(2, 10), frame(3, 100_000), frame(4, 10)];
+    let packed = [batch(&frames[..2]), frames[2].clone(), batch(&frames[3..])];
+    for (batches, expected) in [(false, &frames[..]), (true, &packed[..])] {
+        let mut node = start(HIGH);
+        node.peers.set(BTreeMap::from([(LOW, "127.0.0.1:1".to_owned())]));
+        let (_says, mut heard) = call(&node, said(proto::Hello { batches, ..hello(LOW, HIGH) })).await.unwrap();
+        node.connected(LOW).await;
+        node.peers.send(LOW, frames.iter().cloned().collect());
+        heard.message().await.unwrap().expect("its hello");
+        for message in expected {
+            assert_eq!(timeout(TIMEOUT, heard.message()).await.unwrap().unwrap().as_ref(), Some(message));
+        }
     }
 }
 

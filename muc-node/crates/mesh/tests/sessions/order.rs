@@ -34,12 +34,12 @@ async fn the_longest_frame_passes_and_a_longer_one_ends_the_session() {
     a.connected(HIGH).await;
     b.connected(LOW).await;
     let room = warren_mesh::grpc::MAX_FRAME - 64;
-    a.peers.send(HIGH, vec![frame(1, room), frame(2, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(1, room), frame(2, 1)]));
     for n in [1, 2] {
         let Event::Frame(_, said) = b.next().await else { panic!("no frame") };
         assert_eq!(number(&said), n);
     }
-    a.peers.send(HIGH, vec![frame(3, room + 64), frame(4, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(3, room + 64), frame(4, 1)]));
     assert_eq!(a.next().await, Event::Disconnected(HIGH));
     assert_eq!(b.next().await, Event::Disconnected(LOW));
     a.connected(HIGH).await;
@@ -50,15 +50,15 @@ async fn the_longest_frame_passes_and_a_longer_one_ends_the_session() {
 #[tokio::test]
 async fn nothing_is_said_in_a_session_that_is_not_known_yet() {
     let (mut a, mut b) = (start(LOW), start(HIGH));
-    a.peers.send(HIGH, vec![frame(0, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(0, 1)]));
     let proxy = Proxy::start(b.addr).unwrap();
     a.peers.set(BTreeMap::from([(HIGH, proxy.addr().to_string())]));
     b.peers.set(BTreeMap::from([(LOW, a.addr.to_string())]));
     b.connected(LOW).await;
     // The beginning has not been taken.
-    a.peers.send(HIGH, vec![frame(1, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(1, 1)]));
     a.connected(HIGH).await;
-    a.peers.send(HIGH, vec![frame(2, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(2, 1)]));
     let Event::Frame(_, said) = b.next().await else { panic!("no frame") };
     assert_eq!(number(&said), 2);
     proxy.reset_all();
@@ -66,11 +66,11 @@ async fn nothing_is_said_in_a_session_that_is_not_known_yet() {
     b.connected(LOW).await;
     sleep(Duration::from_millis(200)).await;
     // There is a new session, and the end of the old one has not been taken.
-    a.peers.send(HIGH, vec![frame(3, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(3, 1)]));
     assert_eq!(a.next().await, Event::Disconnected(HIGH));
-    a.peers.send(HIGH, vec![frame(4, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(4, 1)]));
     a.connected(HIGH).await;
-    a.peers.send(HIGH, vec![frame(5, 1)]);
+    a.peers.send(HIGH, Outbox::from_iter([frame(5, 1)]));
     let Event::Frame(_, said) = b.next().await else { panic!("no frame") };
     assert_eq!(number(&said), 5);
 }
