@@ -30,8 +30,11 @@ const ASK_AT_STOP: u32 = 5;
 /// a transaction costs far more than a row in it. Nothing waits on a quiet node.
 const BUSY_WRITES: usize = 8;
 const COMMIT_DELAY: Duration = Duration::from_millis(10);
+/// While each such delay brings so many works more, the commit waits again, up to [`DELAYS`] times in all.
+const FLOOD: usize = 32;
+const DELAYS: usize = 3;
 /// So many works are a group that is worth its transaction at once.
-const FULL_GROUP: usize = 250;
+const FULL_GROUP: usize = 400;
 
 enum Order {
     /// Works that came together, so that one commit takes them together.
@@ -201,12 +204,20 @@ impl Run {
 
     fn delay_commit(&mut self) {
         self.take_orders(false);
-        if self.queue.len() < FULL_GROUP && !self.stopping {
+        for _ in 0..DELAYS {
+            let before = self.queue.len();
+            if before >= FULL_GROUP || self.stopping {
+                return;
+            }
             #[expect(
                 clippy::disallowed_methods,
                 reason = "works gather meanwhile, and none of them wakes this thread"
             )]
             thread::sleep(COMMIT_DELAY);
+            self.take_orders(false);
+            if self.queue.len() < before + FLOOD {
+                return;
+            }
         }
     }
 
