@@ -3,7 +3,7 @@
 //! One stanza can make a thousand, so the bound on what is read follows how much output a byte of input has made
 //! lately. What is not read stays with the server, which feels it as TCP's back-pressure.
 
-/// Bytes that were read and are not durable yet, at most; several commits' worth at full speed.
+/// Bytes that were read and are not durable yet, at most, for the rooms of one node; several commits' worth at full speed.
 pub const UNCOMMITTED: usize = 512 << 10;
 /// Bytes of output that may wait for the link, for what is read to be read. One message to a crowd does not reach it: others pass
 /// that in the queue, so theirs must be read meanwhile.
@@ -20,6 +20,8 @@ const FIRST: u64 = 1024;
 pub struct Load {
     /// Bytes that were read and are not durable yet.
     pub uncommitted: usize,
+    /// The most of them that wait for one node.
+    pub most: usize,
     /// Bytes that were read and wait for their turn.
     pub waiting: usize,
     /// Bytes of output that wait.
@@ -53,7 +55,7 @@ impl Flow {
             return 0;
         }
         let gain = usize::try_from(self.gain).unwrap_or(usize::MAX).max(1);
-        (left / gain).clamp(LEAST, UNCOMMITTED).saturating_sub(load.uncommitted)
+        (left / gain).max(LEAST).saturating_sub(load.uncommitted).min(UNCOMMITTED.saturating_sub(load.most))
     }
 
     /// So many bytes were read.
@@ -100,7 +102,9 @@ mod tests {
             flow.sample(idle);
         }
         assert_eq!(flow.allowance(idle), UNCOMMITTED, "down in the end");
-        assert_eq!(flow.allowance(Load { uncommitted: UNCOMMITTED, ..idle }), 0);
+        assert_eq!(flow.allowance(Load { uncommitted: UNCOMMITTED, most: UNCOMMITTED, ..idle }), 0);
+        let shared = Load { uncommitted: UNCOMMITTED, most: UNCOMMITTED / 4, ..idle };
+        assert_eq!(flow.allowance(shared), UNCOMMITTED / 4 * 3, "each node may have as much to do");
     }
 
     #[test]

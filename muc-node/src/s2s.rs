@@ -48,8 +48,8 @@ const PORT: u16 = 5269;
 const RETRY: Duration = Duration::from_millis(500);
 /// So long until a node that may not act looks again whether it may.
 const IDLE: Duration = Duration::from_millis(50);
-/// Stanzas that a connection hands to the loop at once: one by one, each would wake it.
-const BATCH: usize = 32;
+/// Stanzas that a connection hands to the loop at once, of those that one read has brought: one by one, each would wake it.
+const BATCH: usize = 128;
 /// Batches that may wait for the loop.
 const BATCHES: usize = 2;
 

@@ -16,10 +16,12 @@ use crate::{Entry, Frame, Node, Request};
 const NO_OWNER_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// A stanza that its owner has not handled yet.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 struct Kept {
     shard: Shard,
     stanza: Arc<Stanza>,
+    /// To whom it went last.
+    owner: Option<Incarnation>,
 }
 
 impl Kept {
@@ -33,7 +35,8 @@ impl Kept {
 pub(crate) struct Ingress {
     last: u64,
     kept: BTreeMap<u64, Kept>,
-    bytes: usize,
+    /// Weights of what is kept, by [`Kept::owner`]; none is 0.
+    bytes: BTreeMap<Option<Incarnation>, usize>,
     /// Arrival times of stanzas that were never sent. Only these may time out: the others may have been stored.
     unsent: BTreeMap<u64, Duration>,
 }
@@ -41,7 +44,12 @@ pub(crate) struct Ingress {
 impl Ingress {
     /// Bytes of stanzas that are not handled yet, roughly.
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        self.bytes.values().sum()
+    }
+
+    /// The most of them that wait for one owner.
+    pub(crate) fn most_bytes(&self) -> usize {
+        self.bytes.values().copied().max().unwrap_or(0)
     }
 
     /// When the first of those that found no owner has waited for long enough.
@@ -49,19 +57,24 @@ impl Ingress {
         self.unsent.values().next().map(|at| *at + NO_OWNER_TIMEOUT)
     }
 
-    fn keep(&mut self, shard: Shard, stanza: Arc<Stanza>) -> u64 {
-        self.last += 1;
-        let kept = Kept { shard, stanza };
-        self.bytes += kept.weight();
-        self.kept.insert(self.last, kept);
-        self.last
+    fn keep(&mut self, n: u64, kept: Kept) {
+        *self.bytes.entry(kept.owner).or_default() += kept.weight();
+        self.kept.insert(n, kept);
+    }
+
+    fn take(&mut self, n: u64) -> Option<Kept> {
+        let kept = self.kept.remove(&n)?;
+        let bytes = self.bytes.entry(kept.owner).or_default();
+        *bytes -= kept.weight();
+        if *bytes == 0 {
+            self.bytes.remove(&kept.owner);
+        }
+        Some(kept)
     }
 
     fn forget(&mut self, n: u64) -> Option<Kept> {
         self.unsent.remove(&n);
-        let kept = self.kept.remove(&n)?;
-        self.bytes -= kept.weight();
-        Some(kept)
+        self.take(n)
     }
 
     /// Numbers of what is kept for these shards, in order.
@@ -94,21 +107,29 @@ impl Node {
     /// A stanza for a room, from the link or from a room that this node had.
     pub(super) fn route(&mut self, stanza: impl Into<Arc<Stanza>>, now: Now) {
         let stanza = stanza.into();
-        let Some(room) = room_of(&stanza) else { return };
+        if let Some(room) = room_of(&stanza) {
+            self.route_to(room, stanza, now);
+        }
+    }
+
+    /// The same, where [`room_of`] is known.
+    pub(super) fn route_to(&mut self, room: BareJid, stanza: Arc<Stanza>, now: Now) {
         let shard = Shard::of(&room);
         if self.table.shard(shard).who == Some(self.me) {
             return self.give_room(room, stanza, None, now);
         }
-        let n = self.ingress.keep(shard, stanza);
-        if !self.pass(n, now) {
+        self.ingress.last += 1;
+        let n = self.ingress.last;
+        if !self.pass(n, shard, stanza, now) {
             self.ingress.unsent.insert(n, now.mono);
         }
     }
 
-    /// Sends what is kept to whoever owns it now. False: there is no way.
-    fn pass(&mut self, n: u64, now: Now) -> bool {
-        let Some(Kept { shard, stanza }) = self.ingress.kept.get(&n).cloned() else { return false };
-        let Owner { who: Some(owner), epoch } = self.table.shard(shard) else { return false };
+    /// Keeps a stanza, and sends it to whoever owns its shard now. False: there is no way.
+    fn pass(&mut self, n: u64, shard: Shard, stanza: Arc<Stanza>, now: Now) -> bool {
+        let Owner { who, epoch } = self.table.shard(shard);
+        self.ingress.keep(n, Kept { shard, stanza: stanza.clone(), owner: who });
+        let Some(owner) = who else { return false };
         if owner == self.me {
             self.routed(owner, n, shard, epoch, stanza, now);
         } else if self.sessions.contains(&owner) {
@@ -124,7 +145,9 @@ impl Node {
     /// order, under the same numbers.
     pub(super) fn pass_again(&mut self, shards: impl Fn(Shard) -> bool, now: Now) {
         for n in self.ingress.of(shards) {
-            self.pass(n, now);
+            if let Some(Kept { shard, stanza, .. }) = self.ingress.take(n) {
+                self.pass(n, shard, stanza, now);
+            }
         }
     }
 
@@ -202,5 +225,26 @@ impl Node {
             let refused = error_reply(head, room.as_deref(), ErrorType::Wait, condition, Some(text));
             self.send_answer(refused);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_are_counted_for_each_owner() {
+        let stanza = Arc::new(Stanza::parse(b"<message to='tea@rooms.lit'/>").unwrap());
+        let kept = |owner| Kept { shard: Shard(0), stanza: stanza.clone(), owner: Some(Incarnation(owner)) };
+        let (mut ingress, one) = (Ingress::default(), kept(0).weight());
+        for (n, owner) in [(1, 7), (2, 8), (3, 7)] {
+            ingress.keep(n, kept(owner));
+        }
+        assert_eq!((ingress.bytes(), ingress.most_bytes()), (3 * one, 2 * one));
+        ingress.forget(1);
+        assert_eq!((ingress.bytes(), ingress.most_bytes()), (2 * one, one));
+        ingress.forget(2);
+        ingress.forget(3);
+        assert!(ingress.bytes.is_empty(), "nodes that have gone leave nothing");
     }
 }

@@ -191,9 +191,14 @@ impl Node {
         self.egress.at_boundary()
     }
 
-    /// Bytes of inputs that are not durable yet: beyond a bound the stream should not be read.
+    /// Bytes of inputs that are not durable yet.
     pub fn uncommitted_bytes(&self) -> usize {
         self.host.queued_bytes() + self.ingress.bytes()
+    }
+
+    /// The most of them that wait for one node, this one or another: beyond a bound the stream should not be read.
+    pub fn most_uncommitted_bytes(&self) -> usize {
+        self.host.queued_bytes().max(self.ingress.most_bytes())
     }
 
     /// Asks for evidence of all that was said. True: some of it is still under way on paths that answer.

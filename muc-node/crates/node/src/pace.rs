@@ -2,11 +2,12 @@
 //! way. So what one user has sent to others is spread over time: his next stanzas wait, in order, and nobody else's do.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::Now;
-use warren_room::{MAX_PRESENCE, Room};
+use warren_room::MAX_PRESENCE;
 use warren_xmpp::{Content, Kind, Stanza, escape_attr};
 
 use crate::Node;
@@ -140,23 +141,23 @@ impl Node {
         {
             return self.route(stanza, now);
         }
-        let to = room_of(&stanza);
+        let Some(to) = room_of(&stanza) else { return };
         // Questions are answered to one.
         if head.kind == Kind::Iq && type_ == Some("get") {
-            return self.go_on(stanza, to.as_ref(), 0, now);
+            return self.go_on(stanza, to, 0, now);
         }
         if type_ == Some("unavailable") {
             if let Some(leave) = self.pace.leave(stanza) {
-                let bytes = self.becomes(&leave, to.as_ref());
-                self.go_on(leave, to.as_ref(), bytes, now);
+                let bytes = self.becomes(&leave, &to);
+                self.go_on(leave, to, bytes, now);
             }
             return;
         }
-        let bytes = self.becomes(&stanza, to.as_ref());
+        let bytes = self.becomes(&stanza, &to);
         let refused = if head.kind == Kind::Message && bytes > LARGEST_MESSAGE {
             "this is too long for so many people"
         } else if !self.pace.waits(user(&stanza), now.mono) {
-            return self.go_on(stanza, to.as_ref(), bytes, now);
+            return self.go_on(stanza, to, bytes, now);
         } else if self.pace.bytes() < WAITING {
             return self.pace.push(stanza);
         } else {
@@ -181,31 +182,27 @@ impl Node {
         while (all || !self.is_busy())
             && let Some(stanza) = self.pace.pop(all, now.mono)
         {
-            let to = room_of(&stanza);
-            let bytes = self.becomes(&stanza, to.as_ref());
-            self.go_on(stanza, to.as_ref(), bytes, now);
+            let Some(to) = room_of(&stanza) else { continue };
+            let bytes = self.becomes(&stanza, &to);
+            self.go_on(stanza, to, bytes, now);
         }
     }
 
     /// `room`: the one that it is for.
-    fn go_on(&mut self, stanza: Stanza, room: Option<&BareJid>, bytes: usize, now: Now) {
-        let (user, joins) = (Box::<str>::from(user(&stanza)), stanza.head.kind == Kind::Presence);
+    fn go_on(&mut self, stanza: Stanza, room: BareJid, bytes: usize, now: Now) {
+        let (stanza, before) = (Arc::new(stanza), self.host.sent_bytes());
+        self.route_to(room, stanza.clone(), now);
         // All that people are sent is known only when it is done. What a join shows to its sender has a limit of its own.
-        let said =
-            |node: &Self| room.filter(|_| !joins).and_then(|room| node.host.room(room)).map_or(0, Room::sent_bytes);
-        let before = said(self);
-        self.route(stanza, now);
-        let bytes = bytes.max(said(self).saturating_sub(before));
-        self.pace.count(&user, bytes, self.site.limits.sent_bytes_per_second, now.mono);
+        let sent = if stanza.head.kind == Kind::Presence { 0 } else { self.host.sent_bytes().wrapping_sub(before) };
+        self.pace.count(user(&stanza), bytes.max(sent), self.site.limits.sent_bytes_per_second, now.mono);
     }
 
     /// Bytes that a room sends because of a stanza.
-    fn becomes(&self, stanza: &Stanza, room: Option<&BareJid>) -> usize {
+    fn becomes(&self, stanza: &Stanza, room: &BareJid) -> usize {
         let head = &stanza.head;
         let for_all = head.kind == Kind::Presence || head.type_.as_deref() == Some("groupchat");
-        let room = room.filter(|_| for_all);
         let most = if head.kind == Kind::Presence { MAX_PRESENCE } else { usize::MAX };
-        room.map_or(0, |room| len(stanza).min(most).saturating_mul(self.sessions_in(room)))
+        if for_all { len(stanza).min(most).saturating_mul(self.sessions_in(room)) } else { 0 }
     }
 }
 

@@ -126,7 +126,10 @@ impl Node {
     /// Something was said in a room: each of its people who are not there hears of it once.
     pub(super) fn tell_watchers(&mut self, room: &BareJid) {
         let watchers = &self.watchers.0;
-        let Some(known) = self.host.room(room).filter(|_| !watchers.is_empty()) else { return };
+        if watchers.is_empty() {
+            return;
+        }
+        let Some(known) = self.host.room(room) else { return };
         let waits = |watcher: &Watcher| watcher.news.len() < ROOMS && !watcher.news.contains(room);
         for user in known.people_away(|user| watchers.get(user).is_some_and(waits)) {
             let Some(watcher) = self.watchers.0.get_mut(&user) else { continue };

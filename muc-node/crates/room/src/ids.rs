@@ -110,7 +110,8 @@ impl Keys {
         block[8..].copy_from_slice(&seq.0.to_be_bytes());
         let mut block = block.into();
         self.id.encrypt_block(&mut block);
-        let mut id = BASE32.encode(&block);
+        let mut id = String::with_capacity(BLOCK + OWNER);
+        BASE32.encode_append(&block, &mut id);
         id.push_str(&self.owner);
         id.into()
     }

@@ -112,7 +112,10 @@ impl HostedRoom {
     pub(crate) fn act(&mut self, input: Input, item: Option<QueuedInput>, cx: &mut Cx<'_>) {
         let State::Live(room) = &mut self.state else { return };
         let mut effects = std::mem::take(&mut cx.shared.effects);
+        let sent = room.sent_bytes();
         room.handle(input, cx.now, &mut effects);
+        cx.shared.sent_bytes = cx.shared.sent_bytes.wrapping_add(room.sent_bytes() - sent);
+        self.room_due = room.next_deadline();
         self.queue_effects(effects.drain(..), Entry { item, ..Entry::default() }, cx);
         cx.shared.effects = effects;
     }

@@ -113,6 +113,8 @@ pub(crate) struct HostedRoom {
     pub undeclarable: bool,
     /// Failures since a write was done.
     pub failures: u32,
+    /// The deadline of the room as of its last input: asking it each time walks over much of its memory.
+    pub room_due: Option<Duration>,
     /// The entry in the host's deadlines.
     pub timer: Option<Duration>,
     not_before: Duration,
@@ -143,6 +145,7 @@ impl HostedRoom {
             pinned: false,
             undeclarable: false,
             failures: 0,
+            room_due: None,
             timer: None,
             not_before: Duration::ZERO,
             idle_since: None,
@@ -378,10 +381,7 @@ impl HostedRoom {
     }
 
     fn room_deadline(&self) -> Option<Duration> {
-        match &self.state {
-            State::Live(room) if !self.frozen => room.next_deadline().map(|at| at.max(self.not_before)),
-            _ => None,
-        }
+        self.room_due.filter(|_| self.takes_inputs()).map(|at| at.max(self.not_before))
     }
 
     /// Lazy rows of a room that is being loaded again wait for that.

@@ -179,6 +179,11 @@ impl RoomHost {
         self.bytes
     }
 
+    /// Bytes that all rooms have sent to people, about. It wraps around.
+    pub fn sent_bytes(&self) -> usize {
+        self.shared.sent_bytes
+    }
+
     /// Which shards are ours, and since when.
     pub fn epochs(&self) -> &Epochs {
         &self.shared.epochs

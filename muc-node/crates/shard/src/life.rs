@@ -150,6 +150,7 @@ impl HostedRoom {
         room.break_on_purpose(cx.shared.settings.breakage.room);
         self.fresh = true;
         self.told.clear();
+        self.room_due = room.next_deadline();
         self.state = State::Live(Box::new(room));
     }
 

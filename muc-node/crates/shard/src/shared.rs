@@ -32,6 +32,8 @@ pub(crate) struct Shared {
     pub frozen: BTreeMap<Shard, Freeze>,
     /// Empty: an allocation that each room uses in its turn.
     pub effects: Vec<Effect>,
+    /// See [`crate::RoomHost::sent_bytes`].
+    pub sent_bytes: usize,
     last_write_id: u64,
     last_read: u64,
 }
@@ -48,6 +50,7 @@ impl Shared {
             reads: BTreeMap::new(),
             frozen: BTreeMap::new(),
             effects: Vec::new(),
+            sent_bytes: 0,
             last_write_id: 0,
             last_read: 0,
         }

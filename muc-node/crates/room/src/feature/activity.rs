@@ -2,9 +2,11 @@
 //! anybody finds and may enter tell it.
 
 use std::collections::VecDeque;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use jid::BareJid;
+use memchr::memmem::Finder;
 use warren_model::{Affiliation, AffiliationRow, UnixMs};
 use warren_xmpp::{El, ns};
 
@@ -12,7 +14,6 @@ use crate::form::field;
 use crate::history::size;
 use crate::log::Logged;
 use crate::payload::Payload;
-use crate::render::contains;
 use crate::room::Room;
 
 /// Messages whose times are kept.
@@ -22,6 +23,9 @@ const DAY: Duration = Duration::from_hours(24);
 /// What is said at once is spread over so long.
 const HOUR: Duration = Duration::from_hours(1);
 
+static BODY: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new("<body"));
+static CORRECTION: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(ns::CORRECT));
+
 /// When the newest messages were sent.
 #[derive(Debug, Default)]
 pub(crate) struct Activity(VecDeque<UnixMs>);
@@ -30,8 +34,8 @@ impl Activity {
     /// Counts what people read as a message of its own; false: it is none.
     pub(crate) fn note(&mut self, logged: &Logged) -> bool {
         let Payload::Message(message) = &logged.payload else { return false };
-        let says = |what: &str| contains(&message.content, what.as_bytes());
-        if size(logged) == 0 || !says("<body") || says(ns::CORRECT) {
+        let says = |what: &Finder<'_>| what.find(&message.content).is_some();
+        if size(logged) == 0 || !says(&BODY) || says(&CORRECTION) {
             return false;
         }
         if self.0.len() == KEPT {
