@@ -35,6 +35,13 @@ fn said(hello: proto::Hello) -> proto::Frame {
     proto::Frame { what: Some(What::Hello(hello)) }
 }
 
+/// Enters [`LOW`] with an address at which somebody listens, so that nothing is refused.
+fn expect_low(node: &Node) -> std::net::TcpListener {
+    let there = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    node.peers.set(BTreeMap::from([(LOW, there.local_addr().unwrap().to_string())]));
+    there
+}
+
 type Says = mpsc::UnboundedSender<proto::Frame>;
 
 /// Somebody who calls without being a node.
@@ -95,7 +102,7 @@ async fn who_is_not_known_waits_for_a_table_that_has_him() {
 #[tokio::test]
 async fn a_second_session_takes_the_place_of_the_first() {
     let mut node = start(HIGH);
-    node.peers.set(BTreeMap::from([(LOW, "127.0.0.1:1".to_owned())]));
+    let _there = expect_low(&node);
     let (first, mut heard) = call(&node, said(hello(LOW, HIGH))).await.unwrap();
     node.connected(LOW).await;
     first.send(frame(1, 10)).unwrap();
@@ -113,9 +120,7 @@ async fn a_second_session_takes_the_place_of_the_first() {
 #[tokio::test]
 async fn what_is_not_known_ends_the_session() {
     let mut node = start(HIGH);
-    // Somebody listens there, so that nothing is refused.
-    let there = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    node.peers.set(BTreeMap::from([(LOW, there.local_addr().unwrap().to_string())]));
+    let _there = expect_low(&node);
     let (unknown, again) = (proto::Frame { what: None }, said(hello(LOW, HIGH)));
     let cut_short = proto::Frame { what: Some(What::Batch(Bytes::from_static(b"\x09\x12"))) };
     let within = [&unknown, &again, &batch(&[frame(3, 1)])].map(|bad| batch(&[bad.clone(), frame(4, 1)]));
@@ -143,7 +148,7 @@ async fn only_a_node_that_asks_for_batches_gets_them() {
     let packed = [batch(&frames[..2]), frames[2].clone(), batch(&frames[3..])];
     for (batches, expected) in [(false, &frames[..]), (true, &packed[..])] {
         let mut node = start(HIGH);
-        node.peers.set(BTreeMap::from([(LOW, "127.0.0.1:1".to_owned())]));
+        let _there = expect_low(&node);
         let (_says, mut heard) = call(&node, said(proto::Hello { batches, ..hello(LOW, HIGH) })).await.unwrap();
         node.connected(LOW).await;
         node.peers.send(LOW, frames.iter().cloned().collect());
