@@ -25,7 +25,7 @@ pub fn bounds() -> Result<Vec<Bound>> {
     let some = Rooms { count: 100, occupants: 50 };
     let many = Site::start(Transport::Component, Rooms { count: 1000, occupants: 5 }, None)?;
     let (ratio, message, row) = in_turn(
-        30,
+        (ROUNDS, 30),
         |numbers| Ok((many.flood(numbers)?, sqlite_row()?)),
         |message, row| message / (codec::pass() + row),
     )?;
@@ -57,19 +57,19 @@ fn fan_out(what: &'static str, rooms: Rooms, tls: Option<&Tls>, limit: f64) -> R
     let deliveries = f64::from(rooms.occupants);
     let measure = |numbers| Ok((site.flood(numbers)? / deliveries, loopback_limit(tls)?));
     let (ratio, delivery, loopback) =
-        in_turn(rooms.messages(200_000), measure, |delivery, loopback| loopback / delivery)?;
+        in_turn((ROUNDS, rooms.messages(200_000)), measure, |delivery, loopback| loopback / delivery)?;
     let figures = format!("{delivery:.0} ns a delivery, loopback {loopback:.0} ns");
     Ok(Bound { what, ratio, limit: Limit::AtLeast(limit), figures })
 }
 
-/// Measures two things several times, so many messages each, and gives the round in the middle: its ratio, and both.
+/// Measures two things in so many rounds of so many messages, and gives the round in the middle: its ratio, and both.
 pub fn in_turn(
-    messages: u64,
+    (count, messages): (u64, u64),
     measure: impl Fn(Range<u64>) -> Result<(f64, f64)>,
     ratio: impl Fn(f64, f64) -> f64,
 ) -> Result<(f64, f64, f64)> {
     let mut rounds = Vec::new();
-    for round in 0..ROUNDS {
+    for round in 0..count {
         let (ours, other) = measure(round * messages..(round + 1) * messages)?;
         rounds.push((ratio(ours, other), ours, other));
     }

@@ -14,6 +14,8 @@ use crate::{Bound, Limit};
 
 const SMALL: Rooms = Rooms { count: 300, occupants: 3 };
 const LARGE: Rooms = Rooms { count: 30, occupants: 100 };
+/// Single rounds differ by a fifth: four nodes, the database and the load share the cores.
+const ROUNDS: u64 = 15;
 /// For so long nobody speaks, to see what that costs.
 const SILENCE: Duration = Duration::from_secs(5);
 
@@ -45,7 +47,7 @@ fn idle(three: &Site) -> Result<Bound> {
 /// CPU of a delivery of the first site, as a multiple of the second one's, when all rooms have as much to do as they can.
 fn compare(what: &'static str, limit: f64, [three, one]: [&Site; 2], messages: u64) -> Result<Bound> {
     let measure = |numbers: Range<u64>| Ok((three.flood(numbers.clone())?, one.flood(numbers)?));
-    let (ratio, three, one) = in_turn(messages, measure, |three, one| three / one)?;
+    let (ratio, three, one) = in_turn((ROUNDS, messages), measure, |three, one| three / one)?;
     let figures = format!("{:.1} us a message : {:.1} us", three / 1e3, one / 1e3);
     Ok(Bound { what, ratio, limit: Limit::AtMost(limit), figures })
 }
