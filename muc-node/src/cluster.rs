@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 use warren_mesh::Input as MemberInput;
 use warren_mesh::grpc::{Event, Events, Outbox, Peers};
-use warren_model::{Incarnation, Shard, View};
-use warren_node::{Input, Request};
+use warren_model::{Incarnation, View};
+use warren_node::{Frame, Input};
 
 use crate::member::{Handle, LeaseStatus, MemberEvent};
 use crate::mesh::wire;
@@ -56,12 +56,6 @@ pub struct Cluster {
     /// The end of the current [`LINGER`], and the frames that have gone within it.
     linger_until: Duration,
     sent: usize,
-    /// Shards that come to rest, or have, until it is known what became of their move.
-    frozen: Vec<Shard>,
-    /// Moves that were tried, ever.
-    moves: u64,
-    /// It is not known yet what became of the last one.
-    tried: bool,
     end: End,
 }
 
@@ -81,11 +75,8 @@ impl Cluster {
             events,
             sessions: BTreeSet::new(),
             outbox: BTreeMap::new(),
-            frozen: Vec::new(),
-            moves: 0,
             linger_until: Duration::ZERO,
             sent: 0,
-            tried: false,
             end: End::No,
         }
     }
@@ -130,39 +121,19 @@ impl Cluster {
     }
 
     /// What that means to the node.
-    pub fn inputs(&mut self, event: ClusterEvent) -> Vec<Input> {
+    pub fn input(&mut self, event: ClusterEvent) -> Option<Input> {
         match event {
-            ClusterEvent::Member(news) => self.news(news),
-            ClusterEvent::Session(event) => self.session_event(event),
-        }
-    }
-
-    fn news(&mut self, news: MemberEvent) -> Vec<Input> {
-        match news {
-            MemberEvent::View(view, moves) => {
-                self.follow(&view);
-                let mut inputs = vec![Input::View(view)];
-                // An older view does not tell what became of the last move.
-                if moves >= self.moves && !self.frozen.is_empty() && self.tried {
-                    self.tried = false;
-                    // What was moved is not ours any more, and nobody minds that it stays.
-                    inputs.push(Input::Thaw(std::mem::take(&mut self.frozen)));
+            ClusterEvent::Member(MemberEvent::Input(input)) => {
+                if let Input::View(view) = &input {
+                    self.follow(view);
                 }
-                inputs
+                Some(input)
             }
-            MemberEvent::Freeze(shards) => {
-                self.frozen.extend(&shards);
-                vec![Input::Freeze(shards)]
-            }
-            MemberEvent::Moved(moved) => {
-                self.moves += 1;
-                self.tried = true;
-                vec![Input::Moved(moved)]
-            }
-            MemberEvent::HandedOver(moved) => {
+            ClusterEvent::Member(MemberEvent::HandedOver(moved)) => {
                 self.end = End::Over;
-                vec![Input::Moved(moved)]
+                Some(Input::Moved(moved))
             }
+            ClusterEvent::Session(event) => self.session_event(event),
         }
     }
 
@@ -171,45 +142,42 @@ impl Cluster {
         self.peers.set(others.map(|node| (node.incarnation, node.address.to_string())).collect());
     }
 
-    fn session_event(&mut self, event: Event) -> Vec<Input> {
+    fn session_event(&mut self, event: Event) -> Option<Input> {
         match event {
             Event::Connected(node) => {
                 tracing::info!(%node, "a session with another node");
                 self.sessions.insert(node);
                 self.member.tell(MemberInput::Ready(self.sessions.clone()));
-                vec![Input::Connected(node)]
+                Some(Input::Connected(node))
             }
             Event::Disconnected(node) => {
                 self.sessions.remove(&node);
                 self.outbox.remove(&node);
                 self.member.tell(MemberInput::Ready(self.sessions.clone()));
-                vec![Input::Disconnected(node)]
+                Some(Input::Disconnected(node))
             }
-            Event::Refused(node) => vec![Input::Refused(node)],
+            Event::Refused(node) => Some(Input::Refused(node)),
             Event::Frame(node, frame) => match wire::decode(frame) {
-                Ok(frame) => vec![Input::Frame(node, frame)],
+                Ok(frame) => Some(Input::Frame(node, frame)),
                 Err(error) => {
                     self.peers.end(node, &error.to_string());
-                    Vec::new()
+                    None
                 }
             },
         }
     }
 
-    /// Carries out what the node wants of others.
-    pub fn execute(&mut self, request: Request) {
-        match request {
-            Request::Frame(to, frame) => self.outbox.entry(to).or_default().push(wire::encode(&frame)),
-            Request::View => self.member.tell(MemberInput::Poke),
-            Request::Home(home) => self.member.tell(MemberInput::Home(home)),
-            Request::Frozen(shards, known, undelivered) => self.member.frozen(shards, known, undelivered),
-            Request::Drained(undelivered) => {
-                self.end = End::HandingOver;
-                self.member.hand_over(undelivered);
-            }
-            Request::Suspect { node, by } => self.member.tell(MemberInput::Refused { node, by }),
-            _ => {}
+    /// Has a frame go to that node with the next [`Cluster::flush`].
+    pub fn say(&mut self, to: Incarnation, frame: &Frame) {
+        self.outbox.entry(to).or_default().push(wire::encode(frame));
+    }
+
+    /// Passes on what the node has for its member.
+    pub fn tell_member(&mut self, input: MemberInput) {
+        if matches!(input, MemberInput::Drained(_)) {
+            self.end = End::HandingOver;
         }
+        self.member.tell(input);
     }
 
     /// When [`Cluster::flush`] is due.

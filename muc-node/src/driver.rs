@@ -278,13 +278,11 @@ impl Driver {
             self.handle(answer, now)?;
         }
         while let Some(event) = self.event.take().or_else(|| self.cluster.as_mut()?.poll()) {
-            if let Some(cluster) = &mut self.cluster {
-                for input in cluster.inputs(event) {
-                    let table = matches!(input, Input::View(_) | Input::Moved(_));
-                    self.handle(input, now)?;
-                    if table {
-                        self.health.owns(self.node.shards());
-                    }
+            if let Some(input) = self.cluster.as_mut().and_then(|cluster| cluster.input(event)) {
+                let table = matches!(input, Input::View(_) | Input::Moved(_));
+                self.handle(input, now)?;
+                if table {
+                    self.health.owns(self.node.shards());
                 }
             }
         }

@@ -7,7 +7,6 @@
 
 mod threads;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Sender};
@@ -18,7 +17,7 @@ use anyhow::bail;
 use clap::Args;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use warren_mesh::{Input, Member as Membership};
-use warren_model::{Batch, Incarnation, Lane, Shard, Undelivered, View};
+use warren_model::{Incarnation, Lane, Shard};
 use warren_store::{Cluster, Join, Moved, PostgresCluster};
 
 use crate::health::Health;
@@ -91,12 +90,8 @@ impl LeaseStatus {
 /// What the loop is told.
 #[derive(Debug)]
 pub enum MemberEvent {
-    /// The table, and how many moves had been tried before it was read.
-    View(Arc<View>, u64),
-    /// These shards are to be moved: they come to rest first.
-    Freeze(Vec<Shard>),
-    /// A move has been tried, and these were moved; the next view tells what became of the rest.
-    Moved(Vec<Moved>),
+    /// A view, or shards that freeze, have moved or thaw.
+    Input(warren_node::Input),
     /// This node has ended for the others. These were handed over; others take the rest when they miss our heartbeats.
     HandedOver(Vec<Moved>),
 }
@@ -109,8 +104,6 @@ enum MemberCommand {
     /// A move was tried: these shards, of which those were moved.
     Moved(Vec<Shard>, Vec<Moved>),
     HandedOver(Vec<Moved>),
-    Frozen(Vec<Shard>, Batch, Vec<Undelivered>),
-    HandOver(Vec<Undelivered>),
     Stop,
 }
 
@@ -122,16 +115,6 @@ impl Handle {
     /// What the loop knows and the member does not.
     pub fn tell(&self, input: Input) {
         self.send(MemberCommand::Tell(input));
-    }
-
-    /// These shards are at rest, and that may not have arrived.
-    pub fn frozen(&self, shards: Vec<Shard>, known: Batch, undelivered: Vec<Undelivered>) {
-        self.send(MemberCommand::Frozen(shards, known, undelivered));
-    }
-
-    /// Everything is at rest: others get it, and this node ends.
-    pub fn hand_over(&self, undelivered: Vec<Undelivered>) {
-        self.send(MemberCommand::HandOver(undelivered));
     }
 
     fn send(&self, command: MemberCommand) {
@@ -192,7 +175,6 @@ impl Member {
             job,
             news,
             lease: lease.clone(),
-            moves: BTreeMap::new(),
         };
         let handle = Handle(tell.clone());
         let spawn = |name: &str, run: Box<dyn FnOnce() + Send>| thread::Builder::new().name(name.to_owned()).spawn(run);

@@ -42,14 +42,10 @@ impl Driver {
                     }
                 }
                 Request::Link(_) => self.applied = true,
-                request @ (Request::Frame(..)
-                | Request::View
-                | Request::Frozen(..)
-                | Request::Drained(_)
-                | Request::Home(_)
-                | Request::Suspect { .. }) => {
+                Request::Frame(to, frame) => self.cluster.iter_mut().for_each(|cluster| cluster.say(to, &frame)),
+                Request::Member(input) => {
                     if let Some(cluster) = &mut self.cluster {
-                        cluster.execute(request);
+                        cluster.tell_member(input);
                     }
                 }
                 Request::Write(work) => self.store.write(work),

@@ -1,14 +1,14 @@
 //! The threads of a member: the one that asks, the one that sends heartbeats, the one that reads and changes the table.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedSender;
-use warren_mesh::{Did, Input, Member as Membership, Step, Todo};
-use warren_model::{Assignment, Batch, Claim, Incarnation, Shard, Undelivered};
-use warren_store::{Cluster, Moved, PostgresCluster, StoreError, TakeOver};
+use warren_mesh::{Did, Input, Member as Membership, Step, Todo, Unproven};
+use warren_model::{Assignment, Claim, Incarnation, Undelivered};
+use warren_node::{Input as NodeInput, change_owners};
+use warren_store::{Cluster, Moved, PostgresCluster};
 
 use super::{LeaseStatus, MemberCommand, MemberEvent};
 use crate::clock;
@@ -23,7 +23,7 @@ const HANDED_OVER: Duration = Duration::from_secs(10);
 pub(super) enum Job {
     Read,
     Do(Step),
-    Move(Vec<Claim>, Batch, Vec<Undelivered>),
+    Move(Vec<Claim>, Unproven),
     HandOver(Vec<Assignment>, Vec<Undelivered>),
     Goodbye,
 }
@@ -36,13 +36,10 @@ pub(super) struct Coordinator {
     pub(super) job: Sender<Job>,
     pub(super) news: UnboundedSender<MemberEvent>,
     pub(super) lease: Arc<LeaseStatus>,
-    /// Our shards that are to be moved.
-    pub(super) moves: BTreeMap<Shard, Claim>,
 }
 
 impl Coordinator {
     pub(super) fn run(mut self) {
-        let mut leaving = false;
         loop {
             while let Some(todo) = self.member.poll(clock::boot()) {
                 self.lease.publish(&self.member);
@@ -50,7 +47,7 @@ impl Coordinator {
             }
             self.lease.publish(&self.member);
             if self.member.is_closed() {
-                if leaving {
+                if self.member.is_leaving() {
                     self.await_hand_over();
                 }
                 return;
@@ -65,7 +62,7 @@ impl Coordinator {
             match told {
                 MemberCommand::Tell(input) => self.handle(input),
                 MemberCommand::Moved(shards, moved) => {
-                    drop(self.news.send(MemberEvent::Moved(moved)));
+                    self.tell_node(NodeInput::Moved(moved));
                     self.handle(Input::Moved(shards));
                 }
                 MemberCommand::HandedOver(moved) => {
@@ -73,17 +70,8 @@ impl Coordinator {
                     // One more heartbeat would find us closed, which is as it should be.
                     return;
                 }
-                MemberCommand::Frozen(shards, known, undelivered) => self.move_them(&shards, known, undelivered),
-                MemberCommand::HandOver(undelivered) if !leaving => {
-                    leaving = true;
-                    let assign = self.member.handover(clock::boot());
-                    self.handle(Input::Leaving);
-                    drop(self.job.send(Job::HandOver(assign, undelivered)));
-                }
-                MemberCommand::HandOver(_) => {}
                 // Nothing was handed over: it belongs to nobody then, and whoever sees that first takes it.
                 MemberCommand::Stop => {
-                    leaving = true;
                     self.handle(Input::Leaving);
                     drop(self.job.send(Job::Goodbye));
                 }
@@ -105,6 +93,10 @@ impl Coordinator {
         self.member.handle(input, clock::boot());
     }
 
+    fn tell_node(&self, input: NodeInput) {
+        drop(self.news.send(MemberEvent::Input(input)));
+    }
+
     fn execute(&mut self, todo: Todo) {
         // The other threads end only after us, and the loop needs no news when it has ended.
         match todo {
@@ -112,22 +104,21 @@ impl Coordinator {
             Todo::ReadView => drop(self.job.send(Job::Read)),
             Todo::Do(Step::Move(moves)) => {
                 let shards = moves.iter().map(|claim| claim.assignment.shard).collect();
-                drop(self.news.send(MemberEvent::Freeze(shards)));
-                self.moves.extend(moves.into_iter().map(|claim| (claim.assignment.shard, claim)));
+                self.tell_node(NodeInput::Freeze(shards));
             }
             Todo::Do(step) => drop(self.job.send(Job::Do(step))),
-            Todo::Tell { view, moved } => drop(self.news.send(MemberEvent::View(view, moved))),
+            Todo::Move(claims, unproven) => drop(self.job.send(Job::Move(claims, unproven))),
+            Todo::HandOver(assign, undelivered) => drop(self.job.send(Job::HandOver(assign, undelivered))),
+            Todo::Tell { view, thaw } => {
+                self.tell_node(NodeInput::View(view));
+                if !thaw.is_empty() {
+                    self.tell_node(NodeInput::Thaw(thaw));
+                }
+            }
             Todo::Closed if self.member.has_lost() => {
                 tracing::error!("the store has lost its last commits (a fail-over, a backup): this node starts anew");
             }
             Todo::Closed => {}
-        }
-    }
-
-    fn move_them(&mut self, shards: &[Shard], known: Batch, undelivered: Vec<Undelivered>) {
-        let claims: Vec<Claim> = shards.iter().filter_map(|shard| self.moves.remove(shard)).collect();
-        if !claims.is_empty() {
-            drop(self.job.send(Job::Move(claims, known, undelivered)));
         }
     }
 }
@@ -178,11 +169,14 @@ impl Keeper {
                     Input::ViewFailed
                 }
             }),
-            Job::Do(step) => MemberCommand::Tell(Input::Did(self.step(step).unwrap_or_else(|error| {
-                tracing::warn!(%error, "ownership cannot be changed: tried again");
-                Did::Failed
-            }))),
-            Job::Move(claims, known, undelivered) => {
+            Job::Do(step) => {
+                let did = change_owners(&mut self.cluster, self.me, &step, clock::wall()).unwrap_or_else(|error| {
+                    tracing::warn!(%error, "ownership cannot be changed: tried again");
+                    Did::Failed
+                });
+                MemberCommand::Tell(Input::Did(did))
+            }
+            Job::Move(claims, Unproven { known, undelivered }) => {
                 let moved = self.cluster.move_shards(self.me, &claims, known, &undelivered, clock::wall());
                 let moved = moved.unwrap_or_else(|error| {
                     tracing::warn!(%error, "a move has failed: tried again");
@@ -200,36 +194,6 @@ impl Keeper {
             }
         };
         drop(self.tell.send(told));
-    }
-
-    fn step(&mut self, step: Step) -> Result<Did, StoreError> {
-        let now = clock::wall();
-        Ok(match step {
-            Step::TakeOver { from, heartbeat, assign } => {
-                match self.cluster.take_over_node(from, heartbeat, self.me, &assign, now)? {
-                    Ok(TakeOver::Done(moved)) => {
-                        tracing::warn!(node = %from, heartbeat, shards = moved.len(), "a node that has died was taken over");
-                        Did::Changed
-                    }
-                    Ok(TakeOver::Alive | TakeOver::Already { .. }) => Did::Nothing,
-                    Err(_) => Did::Closed,
-                }
-            }
-            Step::Claim(claims) => match self.cluster.claim(self.me, &claims, now)? {
-                Ok(moved) if moved.is_empty() => Did::Nothing,
-                Ok(_) => Did::Changed,
-                Err(_) => Did::Closed,
-            },
-            Step::Forget(node) => {
-                let forgotten = self.cluster.forget(node)?;
-                if forgotten {
-                    tracing::debug!(%node, "a node that ended long ago is forgotten");
-                }
-                if forgotten { Did::Changed } else { Did::Nothing }
-            }
-            // Those go by `Job::Move`.
-            Step::Move(_) => Did::Nothing,
-        })
     }
 
     fn hand_over(&mut self, assign: &[Assignment], undelivered: &[Undelivered]) -> Vec<Moved> {

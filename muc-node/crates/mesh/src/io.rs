@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_model::{Incarnation, NodeRow, Shard, View};
+use warren_model::{Assignment, Batch, Claim, Incarnation, NodeRow, Shard, Undelivered, View};
 
 use crate::Step;
 
@@ -19,6 +19,15 @@ pub enum Did {
     Failed,
     /// We are closed ourselves.
     Closed,
+}
+
+/// What the rooms of frozen shards have said without evidence that it has arrived.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unproven {
+    /// All that they have said is durable with this batch.
+    pub known: Batch,
+    /// The rows among it that may not have arrived.
+    pub undelivered: Vec<Undelivered>,
 }
 
 /// News.
@@ -42,8 +51,10 @@ pub enum Input {
     ViewFailed,
     /// Answers [`Todo::Do`], if that was not a move.
     Did(Did),
-    /// Answers [`Todo::Do`] of a move, all at once or one by one: these have been moved or will not be. What has not
-    /// been, or where that is not known, must stay frozen until a [`Todo::Tell`] that knows of this: it comes in any case.
+    /// Answers [`Todo::Do`] of a move: these shards are at rest.
+    Frozen(Vec<Shard>, Unproven),
+    /// Answers [`Todo::Move`], all at once or one by one: these have been moved or will not be. They stay frozen until a
+    /// [`Todo::Tell`] thaws them, which comes in any case.
     Moved(Vec<Shard>),
     /// Somebody knows a higher epoch than our view: read it.
     Poke,
@@ -59,6 +70,8 @@ pub enum Input {
     },
     /// All shards belong where this one is, from now on; or each where its hash puts it.
     Home(Option<Shard>),
+    /// All shards are at rest, and these rows may not have arrived: they are to be handed over. Implies [`Input::Leaving`].
+    Drained(Vec<Undelivered>),
     /// We are about to end: from now on only heartbeats.
     Leaving,
 }
@@ -70,14 +83,18 @@ pub enum Todo {
     Heartbeat,
     /// Read everything at one moment.
     ReadView,
-    /// Change who owns what.
+    /// Change who owns what. Of a [`Step::Move`] only the first half: have the node freeze its shards.
     Do(Step),
+    /// Move these frozen shards in the store.
+    Move(Vec<Claim>, Unproven),
+    /// Give everything to these nodes, with the rows that may not have arrived, and close this one.
+    HandOver(Vec<Assignment>, Vec<Undelivered>),
     /// Let the loop know: it is news, or something was moved.
     Tell {
         /// What was read.
         view: Arc<View>,
-        /// So many [`Input::Moved`] had come before it was read. A loop that has sent more leaves frozen what is.
-        moved: u64,
+        /// Shards whose move was tried before it was read. Those that are still ours go on.
+        thaw: Vec<Shard>,
     },
     /// We have been closed, or the store has lost its tail ([`Member::has_lost`](crate::Member::has_lost)): end. Said once, and nothing after it.
     Closed,

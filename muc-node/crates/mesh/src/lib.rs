@@ -18,7 +18,7 @@ mod plan;
 mod suspicion;
 mod tail;
 
-pub use io::{Did, Input, Todo};
+pub use io::{Did, Input, Todo, Unproven};
 pub use lease::{Dead, Lease, Observed, Round};
 pub use member::Member;
 pub use placement::{Placement, cap, place};

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_model::{Assignment, Epoch, Incarnation, NodeRow, NodeState, Shard, View};
+use warren_model::{Assignment, Claim, Incarnation, NodeRow, NodeState, Shard, View};
 
 use crate::forget::Ended;
 use crate::plan::{Known, handover, plan};
@@ -74,13 +74,15 @@ pub struct Member {
     /// The loop must hear of the next view in any case.
     news: bool,
     tell: Option<Arc<View>>,
-    /// How many [`Input::Moved`] there were.
-    moved: u64,
+    /// Shards whose move was tried since the last [`Todo::Tell`].
+    tried: Vec<Shard>,
+    /// Moves and the handover, once their shards are at rest.
+    at_rest: VecDeque<Todo>,
     steps: VecDeque<Step>,
     /// What the last plan depended on, if it came to nothing.
     idle: Option<Concerns>,
-    /// Our own shards that are being moved, with the epoch that was seen.
-    moving: BTreeMap<Shard, Epoch>,
+    /// Our own shards that are being moved.
+    moving: BTreeMap<Shard, Claim>,
 }
 
 impl Member {
@@ -107,7 +109,8 @@ impl Member {
             view: None,
             news: true,
             tell: None,
-            moved: 0,
+            tried: Vec::new(),
+            at_rest: VecDeque::new(),
             steps: VecDeque::new(),
             idle: None,
             moving: BTreeMap::new(),
@@ -130,6 +133,17 @@ impl Member {
                 }
             }
             Input::Did(did) => self.did(did, now),
+            Input::Frozen(mut shards, unproven) => {
+                let claims: Vec<Claim> = shards.iter().filter_map(|shard| self.moving.get(shard)).copied().collect();
+                if !claims.is_empty() {
+                    self.at_rest.push_back(Todo::Move(claims, unproven));
+                }
+                // Of the others a view has said meanwhile that they are not as they were planned.
+                shards.retain(|shard| !self.moving.contains_key(shard));
+                if !shards.is_empty() {
+                    self.handle(Input::Moved(shards), now);
+                }
+            }
             Input::Moved(shards) => {
                 for shard in &shards {
                     self.moving.remove(shard);
@@ -139,7 +153,7 @@ impl Member {
                 }
                 // Nor is anything told any more that was read before.
                 self.tell = None;
-                self.moved += 1;
+                self.tried.extend(shards);
                 self.news = true;
                 self.stale = true;
             }
@@ -157,6 +171,11 @@ impl Member {
             Input::Home(home) => {
                 self.stale |= home != self.home;
                 self.home = home;
+            }
+            Input::Drained(_) if self.leaving => {}
+            Input::Drained(undelivered) => {
+                self.at_rest.push_back(Todo::HandOver(self.handover(now), undelivered));
+                self.handle(Input::Leaving, now);
             }
             Input::Leaving => {
                 self.leaving = true;
@@ -176,7 +195,10 @@ impl Member {
             return Some(Todo::Heartbeat);
         }
         if let Some(view) = self.tell.take() {
-            return Some(Todo::Tell { view, moved: self.moved });
+            return Some(Todo::Tell { view, thaw: std::mem::take(&mut self.tried) });
+        }
+        if let Some(todo) = self.at_rest.pop_front() {
+            return Some(todo);
         }
         // What was planned before we stood still is planned anew when we go on.
         if !self.lease.acts(now) {
@@ -194,7 +216,7 @@ impl Member {
                 }
                 Step::Claim(_) => self.work = Some(Work::Claim),
                 Step::Forget(node) => self.work = Some(Work::Forget(*node)),
-                Step::Move(moves) => self.moving.extend(moves.iter().map(|claim| (claim.assignment.shard, claim.seen))),
+                Step::Move(moves) => self.moving.extend(moves.iter().map(|claim| (claim.assignment.shard, *claim))),
             }
             return Some(Todo::Do(step));
         }
@@ -236,6 +258,11 @@ impl Member {
     /// Whether this node has been closed by another one, or by its own next incarnation, or must end as if it were.
     pub fn is_closed(&self) -> bool {
         self.lease.is_closed()
+    }
+
+    /// Whether this node is about to end, as it wants to.
+    pub fn is_leaving(&self) -> bool {
+        self.leaving
     }
 
     /// Whether this node must end because the store has lost its tail: it does not know any more what we have read in it.
@@ -291,7 +318,7 @@ impl Member {
             return;
         }
         let owner = |shard: &Shard| usize::try_from(shard.0).ok().and_then(|n| view.shards.get(n)).copied();
-        self.moving.retain(|shard, seen| owner(shard) == Some((Some(self.me), *seen)));
+        self.moving.retain(|shard, claim| owner(shard) == Some((Some(self.me), claim.seen)));
         self.ended
             .read(view.nodes.iter().filter(|node| node.state != NodeState::Open).map(|node| node.incarnation), now);
         let view = Arc::new(view);

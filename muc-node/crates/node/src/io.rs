@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
-use warren_model::{Answer, Batch, Completion, Incarnation, Lane, ObjectName, Path, Query, Shard, Undelivered, View};
+use warren_model::{Answer, Completion, Incarnation, Lane, ObjectName, Path, Query, Shard, View};
 use warren_room::ReadId;
 use warren_shard::Epochs;
 use warren_store::Work;
@@ -78,13 +78,13 @@ pub enum Input {
     Frame(Incarnation, Frame),
     /// A session with that node was lost, and its address refuses.
     Refused(Incarnation),
-    /// These shards are to be moved: they come to rest, then [`Request::Frozen`].
+    /// These shards are to be moved: they come to rest, then [`warren_mesh::Input::Frozen`].
     Freeze(Vec<Shard>),
     /// These were moved, or given away with all that we had.
     Moved(Vec<warren_store::Moved>),
     /// These stay after all.
     Thaw(Vec<Shard>),
-    /// Everything is to be moved, then [`Request::Drained`].
+    /// Everything is to be moved, then [`warren_mesh::Input::Drained`].
     Drain,
     /// The node is about to end: what may wait is written now.
     Flush,
@@ -117,24 +117,10 @@ pub enum Request {
     },
     /// Say this to that node.
     Frame(Incarnation, Frame),
-    /// Read the table of owners now.
-    View,
-    /// These shards are at rest: everything of them is durable, with this batch at the latest, and said. Move them, with what may
-    /// not have arrived.
-    Frozen(Vec<Shard>, Batch, Vec<Undelivered>),
-    /// All are.
-    Drained(Vec<Undelivered>),
-    /// Where all shards belong from now on: [`crate::home`].
-    Home(Option<Shard>),
+    /// Tell this to the node's [`warren_mesh::Member`], if it is one of several.
+    Member(warren_mesh::Input),
     /// Whether the link is ours now: connect, or end the stream. Never said when we are alone.
     Link(bool),
-    /// That node may be dead: `by` has lost its session, and its address refuses.
-    Suspect {
-        /// Who may be dead.
-        node: Incarnation,
-        /// Who says so.
-        by: Incarnation,
-    },
     /// Another owner has taken over: stop at once.
     Dead,
 }

@@ -11,6 +11,7 @@ mod ingress;
 mod io;
 mod outgoing;
 mod own;
+mod owners;
 mod pace;
 mod partners;
 mod peer_limits;
@@ -41,6 +42,7 @@ pub use apply::Outcome;
 pub use frame::{Entry, Frame};
 pub use io::{Input, Request, Settings};
 pub use outgoing::home;
+pub use owners::change_owners;
 pub use pace::LARGEST_MESSAGE;
 pub use sizes::RoomSizes;
 pub use start::{Stored, registry};
@@ -428,7 +430,7 @@ impl Node {
             Frame::Answered { call, outcome } => self.answered(call, outcome),
             Frame::Ask { call, objects } => self.asked(from, call, &objects),
             Frame::Reports { call, reports } => self.told(from, call, reports, now),
-            Frame::Refused(node) => self.requests.push(Request::Suspect { node, by: from }),
+            Frame::Refused(node) => self.tell_member(warren_mesh::Input::Refused { node, by: from }),
         }
     }
 

@@ -37,7 +37,7 @@ impl Node {
         let home = home(&self.site.domain, self.speaks_to_all());
         if self.home != home {
             self.home = home;
-            self.requests.push(Request::Home(home));
+            self.tell_member(warren_mesh::Input::Home(home));
         }
         let linked = self.has_link();
         if self.linked == linked {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_mesh::{Input as MemberInput, Unproven};
 use warren_model::{Epoch, Incarnation, NodeState, Now, Query, Shard, View};
 use warren_shard::In;
 
@@ -216,7 +217,7 @@ impl Node {
     pub(super) fn connection_refused(&mut self, node: Incarnation) {
         self.not_listening.insert(node);
         self.tell_all(&Frame::Refused(node));
-        self.requests.push(Request::Suspect { node, by: self.me });
+        self.tell_member(MemberInput::Refused { node, by: self.me });
     }
 
     /// The session with that node is gone, with all that was on its way.
@@ -316,9 +317,9 @@ impl Node {
         let frozen = std::mem::take(&mut self.leaving.frozen);
         if all {
             self.leaving.end = End::Drained;
-            self.requests.push(Request::Drained(undelivered));
+            self.tell_member(MemberInput::Drained(undelivered));
         } else {
-            self.requests.push(Request::Frozen(frozen, self.batch, undelivered));
+            self.tell_member(MemberInput::Frozen(frozen, Unproven { known: self.batch, undelivered }));
         }
     }
 
@@ -336,10 +337,14 @@ impl Node {
         }
     }
 
+    pub(super) fn tell_member(&mut self, input: MemberInput) {
+        self.requests.push(Request::Member(input));
+    }
+
     /// Asks for the table, once.
     pub(super) fn want_view(&mut self) {
         if !std::mem::replace(&mut self.view_wanted, true) {
-            self.requests.push(Request::View);
+            self.tell_member(MemberInput::Poke);
         }
     }
 

@@ -1,14 +1,10 @@
 //! An end in good order (SIGTERM): a node finishes what it has read, ends its stream, hands over its rooms, and goes.
 
-use warren_mesh::Input as News;
-use warren_model::Undelivered;
 use warren_node::Input;
 
 use super::World;
-use super::member::{Ask, mono};
 use super::queue::{Event, Pid};
 use super::site::Ending;
-use crate::fault::Step;
 use crate::names::{MS, Micros, Place, SEC};
 
 /// Who has been told to end and has not by then is killed.
@@ -71,19 +67,6 @@ impl World {
             self.settle(at);
             self.after(20 * MS, Event::Drain(pid));
         }
-    }
-
-    /// Everything is at rest: others get it.
-    pub(super) fn hand_over(&mut self, pid: Pid, undelivered: Vec<Undelivered>) {
-        if !self.step(pid.at, Step::Move) {
-            return;
-        }
-        let now = mono(self.now);
-        let Some(member) = self.member(pid).filter(|member| !member.leaving) else { return };
-        member.leaving = true;
-        let assign = member.state.handover(now);
-        member.state.handle(News::Leaving, now);
-        self.want(pid, Ask::HandOver(assign, undelivered));
     }
 
     /// Everything was handed over: it ends when nobody has to wait for it any more.

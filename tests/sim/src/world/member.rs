@@ -1,17 +1,16 @@
 //! How the nodes of a site share a store: what `mesh::Member` wants is asked of the store, which takes time, may not get
 //! there, and whose answer may be lost; and what it says goes to the node.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_mesh::{Did, Input as News, Member as Membership, Step as Change, Todo};
+use warren_mesh::{Did, Input as News, Member as Membership, Step as Change, Todo, Unproven};
 use warren_model::{Lane, Shard, Undelivered, UnixMs};
-use warren_node::Input;
-use warren_store::{Assignment, Claim, Cluster, Incarnation, Join, Moved, TakeOver, View};
+use warren_node::{Input, change_owners};
+use warren_store::{Assignment, Claim, Cluster, Incarnation, Join, Moved, View};
 
 use super::World;
-use super::moves::Said;
 use super::queue::{Event, Pid};
 use super::site::Process;
 use crate::breakage::Breakage;
@@ -26,32 +25,15 @@ pub(crate) struct Member {
     pub state: Membership,
     /// When it is asked again what to do.
     wake_at: Option<Micros>,
-    /// What is to be moved.
-    pub moves: BTreeMap<Shard, Claim>,
-    /// Shards that come to rest, or have, until it is known what became of their move.
-    frozen: Vec<Shard>,
-    /// How many moves were tried, those that are under way too: what they move stays frozen.
-    pub tried: u64,
     /// Open nodes, as of the last view.
     pub peers: BTreeSet<Incarnation>,
     /// Nodes that can be spoken to.
     pub sessions: BTreeSet<Incarnation>,
-    /// Everything was handed over, or is about to be.
-    pub leaving: bool,
 }
 
 impl Member {
     pub(crate) fn new(me: Incarnation, home: Option<Shard>) -> Self {
-        Self {
-            state: Membership::new(me, TTL, home),
-            wake_at: None,
-            moves: BTreeMap::new(),
-            frozen: Vec::new(),
-            tried: 0,
-            peers: BTreeSet::new(),
-            sessions: BTreeSet::new(),
-            leaving: false,
-        }
+        Self { state: Membership::new(me, TTL, home), wake_at: None, peers: BTreeSet::new(), sessions: BTreeSet::new() }
     }
 }
 
@@ -62,9 +44,9 @@ pub(crate) enum Ask {
     Heartbeat(Micros),
     View,
     Change(Change),
-    Move(Vec<Claim>, Said),
+    Move(Vec<Claim>, Unproven),
     /// Whoever asked has given it up.
-    LateMove(Vec<Claim>, Said),
+    LateMove(Vec<Claim>, Unproven),
     HandOver(Vec<Assignment>, Vec<Undelivered>),
 }
 
@@ -124,15 +106,19 @@ impl World {
                 Todo::ReadView => self.want(pid, Ask::View),
                 Todo::Do(Change::Move(moves)) => {
                     let shards: Vec<Shard> = moves.iter().map(|claim| claim.assignment.shard).collect();
-                    member.frozen.extend(&shards);
-                    member.moves.extend(moves.into_iter().map(|claim| (claim.assignment.shard, claim)));
                     self.trace.line(self.now, || format!("{}: freezes {} shards", pid.at, shards.len()));
                     self.input(pid.at, Input::Freeze(shards));
                 }
                 Todo::Do(change) => self.want(pid, Ask::Change(change)),
-                Todo::Tell { view, moved } => self.tell(pid, &view, moved),
+                Todo::Move(claims, unproven) => self.move_them(pid, claims, unproven),
+                Todo::HandOver(assign, undelivered) => {
+                    if self.step(pid.at, Step::Move) {
+                        self.want(pid, Ask::HandOver(assign, undelivered));
+                    }
+                }
+                Todo::Tell { view, thaw } => self.tell(pid, &view, thaw),
                 // Who has handed over everything is closed, and knows it.
-                Todo::Closed if member.leaving || self.breakage == Some(Breakage::NoLease) => {}
+                Todo::Closed if member.state.is_leaving() || self.breakage == Some(Breakage::NoLease) => {}
                 Todo::Closed => return self.end(pid.at),
             }
         }
@@ -157,16 +143,13 @@ impl World {
     }
 
     /// A view for the node.
-    fn tell(&mut self, pid: Pid, view: &Arc<View>, moved: u64) {
+    fn tell(&mut self, pid: Pid, view: &Arc<View>, thaw: Vec<Shard>) {
         let Some(process) = self.running(pid) else { return };
         let me = process.incarnation;
         let Some(member) = &mut process.member else { return };
         member.peers = view.open().map(|node| node.incarnation).filter(|node| *node != me).collect();
-        // A move that was tried after this was read is in the next one.
-        let thaw = (moved == member.tried && member.moves.is_empty()).then(|| std::mem::take(&mut member.frozen));
         self.input(pid.at, Input::View(view.clone()));
-        if let Some(thaw) = thaw.filter(|thaw| !thaw.is_empty() && self.running(pid).is_some()) {
-            // What was moved is not ours any more, and nobody minds that it stays.
+        if !thaw.is_empty() && self.running(pid).is_some() {
             self.input(pid.at, Input::Thaw(thaw));
         }
     }
@@ -198,16 +181,16 @@ impl World {
             Ask::View => Told::News(News::View(self.view(site))),
             Ask::Change(_) if unreachable => Told::News(News::Did(Did::Failed)),
             Ask::Change(change) => {
-                let did = self.store_change(pid, me, change, wall);
+                let did = self.store_change(pid, me, &change, wall);
                 Told::News(News::Did(if unheard { Did::Failed } else { did }))
             }
-            Ask::Move(claims, said) => {
-                let moved = if unreachable { Vec::new() } else { self.store_move(pid, me, (&claims, &said), wall) };
+            Ask::Move(claims, unproven) => {
+                let moved = if unreachable { Vec::new() } else { self.store_move(pid, me, (&claims, &unproven), wall) };
                 let shards = claims.into_iter().map(|claim| claim.assignment.shard).collect();
                 Told::Moved(shards, if unheard { Vec::new() } else { moved })
             }
-            Ask::LateMove(claims, said) => {
-                self.store_move(pid, me, (&claims, &said), wall);
+            Ask::LateMove(claims, unproven) => {
+                self.store_move(pid, me, (&claims, &unproven), wall);
                 return;
             }
             Ask::HandOver(..) if unreachable => Told::HandedOver(Vec::new()),
@@ -235,53 +218,23 @@ impl World {
         here.view.get_or_insert_with(|| store.cluster().view().unwrap_or_default()).clone()
     }
 
-    fn store_change(&mut self, pid: Pid, me: Incarnation, change: Change, now: UnixMs) -> Did {
+    fn store_change(&mut self, pid: Pid, me: Incarnation, change: &Change, now: UnixMs) -> Did {
         let site = pid.at.site;
         let here = &mut self.sites[site];
         here.view = None;
-        match change {
-            Change::TakeOver { from, heartbeat, assign } => {
-                let was_open = here.is_open(from);
-                let done = here.store.cluster().take_over_node(from, heartbeat, me, &assign, now);
-                self.trace.line(self.now, || {
-                    let done = match &done {
-                        Ok(Ok(TakeOver::Done(moved))) => format!("{} shards", moved.len()),
-                        other => format!("{other:?}"),
-                    };
-                    format!("{}: takes over {from}, heartbeat {heartbeat:?}: {done}", pid.at)
-                });
-                match done {
-                    Ok(Ok(TakeOver::Done(_))) => {
-                        if was_open {
-                            self.closed(site, from);
-                        }
-                        Did::Changed
-                    }
-                    Ok(Ok(_)) => Did::Nothing,
-                    Ok(Err(_)) => Did::Closed,
-                    Err(_) => Did::Failed,
-                }
+        let (what, closes) = match change {
+            Change::TakeOver { from, heartbeat, .. } => {
+                (format!("takes over {from}, heartbeat {heartbeat:?}"), Some(*from).filter(|from| here.is_open(*from)))
             }
-            Change::Forget(node) => match here.store.cluster().forget(node) {
-                Ok(true) => Did::Changed,
-                Ok(false) => Did::Nothing,
-                Err(_) => Did::Failed,
-            },
-            Change::Claim(claims) => {
-                let done = here.store.cluster().claim(me, &claims, now);
-                self.trace.line(self.now, || {
-                    format!("{}: claims: {:?}", pid.at, done.as_ref().map(|done| done.as_ref().map(Vec::len)))
-                });
-                match done {
-                    Ok(Ok(moved)) if moved.is_empty() => Did::Nothing,
-                    Ok(Ok(_)) => Did::Changed,
-                    Ok(Err(_)) => Did::Closed,
-                    Err(_) => Did::Failed,
-                }
-            }
-            // Those come by `Ask::Move`.
-            Change::Move(_) => Did::Nothing,
+            Change::Claim(claims) | Change::Move(claims) => (format!("claims {} shards", claims.len()), None),
+            Change::Forget(node) => (format!("forgets {node}"), None),
+        };
+        let did = change_owners(here.store.cluster(), me, change, now).unwrap_or(Did::Failed);
+        self.trace.line(self.now, || format!("{}: {what}: {did:?}", pid.at));
+        if let Some(node) = closes.filter(|_| did == Did::Changed) {
+            self.closed(site, node);
         }
+        did
     }
 
     fn store_hand_over(
@@ -346,7 +299,7 @@ impl World {
     pub(super) fn may_write(&mut self, pid: Pid) -> bool {
         let now = mono(self.now);
         let lawless = self.breakage == Some(Breakage::NoLease);
-        lawless || self.member(pid).is_none_or(|member| member.leaving || member.state.acts(now))
+        lawless || self.member(pid).is_none_or(|member| member.state.is_leaving() || member.state.acts(now))
     }
 
     /// Whether a process may take the link now.
@@ -354,7 +307,7 @@ impl World {
         let (now, lawless) = (mono(self.now), self.breakage == Some(Breakage::NoLease));
         let Some(process) = self.running(pid) else { return false };
         // Who is handing it over has lost it, though the answer may be slow.
-        let acts = |member: &Member| !member.leaving && member.state.acts(now);
+        let acts = |member: &Member| !member.state.is_leaving() && member.state.acts(now);
         lawless || process.member.as_ref().is_none_or(acts)
     }
 }

@@ -1,7 +1,8 @@
 //! Planned moves: shards that are at rest are moved, or it is not known whether they are. A store goes on with what it was
 //! given although nobody waits for it any more: then it has moved rooms from a node that believes that it has kept them.
 
-use warren_model::{Batch, Shard, Undelivered, UnixMs};
+use warren_mesh::Unproven;
+use warren_model::{Shard, UnixMs};
 use warren_store::{Claim, Cluster, Incarnation, Moved};
 
 use super::World;
@@ -13,33 +14,24 @@ use crate::names::{MS, Micros, room};
 /// Of a hundred moves without anybody's room, so many are late: most of a table is nobody's.
 const IDLE: u64 = 6;
 
-/// What a node knows of rooms that it gives away: of all that it had said with that batch, what may not have arrived.
-pub(super) type Said = (Batch, Vec<Undelivered>);
-
 impl World {
     /// Shards are at rest: now they may be moved.
-    pub(super) fn move_them(&mut self, pid: Pid, shards: &[Shard], said: Said) {
+    pub(super) fn move_them(&mut self, pid: Pid, claims: Vec<Claim>, unproven: Unproven) {
         if !self.step(pid.at, Step::Move) {
             return;
         }
-        let Some(member) = self.member(pid) else { return };
-        let claims: Vec<Claim> = shards.iter().filter_map(|shard| member.moves.remove(shard)).collect();
-        if claims.is_empty() {
-            return;
-        }
-        member.tried += 1;
         let lived_in = Shard::of(&room(pid.at.site));
         let to = claims.iter().find(|claim| claim.assignment.shard == lived_in).map(|claim| claim.assignment.to);
         let percent = if to.is_some() { self.plan.late } else { IDLE };
         if self.faults_on && self.rng.percent(percent) {
-            self.move_late(pid, (claims, said), to);
+            self.move_late(pid, (claims, unproven), to);
         } else {
-            self.want(pid, Ask::Move(claims, said));
+            self.want(pid, Ask::Move(claims, unproven));
         }
     }
 
     /// Its connection is lost, and the store goes on with what it was given. `to`: who gets somebody's room.
-    fn move_late(&mut self, pid: Pid, (claims, said): (Vec<Claim>, Said), to: Option<Incarnation>) {
+    fn move_late(&mut self, pid: Pid, (claims, unproven): (Vec<Claim>, Unproven), to: Option<Incarnation>) {
         let Some(me) = self.running(pid).map(|process| process.incarnation) else { return };
         let site = pid.at.site;
         self.sites[site].late_moves.insert(me);
@@ -60,7 +52,7 @@ impl World {
         }
         let shards = claims.iter().map(|claim| claim.assignment.shard).collect();
         self.after(back, Event::Told(pid, Told::Moved(shards, Vec::new())));
-        self.after(back + late, Event::Ask(pid, me, Ask::LateMove(claims, said)));
+        self.after(back + late, Event::Ask(pid, me, Ask::LateMove(claims, unproven)));
     }
 
     /// Two nodes cannot speak to each other for a while; perhaps one of them can speak to nobody.
@@ -83,12 +75,16 @@ impl World {
         &mut self,
         pid: Pid,
         me: Incarnation,
-        (claims, said): (&[Claim], &Said),
+        (claims, unproven): (&[Claim], &Unproven),
         now: UnixMs,
     ) -> Vec<Moved> {
         let here = &mut self.sites[pid.at.site];
         here.view = None;
-        let moved = here.store.cluster().move_shards(me, claims, said.0, &said.1, now).unwrap_or_default();
+        let moved = here
+            .store
+            .cluster()
+            .move_shards(me, claims, unproven.known, &unproven.undelivered, now)
+            .unwrap_or_default();
         self.trace.line(self.now, || format!("{}: moves {} of {} shards", pid.at, moved.len(), claims.len()));
         self.step(pid.at, Step::Move);
         moved

@@ -1,6 +1,5 @@
 //! A process: how it starts, what it is told, what it asks for, how it ends.
 
-use warren_mesh::Input as News;
 use warren_model::{Batch, Epoch, RoomWrite};
 use warren_node::{Input, Node, Request, Settings, Stored};
 use warren_shard::Epochs;
@@ -139,11 +138,7 @@ impl World {
                 Request::Trim(paths) => process.trim = Some(paths),
                 Request::Answer { .. } | Request::Reports { .. } => {}
                 Request::Frame(to, frame) => self.say_to(pid, to, frame),
-                Request::View => self.news(pid, News::Poke),
-                Request::Suspect { node, by } => self.news(pid, News::Refused { node, by }),
-                Request::Frozen(shards, known, undelivered) => self.move_them(pid, &shards, (known, undelivered)),
-                Request::Drained(undelivered) => self.hand_over(pid, undelivered),
-                Request::Home(home) => self.news(pid, News::Home(home)),
+                Request::Member(news) => self.news(pid, news),
                 Request::Link(true) => self.soon(pid),
                 Request::Link(false) => self.close_link(at),
                 Request::Dead if process.member.is_some() => self.end(at),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use jid::BareJid;
 use warren_control::Change;
+use warren_mesh::Input as MemberInput;
 use warren_model::config::{ComponentConfig, S2sConfig, Transport};
 use warren_model::{
     Batch, Body, Completion, Epoch, Generation, Lane, Now, Object, ObjectKind, ObjectName, PeerConfig, Retention,
@@ -290,11 +291,9 @@ impl MemorySite {
                 let to = running.nodes.iter().position(|node| node.me == to);
                 return Ok(to.map(|to| (to, Input::Frame(me, frame))));
             }
-            Request::View => Input::View(self.view()?),
-            Request::Link(_) | Request::Home(_) | Request::Reports { .. } => return Ok(None),
-            Request::Frozen(..) | Request::Drained(_) | Request::Suspect { .. } => {
-                bail!("{}: nobody has asked for {request:?}", self.domain)
-            }
+            Request::Member(MemberInput::Poke) => Input::View(self.view()?),
+            Request::Link(_) | Request::Member(MemberInput::Home(_)) | Request::Reports { .. } => return Ok(None),
+            Request::Member(input) => bail!("{}: no node comes or goes here, but {input:?}", self.domain),
             Request::Dead => bail!("{} says that another owner has taken over", self.domain),
         };
         Ok(Some((at, input)))

@@ -1,8 +1,10 @@
 //! What one node does by itself.
 
 use warren_model::ids::SHARDS;
+use warren_model::{Batch, Epoch};
 
 use super::*;
+use crate::Unproven;
 
 const TTL: Duration = Duration::from_secs(6);
 const ME: Incarnation = Incarnation(1);
@@ -69,6 +71,10 @@ fn moves_come_in_lots_and_are_told_of() {
     member.handle(Input::View(view(&[ME, OTHER], Some(ME))), ms(4));
     let Some(Todo::Do(Step::Move(moves))) = member.poll(ms(4)) else { panic!("nothing is moved") };
     assert_eq!(moves.len(), 256);
+    assert_eq!(member.poll(ms(4)), None, "nothing is moved before it is at rest");
+    let unproven = Unproven { known: Batch(9), undelivered: Vec::new() };
+    member.handle(Input::Frozen(moves.iter().map(|claim| claim.assignment.shard).collect(), unproven.clone()), ms(4));
+    assert_eq!(member.poll(ms(4)), Some(Todo::Move(moves.clone(), unproven)));
     member.handle(Input::Poke, ms(5));
     assert_eq!(member.poll(ms(5)), Some(Todo::ReadView));
     // Meanwhile some of them are done: what is being read may not know.
@@ -76,7 +82,9 @@ fn moves_come_in_lots_and_are_told_of() {
     member.handle(Input::View(view(&[ME, OTHER], Some(ME))), ms(7));
     assert_eq!(member.poll(ms(7)), Some(Todo::ReadView));
     member.handle(Input::View(view(&[ME, OTHER], Some(ME))), ms(8));
-    assert!(matches!(member.poll(ms(8)), Some(Todo::Tell { moved: 1, .. })), "so that what failed goes on");
+    let Some(Todo::Tell { thaw, .. }) = member.poll(ms(8)) else { panic!("what failed does not go on") };
+    assert_eq!(thaw.len(), 255);
+    assert!(!thaw.contains(&moves[0].assignment.shard), "what is under way stays frozen");
     assert_eq!(member.poll(ms(8)), None, "one is under way");
     let last = moves[0].assignment.shard;
     assert_eq!((moves[0].assignment.to, moves[0].seen), (OTHER, Epoch(3)));
@@ -87,6 +95,28 @@ fn moves_come_in_lots_and_are_told_of() {
     member.handle(Input::View(after), ms(10));
     assert!(matches!(member.poll(ms(10)), Some(Todo::Tell { .. })));
     assert!(matches!(member.poll(ms(10)), Some(Todo::Do(Step::Move(_)))));
+}
+
+#[test]
+fn a_shard_whose_epoch_has_changed_while_it_froze_is_thawed_and_not_moved() {
+    let mut member = settled(&[ME, OTHER], ME);
+    member.handle(Input::Ready([OTHER].into()), ms(3));
+    assert_eq!(member.poll(ms(3)), Some(Todo::ReadView));
+    member.handle(Input::View(view(&[ME, OTHER], Some(ME))), ms(4));
+    let Some(Todo::Do(Step::Move(moves))) = member.poll(ms(4)) else { panic!("nothing is moved") };
+    let shards: Vec<Shard> = moves.iter().map(|claim| claim.assignment.shard).collect();
+    let mut later = view(&[ME, OTHER], Some(ME));
+    later.shards[shards[0].0 as usize].1 = Epoch(5);
+    member.handle(Input::Poke, ms(5));
+    assert_eq!(member.poll(ms(5)), Some(Todo::ReadView));
+    member.handle(Input::View(later.clone()), ms(6));
+    assert!(matches!(member.poll(ms(6)), Some(Todo::Tell { thaw, .. }) if thaw.is_empty()));
+    let unproven = Unproven { known: Batch(9), undelivered: Vec::new() };
+    member.handle(Input::Frozen(shards.clone(), unproven.clone()), ms(7));
+    assert_eq!(member.poll(ms(7)), Some(Todo::Move(moves[1..].to_vec(), unproven)));
+    assert_eq!(member.poll(ms(7)), Some(Todo::ReadView));
+    member.handle(Input::View(later), ms(8));
+    assert!(matches!(member.poll(ms(8)), Some(Todo::Tell { thaw, .. }) if thaw == shards[..1]));
 }
 
 #[test]
@@ -114,8 +144,9 @@ fn who_refuses_is_closed_soon_at_the_beat_that_was_read_then() {
 #[test]
 fn who_is_closed_hears_of_it_once_and_who_leaves_only_sends_heartbeats() {
     let mut member = settled(&[ME, OTHER], ME);
-    member.handle(Input::Leaving, ms(10));
-    assert_eq!(member.handover(ms(10)).len(), 4096);
+    member.handle(Input::Drained(Vec::new()), ms(10));
+    member.handle(Input::Drained(Vec::new()), ms(10));
+    assert!(matches!(member.poll(ms(10)), Some(Todo::HandOver(assign, _)) if assign.len() == 4096));
     member.handle(Input::Ready([OTHER].into()), ms(11));
     assert_eq!(member.poll(ms(11)), Some(Todo::ReadView));
     member.handle(Input::View(view(&[ME, OTHER], Some(ME))), ms(12));

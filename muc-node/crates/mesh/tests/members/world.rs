@@ -265,6 +265,7 @@ impl World {
                 Todo::ReadView => What::Read,
                 Todo::Do(step) => What::Step(step),
                 Todo::Closed => return false,
+                Todo::Move(..) | Todo::HandOver(..) => unreachable!("no rooms here, so none come to rest"),
                 Todo::Tell { view, .. } => {
                     let mine = |(owner, _): &Owner| *owner == Some(node.me);
                     let shards = view.shards.iter().enumerate().filter(|(_, row)| mine(row)).map(|(n, _)| n);
