@@ -24,7 +24,7 @@ pub fn bounds() -> Result<Vec<Bound>> {
     let mut bounds = Vec::new();
     for (what, rooms, deliveries, limit) in [
         ("CPU of a delivery by S2S in rooms of 3, 3 nodes : 1 node", SMALL, 60_000, 1.4),
-        ("CPU of a delivery by S2S in rooms of 100, 3 nodes : 1 node", LARGE, 300_000, 1.2),
+        ("CPU of a delivery by S2S in rooms of 100, 3 nodes : 1 node", LARGE, 900_000, 1.2),
     ] {
         let start = |nodes| Site::start(Transport::Streams, rooms, Some((&postgres.database_url()?, nodes)));
         let (one, three) = (start(1).context("one node")?, start(3).context("three nodes")?);
