@@ -63,13 +63,19 @@ fn the_view_is_read_when_nodes_come_and_when_somebody_pokes_and_told_when_it_is_
     assert!(matches!(member.poll(ms(3004)), Some(Todo::Tell { .. })));
 }
 
-#[test]
-fn moves_come_in_lots_and_are_told_of() {
+/// A member that owns everything and has begun to move shards to another node, at 4 ms.
+fn moving() -> (Member, Vec<Claim>) {
     let mut member = settled(&[ME, OTHER], ME);
     member.handle(Input::Ready([OTHER].into()), ms(3));
     assert_eq!(member.poll(ms(3)), Some(Todo::ReadView));
     member.handle(Input::View(view(&[ME, OTHER], Some(ME))), ms(4));
     let Some(Todo::Do(Step::Move(moves))) = member.poll(ms(4)) else { panic!("nothing is moved") };
+    (member, moves)
+}
+
+#[test]
+fn moves_come_in_lots_and_are_told_of() {
+    let (mut member, moves) = moving();
     assert_eq!(moves.len(), 256);
     assert_eq!(member.poll(ms(4)), None, "nothing is moved before it is at rest");
     let unproven = Unproven { known: Batch(9), undelivered: Vec::new() };
@@ -99,11 +105,7 @@ fn moves_come_in_lots_and_are_told_of() {
 
 #[test]
 fn a_shard_whose_epoch_has_changed_while_it_froze_is_thawed_and_not_moved() {
-    let mut member = settled(&[ME, OTHER], ME);
-    member.handle(Input::Ready([OTHER].into()), ms(3));
-    assert_eq!(member.poll(ms(3)), Some(Todo::ReadView));
-    member.handle(Input::View(view(&[ME, OTHER], Some(ME))), ms(4));
-    let Some(Todo::Do(Step::Move(moves))) = member.poll(ms(4)) else { panic!("nothing is moved") };
+    let (mut member, moves) = moving();
     let shards: Vec<Shard> = moves.iter().map(|claim| claim.assignment.shard).collect();
     let mut later = view(&[ME, OTHER], Some(ME));
     later.shards[shards[0].0 as usize].1 = Epoch(5);
