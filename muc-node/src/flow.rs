@@ -21,7 +21,7 @@ pub struct Load {
     /// Bytes that were read and are not durable yet.
     pub uncommitted: usize,
     /// The most of them that wait for one node.
-    pub most: usize,
+    pub busiest_node: usize,
     /// Bytes that were read and wait for their turn.
     pub waiting: usize,
     /// Bytes of output that wait.
@@ -55,7 +55,7 @@ impl Flow {
             return 0;
         }
         let gain = usize::try_from(self.gain).unwrap_or(usize::MAX).max(1);
-        (left / gain).max(LEAST).saturating_sub(load.uncommitted).min(UNCOMMITTED.saturating_sub(load.most))
+        (left / gain).max(LEAST).saturating_sub(load.uncommitted).min(UNCOMMITTED.saturating_sub(load.busiest_node))
     }
 
     /// So many bytes were read.
@@ -102,8 +102,8 @@ mod tests {
             flow.sample(idle);
         }
         assert_eq!(flow.allowance(idle), UNCOMMITTED, "down in the end");
-        assert_eq!(flow.allowance(Load { uncommitted: UNCOMMITTED, most: UNCOMMITTED, ..idle }), 0);
-        let shared = Load { uncommitted: UNCOMMITTED, most: UNCOMMITTED / 4, ..idle };
+        assert_eq!(flow.allowance(Load { uncommitted: UNCOMMITTED, busiest_node: UNCOMMITTED, ..idle }), 0);
+        let shared = Load { uncommitted: UNCOMMITTED, busiest_node: UNCOMMITTED / 4, ..idle };
         assert_eq!(flow.allowance(shared), UNCOMMITTED / 4 * 3, "each node may have as much to do");
     }
 

@@ -76,7 +76,7 @@ impl Driver {
         let own_streams = self.link.as_ref().is_some_and(Link::is_ours_alone);
         Load {
             uncommitted: self.node.uncommitted_bytes(),
-            most: self.node.most_uncommitted_bytes(),
+            busiest_node: self.node.busiest_node_bytes(),
             waiting: self.node.waiting_bytes(),
             queued: if own_streams { egress.held_bytes() } else { egress.queued_bytes() },
             flowing: filled && !stalled,

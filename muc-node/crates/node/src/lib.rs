@@ -199,7 +199,7 @@ impl Node {
     }
 
     /// The most of them that wait for one node, this one or another: beyond a bound the stream should not be read.
-    pub fn most_uncommitted_bytes(&self) -> usize {
+    pub fn busiest_node_bytes(&self) -> usize {
         self.host.queued_bytes().max(self.ingress.most_bytes())
     }
 
