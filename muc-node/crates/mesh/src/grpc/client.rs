@@ -19,7 +19,7 @@ use super::hello::Identity;
 use super::hub::{Flow, Hub};
 use super::proto::mesh_client::MeshClient;
 use super::session::{Outbound, receive, said};
-use super::{ANSWER_TIMEOUT, BACKOFF, MAX_FRAME, WINDOW, proto};
+use super::{ANSWER_TIMEOUT, BACKOFF, HTTP2_FRAME, MAX_FRAME, WINDOW, proto};
 
 /// The first wait that is one.
 const FIRST: Duration = Duration::from_millis(25);
@@ -182,6 +182,7 @@ impl Caller<'_> {
             .http2_keep_alive_interval(self.keepalive)
             .keep_alive_timeout(self.keepalive * 2)
             .keep_alive_while_idle(true)
+            .max_frame_size(HTTP2_FRAME)
             .initial_stream_window_size(WINDOW)
             .initial_connection_window_size(WINDOW)
             .connect_with_connector(Connected(Some(io)))

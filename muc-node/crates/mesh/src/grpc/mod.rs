@@ -38,6 +38,8 @@ pub const MAX_QUEUED: usize = 64 << 20;
 const MAX_UNREAD: usize = 4 << 20;
 /// Bytes in flight on one connection: enough for the bandwidth and delay between zones.
 const WINDOW: u32 = 1 << 20;
+/// Bytes of a frame of HTTP/2. Each one is a system call and wakes the other side, so a batch should fit.
+const HTTP2_FRAME: u32 = 128 << 10;
 /// Longest wait between two attempts to connect.
 const BACKOFF: Duration = Duration::from_secs(1);
 /// How long a caller waits until the other side has been told of it by its table.

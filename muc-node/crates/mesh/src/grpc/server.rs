@@ -16,7 +16,7 @@ use super::hello::{Identity, Wrong};
 use super::hub::Hub;
 use super::proto::mesh_server::{Mesh, MeshServer};
 use super::session::{Answering, Outbound, receive};
-use super::{ANSWER_TIMEOUT, MAX_FRAME, UNKNOWN, WINDOW, proto};
+use super::{ANSWER_TIMEOUT, HTTP2_FRAME, MAX_FRAME, UNKNOWN, WINDOW, proto};
 
 /// Takes calls until `stop` is done.
 pub(super) async fn serve(
@@ -33,6 +33,7 @@ pub(super) async fn serve(
     tonic::transport::Server::builder()
         .http2_keepalive_interval(Some(keepalive))
         .http2_keepalive_timeout(Some(keepalive * 2))
+        .max_frame_size(HTTP2_FRAME)
         .initial_stream_window_size(WINDOW)
         .initial_connection_window_size(WINDOW)
         // One session; a second one is a mistake and told so.
