@@ -26,7 +26,7 @@ use crate::link::{Link, Links};
 use crate::metrics::Metrics;
 use crate::store::{Died, Store};
 
-use warren_node::{Input, Node, Outcome, Request};
+use warren_node::{Frame, Input, Node, Outcome, Request};
 
 /// Metrics are brought up to date so often.
 const METRICS: Duration = Duration::from_secs(1);
@@ -280,6 +280,9 @@ impl Driver {
         while let Some(event) = self.event.take().or_else(|| self.cluster.as_mut()?.poll()) {
             if let Some(input) = self.cluster.as_mut().and_then(|cluster| cluster.input(event)) {
                 let table = matches!(input, Input::View(_) | Input::Moved(_));
+                if let Input::Frame(_, Frame::Stanza { stanza, .. }) = &input {
+                    self.flow.read(stanza.weight());
+                }
                 self.handle(input, now)?;
                 if table {
                     self.health.owns(self.node.shards());
@@ -307,11 +310,12 @@ impl Driver {
         }
         // Who may have been taken over would say again what the next owner says: nobody ends its streams to other servers.
         let acts = self.cluster.as_ref().is_none_or(|cluster| cluster.is_ending() || cluster.acts(now.mono));
+        let queued = self.queued();
         if let Some(link) = &mut self.link
             && (acts || !link.is_ours_alone())
         {
-            let written = link.flush(&mut self.node, now);
-            self.flow.written(written);
+            link.flush(&mut self.node, now);
+            self.flow.written(queued.saturating_sub(self.queued()));
         }
         self.flow.sample(self.load(now.mono));
         if self.metrics_at <= now.mono {

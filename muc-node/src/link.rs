@@ -182,8 +182,8 @@ impl Link {
         }
     }
 
-    /// Writes what there is, as far as it is taken. Returns how many bytes came from the node.
-    pub fn flush(&mut self, node: &mut Node, now: Now) -> usize {
-        either!(self, link => link.flush(node, now))
+    /// Writes what there is, as far as it is taken.
+    pub fn flush(&mut self, node: &mut Node, now: Now) {
+        either!(self, link => link.flush(node, now));
     }
 }

@@ -332,13 +332,14 @@ impl Streams {
     }
 
     /// Gives each server what waits for it, as far as it is taken; connects where there is no stream yet.
-    pub fn flush(&mut self, node: &mut Node, now: Now) -> usize {
-        let State::Open(open) = &mut self.state else { return 0 };
+    pub fn flush(&mut self, node: &mut Node, now: Now) {
+        let State::Open(open) = &mut self.state else { return };
         for reply in open.replies.drain(..) {
             node.send(reply);
         }
-        let Some((shared, runtime)) = &open.shared else { return 0 };
-        open.outgoing.flush(node, (shared, runtime), now)
+        if let Some((shared, runtime)) = &open.shared {
+            open.outgoing.flush(node, (shared, runtime), now);
+        }
     }
 }
 
@@ -408,17 +409,17 @@ impl Open {
     fn take(&mut self, arrival: Arrival) -> usize {
         let (event, bytes) = match arrival {
             Arrival::Stanza(stanza) => {
-                let bytes = stanza.content.bytes().len();
+                let bytes = stanza.weight();
                 (LinkEvent::Input(Input::Stanza(stanza)), bytes)
             }
             Arrival::Refused(limit, reply) => {
-                let bytes = reply.as_ref().map_or(0, Bytes::len);
+                let bytes = 128 + reply.as_ref().map_or(0, Bytes::len);
                 self.replies.extend(reply);
                 (LinkEvent::Refused(limit), bytes)
             }
         };
         self.events.push_back(event);
-        bytes + 128
+        bytes
     }
 }
 

@@ -71,16 +71,20 @@ impl Driver {
     pub(super) fn load(&self, now: Duration) -> Load {
         let stalled = self.stalled_at().is_some_and(|at| now >= at);
         let filled = self.link.as_ref().is_some_and(|link| link.is_filled(&self.node));
-        let egress = self.node.egress();
-        // Copies for a slow server are no reason to read less from others.
-        let own_streams = self.link.as_ref().is_some_and(Link::is_ours_alone);
         Load {
             uncommitted: self.node.uncommitted_bytes(),
             busiest_node: self.node.busiest_node_bytes(),
             waiting: self.node.waiting_bytes(),
-            queued: if own_streams { egress.held_bytes() } else { egress.queued_bytes() },
+            queued: self.queued(),
             flowing: filled && !stalled,
         }
+    }
+
+    /// Bytes of output that wait. With streams of our own a message to a crowd counts once: copies for one server are no reason to
+    /// read less from others.
+    pub(super) fn queued(&self) -> usize {
+        let egress = self.node.egress();
+        if self.link.as_ref().is_some_and(Link::is_ours_alone) { egress.held_bytes() } else { egress.queued_bytes() }
     }
 
     /// Bytes that may be read from the link; 0: none.

@@ -322,15 +322,14 @@ impl ComponentLink {
     }
 
     /// Writes what there is, as far as the socket takes it: first what was begun, then what the stream itself has to
-    /// say, then what the node has. Returns how much it took from the node.
-    pub fn flush(&mut self, node: &mut Node, now: Now) -> usize {
-        let State::Open(open) = &mut self.state else { return 0 };
-        let mut taken = 0;
+    /// say, then what the node has.
+    pub fn flush(&mut self, node: &mut Node, now: Now) {
+        let State::Open(open) = &mut self.state else { return };
         for _ in 0..WRITES {
             if open.at == open.out.len() {
                 open.out.clear();
                 open.at = 0;
-                taken += open.fill(node, now);
+                open.fill(node, now);
                 if open.out.is_empty() {
                     break;
                 }
@@ -352,7 +351,6 @@ impl ComponentLink {
                 }
             }
         }
-        taken
     }
 
     fn server(&self) -> String {
@@ -361,16 +359,15 @@ impl ComponentLink {
 }
 
 impl Open {
-    /// Takes what is to be written next. Returns how much of it is the node's.
-    fn fill(&mut self, node: &mut Node, now: Now) -> usize {
-        let mut taken = 0;
+    /// Takes what is to be written next.
+    fn fill(&mut self, node: &mut Node, now: Now) {
         if self.deaf {
             self.own.clear();
-            return taken;
+            return;
         }
         if self.ending && self.stream.is_online() {
             while !node.at_boundary() {
-                taken += node.write(&mut self.out, WRITE, now);
+                node.write(&mut self.out, WRITE, now);
             }
             // So that the server's time to answer counts from now.
             self.stream.tick(now.mono);
@@ -380,16 +377,15 @@ impl Open {
                 self.own.extend_from_slice(&bytes);
             }
             self.out.append(&mut self.own);
-            return taken;
+            return;
         }
         if node.at_boundary() {
             self.out.append(&mut self.own);
         }
         if self.stream.is_online() {
             let room = WRITE.saturating_sub(self.out.len());
-            taken += node.write(&mut self.out, room, now);
+            node.write(&mut self.out, room, now);
         }
-        taken
     }
 }
 

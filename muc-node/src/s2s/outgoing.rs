@@ -159,14 +159,13 @@ impl Outgoing {
         Some(wait)
     }
 
-    /// Gives each server what waits for it, as far as it is taken; connects where there is no stream yet. Returns how many
-    /// bytes were given.
-    pub fn flush(&mut self, node: &mut Node, (shared, runtime): (&Arc<Shared>, &Handle), now: Now) -> usize {
+    /// Gives each server what waits for it, as far as it is taken; connects where there is no stream yet.
+    pub fn flush(&mut self, node: &mut Node, (shared, runtime): (&Arc<Shared>, &Handle), now: Now) {
         let egress = node.egress();
         let rooms = egress.waiting().map(|domain| (domain.clone(), CONNECTING));
         let answers = egress.waiting_for_answers().map(|domain| (domain.clone(), CONNECTING / 2));
         let waiting: Vec<_> = rooms.chain(answers).collect();
-        let (mut written, mut full, streams) = (0, false, self.streams.len());
+        let (mut full, streams) = (false, self.streams.len());
         for (domain, places) in waiting {
             match self.streams.get_mut(&domain).map(|stream| &mut stream.state) {
                 Some(State::Online { buffers, used, most, streak, .. }) => {
@@ -188,7 +187,6 @@ impl Outgoing {
                             break;
                         }
                         (*used, *most) = (now.mono, buffer.len().max(*most));
-                        written += buffer.len();
                         place.send((buffer, node.egress().wants_acknowledgement(&domain)));
                     }
                 }
@@ -212,7 +210,6 @@ impl Outgoing {
             });
             self.retry = failed.filter(|until| *until > now.mono).min();
         }
-        written
     }
 
     /// Takes a place, if one of so many is free. Returns what is to be written.

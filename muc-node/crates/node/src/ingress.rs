@@ -24,12 +24,6 @@ struct Kept {
     owner: Option<Incarnation>,
 }
 
-impl Kept {
-    fn weight(&self) -> usize {
-        256 + self.stanza.content.bytes().len()
-    }
-}
-
 /// What this node has routed to others.
 #[derive(Debug, Default)]
 pub(crate) struct Ingress {
@@ -58,14 +52,14 @@ impl Ingress {
     }
 
     fn keep(&mut self, n: u64, kept: Kept) {
-        *self.bytes.entry(kept.owner).or_default() += kept.weight();
+        *self.bytes.entry(kept.owner).or_default() += kept.stanza.weight();
         self.kept.insert(n, kept);
     }
 
     fn take(&mut self, n: u64) -> Option<Kept> {
         let kept = self.kept.remove(&n)?;
         let bytes = self.bytes.entry(kept.owner).or_default();
-        *bytes -= kept.weight();
+        *bytes -= kept.stanza.weight();
         if *bytes == 0 {
             self.bytes.remove(&kept.owner);
         }
@@ -236,7 +230,7 @@ mod tests {
     fn bytes_are_counted_for_each_owner() {
         let stanza = Arc::new(Stanza::parse(b"<message to='tea@rooms.lit'/>").unwrap());
         let kept = |owner| Kept { shard: Shard(0), stanza: stanza.clone(), owner: Some(Incarnation(owner)) };
-        let (mut ingress, one) = (Ingress::default(), kept(0).weight());
+        let (mut ingress, one) = (Ingress::default(), stanza.weight());
         for (n, owner) in [(1, 7), (2, 8), (3, 7)] {
             ingress.keep(n, kept(owner));
         }

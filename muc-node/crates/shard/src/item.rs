@@ -47,7 +47,7 @@ impl QueuedInput {
     /// Roughly how many bytes it takes.
     pub(crate) fn weight(&self) -> usize {
         match &self.kind {
-            InputKind::Stanza(stanza) => 256 + stanza.content.bytes().len(),
+            InputKind::Stanza(stanza) => stanza.weight(),
             InputKind::Declare(_) => 1024,
             InputKind::Withdraw { .. } | InputKind::Repeat => 128,
         }

@@ -119,6 +119,11 @@ impl Stanza {
         crate::fragment::stanza(xml)
     }
 
+    /// Bytes that it takes in memory, roughly.
+    pub fn weight(&self) -> usize {
+        256 + self.content.bytes().len()
+    }
+
     /// The whole stanza, ready to be sent.
     pub fn to_bytes(&self) -> Bytes {
         let mut writer = StanzaWriter::like(&self.head).raw(self.content.bytes());
