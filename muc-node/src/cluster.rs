@@ -160,7 +160,7 @@ impl Cluster {
             Event::Frame(node, frame) => match wire::decode(frame) {
                 Ok(frame) => Some(Input::Frame(node, frame)),
                 Err(error) => {
-                    self.peers.end(node, &error.to_string());
+                    self.events.refuse(node, &error.to_string());
                     None
                 }
             },

@@ -120,10 +120,10 @@ pub(super) struct Hub {
 pub struct Events {
     items: UnboundedReceiver<Vec<Item>>,
     received: std::vec::IntoIter<Item>,
-    /// The rest of a batch, with its peer and session.
-    batch: (Incarnation, u64, Bytes),
-    /// Sessions that end since a batch could not be read: what came behind it would leave a gap.
-    unreadable: BTreeSet<u64>,
+    /// The rest of a batch, and who sent it.
+    batch: (Incarnation, Bytes),
+    /// Sessions that [`Events::refuse`] has ended.
+    refused: BTreeSet<u64>,
     hub: Arc<Hub>,
 }
 
@@ -158,23 +158,32 @@ impl Events {
             let item = self.received.next()?;
             let session = item.session;
             match self.take(item) {
-                Event::Frame(..) if self.unreadable.contains(&session) => {}
+                Event::Frame(..) if self.refused.contains(&session) => {}
                 Event::Frame(peer, proto::Frame { what: Some(What::Batch(frames)) }) => {
-                    self.batch = (peer, session, frames);
+                    self.batch = (peer, frames);
                 }
                 event => return Some(event),
             }
         }
     }
 
+    /// Ends the session with a peer whose last frame cannot be understood; it begins anew. The frames behind that one are dropped:
+    /// they would leave a gap.
+    pub fn refuse(&mut self, peer: Incarnation, why: &str) {
+        let Some(session) = self.hub.lock().told.get(&peer).copied() else { return };
+        if self.batch.0 == peer {
+            self.batch.1.clear();
+        }
+        self.refused.insert(session);
+        self.hub.end(peer, session, why);
+    }
+
     fn unpack(&mut self) -> Option<Event> {
-        let (peer, session, rest) = &mut self.batch;
-        match batch::unpack(rest)? {
-            Ok(frame) => Some(Event::Frame(*peer, frame)),
+        let peer = self.batch.0;
+        match batch::unpack(&mut self.batch.1)? {
+            Ok(frame) => Some(Event::Frame(peer, frame)),
             Err(why) => {
-                rest.clear();
-                self.unreadable.insert(*session);
-                self.hub.end(*peer, *session, why);
+                self.refuse(peer, why);
                 None
             }
         }
@@ -190,7 +199,7 @@ impl Events {
         match &item.event {
             Event::Connected(peer) => drop(self.hub.lock().told.insert(*peer, item.session)),
             Event::Disconnected(peer) => {
-                self.unreadable.remove(&item.session);
+                self.refused.remove(&item.session);
                 self.hub.lock().told.remove(peer);
             }
             _ => {}
@@ -226,8 +235,8 @@ impl Hub {
             stopping: false,
         };
         let hub = Arc::new(Self { state: Mutex::new(state), changed: watch::Sender::new(0), ended, max_queued });
-        let (received, batch) = (Vec::new().into_iter(), (Incarnation(0), 0, Bytes::new()));
-        (hub.clone(), Events { items, received, batch, unreadable: BTreeSet::new(), hub }, endings)
+        let (received, batch) = (Vec::new().into_iter(), (Incarnation(0), Bytes::new()));
+        (hub.clone(), Events { items, received, batch, refused: BTreeSet::new(), hub }, endings)
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -290,14 +299,6 @@ impl Hub {
     pub fn end(&self, peer: Incarnation, id: u64, why: &str) {
         let mut state = self.lock();
         if state.live.get(&peer).is_some_and(|live| live.id == id) {
-            self.finish(&mut state, peer, why);
-        }
-    }
-
-    /// The session that the owner knows of ends.
-    pub fn end_known(&self, peer: Incarnation, why: &str) {
-        let mut state = self.lock();
-        if state.told.get(&peer).is_some_and(|told| state.live.get(&peer).is_some_and(|live| live.id == *told)) {
             self.finish(&mut state, peer, why);
         }
     }

@@ -121,11 +121,6 @@ impl Peers {
         self.hub.send(to, frames);
     }
 
-    /// Ends the session with a peer that says what cannot be understood; it begins anew.
-    pub fn end(&self, peer: Incarnation, why: &str) {
-        self.hub.end_known(peer, why);
-    }
-
     /// Bytes that wait to be written to it. What is in the sockets is not counted.
     pub fn queued_bytes(&self, to: Incarnation) -> usize {
         self.hub.queued_bytes(to)

@@ -146,3 +146,23 @@ async fn who_does_not_take_what_he_is_told_loses_the_session() {
     b.connected(LOW).await;
     assert_eq!(a.peers.queued_bytes(HIGH), 0);
 }
+
+/// A later stanza of the same room would be handled first, and the missing one then taken for a repeat.
+#[tokio::test]
+async fn nothing_follows_a_frame_that_was_refused() {
+    let (mut a, mut b) = (start(LOW), start(HIGH));
+    introduce(&a, &b);
+    a.connected(HIGH).await;
+    b.connected(LOW).await;
+    // Two in one batch, and one that goes alone.
+    a.peers.send(HIGH, Outbox::from_iter([frame(1, 10), frame(2, 10), frame(3, 100_000)]));
+    assert_eq!(b.next().await, Event::Frame(LOW, frame(1, 10)));
+    sleep(Duration::from_millis(200)).await;
+    b.events.refuse(LOW, "it is not understood");
+    assert_eq!(b.rest(LOW).await, [0; 0]);
+    b.connected(LOW).await;
+    assert_eq!(a.next().await, Event::Disconnected(HIGH));
+    a.connected(HIGH).await;
+    a.peers.send(HIGH, Outbox::from_iter([frame(4, 10)]));
+    assert_eq!(b.next().await, Event::Frame(LOW, frame(4, 10)));
+}
