@@ -2,13 +2,23 @@
 //! mutations of frames.
 
 use prost::Message as _;
-use warren_mesh::grpc::proto;
+use warren_mesh::grpc::{proto, unpack};
 use warren_muc_node::mesh::wire::{decode, encode};
 use warren_node::Frame;
 
-/// Checks one input: it is refused, or it is a frame that can be used, and said again.
+/// Checks one input, as a single frame and as a batch of frames.
 pub fn check(data: &[u8]) {
-    let Ok(message) = proto::Frame::decode(data) else { return };
+    if let Ok(message) = proto::Frame::decode(data) {
+        check_frame(message);
+    }
+    let mut batch = data.to_vec().into();
+    while let Some(Ok(message)) = unpack(&mut batch) {
+        check_frame(message);
+    }
+}
+
+/// It is refused, or it is a frame that can be used, and said again.
+fn check_frame(message: proto::Frame) {
     let Ok(frame) = decode(message) else { return };
     apply(&frame);
     let said = encode(&frame);

@@ -35,8 +35,10 @@ proptest! {
         choices in prop::collection::vec(any::<u32>(), 0..60),
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..6),
         cut in any::<prop::sample::Index>(),
+        in_a_batch: bool,
     ) {
-        let mut bytes = encode(&Draw::new(&choices).frame()).encode_to_vec();
+        let frame = encode(&Draw::new(&choices).frame());
+        let mut bytes = if in_a_batch { frame.encode_length_delimited_to_vec().repeat(2) } else { frame.encode_to_vec() };
         for (at, byte) in changes {
             let at = at.index(bytes.len());
             bytes[at] = byte;

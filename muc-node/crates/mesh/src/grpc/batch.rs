@@ -71,7 +71,7 @@ impl FromIterator<proto::Frame> for Outbox {
 }
 
 /// Takes the first frame off a batch, if one is left. The error says why the session is to end.
-pub(super) fn unpack(batch: &mut Bytes) -> Option<Result<proto::Frame, &'static str>> {
+pub fn unpack(batch: &mut Bytes) -> Option<Result<proto::Frame, &'static str>> {
     if batch.is_empty() {
         return None;
     }

@@ -18,7 +18,7 @@ mod session;
 
 use std::time::Duration;
 
-pub use batch::Outbox;
+pub use batch::{Outbox, unpack};
 pub use hello::VERSION;
 pub use hub::{Event, Events};
 pub use peers::{PeerOptions, Peers};
