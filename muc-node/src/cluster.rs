@@ -12,14 +12,8 @@ use warren_model::{Incarnation, View};
 use warren_node::{Frame, Input};
 
 use crate::member::{Handle, LeaseStatus, MemberEvent};
+use crate::mesh::linger::Linger;
 use crate::mesh::wire;
-
-/// Once so many frames have gone within [`LINGER`], the next ones gather until its end: waking a thread here and two at the other
-/// node costs more than a frame does. Nothing waits on a quiet node.
-const BUSY_FRAMES: usize = 8;
-const LINGER: Duration = Duration::from_millis(10);
-/// After so many frames at once the next ones gather for twice as long.
-const FLOOD: usize = 64;
 
 /// What the member or a session reports.
 #[derive(Debug)]
@@ -53,9 +47,7 @@ pub struct Cluster {
     sessions: BTreeSet<Incarnation>,
     /// Frames that wait for [`Cluster::flush`].
     outbox: BTreeMap<Incarnation, Outbox>,
-    /// The end of the current [`LINGER`], and the frames that have gone within it.
-    linger_until: Duration,
-    sent: usize,
+    linger: Linger,
     end: End,
 }
 
@@ -75,8 +67,7 @@ impl Cluster {
             events,
             sessions: BTreeSet::new(),
             outbox: BTreeMap::new(),
-            linger_until: Duration::ZERO,
-            sent: 0,
+            linger: Linger::default(),
             end: End::No,
         }
     }
@@ -182,26 +173,19 @@ impl Cluster {
 
     /// When [`Cluster::flush`] is due.
     pub fn next_deadline(&self) -> Option<Duration> {
-        (!self.outbox.is_empty()).then_some(self.linger_until)
+        (!self.outbox.is_empty()).then_some(self.linger.until())
     }
 
     /// Sends the frames that wait, unless more are to gather.
     pub fn flush(&mut self, now: Duration) {
-        if self.outbox.is_empty() {
-            return;
-        }
-        if now >= self.linger_until {
-            let waiting: usize = self.outbox.values().map(Outbox::frames).sum();
-            (self.linger_until, self.sent) = (now + if waiting < FLOOD { LINGER } else { 2 * LINGER }, 0);
-        }
-        if self.sent < BUSY_FRAMES {
+        let frames = self.outbox.values().map(Outbox::frames).sum();
+        if frames > 0 && self.linger.lets_go(frames, now) {
             self.send();
         }
     }
 
     fn send(&mut self) {
         for (to, outbox) in std::mem::take(&mut self.outbox) {
-            self.sent += outbox.frames();
             self.peers.send(to, outbox);
         }
     }

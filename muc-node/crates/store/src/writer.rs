@@ -36,6 +36,23 @@ const DELAYS: usize = 3;
 /// So many works are a group that is worth its transaction at once.
 const FULL_GROUP: usize = 400;
 
+/// How long one commit of a busy node has waited.
+#[derive(Default)]
+struct Delay {
+    waits: usize,
+    /// Works that there were before the last wait.
+    before: usize,
+}
+
+impl Delay {
+    /// Whether a commit of so many works waits for [`COMMIT_DELAY`], once more.
+    fn goes_on(&mut self, works: usize) -> bool {
+        let more_come = self.waits == 0 || works >= self.before + FLOOD;
+        (self.waits, self.before) = (self.waits + 1, works);
+        more_come && works < FULL_GROUP && self.waits <= DELAYS
+    }
+}
+
 enum Order {
     /// Works that came together, so that one commit takes them together.
     Works(Vec<Work>),
@@ -204,20 +221,14 @@ impl Run {
 
     fn delay_commit(&mut self) {
         self.take_orders(false);
-        for _ in 0..DELAYS {
-            let before = self.queue.len();
-            if before >= FULL_GROUP || self.stopping {
-                return;
-            }
+        let mut delay = Delay::default();
+        while !self.stopping && delay.goes_on(self.queue.len()) {
             #[expect(
                 clippy::disallowed_methods,
                 reason = "works gather meanwhile, and none of them wakes this thread"
             )]
             thread::sleep(COMMIT_DELAY);
             self.take_orders(false);
-            if self.queue.len() < before + FLOOD {
-                return;
-            }
         }
     }
 
@@ -251,5 +262,26 @@ impl Run {
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How long a commit waits that begins with so many works, if each wait brings so many more.
+    fn waited(first: usize, more: usize) -> u128 {
+        let mut delay = Delay::default();
+        let waits = (0..100).take_while(|n| delay.goes_on(first + n * more));
+        waits.map(|_| COMMIT_DELAY.as_millis()).sum()
+    }
+
+    #[test]
+    fn a_commit_waits_only_while_many_works_come_and_30_ms_at_most() {
+        assert_eq!(waited(0, 0), 10);
+        assert_eq!(waited(0, FLOOD - 1), 10);
+        assert_eq!(waited(0, FLOOD), 30);
+        assert_eq!(waited(0, FULL_GROUP / 2), 20, "the group is full");
+        assert_eq!(waited(FULL_GROUP, FLOOD), 0);
     }
 }
