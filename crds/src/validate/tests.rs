@@ -1,3 +1,5 @@
+mod streams;
+
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Secret;
@@ -352,107 +354,6 @@ fn international_domains_become_those_of_addresses() {
     declared.peers[0].spec.domain = peer;
     assert_eq!(&*validate(&declared).peers[0].body.domain, "münchen.lit");
     assert_eq!(user, BareJid::new("anna@münchen.lit").unwrap());
-}
-
-#[test]
-fn a_peer_may_be_reached_and_prove_itself_in_its_own_way() {
-    let mut declared = site(plain());
-    declared.services[0].spec.transport = serde_json::from_value(json!({"s2s": {}})).unwrap();
-    let secret =
-        json!({"metadata": {"name": "authority"}, "stringData": {"ca": "-----BEGIN CERTIFICATE-----", "no": "x"}});
-    declared.secrets.add(&serde_json::from_value::<Secret>(secret).unwrap());
-    let mut with = |endpoints: Value, auth: Value| {
-        declared.peers[0].spec.endpoints = serde_json::from_value(endpoints).unwrap();
-        declared.peers[0].spec.auth = serde_json::from_value(auth).unwrap();
-        let validated = validate(&declared);
-        let peer = validated.peers.first().map(|peer| peer.body.streams.clone());
-        peer.ok_or_else(|| validated.problems[0].field.clone())
-    };
-    let default = PeerStreams::default;
-    assert_eq!(with(json!([]), Value::Null), Ok(default()));
-    let endpoints = vec![Endpoint { host: "10.0.0.7".into(), port: 5269, direct_tls: false }];
-    assert_eq!(
-        with(json!([{"host": "10.0.0.7", "port": 5269}]), Value::Null),
-        Ok(PeerStreams { endpoints, ..default() })
-    );
-    let mut asks = |auth| with(json!([]), auth);
-    assert_eq!(asks(json!({"mechanism": "Dialback"})), Ok(PeerStreams { proof: Proof::Dialback, ..default() }));
-    assert_eq!(asks(json!({"requireTls": true})), Ok(PeerStreams { require_tls: true, ..default() }));
-    let key = "ab".repeat(32);
-    let pinned = PeerStreams { proof: Proof::Certificate, keys: [key.as_str().into()].into(), ..default() };
-    assert_eq!(asks(json!({"pinnedSha256": [key]})), Ok(pinned));
-    let signed = asks(json!({"caBundleRef": {"name": "authority", "key": "ca"}})).unwrap();
-    assert_eq!((signed.proof, signed.authorities.is_empty()), (Proof::Certificate, false));
-    let refused = |field: &str| Err(field.to_owned());
-    assert_eq!(asks(json!({"caBundleRef": {"name": "authority", "key": "no"}})), refused("spec.auth.caBundleRef.key"));
-    assert_eq!(asks(json!({"caBundleRef": {"name": "nobody", "key": "ca"}})), refused("spec.auth.caBundleRef.name"));
-    assert_eq!(asks(json!({"mechanism": "Dialback", "pinnedSha256": [key]})), refused("spec.auth.mechanism"));
-}
-
-#[test]
-fn other_servers_need_a_certificate_and_a_way() {
-    let mut declared = site(plain());
-    let secret = json!({"metadata": {"name": "rooms-tls"}, "stringData": {"tls.crt": "c", "tls.key": "k"}});
-    declared.secrets.add(&serde_json::from_value::<Secret>(secret).unwrap());
-    let mut with = |transport: Value| {
-        let spec = json!({"domain": "rooms.wonderland.lit", "homeDomains": ["wonderland.lit"], "transport": transport,
-            "store": {"sqlite": {"claimName": "rooms"}}, "networking": {"serviceType": "LoadBalancer"}});
-        declared.services[0].spec = serde_json::from_value(spec).unwrap();
-        let problems = validate(&declared).problems;
-        problems
-            .into_iter()
-            .filter(|p| p.because.as_ref().is_none_or(|b| b.kind == "Secret"))
-            .map(|p| p.field)
-            .collect::<Vec<_>>()
-    };
-    assert_eq!(with(json!({"s2s": {"tls": {"secretName": "rooms-tls"}}})), [""; 0]);
-    assert_eq!(with(json!({"s2s": {"requireTls": false}})), [""; 0]);
-    assert_eq!(with(json!({"s2s": {}})), ["spec.transport.s2s.tls"]);
-    assert_eq!(with(json!({"s2s": {"tls": {"secretName": "s"}}})), ["spec.transport.s2s.tls.secretName"]);
-    let component = json!({"component": {"host": "h", "port": 1, "secretRef": {"name": "s", "key": "k"}}});
-    assert_eq!(with(component), ["spec.networking"]);
-}
-
-#[test]
-fn several_pods_may_have_streams_of_their_own() {
-    let mut declared = site(plain());
-    let secret = json!({"metadata": {"name": "database"}, "stringData": {"url": "postgres://db/warren"}});
-    declared.secrets.add(&serde_json::from_value::<Secret>(secret).unwrap());
-    let spec = json!({"domain": "rooms.wonderland.lit", "homeDomains": ["wonderland.lit"], "replicas": 3,
-        "transport": {"s2s": {"requireTls": false}},
-        "store": {"postgres": {"dsnSecretRef": {"name": "database", "key": "url"}}}});
-    declared.services[0].spec = serde_json::from_value(spec).unwrap();
-    assert_eq!(reasons(&declared), []);
-}
-
-/// How a peer is found and proves itself is the XMPP server's business where there is one.
-#[test]
-fn a_component_has_no_way_to_peers_of_its_own() {
-    for (field, reason, spec) in [
-        ("spec.auth", Reason::AuthNotEnforceable, json!({"auth": {}})),
-        ("spec.endpoints", Reason::InvalidObject, json!({"endpoints": [{"host": "a", "port": 5269}]})),
-    ] {
-        let mut declared = site(plain());
-        let mut whole = serde_json::to_value(&declared.peers[0].spec).unwrap();
-        whole.as_object_mut().unwrap().extend(spec.as_object().unwrap().clone());
-        declared.peers[0].spec = serde_json::from_value(whole).unwrap();
-        let problems = validate(&declared).problems;
-        let own: Vec<_> = problems.iter().filter(|p| p.because.is_none()).map(|p| (&*p.field, p.reason)).collect();
-        assert_eq!(own, [(field, reason)]);
-    }
-}
-
-/// A slow link has longer timers, but for those that are given.
-#[test]
-fn a_slow_link_takes_its_time() {
-    let mut declared = site(plain());
-    let spec =
-        json!({"domain": "talk.denmark.lit", "vouch": {"any": true}, "profile": "Slow", "timers": {"retry": "5m"}});
-    declared.peers[0].spec = serde_json::from_value(spec).unwrap();
-    let validated = validate(&declared);
-    let config = &validated.peers[0].body;
-    assert!(config.slow);
-    assert_eq!(config.timers, PeerTimers { retry: Duration::from_mins(5), ..PeerTimers::SLOW });
 }
 
 /// Who may not use a service is not told whether there is one, nor who has an address.

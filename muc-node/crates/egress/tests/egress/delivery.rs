@@ -5,35 +5,18 @@
 //! what a chain of pings can see: whoever swallows or bounces rows does so with a ping too (what is lost with
 //! every ping answered stays lost).
 
+mod histories;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use proptest::prelude::*;
-use proptest::strategy::ValueTree;
-use proptest::test_runner::TestRunner;
-use warren_egress::{Breakage, Egress, Event, Settings};
+use warren_egress::{Egress, Event, Settings};
 use warren_model::{Batch, RoomId, Seq};
 use warren_xmpp::broadcast::{Broadcast, GroupChange, Member, Output, PathState, ReplayMark, SessionId};
 
-use crate::world::{OURS, World, broadcast, broken, member, room, settings};
+use crate::world::{OURS, World, broadcast, member, room};
 
 const DOMAINS: [&str; 2] = ["x.lit", "y.lit"];
 const ROOMS: u64 = 2;
-
-#[derive(Clone, Debug)]
-enum Op {
-    Row(u64),
-    Join(u64, usize),
-    Write(usize),
-    Carry,
-    Inbound(usize),
-    Step,
-    Wait(u64),
-    Net(usize, Net),
-    Link(bool),
-    Checkpoint,
-    Crash,
-    Reload(u64),
-}
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Net {
@@ -44,26 +27,6 @@ enum Net {
     HoleBack,
     /// Everything is bounced.
     Refuse,
-}
-
-fn op() -> impl Strategy<Value = Op> {
-    let domain = 0..DOMAINS.len();
-    let net = prop_oneof![5 => Just(Net::Pass), 2 => Just(Net::Hole), 1 => Just(Net::HoleBack), 1 => Just(Net::Refuse)];
-    prop_oneof![
-        16 => (1..=ROOMS).prop_map(Op::Row),
-        2 => (1..=ROOMS, domain.clone()).prop_map(|(n, domain)| Op::Join(n, domain)),
-        16 => (1..2000_usize).prop_map(Op::Write),
-        16 => Just(Op::Carry),
-        16 => domain.clone().prop_map(Op::Inbound),
-        12 => Just(Op::Step),
-        12 => (1..3_000_u64).prop_map(Op::Wait),
-        1 => (20_000..90_000_u64).prop_map(Op::Wait),
-        5 => (domain, net).prop_map(|(domain, net)| Op::Net(domain, net)),
-        2 => prop::bool::weighted(0.8).prop_map(Op::Link),
-        6 => Just(Op::Checkpoint),
-        1 => Just(Op::Crash),
-        1 => (1..=ROOMS).prop_map(Op::Reload),
-    ]
 }
 
 /// A far end.
@@ -414,26 +377,6 @@ impl Sim {
         }
     }
 
-    fn run(&mut self, op: &Op) -> Result<(), String> {
-        match op {
-            Op::Row(n) => {
-                self.row(*n);
-            }
-            Op::Join(n, domain) => self.join(*n, *domain),
-            Op::Write(max) => self.write(*max),
-            Op::Carry => self.carry_whole()?,
-            Op::Inbound(domain) => self.inbound(*domain),
-            Op::Step => self.step(),
-            Op::Wait(ms) => self.world.wait(*ms),
-            Op::Net(domain, net) => self.net(*domain, *net),
-            Op::Link(up) => self.link(*up),
-            Op::Checkpoint => self.checkpoint()?,
-            Op::Crash => self.crash(),
-            Op::Reload(n) => self.reload(*n),
-        }
-        self.events()
-    }
-
     /// A send may be cut: only whole stanzas are carried.
     fn carry_whole(&mut self) -> Result<(), String> {
         while !self.world.egress.at_boundary() {
@@ -487,49 +430,4 @@ impl Sim {
         }
         Ok(())
     }
-}
-
-fn history(ops: &[Op], settings: Settings) -> Result<(), String> {
-    let mut sim = Sim::new(settings);
-    for op in ops {
-        sim.run(op)?;
-    }
-    sim.heal()
-}
-
-/// Small budgets, so that they are met.
-fn tight() -> Settings {
-    Settings { path_budget: 5_000, link_budget: 8_000, quantum: 200, ..settings() }
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..ProptestConfig::default() })]
-
-    #[test]
-    fn nothing_with_a_row_is_lost(ops in prop::collection::vec(op(), 1..200)) {
-        prop_assert_eq!(history(&ops, settings()), Ok(()));
-    }
-
-    #[test]
-    fn nothing_is_lost_under_tight_budgets(ops in prop::collection::vec(op(), 1..200)) {
-        prop_assert_eq!(history(&ops, tight()), Ok(()));
-    }
-}
-
-/// How many histories it takes to find a breakage; `None` if 100 are not enough.
-fn found(breakage: Breakage) -> Option<usize> {
-    let mut runner = TestRunner::deterministic();
-    let histories = prop::collection::vec(op(), 200);
-    (1..=100).find(|_| {
-        let ops = histories.new_tree(&mut runner).unwrap().current();
-        // Without the invariants, which would see some of it too: the history alone must tell.
-        history(&ops, Settings { check: false, ..broken(breakage) }).is_err()
-    })
-}
-
-#[test]
-fn breakages_are_found() {
-    assert!(found(Breakage { watermark_moved_on_write: true, ..Breakage::default() }).is_some());
-    assert!(found(Breakage { chain_ignored: true, ..Breakage::default() }).is_some());
-    assert_eq!(found(Breakage::default()), None);
 }
