@@ -14,24 +14,23 @@ use crate::{Bound, Limit};
 
 const SMALL: Rooms = Rooms { count: 300, occupants: 3 };
 const LARGE: Rooms = Rooms { count: 30, occupants: 100 };
-/// Single rounds differ by a fifth: four nodes, the database and the load share the cores.
-const ROUNDS: u64 = 15;
 /// For so long nobody speaks, to see what that costs.
 const SILENCE: Duration = Duration::from_secs(5);
 
 pub fn bounds() -> Result<Vec<Bound>> {
     let postgres = Server::start(Durability::Memory)?;
     let mut bounds = Vec::new();
-    for (what, rooms, deliveries, limit) in [
-        ("CPU of a delivery by S2S in rooms of 3, 3 nodes : 1 node", SMALL, 60_000, 1.4),
-        ("CPU of a delivery by S2S in rooms of 100, 3 nodes : 1 node", LARGE, 900_000, 1.2),
+    // Single rounds differ by a fifth: four nodes, the database and the load share the cores.
+    for (what, rooms, rounds, deliveries, limit) in [
+        ("CPU of a delivery by S2S in rooms of 3, 3 nodes : 1 node", SMALL, 45, 60_000, 1.4),
+        ("CPU of a delivery by S2S in rooms of 100, 3 nodes : 1 node", LARGE, 15, 900_000, 1.2),
     ] {
         let start = |nodes| Site::start(Transport::Streams, rooms, Some((&postgres.database_url()?, nodes)));
         let (one, three) = (start(1).context("one node")?, start(3).context("three nodes")?);
         if bounds.is_empty() {
             bounds.push(idle(&three)?);
         }
-        bounds.push(compare(what, limit, [&three, &one], rooms.messages(deliveries))?);
+        bounds.push(compare(what, limit, [&three, &one], (rounds, rooms.messages(deliveries)))?);
     }
     Ok(bounds)
 }
@@ -44,10 +43,11 @@ fn idle(three: &Site) -> Result<Bound> {
     Ok(Bound { what, ratio: share, limit: Limit::AtMost(0.01), figures: String::new() })
 }
 
-/// CPU of a delivery of the first site, as a multiple of the second one's, when all rooms have as much to do as they can.
-fn compare(what: &'static str, limit: f64, [three, one]: [&Site; 2], messages: u64) -> Result<Bound> {
+/// CPU of a delivery of the first site, as a multiple of the second one's, when all rooms have as much to do as they can. `rounds`:
+/// how many, and the messages to each room in one.
+fn compare(what: &'static str, limit: f64, [three, one]: [&Site; 2], rounds: (u64, u64)) -> Result<Bound> {
     let measure = |numbers: Range<u64>| Ok((three.flood(numbers.clone())?, one.flood(numbers)?));
-    let (ratio, three, one) = in_turn((ROUNDS, messages), measure, |three, one| three / one)?;
+    let (ratio, three, one) = in_turn(rounds, measure, |three, one| three / one)?;
     let figures = format!("{:.1} us a message : {:.1} us", three / 1e3, one / 1e3);
     Ok(Bound { what, ratio, limit: Limit::AtMost(limit), figures })
 }
