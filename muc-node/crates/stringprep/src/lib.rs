@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 use std::fmt::{self, Display, Formatter};
 
+use idna::uts46::{AsciiDenyList, DnsLength, Hyphens, Uts46};
 use unicode_bidi::{BidiClass, bidi_class};
 use unicode_normalization::UnicodeNormalization;
 
@@ -15,6 +16,8 @@ pub enum Error {
     Prohibited(char),
     /// Text from left to right and from right to left in one.
     Mixed,
+    /// Once prepared it is no name of the DNS.
+    NoDomain,
 }
 
 impl Display for Error {
@@ -22,6 +25,7 @@ impl Display for Error {
         match self {
             Self::Prohibited(c) => write!(f, "the character {c:?} is not allowed"),
             Self::Mixed => f.write_str("text from left to right and from right to left is mixed"),
+            Self::NoDomain => f.write_str("it is no domain name"),
         }
     }
 }
@@ -43,11 +47,13 @@ pub fn nodeprep(text: &str) -> Result<Cow<'_, str>, Error> {
 /// 3.2), so that it is the same wherever addresses are compared.
 pub fn nameprep(text: &str) -> Result<Cow<'_, str>, Error> {
     let prepared = prepare_name(text)?;
-    if prepared.is_ascii() && !prepared.contains("xn--") {
+    if text.is_ascii() && !prepared.contains("xn--") {
         return Ok(prepared);
     }
-    // The DNS ignores characters that are left here, and knows other dots.
-    let Ok(ascii) = idna::domain_to_ascii(&prepared) else { return Ok(prepared) };
+    // The crate jid checks this only before preparing, but nodes and stores read the prepared address again: "ß--b" would be taken,
+    // and its "ss--b" refused for ever. The DNS also ignores characters that are left here, and knows other dots.
+    let ascii = Uts46::new().to_ascii(prepared.as_bytes(), AsciiDenyList::URL, Hyphens::Check, DnsLength::Verify);
+    let ascii = ascii.map_err(|_| Error::NoDomain)?.into_owned();
     let (letters, valid) = idna::domain_to_unicode(&ascii);
     // Other letters than these would be another domain: 'ß' becomes "ss".
     let same = valid.is_ok() && prepare_name(&letters).is_ok_and(|again| again == letters);

@@ -1,0 +1,30 @@
+//! An address that was accepted is read again later: by the node that it is forwarded to, and from the store.
+
+use jid::Jid;
+
+fn is_stable(text: &str) -> bool {
+    Jid::new(text).ok().is_none_or(|jid| Jid::new(jid.as_str()).is_ok_and(|again| again == jid))
+}
+
+#[test]
+fn a_domain_that_would_be_refused_when_read_again_is_refused_at_once() {
+    // It is prepared to "ss--b", and only "xn--" may have hyphens there.
+    assert!(Jid::new("mallory@ß--b.evil.lit").is_err());
+    // Nothing is left of the letter.
+    assert!(Jid::new("mallory@\u{1806}").is_err() && Jid::new("mallory@evil.\u{1806}").is_err());
+    assert_eq!(Jid::new("alice@Straße.lit").map(|jid| jid.to_string()), Ok("alice@strasse.lit".to_owned()));
+}
+
+#[test]
+fn every_character_gives_an_address_that_is_read_again_the_same() {
+    let long = "x".repeat(55);
+    let mut unstable = Vec::new();
+    // The planes beyond have ideographs, private characters or none.
+    for c in ('\0'..='\u{1ffff}').chain('\u{2f800}'..='\u{2faff}').chain('\u{e0000}'..='\u{e01ff}') {
+        let parts =
+            [format!("{c}@a.lit"), format!("a{c}\u{301}@a.lit"), format!("a.lit/{c}"), format!("a.lit/a{c}\u{301}")];
+        let domains = [format!("{c}.lit"), format!("a{c}b.lit"), format!("{c}--b.lit"), format!("{long}{c}.lit")];
+        unstable.extend(parts.into_iter().chain(domains).filter(|text| !is_stable(text)));
+    }
+    assert!(unstable.is_empty(), "{}: {:?}", unstable.len(), &unstable[..unstable.len().min(40)]);
+}
