@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ROOM, SECRET, Site, TIMEOUT, groupchat};
+use crate::common::{ALICE, ROOM, SECRET, Site, TIMEOUT, groupchat};
 
 #[tokio::test]
 async fn a_burst_into_a_large_room_arrives_whole_and_at_once() {
@@ -39,5 +39,29 @@ async fn a_burst_into_a_large_room_arrives_whole_and_at_once() {
     let took = since.elapsed();
     println!("{} deliveries in {took:?}", USERS * MESSAGES);
     assert!(took < Duration::from_secs(5), "{took:?}:\n{}", node.log());
+    node.kill().await;
+}
+
+/// A server that was cut off says all that it has kept at once.
+#[tokio::test]
+async fn a_burst_of_short_messages_into_one_room_is_held_back_and_not_refused() {
+    const MESSAGES: usize = 20_000;
+    let acceptor = Acceptor::bind(SECRET).await.unwrap();
+    let site = Site::of(&acceptor);
+    let node = site.serve();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
+    link.inbox().take();
+    let burst = (0..MESSAGES).map(|n| groupchat(ALICE, ROOM, &n.to_string(), "x")).collect::<Vec<_>>().concat();
+    link.send(burst).await.unwrap();
+    let mut next = 0;
+    while next < MESSAGES {
+        let stanza = link.recv(TIMEOUT).await.unwrap().expect("the link stays");
+        if stanza.name() == "message" {
+            let said = (stanza.attr("type"), stanza.attr("id"));
+            assert_eq!(said, (Some("groupchat"), Some(&*next.to_string())), "{}", String::from(&stanza));
+            next += 1;
+        }
+    }
     node.kill().await;
 }

@@ -18,7 +18,8 @@ pub struct Settings {
     /// A request to a room that is not loaded is answered `remote-server-timeout` after so long.
     pub parked: Duration,
     /// Stanzas of one room that wait for a commit or for the room to be loaded; the next one is answered
-    /// `resource-constraint`. A presence that leaves is worth more than the bound: it may use as much again.
+    /// `resource-constraint`. A presence that leaves is worth more than the bound: it may use as much again. The default is more than
+    /// a node reads ahead, so that a burst is held back at its server first.
     pub room_queue: usize,
     /// Lazy rows are submitted at most so long after they came.
     pub lazy: Duration,
@@ -34,7 +35,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             parked: Duration::from_secs(12),
-            room_queue: 1000,
+            room_queue: 3000,
             lazy: Duration::from_secs(1),
             idle: Duration::from_mins(5),
             check_invariants: false,
