@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedReceiver;
 use warren_mesh::Input as MemberInput;
+use warren_mesh::grpc::proto::{self, frame::What};
 use warren_mesh::grpc::{Event, Events, Outbox, Peers};
 use warren_model::{Incarnation, View};
 use warren_node::{Frame, Input};
@@ -148,14 +149,22 @@ impl Cluster {
                 Some(Input::Disconnected(node))
             }
             Event::Refused(node) => Some(Input::Refused(node)),
-            Event::Frame(node, frame) => match wire::decode(frame) {
-                Ok(frame) => Some(Input::Frame(node, frame)),
-                Err(error) => {
-                    self.events.refuse(node, &error.to_string());
-                    None
-                }
-            },
+            Event::Frame(node, frame) => self.decode(node, frame).map(|frame| Input::Frame(node, frame)),
         }
+    }
+
+    fn decode(&mut self, node: Incarnation, frame: proto::Frame) -> Option<Frame> {
+        let stanza = if let Some(What::Stanza(stanza)) = &frame.what { Some(stanza.n) } else { None };
+        match (wire::decode(frame), stanza) {
+            (Ok(frame), _) => return Some(frame),
+            // Every new session would begin with it, and nothing behind it would ever arrive.
+            (Err(error), Some(n)) => {
+                tracing::error!(%node, %error, "a stanza from another node is dropped");
+                self.say(node, &Frame::Handled(vec![n], None));
+            }
+            (Err(error), None) => self.events.refuse(node, &error.to_string()),
+        }
+        None
     }
 
     /// Has a frame go to that node with the next [`Cluster::flush`].

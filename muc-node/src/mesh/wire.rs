@@ -82,7 +82,7 @@ pub fn encode(frame: &Frame) -> proto::Frame {
 /// The frame that was said.
 ///
 /// # Errors
-/// When it is none: then the session with whoever said it is to be ended. The text quotes nothing that may be secret.
+/// When it is none. The text quotes nothing that may be secret.
 pub fn decode(frame: proto::Frame) -> Result<Frame, Malformed> {
     Ok(match frame.what.ok_or_else(|| missing("what is said"))? {
         What::Hello(_) | What::Batch(_) => return Err(Malformed("that is the session's own business".to_owned())),

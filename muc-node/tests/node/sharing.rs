@@ -1,13 +1,18 @@
 //! Two nodes that share a PostgreSQL. Whatever ends one of them, nobody has to join again.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use minidom::Element;
 use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
+use warren_mesh::grpc::proto::{self, frame::What};
+use warren_mesh::grpc::{Event, PeerOptions, Peers};
+use warren_store::{Cluster, Incarnation, Join, Postgres, PostgresOptions};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
+use warren_tls::{ClientSide, ServerSide};
 
 use crate::common::{ALICE, BOB, Node, ROOM, SECRET, Site, TIMEOUT, groupchat, manifest, run};
 
@@ -313,4 +318,43 @@ async fn a_shared_store_wants_a_name() {
     let said = run(&named, site.dir.path()).await;
     assert_eq!(said.code, 1);
     assert!(said.err.contains("127.0.0.1:9") && !said.err.contains("carrot"), "{}", said.err);
+}
+
+/// Its source sends a stanza again, before all later ones, until it is handled. A node of another version may take addresses that
+/// this one does not.
+#[tokio::test]
+async fn a_forwarded_stanza_that_cannot_be_read_holds_up_no_others() {
+    let postgres = postgres().await;
+    let sharing = Sharing::on(&postgres).await;
+    let owner = sharing.serve_with_ttl("owner", "30s");
+    let _link = sharing.acceptor.accept(TIMEOUT).await.unwrap();
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (me, addr, url) = (Incarnation(1), listener.local_addr().unwrap(), sharing.url.clone());
+    let view = spawn_blocking(move || {
+        let mut cluster = Postgres::open(&url, PostgresOptions::default()).unwrap().cluster(PostgresOptions::default());
+        cluster.join(&Join { name: "source".into(), incarnation: me, address: addr.to_string().into() }).unwrap();
+        cluster.view().unwrap()
+    });
+    let view = view.await.unwrap();
+    let other = view.open().find(|node| node.incarnation != me).unwrap();
+    let sides = (ServerSide::plaintext(addr).unwrap(), ClientSide::plaintext(addr).unwrap());
+    let (peers, mut events) =
+        Peers::start(PeerOptions::new(me, ("source", "rooms.wonderland.lit"), listener, sides)).unwrap();
+    peers.set(BTreeMap::from([(other.incarnation, other.address.to_string())]));
+    let mut next = async || timeout(TIMEOUT * 2, events.recv()).await.expect("an event in time").unwrap();
+    assert_eq!(next().await, Event::Connected(other.incarnation));
+
+    let (from, to) = (Some("mallory@ss--b.evil.lit".to_owned()), Some(ROOM.to_owned()));
+    let stanza =
+        proto::Stanza { n: 7, kind: proto::stanza::Kind::Message.into(), from, to, ..proto::Stanza::default() };
+    peers.send(other.incarnation, [proto::Frame { what: Some(What::Stanza(stanza)) }].into_iter().collect());
+    loop {
+        match next().await {
+            Event::Frame(_, proto::Frame { what: Some(What::Handled(handled)) }) => break assert_eq!(handled.n, [7]),
+            Event::Frame(..) => {}
+            ended => panic!("{ended:?}\n{}", owner.log()),
+        }
+    }
+    assert!(owner.said("a stanza from another node is dropped").await.contains("ss--b.evil.lit"));
+    owner.kill().await;
 }

@@ -147,7 +147,7 @@ async fn who_does_not_take_what_he_is_told_loses_the_session() {
     assert_eq!(a.peers.queued_bytes(HIGH), 0);
 }
 
-/// A later stanza of the same room would be handled first, and the missing one then taken for a repeat.
+/// A session loses only its end: frames may build on those before them.
 #[tokio::test]
 async fn nothing_follows_a_frame_that_was_refused() {
     let (mut a, mut b) = (start(LOW), start(HIGH));
