@@ -20,6 +20,8 @@ const STREAMS: usize = 10_000;
 const CONNECTING: usize = 1000;
 /// A stream that ends sooner counts as a failure: whoever takes streams only to end them is asked less and less often.
 const LASTING: Duration = Duration::from_secs(5);
+/// The same for one that breaks without a word. A process has died then, and the domain's other servers must not feel that.
+const LASTING_UNTIL_LOST: Duration = Duration::from_secs(1);
 /// A healthy server has opened a stream within this time.
 const HEALTHY: Duration = Duration::from_secs(1);
 /// So long it is remembered that a domain could not be reached.
@@ -121,14 +123,16 @@ impl Outgoing {
 
     /// A stream that was online has ended.
     pub fn ended(&mut self, domain: &str, reason: &CloseReason, now: Duration) {
+        let lasting = if matches!(reason, CloseReason::Lost) { LASTING_UNTIL_LOST } else { LASTING };
         match self.streams.get(domain).map(|stream| &stream.state) {
-            Some(State::Online { since, most, .. }) if now < *since + LASTING => {
+            Some(State::Online { since, most, .. }) if now < *since + lasting => {
                 if *most > SMALLEST_LIMIT
                     && matches!(reason, CloseReason::Error { condition: StreamCondition::PolicyViolation, .. })
                 {
                     self.send_less(domain, now);
                 }
-                self.failed(domain, now);
+                let retry_ms = self.failed(domain, now).map(|wait| wait.as_millis());
+                tracing::info!(domain, retry_ms, %reason, "a stream to another server has ended soon after it began");
             }
             _ => drop(self.streams.remove(domain)),
         }
@@ -322,6 +326,17 @@ mod tests {
         }
         assert_eq!(outgoing.largest.len(), LIMITED);
         assert_eq!(outgoing.largest("a.lit", LIMITED_FOR + secs(1)), Limits::LARGEST);
+    }
+
+    #[test]
+    fn a_domain_whose_servers_die_one_after_the_other_is_asked_again_at_once() {
+        let mut outgoing = outgoing();
+        for now in [0, 2, 4, 6] {
+            assert!(outgoing.connect("a.lit", CONNECTING, secs(now)).is_some());
+            outgoing.online("a.lit", secs(now));
+            outgoing.ended("a.lit", &CloseReason::Lost, secs(now + 2));
+            assert_eq!(outgoing.next_deadline(), None);
+        }
     }
 
     #[test]

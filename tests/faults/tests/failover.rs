@@ -109,7 +109,7 @@ impl Nodes {
     }
 
     fn report(&mut self) -> String {
-        self.all().iter().map(|node| node.report()).collect::<Vec<_>>().join("\n")
+        self.sites.nodes.iter().chain(&self.others).map(Node::report).collect::<Vec<_>>().join("\n")
     }
 
     async fn stop(mut self) -> Result<()> {
