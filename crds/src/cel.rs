@@ -174,17 +174,13 @@ fn names_fit_into_labels() {
         let mut peer = peer(json!({"domain": "talk.denmark.lit", "vouch": {"any": true}}));
         peer.metadata = meta();
         assert_eq!(peer.validate_cel().is_ok(), ok);
-    }
-    for (ok, name) in [
-        (true, "c".to_owned()),
-        (true, "n".repeat(55)),
-        (false, "n".repeat(56)),
-        (false, "a.b".to_owned()),
-        (false, "1st".to_owned()),
-        (false, "a-".to_owned()),
-    ] {
         let mut service = service(wonderland());
-        service.metadata.name = Some(name.clone());
-        assert_eq!(service.validate_cel().is_ok(), ok, "{name}");
+        service.metadata = meta();
+        assert_eq!(service.validate_cel().is_ok(), ok);
+    }
+    for name in ["chat.rooms", "1st"] {
+        let mut service = service(wonderland());
+        service.metadata.name = Some(name.to_owned());
+        assert!(service.validate_cel().is_ok(), "{name}");
     }
 }

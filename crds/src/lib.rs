@@ -15,6 +15,7 @@ pub mod build;
 #[cfg(test)]
 #[allow(clippy::needless_pass_by_value, reason = "json! stands at the call")]
 mod cel;
+mod deprecated;
 pub mod manifests;
 pub mod peer;
 pub mod problem;
@@ -25,6 +26,7 @@ pub mod service;
 pub mod status;
 mod suggest;
 pub mod types;
+mod units;
 pub mod validate;
 pub mod workload;
 

@@ -8,6 +8,9 @@ mod document;
 mod node;
 mod schema;
 mod split;
+#[cfg(test)]
+mod tests;
+mod text;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,7 +27,7 @@ use node::{Node, Place};
 pub enum Severity {
     /// Nothing is applied.
     Error,
-    /// Something is not read.
+    /// The manifests are applied, but a part of them is deprecated, ineffective or not read.
     Warning,
 }
 
@@ -137,7 +140,7 @@ pub fn read(path: &Path) -> Manifests {
     manifests
 }
 
-/// The files that kubectl would read, sorted.
+/// The manifest files of a directory, sorted. Dot files are skipped: editors and macOS put them next to real files.
 fn list(path: &Path) -> std::io::Result<Vec<PathBuf>> {
     if !std::fs::metadata(path)?.is_dir() {
         return Ok(vec![path.to_owned()]);
@@ -147,7 +150,8 @@ fn list(path: &Path) -> std::io::Result<Vec<PathBuf>> {
         let file = entry?.path();
         let known = file.extension().is_some_and(|e| e == "yaml" || e == "yml" || e == "json");
         // Mounted ConfigMaps and Secrets are links to files; a link to nowhere is reported when it is read.
-        if known && !file.is_dir() {
+        let hidden = file.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
+        if known && !hidden && !file.is_dir() {
             files.push(file);
         }
     }
@@ -182,25 +186,25 @@ pub fn parse(files: &[(PathBuf, Vec<u8>)]) -> Manifests {
     let mut manifests = Manifests::default();
     let mut sources: BTreeMap<Resource, Source<'_>> = BTreeMap::new();
     let mut faulty = BTreeSet::new();
-    let schemas = document::Schemas::new();
     for (file, bytes) in files {
-        let text = match std::str::from_utf8(bytes) {
+        let text = match text::decode(bytes) {
             Ok(text) => text,
-            Err(e) => {
-                let line = bytes[..e.valid_up_to()].split(|b| *b == b'\n').count();
-                let mut wrong = unreadable_file(file, "is not UTF-8 text".to_owned(), "save it as UTF-8");
-                wrong.line = Some(line);
+            Err(error) => {
+                let mut wrong = unreadable_file(file, error.message.to_owned(), error.remedy);
+                wrong.line = Some(error.line);
                 manifests.diagnostics.push(wrong);
                 continue;
             }
         };
-        for (at, piece) in split::documents(text).into_iter().enumerate() {
+        let lines: Vec<_> = text.lines().collect();
+        for (at, piece) in split::documents(&text).into_iter().enumerate() {
             let number = at + 1;
             let mut tree = match Node::parse(&piece.text) {
                 Ok(Some(tree)) => tree,
                 Ok(None) => continue,
-                Err(e) => {
-                    let mut wrong = unreadable_file(file, e.message, "correct the YAML there or just above");
+                Err(mut e) => {
+                    let remedy = text::explain(&mut e, &piece.text);
+                    let mut wrong = unreadable_file(file, e.message, remedy);
                     wrong.document = Some(number);
                     wrong.line = e.place.map(|p| p.line + piece.before);
                     wrong.column = e.place.map(|p| p.column);
@@ -216,7 +220,8 @@ pub fn parse(files: &[(PathBuf, Vec<u8>)]) -> Manifests {
                 // A second object of one name is looked at, and does not count.
                 let mut aside = Declared::default();
                 let into = if first.is_some() { &mut aside } else { &mut manifests.declared };
-                let mut faults = document::read(&node, &schemas, into);
+                let mut faults = document::read(&node, into);
+                faults.extend(text::truncated_values(&node, &lines));
                 match (first, named) {
                     (Some(first), _) => faults.push(twice(&node, first)),
                     (None, Some(named)) => {
@@ -276,6 +281,10 @@ fn finish(manifests: &mut Manifests, sources: &BTreeMap<Resource, Source<'_>>, f
         if !problem.because.as_ref().is_some_and(named) {
             diagnostics.push(located(problem, sources.get(&problem.resource)));
         }
+    }
+    for warning in &validated.warnings {
+        diagnostics
+            .push(Diagnostic { severity: Severity::Warning, ..located(warning, sources.get(&warning.resource)) });
     }
     for service in &manifests.declared.services {
         for field in for_kubernetes(&service.spec) {

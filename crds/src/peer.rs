@@ -4,9 +4,13 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::service::Mechanism;
+use crate::deprecated::LabelsSpec;
+pub use crate::deprecated::PeerDirection;
+use crate::room::JidExposureSpec;
+use crate::service::{Mechanism, RoomNamespaces};
 use crate::status::FederationPeerStatus;
 use crate::types::{DOMAIN, DurationText, LOCALPART, SecretKeyRef};
+use crate::units;
 
 /// Which remote room service is a peer, whose users it may speak for, and which of our rooms it may join.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, CustomResource, KubeSchema)]
@@ -20,7 +24,7 @@ use crate::types::{DOMAIN, DurationText, LOCALPART, SecretKeyRef};
     namespaced,
     derive = "PartialEq",
     doc = "FederationPeer allow-lists one remote room service for the MucServices of its namespace. Without one, \
-           no remote room may join ours and none of ours joins a remote one. Unstable until the first release.",
+           no remote room may join ours and none of ours joins a remote one.",
     status = "FederationPeerStatus",
     validation = Rule::new("self.metadata.name.size() <= 63")
         .message("metadata.name may have 63 characters at most: it is used in labels"),
@@ -56,6 +60,7 @@ pub struct FederationPeerSpec {
     /// NAME of the peer DOMAIN. With the first one who joins it, a room is made here that joins it there; it goes when
     /// nobody has been in it for a day. Users of homeDomains, if they may make rooms (roomCreation). The peer must admit our rooms. Exactly
     /// one of localparts and all. Default: none.
+    #[schemars(transform = without_deprecated_fields)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub their_rooms: Option<PeerRoomsSpec>,
 
@@ -111,6 +116,15 @@ pub struct FederationPeerSpec {
     /// and peerings get it by a resync when the peer sends less.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<PeerLimits>,
+
+    /// Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
+    /// refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub direction: Option<PeerDirection>,
+
+    /// Deprecated and refused: use federation.jidExposure of each FederatedRoom.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub jid_exposure: Option<JidExposureSpec>,
 }
 
 /// Normal: as between servers on the internet. Slow: a few kilobits a second.
@@ -183,8 +197,8 @@ pub struct PeerLimits {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stanzas_per_second: Option<i32>,
     /// Bytes in the stanzas a second; the same. 1000 to 1000000000.
-    #[schemars(range(min = 1000, max = 1_000_000_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1000, max = 1_000_000_000), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<i32>,
     /// Rooms that its rooms may join, of those that one node has. 1 to 1000000.
     #[schemars(range(min = 1, max = 1_000_000))]
@@ -222,6 +236,22 @@ pub struct PeerRoomsSpec {
     /// true: all rooms; of our own all that are declared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub all: Option<bool>,
+    /// Deprecated and refused: use localparts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub selector: Option<LabelsSpec>,
+    /// Deprecated and refused: use localparts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub namespaces: Option<RoomNamespaces>,
+    /// Deprecated: use theirRooms on the joining site. false has no effect, and true is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_demand: Option<bool>,
+}
+
+/// `theirRooms` shares its type with `rooms`, but never had the deprecated fields.
+fn without_deprecated_fields(schema: &mut schemars::Schema) {
+    if let Some(properties) = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut) {
+        properties.retain(|name, _| matches!(name.as_str(), "localparts" | "all"));
+    }
 }
 
 /// Auto: found out by what it sends. Warren: Warren's own extension. Openfire: Openfire 4.6 or later. Xep: XEP-0289 as it
@@ -235,7 +265,7 @@ pub enum FlavourSpec {
     Xep,
 }
 
-/// Waiting times of a peering: a whole number and a unit, such as 500ms, 35s, 10m, 1h.
+/// Timeouts of a peering, as durations such as 500ms, 35s or 1m30s.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PeerTimersSpec {

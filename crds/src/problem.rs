@@ -26,6 +26,8 @@ pub enum Reason {
     JidExposureUndecided,
     /// The Secret that is referred to, or its key, does not exist.
     SecretNotFound,
+    /// A deprecated field has a value that no release has implemented.
+    NotSupportedYet,
     /// A value is not one that the field takes; the message says what is.
     InvalidObject,
     /// Manifests only: no such field.
@@ -36,13 +38,17 @@ pub enum Reason {
     DuplicateObject,
     /// Manifests only: the file cannot be read, or is not YAML or JSON.
     UnreadableManifest,
-    /// Manifests only, a warning: an object of an API that is not read without Kubernetes.
+    /// Manifests only, a warning: a part of the input is not read, such as an object of another API.
     NotRead,
+    /// A warning: a field or value is deprecated. The remedy names its replacement.
+    Deprecated,
+    /// A warning: an entry is well-formed but cannot match the user, room or host that it appears to name.
+    NeverMatches,
 }
 
 impl Reason {
     /// All of them.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::ServiceNotFound,
         Self::NamespaceNotAllowed,
         Self::JidConflict,
@@ -52,12 +58,15 @@ impl Reason {
         Self::AuthNotEnforceable,
         Self::JidExposureUndecided,
         Self::SecretNotFound,
+        Self::NotSupportedYet,
         Self::InvalidObject,
         Self::UnknownField,
         Self::UnknownKind,
         Self::DuplicateObject,
         Self::UnreadableManifest,
         Self::NotRead,
+        Self::Deprecated,
+        Self::NeverMatches,
     ];
 
     /// As it is written in conditions and in reports.
@@ -72,12 +81,15 @@ impl Reason {
             Self::AuthNotEnforceable => "AuthNotEnforceable",
             Self::JidExposureUndecided => "JidExposureUndecided",
             Self::SecretNotFound => "SecretNotFound",
+            Self::NotSupportedYet => "NotSupportedYet",
             Self::InvalidObject => "InvalidObject",
             Self::UnknownField => "UnknownField",
             Self::UnknownKind => "UnknownKind",
             Self::DuplicateObject => "DuplicateObject",
             Self::UnreadableManifest => "UnreadableManifest",
             Self::NotRead => "NotRead",
+            Self::Deprecated => "Deprecated",
+            Self::NeverMatches => "NeverMatches",
         }
     }
 }
@@ -145,15 +157,28 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Problems of one object while it is looked at.
+/// Collects the errors and warnings of one object.
 pub(crate) struct Finding {
     pub(crate) resource: Resource,
     pub(crate) problems: Vec<Problem>,
+    pub(crate) warnings: Vec<Problem>,
 }
 
 impl Finding {
     pub(crate) fn of(resource: Resource) -> Self {
-        Self { resource, problems: Vec::new() }
+        Self { resource, problems: Vec::new(), warnings: Vec::new() }
+    }
+
+    /// Reports something that does not prevent the object from being accepted.
+    pub(crate) fn warn(
+        &mut self,
+        field: impl Into<String>,
+        reason: Reason,
+        message: impl Into<String>,
+        remedy: impl Into<String>,
+    ) {
+        let (field, message, remedy) = (field.into(), message.into(), remedy.into());
+        self.warnings.push(Problem { resource: self.resource.clone(), field, reason, message, remedy, because: None });
     }
 
     pub(crate) fn refuse(
@@ -195,12 +220,15 @@ mod tests {
                 "AuthNotEnforceable",
                 "JidExposureUndecided",
                 "SecretNotFound",
+                "NotSupportedYet",
                 "InvalidObject",
                 "UnknownField",
                 "UnknownKind",
                 "DuplicateObject",
                 "UnreadableManifest",
                 "NotRead",
+                "Deprecated",
+                "NeverMatches",
             ]
         );
         // The name in code is the name on the outside.

@@ -49,6 +49,10 @@ fn kind(schema: &JSONSchemaProps) -> String {
     if let Some(values) = &schema.enum_ {
         return values.iter().filter_map(|value| value.0.as_str()).collect::<Vec<_>>().join(", ");
     }
+    if schema.x_kubernetes_int_or_string == Some(true) {
+        let is_duration = schema.pattern.as_deref() == Some(crate::units::DURATION);
+        return if is_duration { "duration" } else { "quantity" }.to_owned();
+    }
     match &schema.items {
         Some(JSONSchemaPropsOrArray::Schema(item)) => format!("list of {}", kind(item)),
         _ => schema.type_.clone().unwrap_or_default(),

@@ -4,6 +4,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use crate::deprecated::{CollisionSpec, LinkProfile, SyncSpec};
 use crate::peer::{RemoteKick, RemoteModeration};
 use crate::service::ArchiveSpec;
 use crate::status::FederatedRoomStatus;
@@ -21,8 +22,7 @@ use crate::types::{DurationText, LOCALPART, OBJECT_NAME, SecretKeyRef};
     namespaced,
     derive = "PartialEq",
     selectable = ".spec.serviceRef.name",
-    doc = "FederatedRoom is one chat room of a MucService and its federation with rooms of other sites. Unstable \
-           until the first release.",
+    doc = "FederatedRoom is one chat room of a MucService and its federation with rooms of other sites.",
     validation = Rule::new("self.metadata.name.size() <= 63")
         .message("metadata.name may have 63 characters at most: it is used in labels"),
     status = "FederatedRoomStatus",
@@ -32,6 +32,7 @@ use crate::types::{DurationText, LOCALPART, OBJECT_NAME, SecretKeyRef};
     printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
     printcolumn(name = "Service", type_ = "string", json_path = ".spec.serviceRef.name", priority = "1"),
     printcolumn(name = "Mode", type_ = "string", json_path = ".spec.federation.uplink.mode", priority = "1"),
+    printcolumn(name = "Occupants", type_ = "integer", json_path = ".status.occupants.total", priority = "1"),
     printcolumn(
         name = "Message", type_ = "string", priority = "1",
         json_path = r#".status.conditions[?(@.type=="Ready")].message"#
@@ -145,11 +146,12 @@ pub enum AnonymitySpec {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HistorySpec {
-    /// Messages at most; 0 switches history off. 0 to 500. Default 50.
-    #[schemars(range(min = 0, max = 500))]
+    /// The maximum number of messages; 0 disables history. 0 to 500. Values from 501 to 1000 are deprecated and mean
+    /// 500. Default 50.
+    #[schemars(range(min = 0, max = 1000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_messages: Option<i32>,
-    /// Older messages are not shown: a whole number and a unit, such as 12h or 30d; 1s to 3650d. Default: no bound.
+    /// Messages older than this duration are not shown, such as 1h30m or 30d. 1s to 3650d. Default: no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_age: Option<DurationText>,
 }
@@ -180,7 +182,8 @@ pub enum AffiliationPolicy {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AffiliationEntry {
-    /// The user's bare JID, user@domain; for Member and Outcast also a domain alone: all its users.
+    /// The user's bare JID, user@domain. For Member and Outcast, a domain alone matches all its users; for Outcast, so
+    /// does *@domain. There are no other wildcards.
     #[schemars(length(min = 1, max = 1024))]
     pub jid: String,
     /// Owner: may do everything. Admin: may ban and grant membership. Member: may enter a members-only room.
@@ -206,7 +209,7 @@ pub enum AffiliationSpec {
 #[serde(rename_all = "camelCase")]
 pub struct FederationSpec {
     /// What peers are told of real JIDs; no default for a semi-anonymous room. Real: the JIDs themselves, as
-    /// XEP-0289 has it: the peers' administrators and moderators see them.
+    /// XEP-0289 has it: the peers' administrators and moderators see them. Alias is deprecated and refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub jid_exposure: Option<JidExposureSpec>,
     /// The remote room that this one joins, and what to join instead. Default: it joins none and is only joined.
@@ -228,12 +231,16 @@ pub struct FederationSpec {
     /// name a whole domain (default). TrustPeer: their own site, except that a ban here holds.
     #[serde(default)]
     pub remote_members: RemoteMembersSpec,
+    /// Deprecated: a conflicting nickname always gets an alias. Alias has no effect, and Strict is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub collision: Option<CollisionSpec>,
 }
 
 /// Real: peers are told the JIDs themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum JidExposureSpec {
     Real,
+    Alias,
 }
 
 /// Listed: the affiliations of this room decide. TrustPeer: the users' own site decides.
@@ -271,6 +278,12 @@ pub struct UplinkSpec {
     /// only for a moment. Default 30s; 1s to 24h. Beyond peeringGrace of the FederationPeer people seem to leave meanwhile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failover_after: Option<DurationText>,
+    /// Deprecated: use join. WhenOccupied has no effect, and Mirrored is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sync: Option<SyncSpec>,
+    /// Deprecated: use profile of the FederationPeer. Normal has no effect, and the other values are refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub profile: Option<LinkProfile>,
 }
 
 /// WhenOccupied: as long as somebody is in this room. Always: also without anybody.

@@ -6,8 +6,11 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::deprecated::LabelsSpec;
+pub use crate::deprecated::{ServiceDeletion, StatusDetail};
 use crate::status::MucServiceStatus;
 use crate::types::{DOMAIN, DurationText, OBJECT_NAME, SecretKeyRef};
+use crate::units;
 use crate::workload::{NetworkingSpec, PodTemplate, ResourcesSpec, StoreSpec, TlsSpec};
 
 /// What the service is called, whose users are ours, and how it attaches to the users' server.
@@ -22,16 +25,15 @@ use crate::workload::{NetworkingSpec, PodTemplate, ResourcesSpec, StoreSpec, Tls
     namespaced,
     derive = "PartialEq",
     doc = "MucService is one chat room service: its domain, its users' domains and its link to their XMPP server. \
-           The FederationPeers of its namespace are its peers. Unstable until the first release.",
+           The FederationPeers of its namespace are its peers.",
     status = "MucServiceStatus",
     scale(
         spec_replicas_path = ".spec.replicas",
         status_replicas_path = ".status.replicas",
         label_selector_path = ".status.selector"
     ),
-    validation = Rule::new("self.metadata.name.matches('^[a-z]([-a-z0-9]{0,53}[a-z0-9])?$')").message(
-        "metadata.name may have 55 characters at most, begins with a letter and has no dots: a Service NAME-control is made"
-    ),
+    validation = Rule::new("self.metadata.name.size() <= 63")
+        .message("metadata.name may have 63 characters at most: it is used in labels"),
     printcolumn(name = "Domain", type_ = "string", json_path = ".spec.domain"),
     printcolumn(name = "Ready", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].status"#),
     printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
@@ -98,7 +100,7 @@ pub struct MucServiceSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contacts: Option<ContactsSpec>,
 
-    /// What users and other servers may do at most.
+    /// Size and rate limits for users and other servers. Sizes in bytes may be quantities, such as 256Ki.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<ServiceLimitsSpec>,
 
@@ -138,6 +140,15 @@ pub struct MucServiceSpec {
     /// How other servers reach a service with transport.s2s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub networking: Option<NetworkingSpec>,
+
+    /// Deprecated: use the metrics of the nodes. Transitions has no effect, and Sampled is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status_detail: Option<StatusDetail>,
+
+    /// Deprecated: use spec.deletionPolicy of each FederatedRoom. Deleting a MucService always leaves its
+    /// FederatedRooms in place, as Orphan did. Cascade is refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deletion_policy: Option<ServiceDeletion>,
 }
 
 /// Who may make rooms that no FederatedRoom declares.
@@ -155,8 +166,8 @@ pub enum RoomCreation {
 pub struct ServiceLimitsSpec {
     /// Bytes of one stanza. 10000 to 458752 (Prosody takes 524288 from a component, and rooms
     /// add to what they pass on). Default 262144.
-    #[schemars(range(min = 10_000, max = 458_752))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 10_000, max = 458_752), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
     pub max_stanza_bytes: Option<i32>,
     /// Levels of elements in one stanza. 16 to 240. Default 64.
     #[schemars(range(min = 16, max = 240))]
@@ -168,8 +179,8 @@ pub struct ServiceLimitsSpec {
     pub max_occupants: Option<i32>,
     /// Bytes of the messages that a room keeps in memory for newcomers, and that one newcomer is sent. 0 to 16777216.
     /// Default 262144.
-    #[schemars(range(min = 0, max = 16_777_216))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 16_777_216), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
     pub max_history_bytes: Option<i32>,
     /// Clients of one user that are in one room at the same time. 1 to 1000. Default 20.
     #[schemars(range(min = 1, max = 1000))]
@@ -181,8 +192,8 @@ pub struct ServiceLimitsSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stanzas_per_second: Option<i32>,
     /// Bytes in the stanzas of one user a second. 1 to 1000000000. Default 131072.
-    #[schemars(range(min = 1, max = 1_000_000_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000_000_000), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<i32>,
     /// Messages of one user a second, chat states and markers included. 1 to 1000000. Default 20.
     #[schemars(range(min = 1, max = 1_000_000))]
@@ -194,8 +205,8 @@ pub struct ServiceLimitsSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub presences_per_minute: Option<i32>,
     /// Bytes of the stanzas of one user a second, times all who are sent them by a room. 65536 to 2000000000. Default 2097152.
-    #[schemars(range(min = 65_536, max = 2_000_000_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 65_536, max = 2_000_000_000), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
     pub sent_bytes_per_second: Option<i32>,
     /// Changes of nick by one user in one room a minute. 1 to 1000000. Default 10.
     #[schemars(range(min = 1, max = 1_000_000))]
@@ -230,7 +241,14 @@ pub struct ServiceLimitsSpec {
     #[schemars(range(min = 0, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rooms_of_users: Option<i32>,
+    /// Deprecated and refused: use roomsOfUsers.
+    #[schemars(range(min = 1, max = 10_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_rooms: Option<i32>,
 }
+
+/// The former name of [`ServiceLimitsSpec`].
+pub type ServiceLimits = ServiceLimitsSpec;
 
 /// Addresses by what they are for.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -270,7 +288,7 @@ pub struct ArchiveSpec {
     /// Whether whoever may enter a room may read what was said there (XEP-0313). Default true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
-    /// Older messages are deleted: a whole number and a unit, such as 30d; 1h to 3650d, or 0s for no bound. Default 0s.
+    /// Messages older than this duration are deleted, such as 30d or 1h30m. 1h to 3650d, or 0 for no limit. Default 0.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_age: Option<DurationText>,
     /// The newest messages of each room that are kept; older ones are deleted. 1 to 100000000, or 0 for no bound.
@@ -278,10 +296,10 @@ pub struct ArchiveSpec {
     #[schemars(range(min = 0, max = 100_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_messages: Option<i32>,
-    /// Bytes that each room may take in the store, roughly; beyond them the oldest messages are deleted. 100000 to
-    /// 2000000000, or 0 for no bound. Default 33554432 (32 MiB).
-    #[schemars(range(min = 0, max = 2_000_000_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The approximate size of each room in the store beyond which the oldest messages are deleted, in bytes or as a
+    /// quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 33554432 (32Mi).
+    #[schemars(range(min = 0, max = 2_000_000_000), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
     pub max_bytes: Option<i32>,
 }
 
@@ -365,9 +383,12 @@ pub struct AllowedRooms {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RoomNamespaces {
-    /// Same: the service's own namespace (default). All: every namespace.
+    /// Same: the service's own namespace (default). All: every namespace. Selector is deprecated and refused.
     #[serde(default)]
     pub from: NamespacesFrom,
+    /// Deprecated and refused: use from: Same or All.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub selector: Option<LabelsSpec>,
 }
 
 /// Same: the service's own namespace. All: every namespace.
@@ -376,9 +397,10 @@ pub enum NamespacesFrom {
     #[default]
     Same,
     All,
+    Selector,
 }
 
-/// Waiting times towards servers: a whole number and a unit, such as 500ms, 35s, 10m, 1h.
+/// Timeouts for other servers, as durations such as 500ms, 35s or 1m30s.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ServiceTimersSpec {

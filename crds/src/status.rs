@@ -7,6 +7,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use warren_model::PeeringStatus;
 
+pub use crate::deprecated::{CertificateStatus, LinkStatus, Occupants, PeerError, PeerState, ShardCounts};
+
 /// What the operator says of a MucService.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -38,6 +40,16 @@ pub struct MucServiceStatus {
     /// How many rooms there are.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rooms: Option<RoomCounts>,
+    /// Deprecated and never set: use the metric warren_shards_owned.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub shards: Option<ShardCounts>,
+    /// Deprecated and never set: use status.peers of each FederatedRoom.
+    #[schemars(range(min = 0, max = 100_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peers_connected: Option<i32>,
+    /// Deprecated and never set: use the condition Available.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub store_reachable: Option<bool>,
     /// Accepted, Programmed, Available, Degraded, Ready, and Paused while it is.
     #[serde(default)]
     #[schemars(length(max = 16))]
@@ -68,6 +80,25 @@ pub struct FederationPeerStatus {
     #[schemars(range(min = 0))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// Deprecated and never set: use status.peers[].state of each FederatedRoom.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<PeerState>,
+    /// Deprecated and never set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link: Option<LinkStatus>,
+    /// Deprecated and never set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certificate: Option<CertificateStatus>,
+    /// Deprecated and never set: use status.peers of each FederatedRoom.
+    #[schemars(range(min = 0, max = 100_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rooms: Option<i32>,
+    /// Deprecated and never set: use status.peers[].since of each FederatedRoom.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_connected: Option<Time>,
+    /// Deprecated and never set: use the condition Federated of each FederatedRoom.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<PeerError>,
     /// Accepted, Programmed, Ready, and Paused while it is.
     #[serde(default)]
     #[schemars(length(max = 16))]
@@ -91,6 +122,9 @@ pub struct FederatedRoomStatus {
     #[schemars(length(max = 64))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub config_version: Option<String>,
+    /// Deprecated and never set: use the metric warren_occupants.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub occupants: Option<Occupants>,
     /// Peers that are joined, of all that are listed: 2/3.
     #[schemars(length(max = 16))]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,11 +150,27 @@ pub struct RoomPeer {
     pub peer: String,
     /// Uplink: we join it. Downlink: it joins us.
     pub direction: LinkDirection,
-    /// What becomes of it.
+    /// Idle: the room has no local occupants. Connecting: the join is unanswered. Joined. Degraded: joined, but
+    /// suspected to be lost or resynchronising. Unreachable: lost. Rejected: the peer refused the join.
+    #[schemars(with = "PeerState")]
     pub state: PeeringStatus,
     /// Last change of the state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
+    /// Deprecated and never set: use since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_sync: Option<Time>,
+    /// Deprecated and never set.
+    #[schemars(range(min = 0, max = 100_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rtt_millis: Option<i32>,
+    /// Deprecated and never set.
+    #[schemars(range(min = 0, max = 100_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remote_occupants: Option<i32>,
+    /// Deprecated and never set: use the condition Federated.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<PeerError>,
 }
 
 /// Uplink: we join it. Downlink: it joins us.

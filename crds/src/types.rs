@@ -7,33 +7,25 @@ use kube::KubeSchema;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
+pub use crate::deprecated::LabelsSpec;
+use crate::units;
+
 /// Host names and XMPP domains: lower-case, A-label form.
 pub(crate) const DOMAIN: &str = r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
 /// What RFC 7622 forbids in a localpart, as far as a pattern can say it.
 pub(crate) const LOCALPART: &str = r#"^[^\x00-\x20"&'/:<>@\x7F]+$"#;
 /// Names of Kubernetes objects.
 pub(crate) const OBJECT_NAME: &str = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$";
-const DURATION: &str = "^[0-9]+(ms|s|m|h|d)$";
 
-/// A length of time as people write it: a whole number and one of `ms`, `s`, `m`, `h`, `d`.
+/// A duration in the notation of Kubernetes, such as `500ms`, `1h30m` or `0`, with the additional unit `d`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct DurationText(pub String);
+pub struct DurationText(#[serde(deserialize_with = "units::text")] pub String);
 
 impl DurationText {
-    /// The length of time; `None` when the text is not one, or does not fit 64 bits of milliseconds.
+    /// The duration, rounded up to milliseconds. `None` if the text is malformed or exceeds 64 bits of milliseconds.
     pub fn parse(&self) -> Option<Duration> {
-        let digits = self.0.bytes().take_while(u8::is_ascii_digit).count();
-        let (number, unit) = self.0.split_at(digits);
-        let millis = match unit {
-            "ms" => 1,
-            "s" => 1_000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => return None,
-        };
-        number.parse::<u64>().ok()?.checked_mul(millis).map(Duration::from_millis)
+        units::parse_duration(&self.0)
     }
 }
 
@@ -56,7 +48,10 @@ impl JsonSchema for DurationText {
         "DurationText".into()
     }
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({"type": "string", "maxLength": 20, "pattern": DURATION})
+        // Zero is the only duration without a unit.
+        let mut schema = json_schema!({"minimum": 0, "maximum": 0});
+        units::int_or_string(&mut schema, units::DURATION);
+        schema
     }
 }
 
@@ -82,21 +77,6 @@ pub struct SecretKeyRef {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_are_a_number_and_a_unit() {
-        let parse = |s: &str| DurationText(s.to_owned()).parse();
-        assert_eq!(parse("1500ms"), Some(Duration::from_millis(1500)));
-        assert_eq!(parse("35s"), Some(Duration::from_secs(35)));
-        assert_eq!(parse("10m"), Some(Duration::from_mins(10)));
-        assert_eq!(parse("2h"), Some(Duration::from_hours(2)));
-        assert_eq!(parse("30d"), Some(Duration::from_hours(720)));
-        for bad in
-            ["", "s", "35", "35 s", "-1s", "1.5s", "1w", "1h30m", "99999999999999999999s", "9999999999999999999d"]
-        {
-            assert_eq!(parse(bad), None, "{bad}");
-        }
-    }
 
     #[test]
     fn durations_are_written_without_fractions() {

@@ -4,12 +4,14 @@
 //! what `build` makes of it cannot fail.
 
 mod common;
+mod deprecated;
 mod peer;
 mod room;
 mod service;
 #[cfg(test)]
 #[allow(clippy::needless_pass_by_value, reason = "json! stands at the call")]
 mod tests;
+mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -50,6 +52,8 @@ pub struct Validated<'a> {
     pub rooms: Vec<Accepted<'a, AcceptedRoom>>,
     /// Everything that is wrong: services, then peers, then rooms.
     pub problems: Vec<Problem>,
+    /// Deprecated fields and ineffective entries, in the same order. They do not prevent an object from being accepted.
+    pub warnings: Vec<Problem>,
 }
 
 /// An object without a problem.
@@ -84,6 +88,7 @@ struct Index<'a, T> {
 struct World<'a> {
     services: Index<'a, MucService>,
     peers: Index<'a, FederationPeer>,
+    rooms: &'a [FederatedRoom],
     secrets: &'a Secrets,
     /// Whoever declares one of these objects may read all of them, as with manifests: then messages name what is in
     /// other namespaces.
@@ -138,15 +143,17 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
     let mut world = World {
         services: Index::new(&declared.services, |o| &o.metadata),
         peers: Index::new(&declared.peers, |o| &o.metadata),
+        rooms: &declared.rooms,
         secrets: &declared.secrets,
         open,
     };
-    let mut problems = Vec::new();
+    let (mut problems, mut warnings) = (Vec::new(), Vec::new());
 
     let mut services = Vec::new();
     for object in &declared.services {
         let mut finding = Finding::of(resource("MucService", &object.metadata));
         let body = service::check(object, &world, &mut finding);
+        warnings.append(&mut finding.warnings);
         keep_if_valid(&mut services, &mut problems, finding, &object.metadata, body);
     }
     let domains: Vec<_> =
@@ -172,6 +179,7 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
     for object in &declared.peers {
         let mut finding = Finding::of(resource("FederationPeer", &object.metadata));
         let body = peer::check(object, &world, &mut finding);
+        warnings.append(&mut finding.warnings);
         keep_if_valid(&mut peers, &mut problems, finding, &object.metadata, body);
     }
     // Services of other namespaces may have the same peer, each on its own terms.
@@ -196,6 +204,7 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
             addresses.push((&object.metadata, "FederatedRoom", jid.to_string()));
         }
         let body = room::check(object, &world, &mut finding);
+        warnings.append(&mut finding.warnings);
         keep_if_valid(&mut rooms, &mut problems, finding, &object.metadata, body);
     }
     let taken = Taken { field: "spec.localpart", what: "address", reason: Reason::JidConflict };
@@ -204,7 +213,7 @@ fn check_all(declared: &Declared, scope: fn(&ObjectMeta) -> &str, open: bool) ->
     let order =
         |p: &Problem| ["MucService", "FederationPeer", "FederatedRoom"].iter().position(|k| *k == p.resource.kind);
     problems.sort_by_key(order);
-    Validated { services, peers, rooms, problems }
+    Validated { services, peers, rooms, problems, warnings }
 }
 
 /// Files an object under what may be built or under what is wrong.

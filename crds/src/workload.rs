@@ -8,6 +8,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 use crate::types::{OBJECT_NAME, SecretKeyRef, labels};
+use crate::units;
 
 /// Where the pods keep everything: exactly one of the two.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -68,12 +69,12 @@ pub struct ResourcesSpec {
 #[serde(rename_all = "camelCase")]
 pub struct Amounts {
     /// Processors, such as 500m or 2.
-    #[schemars(length(min = 1, max = 20), regex(pattern = r"^[0-9]+(\.[0-9]+)?m?$"))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(transform = units::quantity_schema)]
+    #[serde(default, deserialize_with = "units::optional_text", skip_serializing_if = "Option::is_none")]
     pub cpu: Option<String>,
     /// Bytes, such as 512Mi or 2Gi.
-    #[schemars(length(min = 1, max = 20), regex(pattern = r"^[0-9]+(\.[0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"))]
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(transform = units::quantity_schema)]
+    #[serde(default, deserialize_with = "units::optional_text", skip_serializing_if = "Option::is_none")]
     pub memory: Option<String>,
 }
 
@@ -227,6 +228,10 @@ pub struct NetworkingSpec {
     /// SingleStack (default), PreferDualStack, RequireDualStack.
     #[serde(default)]
     pub ip_family_policy: IpFamilyPolicy,
+    /// Deprecated: use externalTrafficPolicy: Local to preserve source addresses. false has no effect, and true is
+    /// refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy_protocol: Option<bool>,
 }
 
 /// ClusterIP: from inside the cluster. LoadBalancer: from outside.

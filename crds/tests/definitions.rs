@@ -70,6 +70,10 @@ fn every_field_is_documented_and_bounded() {
                     assert!(each.max_length.is_some() && schema.max_properties.is_some(), "{path}");
                 }
                 Some("boolean") => {}
+                None if schema.x_kubernetes_int_or_string == Some(true) => {
+                    assert!(schema.max_length.is_some() && schema.pattern.is_some(), "{path}");
+                    assert!(schema.minimum.is_some(), "{path}");
+                }
                 other => panic!("{path}: {other:?}"),
             }
         });
@@ -87,7 +91,8 @@ fn limits_are_the_same_in_model_api_and_docs() {
     let service = crds.iter().find(|crd| crd.spec.names.kind == "MucService").unwrap();
     let root = service.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap();
     let limits = &root.properties.as_ref().unwrap()["spec"].properties.as_ref().unwrap()["limits"];
-    let api = limits.properties.as_ref().unwrap();
+    let mut api = limits.properties.clone().unwrap();
+    api.retain(|_, field| !field.description.as_ref().unwrap().starts_with("Deprecated"));
     assert!(api.keys().eq(model.keys()), "MucService.spec.limits has {:?}, the model {:?}", api.keys(), model.keys());
 
     let page = include_str!("../../docs/limits.md");

@@ -36,6 +36,10 @@ spec:
       name: Mode
       priority: 1
       type: string
+    - jsonPath: .status.occupants.total
+      name: Occupants
+      priority: 1
+      type: integer
     - jsonPath: .status.conditions[?(@.type=="Ready")].message
       name: Message
       priority: 1
@@ -48,7 +52,7 @@ spec:
       openAPIV3Schema:
         description: >-
           FederatedRoom is one chat room of a MucService and its federation with rooms of
-          other sites. Unstable until the first release.
+          other sites.
         properties:
           spec:
             description: Address, configuration and federation of the room.
@@ -74,7 +78,9 @@ spec:
                           - Outcast
                           type: string
                         jid:
-                          description: "The user's bare JID, user@domain; for Member and Outcast also a domain alone: all its users."
+                          description: |-
+                            The user's bare JID, user@domain. For Member and Outcast, a domain alone matches all its users; for Outcast, so
+                            does *@domain. There are no other wildcards.
                           maxLength: 1024
                           minLength: 1
                           type: string
@@ -106,20 +112,25 @@ spec:
                     nullable: true
                     type: boolean
                   maxAge:
-                    description: "Older messages are deleted: a whole number and a unit, such as 30d; 1h to 3650d, or 0s for no bound. Default 0s."
-                    maxLength: 20
+                    description: >-
+                      Messages older than this duration are deleted, such as 30d or 1h30m. 1h to
+                      3650d, or 0 for no limit. Default 0.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   maxBytes:
                     description: |-
-                      Bytes that each room may take in the store, roughly; beyond them the oldest messages are deleted. 100000 to
-                      2000000000, or 0 for no bound. Default 33554432 (32 MiB).
-                    format: int32
+                      The approximate size of each room in the store beyond which the oldest messages are deleted, in bytes or as a
+                      quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 33554432 (32Mi).
+                    maxLength: 32
                     maximum: 2000000000.0
                     minimum: 0.0
                     nullable: true
-                    type: integer
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
                   maxMessages:
                     description: |-
                       The newest messages of each room that are kept; older ones are deleted. 1 to 100000000, or 0 for no bound.
@@ -151,15 +162,19 @@ spec:
                     nullable: true
                     properties:
                       maxAge:
-                        description: "Older messages are not shown: a whole number and a unit, such as 12h or 30d; 1s to 3650d. Default: no bound."
-                        maxLength: 20
+                        description: "Messages older than this duration are not shown, such as 1h30m or 30d. 1s to 3650d. Default: no limit."
+                        maxLength: 32
+                        maximum: 0.0
+                        minimum: 0.0
                         nullable: true
-                        pattern: ^[0-9]+(ms|s|m|h|d)$
-                        type: string
+                        pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                        x-kubernetes-int-or-string: true
                       maxMessages:
-                        description: Messages at most; 0 switches history off. 0 to 500. Default 50.
+                        description: |-
+                          The maximum number of messages; 0 disables history. 0 to 500. Values from 501 to 1000 are deprecated and mean
+                          500. Default 50.
                         format: int32
-                        maximum: 500.0
+                        maximum: 1000.0
                         minimum: 0.0
                         nullable: true
                         type: integer
@@ -221,6 +236,14 @@ spec:
                   its rooms to this one (spec.rooms there); a semi-anonymous room then needs jidExposure here.
                 nullable: true
                 properties:
+                  collision:
+                    description: "Deprecated: a conflicting nickname always gets an alias. Alias has no effect, and Strict is refused."
+                    enum:
+                    - Alias
+                    - Strict
+                    - null
+                    nullable: true
+                    type: string
                   downlinks:
                     default: []
                     description: >-
@@ -263,9 +286,10 @@ spec:
                   jidExposure:
                     description: |-
                       What peers are told of real JIDs; no default for a semi-anonymous room. Real: the JIDs themselves, as
-                      XEP-0289 has it: the peers' administrators and moderators see them.
+                      XEP-0289 has it: the peers' administrators and moderators see them. Alias is deprecated and refused.
                     enum:
                     - Real
+                    - Alias
                     - null
                     nullable: true
                     type: string
@@ -329,10 +353,12 @@ spec:
                         description: |-
                           A candidate that is lost for so long is given up for the next one; at once if it has not answered yet, or was joined
                           only for a moment. Default 30s; 1s to 24h. Beyond peeringGrace of the FederationPeer people seem to leave meanwhile.
-                        maxLength: 20
+                        maxLength: 32
+                        maximum: 0.0
+                        minimum: 0.0
                         nullable: true
-                        pattern: ^[0-9]+(ms|s|m|h|d)$
-                        type: string
+                        pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                        x-kubernetes-int-or-string: true
                       join:
                         default: WhenOccupied
                         description: |-
@@ -352,6 +378,23 @@ spec:
                         enum:
                         - PrimaryPrimary
                         - PrimaryReplica
+                        type: string
+                      profile:
+                        description: "Deprecated: use profile of the FederationPeer. Normal has no effect, and the other values are refused."
+                        enum:
+                        - Normal
+                        - Slow
+                        - HF
+                        - null
+                        nullable: true
+                        type: string
+                      sync:
+                        description: "Deprecated: use join. WhenOccupied has no effect, and Mirrored is refused."
+                        enum:
+                        - WhenOccupied
+                        - Mirrored
+                        - null
+                        nullable: true
                         type: string
                       whenCut:
                         description: |-
@@ -497,6 +540,38 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              occupants:
+                description: "Deprecated and never set: use the metric warren_occupants."
+                nullable: true
+                properties:
+                  local:
+                    description: Occupants at this site.
+                    format: int32
+                    maximum: 100000000.0
+                    minimum: 0.0
+                    type: integer
+                  remote:
+                    description: Occupants at other sites.
+                    format: int32
+                    maximum: 100000000.0
+                    minimum: 0.0
+                    type: integer
+                  sampledAt:
+                    description: The time of the sample.
+                    format: date-time
+                    type: string
+                  total:
+                    description: All occupants.
+                    format: int32
+                    maximum: 100000000.0
+                    minimum: 0.0
+                    type: integer
+                required:
+                - local
+                - remote
+                - sampledAt
+                - total
+                type: object
               peerSummary:
                 description: "Peers that are joined, of all that are listed: 2/3."
                 maxLength: 16
@@ -516,23 +591,61 @@ spec:
                       - Uplink
                       - Downlink
                       type: string
+                    error:
+                      description: "Deprecated and never set: use the condition Federated."
+                      nullable: true
+                      properties:
+                        message:
+                          description: A human-readable message.
+                          maxLength: 256
+                          type: string
+                        reason:
+                          description: A machine-readable reason.
+                          maxLength: 64
+                          type: string
+                      required:
+                      - message
+                      - reason
+                      type: object
+                    lastSync:
+                      description: "Deprecated and never set: use since."
+                      format: date-time
+                      nullable: true
+                      type: string
                     peer:
                       description: Name of the FederationPeer.
                       maxLength: 63
                       type: string
+                    remoteOccupants:
+                      description: Deprecated and never set.
+                      format: int32
+                      maximum: 100000000.0
+                      minimum: 0.0
+                      nullable: true
+                      type: integer
+                    rttMillis:
+                      description: Deprecated and never set.
+                      format: int32
+                      maximum: 100000.0
+                      minimum: 0.0
+                      nullable: true
+                      type: integer
                     since:
                       description: Last change of the state.
                       format: date-time
                       nullable: true
                       type: string
                     state:
-                      description: What becomes of it.
+                      description: |-
+                        Idle: the room has no local occupants. Connecting: the join is unanswered. Joined. Degraded: joined, but
+                        suspected to be lost or resynchronising. Unreachable: lost. Rejected: the peer refused the join.
                       enum:
                       - Idle
                       - Connecting
                       - Joined
                       - Degraded
                       - Unreachable
+                      - Denied
                       - Rejected
                       type: string
                   required:

@@ -45,7 +45,7 @@ spec:
         description: >-
           FederationPeer allow-lists one remote room service for the MucServices of its
           namespace. Without one, no remote room may join ours and none of ours joins a
-          remote one. Unstable until the first release.
+          remote one.
         properties:
           spec:
             description: >-
@@ -107,6 +107,17 @@ spec:
                     description: "true: streams without TLS are refused, even where transport.s2s allows them. Default false."
                     type: boolean
                 type: object
+              direction:
+                description: |-
+                  Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
+                  refused.
+                enum:
+                - Both
+                - Inbound
+                - Outbound
+                - null
+                nullable: true
+                type: string
               domain:
                 description: >-
                   Domain of the remote room service (of its rooms, not of its users). Lower-case,
@@ -162,6 +173,14 @@ spec:
                 - Openfire
                 - Xep
                 type: string
+              jidExposure:
+                description: "Deprecated and refused: use federation.jidExposure of each FederatedRoom."
+                enum:
+                - Real
+                - Alias
+                - null
+                nullable: true
+                type: string
               limits:
                 description: |-
                   What is taken from all rooms of the peer together. Default: no bounds of its own. What is beyond them is not heard,
@@ -170,11 +189,12 @@ spec:
                 properties:
                   bytesPerSecond:
                     description: Bytes in the stanzas a second; the same. 1000 to 1000000000.
-                    format: int32
+                    maxLength: 32
                     maximum: 1000000000.0
                     minimum: 1000.0
                     nullable: true
-                    type: integer
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
                   maxRooms:
                     description: Rooms that its rooms may join, of those that one node has. 1 to 1000000.
                     format: int32
@@ -246,6 +266,49 @@ spec:
                     nullable: true
                     type: array
                     x-kubernetes-list-type: set
+                  namespaces:
+                    description: "Deprecated and refused: use localparts."
+                    nullable: true
+                    properties:
+                      from:
+                        default: Same
+                        description: "Same: the service's own namespace (default). All: every namespace. Selector is deprecated and refused."
+                        enum:
+                        - Same
+                        - All
+                        - Selector
+                        type: string
+                      selector:
+                        description: "Deprecated and refused: use from: Same or All."
+                        nullable: true
+                        properties:
+                          matchLabels:
+                            additionalProperties:
+                              maxLength: 1024
+                              type: string
+                            default: {}
+                            description: Labels that an object must have. At most 16.
+                            maxProperties: 16
+                            type: object
+                        type: object
+                    type: object
+                  onDemand:
+                    description: "Deprecated: use theirRooms on the joining site. false has no effect, and true is refused."
+                    nullable: true
+                    type: boolean
+                  selector:
+                    description: "Deprecated and refused: use localparts."
+                    nullable: true
+                    properties:
+                      matchLabels:
+                        additionalProperties:
+                          maxLength: 1024
+                          type: string
+                        default: {}
+                        description: Labels that an object must have. At most 16.
+                        maxProperties: 16
+                        type: object
+                    type: object
                 type: object
                 x-kubernetes-validations:
                 - message: "say exactly one of localparts and all: true"
@@ -297,26 +360,32 @@ spec:
                     description: >-
                       A stanza that the peer leaves unacknowledged for so long makes the peering
                       Suspect. Default 10s, with profile Slow 60s; 100ms to 10m.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   peeringGrace:
                     description: >-
                       Occupants behind a lost peering stay for so long. Default 60s, with profile
                       Slow 10m; 0s to 24h.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   retry:
                     description: |-
                       An unanswered join or resync is tried again after so long at first; doubles up to 16 times that.
                       Default 5s, with profile Slow 60s; 100ms to 10m.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                 type: object
               vouch:
                 description: |-
@@ -358,6 +427,22 @@ spec:
             description: What the operator says of a FederationPeer.
             nullable: true
             properties:
+              certificate:
+                description: Deprecated and never set.
+                nullable: true
+                properties:
+                  fingerprint:
+                    description: The SHA-256 fingerprint in hexadecimal.
+                    maxLength: 64
+                    type: string
+                  notAfter:
+                    description: The expiry time.
+                    format: date-time
+                    type: string
+                required:
+                - fingerprint
+                - notAfter
+                type: object
               conditions:
                 default: []
                 description: Accepted, Programmed, Ready, and Paused while it is.
@@ -411,12 +496,74 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              lastConnected:
+                description: "Deprecated and never set: use status.peers[].since of each FederatedRoom."
+                format: date-time
+                nullable: true
+                type: string
+              lastError:
+                description: "Deprecated and never set: use the condition Federated of each FederatedRoom."
+                nullable: true
+                properties:
+                  message:
+                    description: A human-readable message.
+                    maxLength: 256
+                    type: string
+                  reason:
+                    description: A machine-readable reason.
+                    maxLength: 64
+                    type: string
+                required:
+                - message
+                - reason
+                type: object
+              link:
+                description: Deprecated and never set.
+                nullable: true
+                properties:
+                  auth:
+                    description: The authentication mechanism.
+                    maxLength: 16
+                    type: string
+                  direction:
+                    description: The side that opened the stream.
+                    maxLength: 16
+                    type: string
+                  tls:
+                    description: The TLS version, or empty.
+                    maxLength: 16
+                    type: string
+                required:
+                - auth
+                - direction
+                - tls
+                type: object
               observedGeneration:
                 description: Generation of the spec that this status is about.
                 format: int64
                 minimum: 0.0
                 nullable: true
                 type: integer
+              rooms:
+                description: "Deprecated and never set: use status.peers of each FederatedRoom."
+                format: int32
+                maximum: 100000000.0
+                minimum: 0.0
+                nullable: true
+                type: integer
+              state:
+                description: "Deprecated and never set: use status.peers[].state of each FederatedRoom."
+                enum:
+                - Idle
+                - Connecting
+                - Joined
+                - Degraded
+                - Unreachable
+                - Denied
+                - Rejected
+                - null
+                nullable: true
+                type: string
             type: object
         required:
         - spec

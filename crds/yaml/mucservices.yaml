@@ -45,7 +45,7 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "MucService is one chat room service: its domain, its users' domains and its link to their XMPP server. The FederationPeers of its namespace are its peers. Unstable until the first release."
+        description: "MucService is one chat room service: its domain, its users' domains and its link to their XMPP server. The FederationPeers of its namespace are its peers."
         properties:
           spec:
             description: >-
@@ -74,11 +74,25 @@ spec:
                     properties:
                       from:
                         default: Same
-                        description: "Same: the service's own namespace (default). All: every namespace."
+                        description: "Same: the service's own namespace (default). All: every namespace. Selector is deprecated and refused."
                         enum:
                         - Same
                         - All
+                        - Selector
                         type: string
+                      selector:
+                        description: "Deprecated and refused: use from: Same or All."
+                        nullable: true
+                        properties:
+                          matchLabels:
+                            additionalProperties:
+                              maxLength: 1024
+                              type: string
+                            default: {}
+                            description: Labels that an object must have. At most 16.
+                            maxProperties: 16
+                            type: object
+                        type: object
                     type: object
                 type: object
               archive:
@@ -92,20 +106,25 @@ spec:
                     nullable: true
                     type: boolean
                   maxAge:
-                    description: "Older messages are deleted: a whole number and a unit, such as 30d; 1h to 3650d, or 0s for no bound. Default 0s."
-                    maxLength: 20
+                    description: >-
+                      Messages older than this duration are deleted, such as 30d or 1h30m. 1h to
+                      3650d, or 0 for no limit. Default 0.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   maxBytes:
                     description: |-
-                      Bytes that each room may take in the store, roughly; beyond them the oldest messages are deleted. 100000 to
-                      2000000000, or 0 for no bound. Default 33554432 (32 MiB).
-                    format: int32
+                      The approximate size of each room in the store beyond which the oldest messages are deleted, in bytes or as a
+                      quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 33554432 (32Mi).
+                    maxLength: 32
                     maximum: 2000000000.0
                     minimum: 0.0
                     nullable: true
-                    type: integer
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
                   maxMessages:
                     description: |-
                       The newest messages of each room that are kept; older ones are deleted. 1 to 100000000, or 0 for no bound.
@@ -175,6 +194,16 @@ spec:
                     maxItems: 8
                     type: array
                 type: object
+              deletionPolicy:
+                description: |-
+                  Deprecated: use spec.deletionPolicy of each FederatedRoom. Deleting a MucService always leaves its
+                  FederatedRooms in place, as Orphan did. Cascade is refused.
+                enum:
+                - Orphan
+                - Cascade
+                - null
+                nullable: true
+                type: string
               domain:
                 description: |-
                   The domain of the rooms: a room is localpart@domain. Lower-case, A-label form. Immutable, because every
@@ -206,7 +235,9 @@ spec:
                 nullable: true
                 type: string
               limits:
-                description: What users and other servers may do at most.
+                description: >-
+                  Size and rate limits for users and other servers. Sizes in bytes may be
+                  quantities, such as 256Ki.
                 nullable: true
                 properties:
                   archiveQueriesPerMinute:
@@ -220,11 +251,12 @@ spec:
                     type: integer
                   bytesPerSecond:
                     description: Bytes in the stanzas of one user a second. 1 to 1000000000. Default 131072.
-                    format: int32
+                    maxLength: 32
                     maximum: 1000000000.0
                     minimum: 1.0
                     nullable: true
-                    type: integer
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
                   invitationsPerMinute:
                     description: Invitations by one user a minute. 1 to 1000000. Default 60.
                     format: int32
@@ -236,17 +268,25 @@ spec:
                     description: |-
                       Bytes of the messages that a room keeps in memory for newcomers, and that one newcomer is sent. 0 to 16777216.
                       Default 262144.
-                    format: int32
+                    maxLength: 32
                     maximum: 16777216.0
                     minimum: 0.0
                     nullable: true
-                    type: integer
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
                   maxOccupants:
                     description: >-
                       Occupants of a room that does not say how many it takes. 1 to 10000. Default
                       10000.
                     format: int32
                     maximum: 10000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  maxRooms:
+                    description: "Deprecated and refused: use roomsOfUsers."
+                    format: int32
+                    maximum: 10000000.0
                     minimum: 1.0
                     nullable: true
                     type: integer
@@ -263,11 +303,12 @@ spec:
                     description: |-
                       Bytes of one stanza. 10000 to 458752 (Prosody takes 524288 from a component, and rooms
                       add to what they pass on). Default 262144.
-                    format: int32
+                    maxLength: 32
                     maximum: 458752.0
                     minimum: 10000.0
                     nullable: true
-                    type: integer
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
                   maxStanzaDepth:
                     description: Levels of elements in one stanza. 16 to 240. Default 64.
                     format: int32
@@ -327,11 +368,12 @@ spec:
                     description: >-
                       Bytes of the stanzas of one user a second, times all who are sent them by a
                       room. 65536 to 2000000000. Default 2097152.
-                    format: int32
+                    maxLength: 32
                     maximum: 2000000000.0
                     minimum: 65536.0
                     nullable: true
-                    type: integer
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
                   stanzasPerSecond:
                     description: |-
                       Stanzas of one user a second, whatever they are; of this and the next two limits 15 seconds' worth may come at
@@ -395,6 +437,12 @@ spec:
                     - PreferDualStack
                     - RequireDualStack
                     type: string
+                  proxyProtocol:
+                    description: |-
+                      Deprecated: use externalTrafficPolicy: Local to preserve source addresses. false has no effect, and true is
+                      refused.
+                    nullable: true
+                    type: boolean
                   serviceType:
                     default: ClusterIP
                     description: "ClusterIP: from inside the cluster (default). LoadBalancer: from outside."
@@ -545,18 +593,18 @@ spec:
                     properties:
                       cpu:
                         description: Processors, such as 500m or 2.
-                        maxLength: 20
-                        minLength: 1
+                        maxLength: 32
+                        minimum: 0.0
                         nullable: true
-                        pattern: ^[0-9]+(\.[0-9]+)?m?$
-                        type: string
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
                       memory:
                         description: Bytes, such as 512Mi or 2Gi.
-                        maxLength: 20
-                        minLength: 1
+                        maxLength: 32
+                        minimum: 0.0
                         nullable: true
-                        pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$
-                        type: string
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
                     type: object
                   requests:
                     description: What a pod is promised.
@@ -564,18 +612,18 @@ spec:
                     properties:
                       cpu:
                         description: Processors, such as 500m or 2.
-                        maxLength: 20
-                        minLength: 1
+                        maxLength: 32
+                        minimum: 0.0
                         nullable: true
-                        pattern: ^[0-9]+(\.[0-9]+)?m?$
-                        type: string
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
                       memory:
                         description: Bytes, such as 512Mi or 2Gi.
-                        maxLength: 20
-                        minLength: 1
+                        maxLength: 32
+                        minimum: 0.0
                         nullable: true
-                        pattern: ^[0-9]+(\.[0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$
-                        type: string
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
                     type: object
                 type: object
               roomCreation:
@@ -587,6 +635,14 @@ spec:
                 - Nobody
                 - HomeUsers
                 - Anybody
+                type: string
+              statusDetail:
+                description: "Deprecated: use the metrics of the nodes. Transitions has no effect, and Sampled is refused."
+                enum:
+                - Transitions
+                - Sampled
+                - null
+                nullable: true
                 type: string
               store:
                 description: |-
@@ -648,40 +704,50 @@ spec:
                 properties:
                   domainGrace:
                     description: Occupants behind a path that is Down stay for so long. Default 10m; 0s to 24h.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   liveness:
                     description: |-
                       Silence of the component link after which it is probed; unanswered for as long again, it counts as lost.
                       Default 30s; 100ms to 10m.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   pingIdle:
                     description: >-
                       An idle path is pinged once, so long after its last stanza. Default 2s; 100ms
                       to 10m.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   pingInterval:
                     description: Pings of a busy path come no closer together than this. Default 1s; 100ms to 1m.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                   suspectAfter:
                     description: >-
                       A ping that is unanswered for so long makes its path Suspect. Default 35s; 1s
                       to 10m.
-                    maxLength: 20
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
                     nullable: true
-                    pattern: ^[0-9]+(ms|s|m|h|d)$
-                    type: string
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
                 type: object
               tls:
                 description: |-
@@ -881,6 +947,13 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              peersConnected:
+                description: "Deprecated and never set: use status.peers of each FederatedRoom."
+                format: int32
+                maximum: 100000.0
+                minimum: 0.0
+                nullable: true
+                type: integer
               readyReplicas:
                 description: Pods that are ready.
                 format: int32
@@ -927,6 +1000,37 @@ spec:
                 maxLength: 1024
                 nullable: true
                 type: string
+              shards:
+                description: "Deprecated and never set: use the metric warren_shards_owned."
+                nullable: true
+                properties:
+                  owned:
+                    description: Shards with an owner.
+                    format: int32
+                    maximum: 4096.0
+                    minimum: 0.0
+                    type: integer
+                  total:
+                    description: All shards.
+                    format: int32
+                    maximum: 4096.0
+                    minimum: 0.0
+                    type: integer
+                  unowned:
+                    description: Shards without an owner.
+                    format: int32
+                    maximum: 4096.0
+                    minimum: 0.0
+                    type: integer
+                required:
+                - owned
+                - total
+                - unowned
+                type: object
+              storeReachable:
+                description: "Deprecated and never set: use the condition Available."
+                nullable: true
+                type: boolean
               updatedReplicas:
                 description: Pods of the newest template.
                 format: int32
@@ -940,8 +1044,8 @@ spec:
         title: MucService
         type: object
         x-kubernetes-validations:
-        - message: "metadata.name may have 55 characters at most, begins with a letter and has no dots: a Service NAME-control is made"
-          rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,53}[a-z0-9])?$')
+        - message: "metadata.name may have 63 characters at most: it is used in labels"
+          rule: self.metadata.name.size() <= 63
     served: true
     storage: true
     subresources:

@@ -285,6 +285,7 @@ fn room_peers(peers: &[PeerOfRoom], report: Option<&ObjectReport>, old: &[RoomPe
             direction: peer.direction,
             state,
             since: before.and_then(|b| b.since.clone()).or_else(|| Some(now.clone())),
+            ..RoomPeer::default()
         }
     };
     peers.iter().map(one).collect()

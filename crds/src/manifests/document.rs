@@ -1,5 +1,7 @@
 //! From one document to the objects in it: dispatch by kind, metadata, typed reading.
 
+use std::sync::LazyLock;
+
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -37,14 +39,9 @@ const SECRET: [&str; 7] = ["apiVersion", "kind", "metadata", "type", "immutable"
 const ROOT: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
 const KINDS: [&str; 3] = ["MucService", "FederationPeer", "FederatedRoom"];
 
-/// The schemas, made once.
-pub(super) struct Schemas([CustomResourceDefinition; 3]);
-
-impl Schemas {
-    pub(super) fn new() -> Self {
-        Self([MucService::crd(), FederationPeer::crd(), FederatedRoom::crd()])
-    }
-}
+/// The definitions, in the order of [`KINDS`].
+static DEFINITIONS: LazyLock<[CustomResourceDefinition; 3]> =
+    LazyLock::new(|| [MucService::crd(), FederationPeer::crd(), FederatedRoom::crd()]);
 
 /// The objects of a document: itself, or the items of a List.
 pub(super) fn objects(document: Node) -> Vec<Node> {
@@ -68,7 +65,7 @@ pub(super) fn identify(node: &Node) -> Option<Resource> {
 }
 
 /// Reads one object into `declared`, or says what is wrong with it.
-pub(super) fn read(node: &Node, schemas: &Schemas, declared: &mut Declared) -> Vec<Fault> {
+pub(super) fn read(node: &Node, declared: &mut Declared) -> Vec<Fault> {
     let mut faults = Vec::new();
     if !matches!(node.value, Value::Map(_)) {
         let message = format!("a document must be an object, and is {}", node.value.kind());
@@ -94,7 +91,7 @@ pub(super) fn read(node: &Node, schemas: &Schemas, declared: &mut Declared) -> V
         (api, Some(at)) if api == ours => {
             unknown(node, "", &ROOT, &mut faults);
             metadata(node, &mut faults);
-            if let Some(schema) = schema::of(&schemas.0[at]) {
+            if let Some(schema) = schema::of(&DEFINITIONS[at]) {
                 schema::check(schema, node, "spec", &mut faults);
             }
             if faults.is_empty() {

@@ -6,10 +6,17 @@
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
 };
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::node::{Node, Place, Value};
 use crate::problem::Reason;
 use crate::suggest::closest;
+use crate::units;
+
+/// Whether a field is deprecated, and so is not suggested.
+fn is_deprecated(schema: &JSONSchemaProps) -> bool {
+    schema.description.as_deref().is_some_and(|text| text.starts_with("Deprecated"))
+}
 
 /// One thing that is wrong with a document.
 #[derive(Debug)]
@@ -55,6 +62,9 @@ impl Walk<'_> {
     }
 
     fn value(&mut self, schema: &JSONSchemaProps, node: &Node, place: Place, field: &str) {
+        if schema.x_kubernetes_int_or_string == Some(true) {
+            return self.int_or_string(schema, node, place, field);
+        }
         let expected = match schema.type_.as_deref() {
             Some("object") => "an object",
             Some("array") => "a list",
@@ -80,12 +90,47 @@ impl Walk<'_> {
                     Value::Bool(_) | Value::Integer(_) | Value::Number(_) if expected == "a string" => {
                         "put the value in quotes".to_owned()
                     }
+                    Value::List(_) if expected == "a string" => {
+                        "brackets begin a list in YAML: put the value in quotes, and an IPv6 address without brackets"
+                            .to_owned()
+                    }
                     Value::Text(_) if expected == "a boolean" => "write true or false without quotes".to_owned(),
                     Value::Text(_) if expected == "an integer" => "write a whole number without quotes".to_owned(),
                     Value::Null => "give it a value, or delete the field".to_owned(),
                     _ => format!("write {expected}"),
                 };
                 self.invalid(place, field, format!("must be {expected}, and is {}", other.kind()), remedy);
+            }
+        }
+    }
+
+    /// Checks a duration or a quantity.
+    #[expect(clippy::cast_precision_loss, reason = "bounds are small numbers")]
+    fn int_or_string(&mut self, schema: &JSONSchemaProps, node: &Node, place: Place, field: &str) {
+        match (&node.value, schema.pattern.as_deref().unwrap_or_default()) {
+            // Validation explains a missing unit.
+            (Value::Null, _) | (Value::Integer(_), units::DURATION) => {}
+            (Value::Integer(number), _) => self.range(schema, *number as f64, place, field),
+            (Value::Text(text), units::BYTE_QUANTITY) => {
+                if let Some(bytes) = units::parse_bytes(text) {
+                    self.range(schema, bytes as f64, place, field);
+                } else {
+                    let remedy =
+                        "write a number of bytes, optionally with k, M, G, Ki, Mi or Gi and no space, such as 10Mi";
+                    self.invalid(place, field, format!("{text:?} is not a size"), remedy);
+                }
+            }
+            (Value::Text(text), units::QUANTITY) if !units::is_quantity(text) => {
+                let remedy = "write a Kubernetes quantity, such as 500m or 512Mi";
+                self.invalid(place, field, format!("{text:?} is not a quantity"), remedy);
+            }
+            (Value::Text(text), _) => self.text(schema, text, place, field),
+            (other, pattern) => {
+                let remedy = match pattern {
+                    units::DURATION => "write a duration with a unit, such as 1h30m",
+                    _ => "write a whole number, or a quantity in quotes",
+                };
+                self.invalid(place, field, format!("must be an integer or a string, and is {}", other.kind()), remedy);
             }
         }
     }
@@ -106,7 +151,8 @@ impl Walk<'_> {
             if let Some(property) = properties.get(&entry.key) {
                 self.value(property, &entry.node, entry.place, &path);
             } else {
-                let names = || properties.keys().map(String::as_str);
+                let names =
+                    || properties.iter().filter(|(_, field)| !is_deprecated(field)).map(|(name, _)| name.as_str());
                 let remedy = match closest(&entry.key, names()) {
                     Some(like) => format!("did you mean {like:?}?"),
                     None => format!("{field} has {}", names().collect::<Vec<_>>().join(", ")),
@@ -165,6 +211,11 @@ impl Walk<'_> {
                 self.invalid(place, field, format!("{text:?} is not a value of this field"), remedy);
             }
         }
+        if schema.format.as_deref() == Some("date-time") && serde_json::from_value::<Time>(text.into()).is_err() {
+            let message = format!("{text:?} is not a timestamp with a date, a time and a time zone");
+            let remedy = "write it as in RFC 3339, such as 2026-12-24T22:00:00Z or 2026-12-24T22:00:00+01:00";
+            self.invalid(place, field, message, remedy);
+        }
         let length = i64::try_from(text.chars().count()).unwrap_or(i64::MAX);
         let (min, max) = (schema.min_length.unwrap_or(0), schema.max_length.unwrap_or(i64::MAX));
         if length < min {
@@ -178,7 +229,9 @@ impl Walk<'_> {
     fn range(&mut self, schema: &JSONSchemaProps, number: f64, place: Place, field: &str) {
         let (min, max) = (schema.minimum.unwrap_or(f64::MIN), schema.maximum.unwrap_or(f64::MAX));
         if number < min || number > max {
-            self.invalid(place, field, format!("{number} is out of bounds"), format!("write {min} to {max}"));
+            let remedy =
+                schema.maximum.map_or_else(|| format!("write {min} or more"), |max| format!("write {min} to {max}"));
+            self.invalid(place, field, format!("{number} is out of bounds"), remedy);
         }
     }
 }

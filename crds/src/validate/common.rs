@@ -1,10 +1,14 @@
 //! Checks of single values that more than one kind has.
 
 use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv6Addr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use jid::NodePart;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use warren_model::Retention;
 
 use crate::problem::{Finding, Reason};
@@ -86,8 +90,18 @@ pub(super) fn domain(field: &str, value: &str, finding: &mut Finding) -> Option<
     if well_formed && let Ok(domain) = jid::DomainPart::new(value) {
         return Some(domain.as_str().into());
     }
-    let remedy = if value.contains(['@', '/']) {
-        "write the domain alone, such as rooms.example.org".to_owned()
+    let remedy = if let Some(name) = value.strip_suffix('.') {
+        format!("remove the trailing dot: {name}")
+    } else if let Some(scheme) = ["xmpp:", "http://", "https://"].iter().find(|scheme| value.starts_with(**scheme)) {
+        format!("remove the prefix {scheme} and write the domain alone")
+    } else if value.contains('*') {
+        "list each domain: wildcards are not supported".to_owned()
+    } else if value.trim() != value {
+        "remove the white space around it".to_owned()
+    } else if value.contains([',', ';', ' ']) {
+        "write one domain; in a list, write each as an item of its own".to_owned()
+    } else if value.contains(['@', '/', ':']) {
+        "write the domain alone, without a user, port or path, such as rooms.example.org".to_owned()
     } else if value.chars().any(char::is_uppercase) {
         format!("write it in lower case: {}", value.to_lowercase())
     } else if !value.is_ascii() {
@@ -97,6 +111,53 @@ pub(super) fn domain(field: &str, value: &str, finding: &mut Finding) -> Option<
     };
     finding.refuse(field, Reason::InvalidObject, format!("{value:?} is not a domain"), remedy);
     None
+}
+
+/// The remedy if `host` is neither a host name nor an IP address.
+pub(super) fn host_mistake(host: &str) -> Option<String> {
+    let is_name = !host.is_empty()
+        && host.len() <= 253
+        && !host.starts_with(['-', '.'])
+        && host.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b'_'));
+    if is_name || host.parse::<IpAddr>().is_ok() {
+        return None;
+    }
+    let bracketed = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    Some(match bracketed.filter(|address| address.parse::<Ipv6Addr>().is_ok()) {
+        Some(address) => format!("write the IPv6 address without brackets: {address:?}"),
+        None if host.contains(':') => "write the port in its own field, and no scheme".to_owned(),
+        None => "write one, such as xmpp.example.org".to_owned(),
+    })
+}
+
+/// Converts `spec.limits` to the model's type, which has the same fields. It checks the ranges of the schema again,
+/// because an API server does not apply them to a size that is written as a quantity.
+pub(super) fn limits<S, M>(spec: Option<&S>, finding: &mut Finding) -> M
+where
+    S: Serialize + JsonSchema,
+    M: DeserializeOwned + Default,
+{
+    let Some(spec) = spec else { return M::default() };
+    let schema = schemars::schema_for!(S).to_value();
+    let mut values = serde_json::to_value(spec).unwrap_or_default();
+    if let Some(values) = values.as_object_mut() {
+        values.retain(|name, value| {
+            let bound = |keyword: &str| schema["properties"][name][keyword].as_u64();
+            let (Some(value), Some(min), Some(max)) = (value.as_u64(), bound("minimum"), bound("maximum")) else {
+                return true;
+            };
+            let in_range = (min..=max).contains(&value);
+            if !in_range {
+                let (field, remedy) = (format!("spec.limits.{name}"), format!("write {min} to {max}"));
+                finding.refuse(field, Reason::InvalidObject, "the value is out of bounds", remedy);
+            }
+            in_range
+        });
+    }
+    serde_json::from_value(values).unwrap_or_else(|error| {
+        finding.refuse("spec.limits", Reason::InvalidObject, error.to_string(), "write a number within its bounds");
+        M::default()
+    })
 }
 
 /// Domains, each once.
@@ -153,11 +214,17 @@ pub(super) fn duration(
             format!("{} is out of bounds", text.0),
             format!("write a time of {range}"),
         ),
+        None if text.0.parse::<u64>().is_ok() => finding.refuse(
+            field,
+            Reason::InvalidObject,
+            format!("{} has no unit", text.0),
+            format!("add one of ms, s, m, h, d: {range}"),
+        ),
         None => finding.refuse(
             field,
             Reason::InvalidObject,
-            format!("{:?} is not a length of time", text.0),
-            format!("write a whole number and one of ms, s, m, h, d: {range}"),
+            format!("{:?} is not a duration", text.0),
+            format!("write numbers with the units ms, s, m, h or d and no spaces, such as 1h30m: {range}"),
         ),
     };
     default

@@ -2,23 +2,25 @@
 
 use std::collections::BTreeSet;
 
-use warren_model::{
-    Endpoint, FlavourHint, PeerConfig, PeerLimits, PeerRooms, PeerStreams, PeerTimers, Proof, RemotePolicy, Vouch,
-};
+use warren_model::{Endpoint, FlavourHint, PeerConfig, PeerRooms, PeerStreams, PeerTimers, Proof, RemotePolicy, Vouch};
 
-use super::common::{GRACE, WAIT, domain, domains, duration, localpart};
-use super::{World, name, namespace};
+use super::common::{GRACE, WAIT, domain, domains, duration, host_mistake, limits, localpart};
+use super::{World, deprecated, name, namespace, room};
 use crate::peer::{
     FederationPeer, FlavourSpec, LinkProfile, PeerRoomsSpec, PeerTimersSpec, RemoteKick, RemoteModeration, VouchSpec,
 };
 use crate::problem::{Finding, Reason, Resource};
-use crate::service::Mechanism;
+use crate::service::{Mechanism, RoomCreation};
+use crate::suggest::closest;
 
 pub(super) fn check(object: &FederationPeer, world: &World<'_>, finding: &mut Finding) -> Option<PeerConfig> {
     let spec = &object.spec;
     let peer_domain = domain("spec.domain", &spec.domain, finding);
     let vouch = vouch(&spec.vouch, finding);
     ours(object, world, finding);
+    deprecated::peer(spec, finding);
+    vouched_room_domains(object, world, finding);
+    unknown_rooms(object, world, finding);
     let without = "then only rooms that list the peer under downlinks are joined";
     let ours = rooms("spec.rooms", spec.rooms.as_ref(), without, finding);
     let without = "then only rooms that an uplink names are joined";
@@ -75,6 +77,12 @@ fn streams(object: &FederationPeer, world: &World<'_>, finding: &mut Finding) ->
             );
         }
         return PeerStreams::default();
+    }
+    for (i, endpoint) in spec.endpoints.iter().enumerate() {
+        if let Some(remedy) = host_mistake(&endpoint.host) {
+            let message = format!("{:?} is not a host name or IP address", endpoint.host);
+            finding.warn(format!("spec.endpoints[{i}].host"), Reason::NeverMatches, message, remedy);
+        }
     }
     let endpoints = spec.endpoints.iter().filter_map(|endpoint| {
         let port = u16::try_from(endpoint.port).ok()?;
@@ -175,6 +183,57 @@ fn ours(object: &FederationPeer, world: &World<'_>, finding: &mut Finding) {
     }
 }
 
+/// Warns if `vouch` names the domain of a room service, which has no users.
+fn vouched_room_domains(object: &FederationPeer, world: &World<'_>, finding: &mut Finding) {
+    for (i, vouched) in object.spec.vouch.domains.iter().flatten().enumerate() {
+        let mut peers = world.peers.in_namespace(namespace(&object.metadata));
+        let Some(peer) = peers.find(|peer| peer.spec.domain == *vouched) else { continue };
+        finding.warn(
+            format!("spec.vouch.domains[{i}]"),
+            Reason::NeverMatches,
+            format!(
+                "{vouched} is the room domain of FederationPeer {}, not the domain of its users, so it admits none of them",
+                name(&peer.metadata)
+            ),
+            "list the domains of the users' accounts: the homeDomains of the other site",
+        );
+    }
+}
+
+/// Warns about entries of `rooms.localparts` that name no declared room. A room that a user creates also matches, so
+/// while users may create rooms only wildcards and likely typing mistakes are reported.
+fn unknown_rooms(object: &FederationPeer, world: &World<'_>, finding: &mut Finding) {
+    let Some(localparts) = object.spec.rooms.as_ref().and_then(|rooms| rooms.localparts.as_ref()) else { return };
+    let ns = namespace(&object.metadata);
+    let hosted = world
+        .rooms
+        .iter()
+        .filter(|room| room.spec.service_ref.namespace.as_deref().unwrap_or_else(|| namespace(&room.metadata)) == ns);
+    let declared: BTreeSet<_> = hosted.filter_map(|object| room::address(object, world)).collect();
+    let declared: BTreeSet<&str> = declared.iter().filter_map(|jid| Some(jid.node()?.as_str())).collect();
+    let only_declared =
+        world.services.in_namespace(ns).all(|service| service.spec.room_creation == RoomCreation::Nobody);
+    let listed: Vec<_> = localparts.iter().map(|text| jid::NodePart::new(text).ok()).collect();
+    let admitted: BTreeSet<&str> = listed.iter().flatten().map(|localpart| localpart.as_str()).collect();
+    for (i, localpart) in listed.iter().enumerate() {
+        let Some(localpart) = localpart.as_deref().map(|localpart| localpart.as_str()) else { continue };
+        if declared.contains(localpart) {
+            continue;
+        }
+        let remedy = if localpart.contains('*') {
+            "list each room, or write all: true; wildcards are not supported".to_owned()
+        } else if let Some(similar) = closest(localpart, declared.difference(&admitted).copied()) {
+            format!("did you mean {similar:?}?")
+        } else if only_declared {
+            "declare the room, or delete the entry".to_owned()
+        } else {
+            continue;
+        };
+        let message = format!("no FederatedRoom has the localpart {localpart:?}");
+        finding.warn(format!("spec.rooms.localparts[{i}]"), Reason::NeverMatches, message, remedy);
+    }
+}
+
 fn vouch(spec: &VouchSpec, finding: &mut Finding) -> Option<Vouch> {
     match (&spec.domains, spec.any.unwrap_or_default()) {
         (Some(list), false) if !list.is_empty() => Some(Vouch::Domains(domains("spec.vouch.domains", list, finding))),
@@ -214,6 +273,8 @@ fn rooms(at: &str, spec: Option<&PeerRoomsSpec>, without: &str, finding: &mut Fi
             Some(PeerRooms::Only(all))
         }
         (None, true) => Some(PeerRooms::All),
+        // `deprecated::peer` refuses the selector.
+        (None, false) if spec.selector.is_some() => None,
         (given, _) => {
             let message =
                 if given.as_ref().is_some_and(|l| !l.is_empty()) { "both are given" } else { "neither is given" };
@@ -244,13 +305,4 @@ fn timers(spec: Option<&PeerTimersSpec>, default: PeerTimers, finding: &mut Find
         peering_grace: timer("peeringGrace", spec.peering_grace.as_ref(), default.peering_grace, &GRACE),
         retry: timer("retry", spec.retry.as_ref(), default.retry, &WAIT),
     }
-}
-
-/// The two types have the same fields, and the schema has the bounds.
-fn limits(spec: Option<&crate::peer::PeerLimits>, finding: &mut Finding) -> PeerLimits {
-    let Some(spec) = spec else { return PeerLimits::default() };
-    serde_json::to_value(spec).and_then(serde_json::from_value).unwrap_or_else(|error| {
-        finding.refuse("spec.limits", Reason::InvalidObject, error.to_string(), "write a number within its bounds");
-        PeerLimits::default()
-    })
 }

@@ -1,23 +1,26 @@
 //! Checks of `FederatedRoom`.
 
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use jid::{BareJid, Jid};
+use jid::BareJid;
 use warren_model::{
-    Affiliation, Anonymity, FederationConfig, History, OwnersConfig, RemoteMembers, RemotePolicy, Retention,
-    RoomConfig, Uplink, WhenCut,
+    Anonymity, FederationConfig, History, OwnersConfig, RemoteMembers, RemotePolicy, Retention, RoomConfig, Uplink,
+    WhenCut,
 };
 
 use super::common::{AGE, FAILOVER, domain, duration, localpart, retention};
-use super::{AcceptedRoom, World, name, namespace, peer, resource, service};
+use super::users::{Domains, affiliations};
+use super::{AcceptedRoom, World, deprecated, name, namespace, peer, resource, service};
 use crate::peer::{FederationPeer, FlavourSpec};
 use crate::problem::{Finding, Reason, Resource};
 use crate::room::{
-    AffiliationEntry, AffiliationPolicy, AffiliationSpec, AnonymitySpec, DeletionPolicy, FederatedRoom, FederationSpec,
-    HistorySpec, JoinSpec, RemoteMembersSpec, UplinkMode, UplinkSpec, WhenCutSpec,
+    AffiliationPolicy, AnonymitySpec, DeletionPolicy, FederatedRoom, FederationSpec, HistorySpec, JoinSpec,
+    RemoteMembersSpec, UplinkMode, UplinkSpec, WhenCutSpec,
 };
 use crate::service::MucService;
+
+/// The most history that a room sends to a joining client, in messages. It was the same when the schema allowed 1000.
+const MAX_HISTORY_MESSAGES: u32 = 500;
 
 pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Finding) -> Option<AcceptedRoom> {
     let spec = &object.spec;
@@ -42,6 +45,7 @@ pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Fin
         exposure(spec.federation.as_ref(), host, local.as_deref(), world, finding);
     }
     let entries = spec.affiliations.as_ref().map(|a| a.entries.as_slice()).unwrap_or_default();
+    let domains = host.map(|host| Domains::of_site(host, world)).unwrap_or_default();
     let policy = spec.affiliations.as_ref().map(|a| a.policy).unwrap_or_default();
     let archives = [spec.archive.as_ref(), host.and_then(|host| host.spec.archive.as_ref())];
     let retention = retention(&archives, finding);
@@ -57,7 +61,7 @@ pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Fin
         history: history(settings.history.as_ref(), &retention, finding),
         retention,
         archive_disabled: archives.iter().flatten().find_map(|archive| archive.enabled) == Some(false),
-        affiliations: affiliations(entries, finding),
+        affiliations: affiliations(entries, &domains, finding),
         affiliations_authoritative: policy == AffiliationPolicy::Authoritative,
         federation,
         owners: OwnersConfig::default(),
@@ -134,7 +138,13 @@ fn history(spec: Option<&HistorySpec>, kept: &Retention, finding: &mut Finding) 
     let spec = spec.cloned().unwrap_or_default();
     let max_messages = match spec.max_messages.map(u32::try_from) {
         None => default.max_messages,
-        Some(Ok(n)) if n <= 500 => n,
+        Some(Ok(n)) if n <= MAX_HISTORY_MESSAGES => n,
+        Some(Ok(..=1000)) => {
+            let message = "values above 500 are deprecated: a joining client receives at most 500 messages";
+            let remedy = "write 500; clients read older messages from the archive (spec.archive)";
+            finding.warn("spec.config.history.maxMessages", Reason::Deprecated, message, remedy);
+            MAX_HISTORY_MESSAGES
+        }
         Some(_) => {
             let message = "history cannot have so many messages";
             finding.refuse("spec.config.history.maxMessages", Reason::InvalidObject, message, "write 0 to 500");
@@ -151,47 +161,6 @@ fn history(spec: Option<&HistorySpec>, kept: &Retention, finding: &mut Finding) 
     }
 }
 
-fn affiliations(entries: &[AffiliationEntry], finding: &mut Finding) -> BTreeMap<BareJid, Affiliation> {
-    let mut all = BTreeMap::new();
-    for (i, entry) in entries.iter().enumerate() {
-        let field = format!("spec.affiliations.entries[{i}].jid");
-        let jid = match Jid::new(&entry.jid) {
-            Ok(jid) => jid,
-            Err(e) => {
-                let message = format!("{:?} is not a JID: {e}", entry.jid);
-                finding.refuse(field, Reason::InvalidObject, message, "write user@domain");
-                continue;
-            }
-        };
-        // A whole domain may be let in or kept out, not be in charge (XEP-0045 9.2).
-        let whole_domain = matches!(entry.affiliation, AffiliationSpec::Member | AffiliationSpec::Outcast);
-        if jid.resource().is_some() || (jid.node().is_none() && !whole_domain) {
-            let message = format!("{:?} is not the bare JID of a user", entry.jid);
-            let remedy =
-                if jid.node().is_some() { format!("write {}", jid.to_bare()) } else { "write user@domain".to_owned() };
-            finding.refuse(field, Reason::InvalidObject, message, remedy);
-            continue;
-        }
-        let affiliation = match entry.affiliation {
-            AffiliationSpec::Owner => Affiliation::Owner,
-            AffiliationSpec::Admin => Affiliation::Admin,
-            AffiliationSpec::Member => Affiliation::Member,
-            AffiliationSpec::Outcast => Affiliation::Outcast,
-        };
-        let jid = jid.to_bare();
-        match all.entry(jid) {
-            Entry::Vacant(free) => {
-                free.insert(affiliation);
-            }
-            Entry::Occupied(taken) => {
-                let message = format!("{} is listed twice", taken.key());
-                finding.refuse(field, Reason::InvalidObject, message, "delete one of them");
-            }
-        }
-    }
-    all
-}
-
 fn federation(
     spec: Option<&FederationSpec>,
     host: Option<&MucService>,
@@ -200,6 +169,7 @@ fn federation(
     finding: &mut Finding,
 ) -> Option<FederationConfig> {
     let spec = spec?;
+    deprecated::federation(spec, finding);
     let uplink = spec.uplink.as_ref().and_then(|u| uplink(u, host, local, world, finding));
     let (mut downlinks, mut remote) = (BTreeSet::new(), BTreeMap::new());
     for (i, downlink) in spec.downlinks.iter().enumerate() {

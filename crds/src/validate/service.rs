@@ -1,18 +1,14 @@
 //! Checks of `MucService`.
 
-use std::collections::BTreeSet;
-use std::net::IpAddr;
-
-use jid::BareJid;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceLimits, ServiceTimers, Staff, UnixMs};
+use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs};
 
-use super::common::{GRACE, PING, SUSPECT, WAIT, domain, domains, duration, retention};
-use super::{Declared, World, namespace};
+use super::common::{GRACE, PING, SUSPECT, WAIT, domain, domains, duration, host_mistake, limits, retention};
+use super::{Declared, World, deprecated, namespace, users};
 use crate::problem::{Finding, Reason, Resource};
 use crate::service::{
     ComponentSpec, ContactsSpec, Mechanism, MucService, MucServiceSpec, NamespacesFrom, RoomCreation, S2sSpec,
-    ServiceLimitsSpec, ServiceTimersSpec, Transport,
+    ServiceTimersSpec, Transport,
 };
 use crate::types::SecretKeyRef;
 use crate::workload::ENV;
@@ -46,6 +42,7 @@ pub(super) fn check(object: &MucService, world: &World<'_>, finding: &mut Findin
             "delete the field, or write transport.s2s",
         );
     }
+    deprecated::service(spec, finding);
     workload(spec, namespace(&object.metadata), world, finding);
     let timers = timers(spec.timers.as_ref(), finding);
     Some(ServiceConfig {
@@ -61,25 +58,12 @@ pub(super) fn check(object: &MucService, world: &World<'_>, finding: &mut Findin
         },
         retention: retention(&[spec.archive.as_ref()], finding),
         archive_disabled: spec.archive.as_ref().and_then(|archive| archive.enabled) == Some(false),
-        staff: Staff { admins: admins(&spec.admins, finding), contacts: contacts(spec.contacts.as_ref(), finding) },
+        staff: Staff { admins: users::admins(spec, finding), contacts: contacts(spec.contacts.as_ref(), finding) },
         maintenance_until: spec
             .maintenance_until
             .as_ref()
             .map(|Time(until)| UnixMs(u64::try_from(until.as_millisecond()).unwrap_or_default())),
     })
-}
-
-fn admins(spec: &[String], finding: &mut Finding) -> BTreeSet<BareJid> {
-    let mut all = BTreeSet::new();
-    for (i, admin) in spec.iter().enumerate() {
-        if let Some(jid) = BareJid::new(admin).ok().filter(|jid| jid.node().is_some()) {
-            all.insert(jid);
-            continue;
-        }
-        let message = format!("{admin:?} is not the bare JID of a user");
-        finding.refuse(format!("spec.admins[{i}]"), Reason::InvalidObject, message, "write user@domain");
-    }
-    all
 }
 
 fn contacts(spec: Option<&ContactsSpec>, finding: &mut Finding) -> Contacts {
@@ -244,21 +228,9 @@ pub(crate) fn for_kubernetes(spec: &MucServiceSpec) -> Vec<&'static str> {
 
 fn component(spec: &ComponentSpec, ns: &str, world: &World<'_>, finding: &mut Finding) -> Option<ComponentConfig> {
     let host = &spec.host;
-    let is_name = !host.is_empty()
-        && host.len() <= 253
-        && !host.starts_with(['-', '.'])
-        && host.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b'_'));
-    if !is_name && host.parse::<IpAddr>().is_err() {
-        finding.refuse(
-            "spec.transport.component.host",
-            Reason::InvalidObject,
-            format!("{host:?} is not a host name or IP address"),
-            if host.contains(':') {
-                "write the port in its own field, and no scheme"
-            } else {
-                "write one, such as xmpp.example.org"
-            },
-        );
+    if let Some(remedy) = host_mistake(host) {
+        let message = format!("{host:?} is not a host name or IP address");
+        finding.refuse("spec.transport.component.host", Reason::InvalidObject, message, remedy);
     }
     let port = u16::try_from(spec.port).ok().filter(|p| *p > 0);
     if port.is_none() {
@@ -285,15 +257,6 @@ fn timers(spec: Option<&ServiceTimersSpec>, finding: &mut Finding) -> ServiceTim
         domain_grace: timer("domainGrace", spec.domain_grace.as_ref(), default.domain_grace, &GRACE),
         liveness: timer("liveness", spec.liveness.as_ref(), default.liveness, &WAIT),
     }
-}
-
-/// The two types have the same fields, and the schema has the bounds.
-fn limits(spec: Option<&ServiceLimitsSpec>, finding: &mut Finding) -> ServiceLimits {
-    let Some(spec) = spec else { return ServiceLimits::default() };
-    serde_json::to_value(spec).and_then(serde_json::from_value).unwrap_or_else(|error| {
-        finding.refuse("spec.limits", Reason::InvalidObject, error.to_string(), "write a number within its bounds");
-        ServiceLimits::default()
-    })
 }
 
 #[cfg(test)]

@@ -77,3 +77,12 @@ apiVersion: warren.chat/v1alpha1
 kind: FederatedRoom
 metadata: {name: homeless}
 spec: {serviceRef: {name: room}}
+---
+apiVersion: warren.chat/v1alpha1
+kind: FederatedRoom
+metadata: {name: outdated}
+spec:
+  serviceRef: {name: rooms}
+  config: {history: {maxMessages: 1000}}
+  affiliations: {entries: [{jid: "*.example", affiliation: Outcast}]}
+  federation: {jidExposure: Alias}

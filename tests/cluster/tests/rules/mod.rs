@@ -18,7 +18,6 @@ pub struct Row {
 }
 
 const LONG: &str = "metadata.name may have 63 characters at most: it is used in labels";
-const SERVICE_NAME: &str = "metadata.name may have 55 characters at most, begins with a letter and has no dots: a Service NAME-control is made";
 const VOUCH: &str = "say exactly one of domains and any: true";
 const ROOMS: &str = "say exactly one of localparts and all: true";
 const TRANSPORT: &str = "say exactly one of component and s2s";
@@ -65,14 +64,7 @@ const fn update(
 }
 
 pub const ROWS: &[Row] = &[
-    create(
-        "MucService",
-        "",
-        SERVICE_NAME,
-        || json!({"metadata": {"name": "n".repeat(55)}}),
-        || json!({"metadata": {"name": "n".repeat(56)}}),
-    ),
-    create("MucService", "", SERVICE_NAME, nothing, || json!({"metadata": {"name": "chat.rooms"}})),
+    create("MucService", "", LONG, just_fits, too_long),
     update(
         "MucService",
         "spec.domain",

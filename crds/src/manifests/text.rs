@@ -1,0 +1,105 @@
+//! Mistakes in the text of a manifest that the YAML parser accepts, or reports without naming the cause.
+
+use super::node::{Node, Place, SyntaxError};
+use super::schema::Fault;
+use crate::problem::Reason;
+
+/// Why a file cannot be read as text.
+pub(super) struct Undecodable {
+    pub(super) line: usize,
+    pub(super) message: &'static str,
+    pub(super) remedy: &'static str,
+}
+
+/// Decodes a file. Like kubectl, it accepts UTF-8, and UTF-16 with a byte order mark, which Windows PowerShell writes.
+pub(super) fn decode(bytes: &[u8]) -> Result<String, Undecodable> {
+    let text = match bytes {
+        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
+        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
+        _ => String::from_utf8(bytes.to_vec()).map_err(|error| Undecodable {
+            line: bytes[..error.utf8_error().valid_up_to()].split(|byte| *byte == b'\n').count(),
+            message: "is not UTF-8 text",
+            remedy: "save it as UTF-8",
+        })?,
+    };
+    if let Some((before, _)) = text.split_once('\0') {
+        let message = "contains NUL bytes, as UTF-32 and UTF-16 without a byte order mark do";
+        return Err(Undecodable { line: before.split('\n').count(), message, remedy: "save it as UTF-8" });
+    }
+    // YAML counts a lone CR as a line break, but kubectl finds the separator of documents only after LF.
+    if let Some((before, _)) = text.split_once("\r---") {
+        return Err(Undecodable {
+            line: before.replace("\r\n", "\n").split(['\r', '\n']).count() + 1,
+            message: "has CR (carriage return) line endings, so --- does not separate its documents",
+            remedy: "save it with LF or CRLF line endings",
+        });
+    }
+    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Undecodable> {
+    let invalid = |before: &str| Undecodable {
+        line: before.split('\n').count(),
+        message: "has the byte order mark of UTF-16 but is not UTF-16 text",
+        remedy: "save it as UTF-8",
+    };
+    let (units, rest) = bytes.as_chunks::<2>();
+    let mut text = String::new();
+    for character in char::decode_utf16(units.iter().copied().map(unit)) {
+        text.push(character.map_err(|_| invalid(&text))?);
+    }
+    if rest.is_empty() { Ok(text) } else { Err(invalid(&text)) }
+}
+
+/// Refines a syntax error in `document` and returns its remedy. Neither quotes a value, which may be a secret.
+pub(super) fn explain(error: &mut SyntaxError, document: &str) -> &'static str {
+    let number = error.place.map_or(1, |place| place.line);
+    let mut lines = (1..).zip(document.lines()).skip(number.saturating_sub(1)).peekable();
+    let line = lines.peek().map_or("", |(_, line)| line);
+    // The parser reports a tab at the end of the value before it.
+    if let Some((line, _)) = lines.take(2).find(|(_, line)| line.trim_start_matches(' ').starts_with('\t')) {
+        error.place = Some(Place { line, column: 1 });
+        return "indent with spaces: YAML does not allow tabs";
+    }
+    let is_duplicate = error.message.contains("duplicate");
+    let header = ["apiVersion:", "kind:", "metadata:"].into_iter().find(|key| line.starts_with(key));
+    if let Some(key) = header.filter(|_| is_duplicate) {
+        error.message = format!("a second {key} begins another object, but the separator --- is missing");
+        return "put a line with --- between the two objects";
+    }
+    let value = line.split_once(": ").map_or(line.trim_start().trim_start_matches("- "), |(_, value)| value);
+    if is_duplicate {
+        "merge the two fields, or delete one of them"
+    } else if value.starts_with(['*', '@', '%', '`']) || line.contains(": *") {
+        "put the value in quotes: YAML reserves *, @, % and ` at the start of a value"
+    } else if value.contains(": ") && !value.starts_with(['{', '[']) {
+        "put the value in quotes: it contains a colon and a space"
+    } else if document.contains('\u{a0}') {
+        "correct the YAML there or just above, and replace no-break spaces (U+00A0) with spaces"
+    } else {
+        "correct the YAML there or just above"
+    }
+}
+
+/// Warns about free text that a `#` cuts short, such as `title: #general`. `lines` are those of the whole file.
+pub(super) fn truncated_values(object: &Node, lines: &[&str]) -> Vec<Fault> {
+    let Some(spec) = object.entry("spec").filter(|_| object.text("kind") == Some("FederatedRoom")) else {
+        return Vec::new();
+    };
+    let truncated = |key: &str| {
+        let place = spec.node.entry(key)?.place;
+        let value = lines.get(place.line.checked_sub(1)?)?.trim_start().strip_prefix(key)?.strip_prefix(':')?;
+        let (_, comment) = value.split_once(" #")?;
+        // A space after the # marks an intended comment.
+        let is_text =
+            !value.trim_start().starts_with(['"', '\'', '|', '>']) && comment.starts_with(char::is_alphanumeric);
+        is_text.then(|| Fault {
+            place,
+            field: format!("spec.{key}"),
+            reason: Reason::NotRead,
+            message: "# begins a comment, so the rest of the line is not part of the value".to_owned(),
+            remedy: "put the value in quotes, or put a space after the # of a comment".to_owned(),
+        })
+    };
+    ["localpart", "title", "description"].into_iter().filter_map(truncated).collect()
+}
