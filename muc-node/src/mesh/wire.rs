@@ -15,7 +15,7 @@ use warren_mesh::grpc::proto::{self, frame::What};
 use warren_model::ids::SHARDS;
 use warren_model::{Epoch, Incarnation, Shard};
 use warren_node::{Entry, Frame};
-use warren_xmpp::{Content, Head, Kind, Stanza};
+use warren_xmpp::{Content, Head, Kind, Stanza, StanzaType};
 
 fn missing(what: &str) -> Malformed {
     Malformed(format!("{what} is missing"))
@@ -126,10 +126,10 @@ fn owner(bytes: Option<Bytes>) -> Result<Option<Incarnation>, Malformed> {
 
 fn stanza_message(stanza: &Stanza) -> proto::Stanza {
     use proto::stanza::Kind as K;
-    let Stanza { head: Head { kind, from, to, id, type_, lang }, content, .. } = stanza;
+    let Stanza { head: Head { from, to, id, type_, lang }, content, .. } = stanza;
     let jid = |jid: &Option<Jid>| jid.as_ref().map(|jid| jid.as_str().to_owned());
     let text = |text: &Option<Box<str>>| text.as_deref().map(str::to_owned);
-    let kind = match kind {
+    let kind = match type_.kind() {
         Kind::Message => K::Message,
         Kind::Presence => K::Presence,
         Kind::Iq => K::Iq,
@@ -139,7 +139,7 @@ fn stanza_message(stanza: &Stanza) -> proto::Stanza {
         from: jid(from),
         to: jid(to),
         id: text(id),
-        r#type: text(type_),
+        r#type: type_.attribute().map(str::to_owned),
         lang: text(lang),
         content: content.bytes().clone(),
         ..proto::Stanza::default()
@@ -156,11 +156,10 @@ fn stanza(message: proto::Stanza) -> Result<Stanza, Malformed> {
     };
     let jid = |jid: Option<String>| jid.as_deref().map(address).transpose();
     let head = Head {
-        kind,
         from: jid(message.from)?,
         to: jid(message.to)?,
         id: message.id.map(Into::into),
-        type_: message.r#type.map(Into::into),
+        type_: StanzaType::parse(kind, message.r#type.as_deref()),
         lang: message.lang.map(Into::into),
     };
     let content = Content::from_canonical(&message.content)

@@ -6,7 +6,7 @@ use warren_model::{
     Body, Direction, Epoch, Generation, Incarnation, Object, ObjectKind, ObjectName, PeeringStatus, RoomConfig, Shard,
 };
 use warren_node::{Entry, Frame, Outcome};
-use warren_xmpp::{Content, El, Head, Kind, Stanza};
+use warren_xmpp::{Content, El, Head, Kind, Stanza, StanzaType};
 
 /// Takes one choice after the other, and the first of each kind when there are no more.
 pub struct Draw<'a>(std::slice::Iter<'a, u32>);
@@ -99,12 +99,12 @@ impl<'a> Draw<'a> {
     }
 
     fn stanza(&mut self) -> Stanza {
+        let kind = self.kind();
         let head = Head {
-            kind: self.kind(),
             from: self.maybe(Self::jid),
             to: self.maybe(Self::jid),
             id: self.maybe(Self::text).map(Into::into),
-            type_: self.maybe(Self::text).map(Into::into),
+            type_: StanzaType::parse(kind, self.maybe(Self::text).as_deref()),
             lang: self.maybe(Self::text).map(Into::into),
         };
         Stanza::new(head, self.content())

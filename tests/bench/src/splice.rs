@@ -2,7 +2,7 @@
 
 use std::hint::black_box;
 
-use warren_xmpp::{El, Kind, StanzaWriter, ns};
+use warren_xmpp::{El, MessageType, StanzaWriter, ns};
 
 use crate::time;
 use crate::{Bound, Limit};
@@ -11,9 +11,8 @@ use crate::{Bound, Limit};
 const MEMBERS: usize = 1000;
 
 pub fn against_memcpy() -> Bound {
-    let text = StanzaWriter::new(Kind::Message)
+    let text = StanzaWriter::new(MessageType::Groupchat)
         .from("rabbithole@rooms.wonderland.lit/Alice")
-        .type_(Some("groupchat"))
         .id(Some("5f0c0f2e-6b1e-4d7a-9a3f-1b2c3d4e5f60"))
         .el(El::new("body").text(&"Curiouser and curiouser! ".repeat(8)))
         .el(El::ns("stanza-id", ns::SID).attr("by", "rabbithole@rooms.wonderland.lit").attr("id", "a".repeat(42)))

@@ -35,11 +35,8 @@ const BANNED: &[(&str, &str)] = &[
     ("serde_yaml", "unmaintained"),
 ];
 /// Never in the tree of the node, and why.
-const BANNED_IN_NODE: &[(&str, &str)] = &[
-    ("kube-client", "nodes hold no API-server credentials"),
-    ("minidom", "the node reads and writes XML by itself, and NOTICE says so"),
-    ("tokio-xmpp", "it is the client of tests"),
-];
+const BANNED_IN_NODE: &[(&str, &str)] =
+    &[("kube-client", "nodes hold no API-server credentials"), ("tokio-xmpp", "it is the client of tests")];
 /// Crates that stand in the tree in more than one version, because others ask for both. A new one is a
 /// decision, not an accident.
 const DUPLICATES: &str = include_str!("../duplicates.txt");

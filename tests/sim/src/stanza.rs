@@ -3,19 +3,13 @@
 use jid::{BareJid, Jid};
 use warren_xmpp::stanza::{Content, Head};
 use warren_xmpp::writer::El;
-use warren_xmpp::{ErrorType, Kind, Stanza, error_reply, ns};
+use warren_xmpp::{Condition, ErrorType, IqType, MessageType, PresenceType, Stanza, StanzaType, error_reply, ns};
 
 use crate::history::{Demand, Speech, Token};
 use crate::names::bare;
 
-fn make(kind: Kind, from: &Jid, to: &Jid, type_: Option<&str>, id: Option<&str>, content: Content) -> Stanza {
-    let head = Head {
-        from: Some(from.clone()),
-        to: Some(to.clone()),
-        type_: type_.map(Into::into),
-        id: id.map(Into::into),
-        ..Head::new(kind)
-    };
+fn make(type_: impl Into<StanzaType>, from: &Jid, to: &Jid, id: Option<&str>, content: Content) -> Stanza {
+    let head = Head { from: Some(from.clone()), to: Some(to.clone()), id: id.map(Into::into), ..Head::new(type_) };
     Stanza::new(head, content)
 }
 
@@ -27,28 +21,28 @@ pub fn occupant(room: &BareJid, nick: &str) -> Jid {
 /// Enters.
 pub fn join(from: &Jid, room: &BareJid, nick: &str) -> Stanza {
     let content = Content::from_iter([El::ns("x", ns::MUC)]);
-    make(Kind::Presence, from, &occupant(room, nick), None, None, content)
+    make(PresenceType::Available, from, &occupant(room, nick), None, content)
 }
 
 /// Takes another nick.
 pub fn rename(from: &Jid, room: &BareJid, nick: &str) -> Stanza {
-    make(Kind::Presence, from, &occupant(room, nick), None, None, Content::empty())
+    make(PresenceType::Available, from, &occupant(room, nick), None, Content::empty())
 }
 
 /// Leaves.
 pub fn leave(from: &Jid, room: &BareJid, nick: &str) -> Stanza {
-    make(Kind::Presence, from, &occupant(room, nick), Some("unavailable"), None, Content::empty())
+    make(PresenceType::Unavailable, from, &occupant(room, nick), None, Content::empty())
 }
 
 /// Speaks.
 pub fn speak(from: &Jid, room: &BareJid, token: Token, speech: &Speech) -> Stanza {
     let text = format!("m{token}");
     let (name, to, type_) = match speech {
-        Speech::Message => ("body", Jid::from(room.clone()), "groupchat"),
-        Speech::Subject => ("subject", Jid::from(room.clone()), "groupchat"),
-        Speech::Private(nick) => ("body", occupant(room, nick), "chat"),
+        Speech::Message => ("body", Jid::from(room.clone()), MessageType::Groupchat),
+        Speech::Subject => ("subject", Jid::from(room.clone()), MessageType::Groupchat),
+        Speech::Private(nick) => ("body", occupant(room, nick), MessageType::Chat),
     };
-    make(Kind::Message, from, &to, Some(type_), Some(&text), Content::from_iter([El::new(name).text(&text)]))
+    make(type_, from, &to, Some(&text), Content::from_iter([El::new(name).text(&text)]))
 }
 
 /// What somebody adds to a message.
@@ -74,9 +68,9 @@ pub fn forge(stanza: Stanza, forgery: &Forgery) -> Stanza {
 }
 
 /// An error that its sender made up.
-pub fn complain(from: &Jid, to: &Jid, id: &str, kind: ErrorType, condition: &str) -> Stanza {
+pub fn complain(from: &Jid, to: &Jid, id: &str, kind: ErrorType, condition: Condition) -> Stanza {
     let error = warren_xmpp::error::error_element(None, kind, condition, None);
-    make(Kind::Message, from, to, Some("error"), Some(id), Content::from_iter([error]))
+    make(MessageType::Error, from, to, Some(id), Content::from_iter([error]))
 }
 
 /// The room of the peer that makes things up.
@@ -116,8 +110,8 @@ impl Lie {
         let rights = self.owner.then(|| El::ns("x", ns::MUC_USER).child(item));
         let content = rights.into_iter().fold(content, Content::with);
         match self.what {
-            "presence" => make(Kind::Presence, &from, &to, None, None, content.with(El::ns("x", ns::MUC))),
-            "unavailable" => make(Kind::Presence, &from, &to, Some("unavailable"), None, content),
+            "presence" => make(PresenceType::Available, &from, &to, None, content.with(El::ns("x", ns::MUC))),
+            "unavailable" => make(PresenceType::Unavailable, &from, &to, None, content),
             name => {
                 let text = format!("lie{}", self.number);
                 let mut content = content.with(El::new(name).text(&text));
@@ -127,7 +121,7 @@ impl Lie {
                 if let Some(stamp) = self.stamp {
                     content = content.with(El::ns("delay", ns::DELAY).attr("from", liar.as_str()).attr("stamp", stamp));
                 }
-                make(Kind::Message, &from, &Jid::from(room.clone()), Some("groupchat"), Some(&text), content)
+                make(MessageType::Groupchat, &from, &Jid::from(room.clone()), Some(&text), content)
             }
         }
     }
@@ -146,40 +140,34 @@ pub fn request(from: &Jid, room: &BareJid, demand: &Demand, number: usize) -> St
         Demand::Kick(nick) => El::new("item").attr("role", "none").attr("nick", nick),
     };
     let content = Content::from_iter([El::ns("query", ns::MUC_ADMIN).child(item)]);
-    make(Kind::Iq, from, &Jid::from(room.clone()), Some("set"), Some(&format!("order{number}")), content)
+    make(IqType::Set, from, &Jid::from(room.clone()), Some(&format!("order{number}")), content)
 }
 
 /// Asks whether it is still in the room (XEP-0410).
 pub fn self_ping(from: &Jid, room: &BareJid, nick: &str, id: &str) -> Stanza {
     let content = Content::from_iter([El::ns("ping", ns::PING)]);
-    make(Kind::Iq, from, &occupant(room, nick), Some("get"), Some(id), content)
+    make(IqType::Get, from, &occupant(room, nick), Some(id), content)
 }
 
 /// Answers a ping.
 pub fn pong(ping: &Stanza) -> Option<Stanza> {
     let (from, to) = (ping.head.to.as_ref()?, ping.head.from.as_ref()?);
-    Some(make(Kind::Iq, from, to, Some("result"), ping.head.id.as_deref(), Content::empty()))
+    Some(make(IqType::Result, from, to, ping.head.id.as_deref(), Content::empty()))
 }
 
 /// The error that a server sends back, if it may.
-pub fn bounce(stanza: &Stanza, by: Option<&str>, kind: ErrorType, condition: &str) -> Option<Stanza> {
+pub fn bounce(stanza: &Stanza, by: Option<&str>, kind: ErrorType, condition: Condition) -> Option<Stanza> {
     Stanza::parse(&error_reply(&stanza.head, by, kind, condition, None)?).ok()
-}
-
-/// Whether it has that type.
-pub fn is_type(stanza: &Stanza, type_: &str) -> bool {
-    stanza.head.type_.as_deref() == Some(type_)
 }
 
 /// Whether it is a groupchat message.
 pub fn is_groupchat(stanza: &Stanza) -> bool {
-    stanza.head.kind == Kind::Message && is_type(stanza, "groupchat")
+    stanza.head.type_ == MessageType::Groupchat
 }
 
 /// Whether it is a ping of a path, from a component to a bare domain.
 pub fn is_path_ping(stanza: &Stanza) -> bool {
-    stanza.head.kind == Kind::Iq
-        && is_type(stanza, "get")
+    stanza.head.type_ == IqType::Get
         && stanza.head.id.as_deref().is_some_and(|id| id.starts_with("ping"))
         && stanza.head.from.as_ref().is_some_and(|from| from.node().is_none())
 }

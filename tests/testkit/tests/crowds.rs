@@ -8,7 +8,7 @@ use jid::BareJid;
 use warren_model::{Affiliation, Now, RoomConfig, ServiceConfig, ServiceLimits, UnixMs};
 use warren_node::Input;
 use warren_testkit::memory::{MemorySite, service};
-use warren_xmpp::{Kind, Stanza, StanzaWriter};
+use warren_xmpp::{IqType, Kind, Stanza, StanzaWriter};
 
 const ROOM: &str = "tea@rooms.s.lit";
 const PEOPLE: usize = 40;
@@ -47,9 +47,9 @@ impl World {
             for Stanza { head, .. } in said {
                 let to = head.to.unwrap();
                 if to.node().is_some() {
-                    heard += usize::from(head.kind != Kind::Iq);
+                    heard += usize::from(head.kind() != Kind::Iq);
                 } else {
-                    let answer = StanzaWriter::new(Kind::Iq).from(to.as_str()).type_(Some("result"));
+                    let answer = StanzaWriter::new(IqType::Result).from(to.as_str());
                     let answer = answer.id(head.id.as_deref()).finish().to(&head.from.unwrap());
                     self.site.handle(Input::Stanza(Stanza::parse(&answer).unwrap()), self.now).unwrap();
                 }

@@ -12,7 +12,7 @@ use warren_node::Input;
 use warren_testkit::figure;
 use warren_testkit::memory::{MemorySite, service};
 use warren_testkit::rng::Rng;
-use warren_xmpp::{Kind, Stanza, StanzaWriter, ns};
+use warren_xmpp::{IqType, Kind, PresenceType, Stanza, StanzaWriter, ns};
 
 const BEGIN: u64 = 1_795_176_000_000;
 const ROOM: &str = "tea@rooms.s.lit";
@@ -49,8 +49,8 @@ impl Client {
             self.position = position.map(|(session, id)| (session.into(), id.into())).or(self.position.take());
         }
         let from = stanza.head.from.as_ref().unwrap();
-        let gone = stanza.head.type_.as_deref() == Some("unavailable");
-        match (stanza.head.kind, from.resource()) {
+        let gone = stanza.head.type_ == PresenceType::Unavailable;
+        match (stanza.head.kind(), from.resource()) {
             (Kind::Presence, None) if gone => {
                 self.list.clear();
                 self.truncated = true;
@@ -127,8 +127,8 @@ impl World {
                         println!("    {}", String::from_utf8_lossy(&stanza.to_bytes()));
                     }
                     client.read(&stanza);
-                } else if to.node().is_none() && stanza.head.type_.as_deref() == Some("get") {
-                    let answer = StanzaWriter::new(Kind::Iq).from(to.as_str()).type_(Some("result"));
+                } else if to.node().is_none() && stanza.head.type_ == IqType::Get {
+                    let answer = StanzaWriter::new(IqType::Result).from(to.as_str());
                     let answer = answer.id(stanza.head.id.as_deref()).finish().to(&stanza.head.from.unwrap());
                     self.site.handle(Input::Stanza(Stanza::parse(&answer).unwrap()), self.now()).unwrap();
                 }

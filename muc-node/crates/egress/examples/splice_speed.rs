@@ -15,7 +15,7 @@ use smallvec::smallvec;
 use warren_egress::{Consumed, Egress, Settings};
 use warren_model::{Batch, Now, RoomId, Seq, UnixMs};
 use warren_xmpp::broadcast::{Broadcast, GroupChange, Member, Output, SessionId};
-use warren_xmpp::{El, Kind, Stanza, StanzaWriter};
+use warren_xmpp::{El, MessageType, Stanza, StanzaWriter};
 
 /// Bytes written at once.
 const CHUNK: usize = 64 << 10;
@@ -95,9 +95,8 @@ impl Bench {
         self.seq += 1;
         let room = usize::try_from(self.seq).unwrap_or_default() % self.jids.len();
         let by = "room@rooms.lit";
-        let plain = StanzaWriter::new(Kind::Message)
+        let plain = StanzaWriter::new(MessageType::Groupchat)
             .from("room@rooms.lit/nick")
-            .type_(Some("groupchat"))
             .id(Some("b3f9d2c4-1e6a-4f70-9a8b-5d2c1e0f7a63"))
             .el(El::new("body").text(&"Wherefore art thou so very long a message of four hundred bytes? ".repeat(4)))
             .el(El::ns("stanza-id", "urn:xmpp:sid:0").attr("by", by).attr("id", "abcdefghijklmnopqrstuvwxyz"))

@@ -3,7 +3,7 @@
 
 use jid::Jid;
 use warren_model::Now;
-use warren_xmpp::{Kind, Stanza, StanzaError, ns};
+use warren_xmpp::{Condition, IqType, Stanza, StanzaError, ns};
 
 use crate::Consumed;
 use crate::link::Egress;
@@ -16,9 +16,9 @@ impl Egress {
         if to.domain().as_str() != &*self.table.domain {
             return Consumed::No;
         }
-        let error = head.type_.as_deref() == Some("error");
-        let result = head.type_.as_deref() == Some("result");
-        let ping = if head.kind == Kind::Iq && (result || error) && is_domain(from) && is_domain(to) {
+        let error = head.type_.is_error();
+        let result = head.type_ == IqType::Result;
+        let ping = if head.type_.is_iq_response() && is_domain(from) && is_domain(to) {
             head.id.as_deref().and_then(|id| self.table.cx.ping_number(id))
         } else {
             None
@@ -51,10 +51,10 @@ impl Egress {
         if error.by.as_ref().is_some_and(|by| by.domain().as_str() == &*self.table.domain) {
             return true;
         }
-        match error.condition.as_str() {
-            "remote-server-timeout" | "remote-server-not-found" | "recipient-unavailable" => true,
+        match error.condition {
+            Condition::RemoteServerTimeout | Condition::RemoteServerNotFound | Condition::RecipientUnavailable => true,
             // A server that does not know pings has answered all the same.
-            "service-unavailable" | "feature-not-implemented" => false,
+            Condition::ServiceUnavailable | Condition::FeatureNotImplemented => false,
             _ => pong,
         }
     }

@@ -262,7 +262,7 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use smallvec::SmallVec;
-    use warren_xmpp::{Kind, StanzaWriter};
+    use warren_xmpp::{MessageType, StanzaWriter};
 
     use super::*;
 
@@ -314,7 +314,7 @@ mod tests {
     #[test]
     fn others_pass_in_the_middle_of_what_a_crowd_is_told() {
         let mut queue = Queue::default();
-        let variants = StanzaWriter::new(Kind::Message).finish().into();
+        let variants = StanzaWriter::new(MessageType::Unspecified).finish().into();
         let broadcast = Broadcast { seq: None, only: None, except: SmallVec::new(), variants, annotated: None };
         queue.push(Item::Broadcast { room: RoomId(1), broadcast: broadcast.into(), row: None }, CROWD);
         queue.set_cursor(3);

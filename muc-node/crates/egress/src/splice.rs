@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 use warren_model::{Path, Seq};
 use warren_xmpp::broadcast::{Audience, Broadcast, Variants};
 use warren_xmpp::writer::{Template, escape_into};
-use warren_xmpp::{Kind, Limits, StanzaWriter};
+use warren_xmpp::{Limits, MessageType, StanzaWriter};
 
 use crate::group::{Group, Recipient};
 
@@ -187,7 +187,7 @@ pub(crate) fn spliced_len(broadcast: &Broadcast, members: usize) -> usize {
 /// What a member is checked with: a groupchat message without body from the room itself. Live clients
 /// get it and show nothing, a server without that session bounces it.
 pub(crate) fn ghost_check(from: &BareJid, id: &str) -> Template {
-    StanzaWriter::new(Kind::Message).from(from.as_str()).type_(Some("groupchat")).id(Some(id)).finish()
+    StanzaWriter::new(MessageType::Groupchat).from(from.as_str()).id(Some(id)).finish()
 }
 
 /// A ping from our domain to the remote one (XEP-0199 section 4.1).
@@ -216,7 +216,7 @@ mod tests {
     use super::*;
 
     fn template(text: &str) -> Template {
-        StanzaWriter::new(Kind::Message).from("room@rooms.lit/n").id(Some(text)).finish()
+        StanzaWriter::new(MessageType::Unspecified).from("room@rooms.lit/n").id(Some(text)).finish()
     }
 
     fn group() -> Group {

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use jid::{BareJid, Jid};
 use warren_model::{Now, Query};
 use warren_room::commands::{self, Command};
-use warren_xmpp::{ErrorType, Stanza, error_reply};
+use warren_xmpp::{Condition, ErrorType, Stanza, error_reply};
 
 use crate::rooms::Question;
 use crate::{ANNOUNCE, Node, Request};
@@ -26,7 +26,7 @@ impl Node {
         };
         if self.announcements.len() >= WAITING {
             let why = "too many announcements at once: try again";
-            let refused = error_reply(&asked.head, None, ErrorType::Wait, "resource-constraint", Some(why));
+            let refused = error_reply(&asked.head, None, ErrorType::Wait, Condition::ResourceConstraint, Some(why));
             return self.send_answer(refused);
         }
         self.announcements.push_back((asked, text));

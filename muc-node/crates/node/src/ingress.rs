@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::{Epoch, Incarnation, Now, Routed, Shard};
-use warren_xmpp::{ErrorType, Stanza, error_reply};
+use warren_xmpp::{Condition, ErrorType, Stanza, error_reply};
 
 use crate::table::Owner;
 use crate::{Entry, Frame, Node, Request};
@@ -215,7 +215,7 @@ impl Node {
             let head = &kept.stanza.head;
             let room = head.to.as_ref().map(|to| to.to_bare().to_string());
             let text = "the room is not reachable at the moment";
-            let condition = "remote-server-timeout";
+            let condition = Condition::RemoteServerTimeout;
             let refused = error_reply(head, room.as_deref(), ErrorType::Wait, condition, Some(text));
             self.send_answer(refused);
         }

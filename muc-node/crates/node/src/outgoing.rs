@@ -5,7 +5,7 @@ use warren_egress::Event;
 use warren_model::{Batch, Incarnation, Now, RoomId, Shard, Transport};
 use warren_room::Effect;
 use warren_shard::In;
-use warren_xmpp::{Kind, Stanza};
+use warren_xmpp::Stanza;
 
 use crate::{Frame, Node, Request};
 
@@ -85,7 +85,7 @@ impl Node {
     /// The other node whose ping this answers: a server answers on a stream of its own, which may lead anywhere.
     pub(crate) fn pinged_by(&self, stanza: &Stanza) -> Option<Incarnation> {
         let head = &stanza.head;
-        let answers = head.kind == Kind::Iq && matches!(head.type_.as_deref(), Some("result" | "error"));
+        let answers = head.type_.is_iq_response();
         let id = head.id.as_deref().filter(|_| answers)?;
         self.sessions.iter().copied().find(|node| warren_egress::is_ping_of(ping_mark(*node), id))
     }

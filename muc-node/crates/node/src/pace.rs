@@ -8,7 +8,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use warren_model::Now;
 use warren_room::MAX_PRESENCE;
-use warren_xmpp::{Content, Kind, Stanza, escape_attr};
+use warren_xmpp::{Content, IqType, Kind, MessageType, PresenceType, Stanza, escape_attr};
 
 use crate::Node;
 use crate::ingress::room_of;
@@ -92,7 +92,7 @@ impl Pace {
         let same = |other: &&Stanza| other.head.from == leave.head.from && room(other) == room(&leave);
         let before = self.waiting.get(user(&leave)).and_then(|stanzas| stanzas.iter().rev().find(same));
         let Some(before) = before else { return Some(leave) };
-        if before.head.type_.as_deref() != Some("unavailable") {
+        if before.head.type_ != PresenceType::Unavailable {
             self.push(Stanza { content: Content::empty(), ..leave });
         }
         None
@@ -134,19 +134,19 @@ impl Node {
     /// A stanza for a room goes there, or waits until its sender's earlier ones are on their way.
     pub(super) fn in_turn(&mut self, stanza: Stanza, now: Now) {
         let head = &stanza.head;
-        let type_ = head.type_.as_deref();
         // What rooms of peers say counts for them.
-        if matches!(type_, Some("error" | "result"))
+        if head.type_.is_error()
+            || head.type_ == IqType::Result
             || head.from.as_ref().is_none_or(|from| self.site.peers.contains_key(from.domain().as_str()))
         {
             return self.route(stanza, now);
         }
         let Some(to) = room_of(&stanza) else { return };
         // Questions are answered to one.
-        if head.kind == Kind::Iq && type_ == Some("get") {
+        if head.type_ == IqType::Get {
             return self.go_on(stanza, to, 0, now);
         }
-        if type_ == Some("unavailable") {
+        if head.type_ == PresenceType::Unavailable {
             if let Some(leave) = self.pace.leave(stanza) {
                 let bytes = self.becomes(&leave, &to);
                 self.go_on(leave, to, bytes, now);
@@ -154,7 +154,7 @@ impl Node {
             return;
         }
         let bytes = self.becomes(&stanza, &to);
-        let refused = if head.kind == Kind::Message && bytes > LARGEST_MESSAGE {
+        let refused = if head.kind() == Kind::Message && bytes > LARGEST_MESSAGE {
             "this is too long for so many people"
         } else if !self.pace.waits(user(&stanza), now.mono) {
             return self.go_on(stanza, to, bytes, now);
@@ -193,15 +193,15 @@ impl Node {
         let (stanza, before) = (Arc::new(stanza), self.host.sent_bytes());
         self.route_to(room, stanza.clone(), now);
         // All that people are sent is known only when it is done. What a join shows to its sender has a limit of its own.
-        let sent = if stanza.head.kind == Kind::Presence { 0 } else { self.host.sent_bytes().wrapping_sub(before) };
+        let sent = if stanza.head.kind() == Kind::Presence { 0 } else { self.host.sent_bytes().wrapping_sub(before) };
         self.pace.count(user(&stanza), bytes.max(sent), self.site.limits.sent_bytes_per_second, now.mono);
     }
 
     /// Bytes that a room sends because of a stanza.
     fn becomes(&self, stanza: &Stanza, room: &BareJid) -> usize {
         let head = &stanza.head;
-        let for_all = head.kind == Kind::Presence || head.type_.as_deref() == Some("groupchat");
-        let most = if head.kind == Kind::Presence { MAX_PRESENCE } else { usize::MAX };
+        let for_all = head.kind() == Kind::Presence || head.type_ == MessageType::Groupchat;
+        let most = if head.kind() == Kind::Presence { MAX_PRESENCE } else { usize::MAX };
         if for_all { len(stanza).min(most).saturating_mul(self.sessions_in(room)) } else { 0 }
     }
 }
@@ -264,7 +264,7 @@ mod tests {
             assert!(pace.leave(leave("mallory@x.lit/1", "r@rooms")).is_none());
         }
         assert!(pace.bytes() < 1000, "{}", pace.bytes());
-        let kinds: Vec<_> = std::iter::from_fn(|| pace.pop(true, NOW)).map(|stanza| stanza.head.kind).collect();
+        let kinds: Vec<_> = std::iter::from_fn(|| pace.pop(true, NOW)).map(|stanza| stanza.head.kind()).collect();
         assert_eq!(kinds, [Kind::Message, Kind::Presence]);
     }
 

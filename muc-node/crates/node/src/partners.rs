@@ -9,7 +9,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use warren_model::{Now, PeerConfig, PeerRooms};
 use warren_room::{Site, stands_for, way_to};
-use warren_xmpp::{Content, El, Kind, Stanza, StanzaWriter, ns};
+use warren_xmpp::{Content, El, IqType, Stanza, StanzaWriter, ns};
 
 use crate::{Frame, Node};
 
@@ -75,7 +75,7 @@ impl Node {
                 (partner.asked_at, partner.wanted) = (Some(now.mono), false);
                 let most = if peer.slow { ROOMS_OF_SLOW } else { ROOMS };
                 let page = El::ns("set", ns::RSM).child(El::new("max").text(&most.to_string()));
-                let question = StanzaWriter::new(Kind::Iq).from(&self.site.domain).type_(Some("get")).id(Some(ID));
+                let question = StanzaWriter::new(IqType::Get).from(&self.site.domain).id(Some(ID));
                 self.egress.answer(question.el(El::ns("query", ns::DISCO_ITEMS).child(page)).finish().to(&to));
             }
         }
@@ -93,8 +93,7 @@ impl Node {
     /// The same, wherever it was heard.
     pub(super) fn learn_partner(&mut self, stanza: &Stanza, now: Now) -> bool {
         let head = &stanza.head;
-        let answers =
-            head.kind == Kind::Iq && head.type_.as_deref() == Some("result") && head.id.as_deref() == Some(ID);
+        let answers = head.type_ == IqType::Result && head.id.as_deref() == Some(ID);
         let peer = head.from.as_ref().filter(|from| answers && from.is_bare() && from.node().is_none());
         let Some(peer) = peer.and_then(|peer| self.site.peers.get(peer.domain().as_str())) else { return false };
         let partner = self.partners.get_mut(&peer.domain);

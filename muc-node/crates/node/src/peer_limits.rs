@@ -13,7 +13,7 @@ use warren_model::{Direction, Now, PeerConfig, PeeringStatus, Routed};
 use warren_room::{Room, rejection};
 use warren_shard::{In, Out};
 use warren_xmpp::error::error_element;
-use warren_xmpp::{El, ErrorType, Kind, Stanza, StanzaWriter, ns};
+use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaWriter, ns};
 
 use crate::Node;
 use crate::rates::{BURST, TELL, TOLD};
@@ -50,7 +50,7 @@ impl PeerRates {
         let (limit, ahead) =
             if stanzas >= bytes { ("peer.stanzasPerSecond", stanzas) } else { ("peer.bytesPerSecond", bytes) };
         // Requests between occupants are no part of what rooms say to each other: they do not silence a peer.
-        if stanza.head.kind == Kind::Iq && ahead > BURST / 2 {
+        if stanza.head.kind() == Kind::Iq && ahead > BURST / 2 {
             return Err((limit, None));
         }
         if ahead > if peer.unheard { BURST / 2 } else { BURST } {
@@ -81,17 +81,16 @@ impl PeerRates {
 /// Nothing repeats a private message: its author is told, by way of the peer.
 fn answer(stanza: &Stanza) -> Option<Bytes> {
     let head = &stanza.head;
-    if head.kind != Kind::Message || matches!(head.type_.as_deref(), Some("groupchat" | "error")) {
+    if head.kind() != Kind::Message || head.type_ == MessageType::Groupchat || head.type_.is_error() {
         return None;
     }
     let author = stanza.content.find("fmuc", ns::FMUC)?.attr("from")?.into_owned();
     let text = "too much comes from your site: try again later";
-    let answer = StanzaWriter::new(Kind::Message)
+    let answer = StanzaWriter::new(MessageType::Error)
         .from(head.to.as_ref()?.as_str())
-        .type_(Some("error"))
         .id(head.id.as_deref())
         .el(El::ns("fmuc", ns::FMUC).attr("from", author))
-        .el(error_element(None, ErrorType::Wait, "resource-constraint", Some(text)));
+        .el(error_element(None, ErrorType::Wait, Condition::ResourceConstraint, Some(text)));
     Some(answer.finish().to(head.from.as_ref()?))
 }
 
@@ -114,8 +113,7 @@ impl Node {
         let from = stanza.head.from.as_ref()?;
         let most = self.site.peers.get(from.domain().as_str())?.limits.max_rooms?;
         let peer = from.to_bare();
-        let joins = stanza.head.kind == Kind::Presence
-            && stanza.head.type_.is_none()
+        let joins = stanza.head.type_ == PresenceType::Available
             && stanza.content.has("x", ns::MUC)
             && stanza.content.has("fmuc", ns::FMUC);
         let in_use = |of: &Room, counts: &dyn Fn(&BareJid, Direction) -> bool| {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use warren_model::ServiceLimits;
 use warren_room::Site;
-use warren_xmpp::{ErrorType, Head, Kind, Stanza, error_reply, ns};
+use warren_xmpp::{Condition, ErrorType, Head, IqType, Kind, MessageType, PresenceType, Stanza, error_reply, ns};
 
 use crate::peer_limits::PeerRates;
 
@@ -57,7 +57,7 @@ const RATES: [Rate; 8] = [
         what: "messages",
         most: |limits| limits.messages_per_second,
         per: SECOND,
-        count: |stanza| usize::from(stanza.head.kind == Kind::Message),
+        count: |stanza| usize::from(stanza.head.kind() == Kind::Message),
     },
     Rate {
         name: "presencesPerMinute",
@@ -65,9 +65,9 @@ const RATES: [Rate; 8] = [
         most: |limits| limits.presences_per_minute,
         per: MINUTE,
         count: |stanza| {
-            let registers = || stanza.head.type_.as_deref() == Some("set") && stanza.content.has("query", ns::REGISTER);
-            usize::from(match stanza.head.kind {
-                Kind::Presence => stanza.head.type_.is_none(),
+            let registers = || stanza.head.type_ == IqType::Set && stanza.content.has("query", ns::REGISTER);
+            usize::from(match stanza.head.kind() {
+                Kind::Presence => stanza.head.type_ == PresenceType::Available,
                 Kind::Iq => registers(),
                 Kind::Message => false,
             })
@@ -81,7 +81,7 @@ const RATES: [Rate; 8] = [
         count: |stanza| {
             let content = &stanza.content;
             let alone = content.has("subject", ns::CLIENT) && !content.has("body", ns::CLIENT);
-            usize::from(alone && stanza.head.type_.as_deref() == Some("groupchat"))
+            usize::from(alone && stanza.head.type_ == MessageType::Groupchat)
         },
     },
     Rate {
@@ -90,7 +90,7 @@ const RATES: [Rate; 8] = [
         most: |limits| limits.invitations_per_minute,
         per: MINUTE,
         count: |stanza| {
-            let x = stanza.content.find("x", ns::MUC_USER).filter(|_| stanza.head.kind == Kind::Message);
+            let x = stanza.content.find("x", ns::MUC_USER).filter(|_| stanza.head.kind() == Kind::Message);
             x.map_or(0, |x| x.children().iter().filter(|child| child.is("invite", ns::MUC_USER)).count())
         },
     },
@@ -99,7 +99,7 @@ const RATES: [Rate; 8] = [
         what: "queries of archives",
         most: |limits| limits.archive_queries_per_minute,
         per: MINUTE,
-        count: |stanza| usize::from(stanza.head.kind == Kind::Iq && stanza.content.has_ns(ns::MAM)),
+        count: |stanza| usize::from(stanza.head.kind() == Kind::Iq && stanza.content.has_ns(ns::MAM)),
     },
     Rate {
         name: ANSWERS,
@@ -212,7 +212,7 @@ impl Rates {
             return Ok(());
         }
         let bare = from.as_str().split('/').next().unwrap_or_default();
-        let answers = is_answer(head);
+        let answers = head.type_.is_iq_response();
         let counts =
             RATES.each_ref().map(|rate| if answers == (rate.name == ANSWERS) { (rate.count)(stanza) } else { 0 });
         let mut user = self.users.get(bare);
@@ -239,21 +239,17 @@ impl Rates {
     }
 }
 
-/// Leaves are never lost, nor errors but those that answer a request.
+/// Leaves, message errors and presence errors are exempt from rate limits.
 pub(crate) fn always_passes(head: &Head) -> bool {
-    !is_answer(head) && matches!(head.type_.as_deref(), Some("error" | "unavailable"))
-}
-
-fn is_answer(head: &Head) -> bool {
-    head.kind == Kind::Iq && matches!(head.type_.as_deref(), Some("result" | "error"))
+    head.type_ == PresenceType::Unavailable || (head.type_.is_error() && !head.type_.is_iq_response())
 }
 
 /// The error for the sender; none that a client takes for the end of its stay in a room (XEP-0410 3.3).
 pub(crate) fn answer(stanza: &Stanza, text: &str) -> Option<Bytes> {
-    let condition = match stanza.head.kind {
+    let condition = match stanza.head.kind() {
         Kind::Presence if !stanza.content.has("x", ns::MUC) => return None,
-        Kind::Iq => "remote-server-timeout",
-        Kind::Message | Kind::Presence => "policy-violation",
+        Kind::Iq => Condition::RemoteServerTimeout,
+        Kind::Message | Kind::Presence => Condition::PolicyViolation,
     };
     let by = stanza.head.to.as_ref().map(|to| to.to_bare().to_string());
     error_reply(&stanza.head, by.as_deref(), ErrorType::Wait, condition, Some(text))

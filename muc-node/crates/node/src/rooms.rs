@@ -15,7 +15,7 @@ use warren_room::commands;
 use warren_room::{Effect, KEPT_EMPTY, made_by, service, stored_config};
 use warren_shard::In;
 use warren_xmpp::broadcast::{GroupChange, Output};
-use warren_xmpp::{ErrorType, Stanza, error_reply};
+use warren_xmpp::{Condition, ErrorType, Stanza, error_reply};
 
 use crate::{Node, ROOMS, Request};
 
@@ -168,7 +168,7 @@ impl Node {
         let why = "too many ask for the list of rooms: try again";
         match question {
             Question::List(asked) | Question::Rooms(asked, _) | Question::Destroy(asked, ..) => {
-                let refused = error_reply(&asked.head, None, ErrorType::Wait, "resource-constraint", Some(why));
+                let refused = error_reply(&asked.head, None, ErrorType::Wait, Condition::ResourceConstraint, Some(why));
                 self.send_answer(refused);
             }
             Question::Make { room, by } => self.host(In::Make { room, by, made: Err(why.to_owned()) }, now),

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
-use warren_xmpp::{El, ErrorType, Kind, Stanza, StanzaWriter, error_reply, ns};
+use warren_xmpp::{Condition, El, ErrorType, MessageType, PresenceType, Stanza, StanzaWriter, error_reply, ns};
 
 use crate::{Frame, Node};
 
@@ -77,7 +77,7 @@ impl Watchers {
 }
 
 fn asks(stanza: &Stanza) -> bool {
-    stanza.head.kind == Kind::Presence && stanza.head.type_.is_none() && stanza.content.has("rai", ns::RAI)
+    stanza.head.type_ == PresenceType::Available && stanza.content.has("rai", ns::RAI)
 }
 
 impl Node {
@@ -87,9 +87,13 @@ impl Node {
         let Some(client) = head.from.as_ref().filter(|from| from.is_full()) else { return false };
         if asks(stanza) {
             let refusal = if !self.site.home_domains.contains(client.domain().as_str()) {
-                Some((ErrorType::Cancel, "not-allowed", "only users of this site are told of activity"))
+                Some((ErrorType::Cancel, Condition::NotAllowed, "only users of this site are told of activity"))
             } else if !self.watchers.add(client) {
-                Some((ErrorType::Wait, "resource-constraint", "too many want to be told of activity: try again later"))
+                Some((
+                    ErrorType::Wait,
+                    Condition::ResourceConstraint,
+                    "too many want to be told of activity: try again later",
+                ))
             } else {
                 None
             };
@@ -97,7 +101,7 @@ impl Node {
                 self.send_answer(error_reply(head, None, kind, condition, Some(text)));
                 return true;
             }
-        } else if !matches!(head.type_.as_deref(), Some("unavailable" | "error")) || !self.watchers.remove(client) {
+        } else if !(head.type_ == PresenceType::Unavailable || head.type_.is_error()) || !self.watchers.remove(client) {
             return false;
         }
         self.tell_all(&Frame::Service(Box::new(stanza.clone())));
@@ -156,7 +160,7 @@ impl Node {
 
 fn notice(service: &str, client: &Jid, rooms: &BTreeSet<BareJid>) -> Bytes {
     let rooms = rooms.iter().map(|room| El::new("activity").text(room.as_str()));
-    let message = StanzaWriter::new(Kind::Message).from(service).el(El::ns("rai", ns::RAI).children(rooms));
+    let message = StanzaWriter::new(MessageType::Unspecified).from(service).el(El::ns("rai", ns::RAI).children(rooms));
     message.finish().to(client)
 }
 

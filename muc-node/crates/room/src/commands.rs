@@ -3,7 +3,10 @@
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
-use warren_xmpp::{ChildRef, Content, El, ErrorType, Head, Kind, Stanza, error_reply, ns, result_reply};
+use warren_xmpp::{
+    ChildRef, Condition, Content, El, ErrorType, Head, IqType, MessageType, PresenceType, Stanza, StanzaType,
+    error_reply, ns, result_reply,
+};
 
 use crate::form::{field, form, value};
 use crate::out::Refusal;
@@ -43,14 +46,16 @@ pub enum Command {
 /// Answers what is about commands; `None`: the stanza is not, or not for this user.
 pub(crate) fn answer(stanza: &Stanza, is_admin: bool) -> Option<Answer> {
     let head = &stanza.head;
-    match head.type_.as_deref() {
-        Some("get") if is_admin => Some(Answer::Now(result_reply(head, Some(described(stanza, &ALL)?)))),
-        Some("set") => {
+    match head.type_ {
+        StanzaType::Iq(IqType::Get) if is_admin => {
+            Some(Answer::Now(result_reply(head, Some(described(stanza, &ALL)?))))
+        }
+        StanzaType::Iq(IqType::Set) => {
             let command = stanza.content.find("command", ns::COMMANDS)?;
             let outcome = if is_admin {
                 run(head, &command)
             } else {
-                Err((ErrorType::Auth, "forbidden", "only the admins of this service may do this"))
+                Err((ErrorType::Auth, Condition::Forbidden, "only the admins of this service may do this"))
             };
             Some(outcome.unwrap_or_else(|(kind, condition, text)| {
                 Answer::Now(error_reply(head, None, kind, condition, Some(text)))
@@ -78,11 +83,11 @@ pub(crate) fn described(stanza: &Stanza, all: &[(&str, &str)]) -> Option<El> {
 
 fn run(head: &Head, command: &ChildRef<'_>) -> Result<Answer, Refusal> {
     let node = command.attr("node").unwrap_or_default();
-    let blank = blank(&node).ok_or((ErrorType::Cancel, "item-not-found", "there is no such command"))?;
+    let blank = blank(&node).ok_or((ErrorType::Cancel, Condition::ItemNotFound, "there is no such command"))?;
     match step(command, blank) {
         Step::Answer(answer) => Ok(Answer::Now(result_reply(head, Some(answer)))),
         Step::Filled(fields) => {
-            read(&node, &fields).map(Answer::Do).map_err(|text| (ErrorType::Modify, "bad-request", text))
+            read(&node, &fields).map(Answer::Do).map_err(|text| (ErrorType::Modify, Condition::BadRequest, text))
         }
     }
 }
@@ -202,11 +207,12 @@ pub fn announcement(service: &Jid, room: &BareJid, text: &str) -> Stanza {
 /// Has a room look whether it is still needed. Nobody hears of it.
 pub fn wake(service: &Jid, room: &BareJid) -> Stanza {
     let (from, to) = (Some(service.clone()), Some(room.clone().into()));
-    let head = Head { from, to, type_: Some("unavailable".into()), ..Head::new(Kind::Presence) };
+    let head = Head { from, to, ..Head::new(PresenceType::Unavailable) };
     Stanza::new(head, Content::empty())
 }
 
 fn to_room(service: &Jid, room: &BareJid, what: El) -> Stanza {
-    let head = Head { from: Some(service.clone()), to: Some(room.clone().into()), ..Head::new(Kind::Message) };
+    let head =
+        Head { from: Some(service.clone()), to: Some(room.clone().into()), ..Head::new(MessageType::Unspecified) };
     Stanza::new(head, Content::empty().with(what))
 }

@@ -7,7 +7,7 @@ use jid::{BareJid, Jid};
 use smallvec::SmallVec;
 use warren_model::{OccupantRow, Role, Row, Seq};
 use warren_xmpp::broadcast::{Audience, Broadcast, GroupChange, Member, Output, Variants};
-use warren_xmpp::{El, ErrorType, Head, error_reply, result_reply};
+use warren_xmpp::{Condition, El, ErrorType, Head, error_reply, result_reply};
 
 use crate::feature::fast_reconnect::presence_to_store;
 use crate::io::Effect;
@@ -15,7 +15,7 @@ use crate::room::Room;
 use crate::state::{Home, Occupant, Session};
 
 /// Why a request is refused: type, condition, text.
-pub(crate) type Refusal = (ErrorType, &'static str, &'static str);
+pub(crate) type Refusal = (ErrorType, Condition, &'static str);
 
 /// Answers that are not longer are always given.
 const SHORT: usize = 16 << 10;
@@ -67,7 +67,7 @@ impl Room {
     }
 
     /// Answers with an error, if the stanza may be answered (RFC 6120 8.3.1).
-    pub(crate) fn refuse(&mut self, head: &Head, kind: ErrorType, condition: &str, text: &str) {
+    pub(crate) fn refuse(&mut self, head: &Head, kind: ErrorType, condition: Condition, text: &str) {
         let by = self.jid.to_string();
         if let Some(bytes) = error_reply(head, Some(&by), kind, condition, Some(text))
             && let Some(to) = &head.from
@@ -77,7 +77,14 @@ impl Room {
     }
 
     /// The same because of a limit, by its name in docs/limits.md.
-    pub(crate) fn refuse_by(&mut self, limit: &'static str, head: &Head, kind: ErrorType, condition: &str, text: &str) {
+    pub(crate) fn refuse_by(
+        &mut self,
+        limit: &'static str,
+        head: &Head,
+        kind: ErrorType,
+        condition: Condition,
+        text: &str,
+    ) {
         self.fx.push(Effect::Refused(limit));
         self.refuse(head, kind, condition, text);
     }
@@ -95,7 +102,7 @@ impl Room {
         if bytes.len() > SHORT {
             if self.reading.is_behind(to, now) {
                 let text = "you have asked for much: try again";
-                return self.refuse(head, ErrorType::Wait, "resource-constraint", text);
+                return self.refuse(head, ErrorType::Wait, Condition::ResourceConstraint, text);
             }
             self.reading.sent(to, bytes.len(), now);
         }

@@ -9,7 +9,7 @@ use jid::Jid;
 use smallvec::SmallVec;
 use warren_model::{Affiliation, Anonymity, LogKind, Role, Seq, UnixMs};
 use warren_xmpp::broadcast::{Audience, SessionId, Variants};
-use warren_xmpp::{Content, El, Kind, StanzaWriter, Template, ns};
+use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, Template, ns};
 
 use crate::feature::fast_reconnect::Start;
 use crate::feature::join::HistoryLimits;
@@ -114,11 +114,8 @@ impl Room {
         if let Some(more) = p.more {
             x = x.raw(more);
         }
-        let mut writer = StanzaWriter::new(Kind::Presence)
-            .from(self.occupant_jid(p.nick))
-            .type_(p.unavailable.then_some("unavailable"))
-            .id(id)
-            .raw(p.content);
+        let type_ = if p.unavailable { PresenceType::Unavailable } else { PresenceType::Available };
+        let mut writer = StanzaWriter::new(type_).from(self.occupant_jid(p.nick)).id(id).raw(p.content);
         if !p.unavailable || !p.occupant_id.is_empty() {
             writer = writer.el(El::ns("occupant-id", ns::OCCUPANT_ID).attr("id", p.occupant_id));
         }
@@ -182,9 +179,8 @@ impl Room {
     /// A message or subject of the log. `history`: it is shown to a newcomer (XEP-0045 7.2.13).
     pub(crate) fn message_text(&self, logged: &Logged, message: &Message, history: bool) -> Template {
         let row = &logged.row;
-        let mut writer = StanzaWriter::new(Kind::Message)
+        let mut writer = StanzaWriter::new(MessageType::Groupchat)
             .from_parts(self.jid.as_str(), Some(&*row.nick).filter(|nick| !nick.is_empty()))
-            .type_(Some("groupchat"))
             .id(message.id.as_deref())
             .lang(message.lang.as_deref());
         let from_afar = row.ingress.is_some() && contains(&message.content, ns::DELAY.as_bytes());
@@ -222,7 +218,7 @@ impl Room {
         let (before, after) = (position(start.since()), position(join_seq.min(self.head)));
         let (before, after) = (before.as_ref(), after.as_ref());
         if annotated && matches!(start, Start::Over) {
-            parts.push(&StanzaWriter::new(Kind::Presence).from(self.jid.as_str()).type_(Some("unavailable")).finish());
+            parts.push(&StanzaWriter::new(PresenceType::Unavailable).from(self.jid.as_str()).finish());
         }
         if let Start::Since(missed) = start {
             for nick in missed.gone.iter().filter(|nick| !self.is_shown(nick)) {
@@ -254,7 +250,7 @@ impl Room {
         parts.push_with(&self.presence_text(&myself, true, &own, id), if history.is_empty() { after } else { before });
         if matches!(start, Start::Since(missed) if missed.messages > history.len()) {
             let truncated = El::ns("presence-session", ns::PRESENCE_SESSION).attr("type", "truncated");
-            let message = StanzaWriter::new(Kind::Message).from(self.jid.as_str()).type_(Some("groupchat"));
+            let message = StanzaWriter::new(MessageType::Groupchat).from(self.jid.as_str());
             parts.push(&message.el(truncated).finish());
         }
         for text in &history {
@@ -291,11 +287,7 @@ impl Room {
     pub(crate) fn subject_text(&self) -> Template {
         match self.subject.as_ref().map(|logged| (logged, &logged.payload)) {
             Some((logged, Payload::Message(message))) => self.message_text(logged, message, true),
-            _ => StanzaWriter::new(Kind::Message)
-                .from(self.jid.as_str())
-                .type_(Some("groupchat"))
-                .el(El::new("subject"))
-                .finish(),
+            _ => StanzaWriter::new(MessageType::Groupchat).from(self.jid.as_str()).el(El::new("subject")).finish(),
         }
     }
 
@@ -373,7 +365,7 @@ impl Room {
         for code in codes {
             x = x.child(El::new("status").attr("code", code.to_string()));
         }
-        StanzaWriter::new(Kind::Message).from(self.jid.as_str()).type_(Some("groupchat")).el(x).finish()
+        StanzaWriter::new(MessageType::Groupchat).from(self.jid.as_str()).el(x).finish()
     }
 
     /// What a leaver itself is told.

@@ -10,7 +10,7 @@ use warren_model::{
     RoomInstance, RoomRow, Seq, UnixMs,
 };
 use warren_xmpp::broadcast::{Output, PathState};
-use warren_xmpp::{ErrorType, Stanza};
+use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::catchup::{Catchups, Target};
 use crate::feature;
@@ -308,7 +308,7 @@ impl Room {
         };
         if self.is_locked_to(&incoming) {
             let text = "the room is being set up: try again in a minute";
-            return self.refuse(&stanza.head, ErrorType::Cancel, "item-not-found", text);
+            return self.refuse(&stanza.head, ErrorType::Cancel, Condition::ItemNotFound, text);
         }
         feature::dispatch(self, &incoming);
     }

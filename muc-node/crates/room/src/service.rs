@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use warren_model::{Contacts, RoomCreation};
-use warren_xmpp::{El, ErrorType, Kind, Stanza, error_reply, ns, result_reply};
+use warren_xmpp::{Condition, El, ErrorType, IqType, Kind, Stanza, error_reply, ns, result_reply};
 
 use crate::commands::{self, Command};
 use crate::feature::create::may_make;
@@ -41,11 +41,15 @@ pub enum Answer {
 /// Answers a stanza to the service itself.
 pub fn answer(stanza: &Stanza, site: &Site) -> Answer {
     let head = &stanza.head;
-    if head.kind != Kind::Iq || !matches!(head.type_.as_deref(), Some("get" | "set")) {
-        return Answer::Now(match head.kind {
-            Kind::Message if head.type_.as_deref() != Some("error") => {
-                error_reply(head, None, ErrorType::Cancel, "service-unavailable", Some("nobody reads messages here"))
-            }
+    if !head.type_.is_iq_request() {
+        return Answer::Now(match head.kind() {
+            Kind::Message if !head.type_.is_error() => error_reply(
+                head,
+                None,
+                ErrorType::Cancel,
+                Condition::ServiceUnavailable,
+                Some("nobody reads messages here"),
+            ),
             _ => None,
         });
     }
@@ -53,14 +57,14 @@ pub fn answer(stanza: &Stanza, site: &Site) -> Answer {
     if let Some(answer) = commands::answer(stanza, is_admin) {
         return answer;
     }
-    let get = |name: &str, ns: &str| head.type_.as_deref() == Some("get") && stanza.content.find(name, ns).is_some();
+    let get = |name: &str, ns: &str| head.type_ == IqType::Get && stanza.content.find(name, ns).is_some();
     let node = stanza.content.iter().next().and_then(|child| child.attr("node"));
     if node.is_some() && (get("query", ns::DISCO_INFO) || get("query", ns::DISCO_ITEMS)) {
         return Answer::Now(error_reply(
             head,
             None,
             ErrorType::Cancel,
-            "item-not-found",
+            Condition::ItemNotFound,
             Some("there is no such node"),
         ));
     }
@@ -72,7 +76,7 @@ pub fn answer(stanza: &Stanza, site: &Site) -> Answer {
             return Answer::NeedsBits;
         }
         let why = Some("you may not make rooms here");
-        return Answer::Now(error_reply(head, None, ErrorType::Cancel, "not-allowed", why));
+        return Answer::Now(error_reply(head, None, ErrorType::Cancel, Condition::NotAllowed, why));
     }
     let payload = if get("ping", ns::PING) {
         None
@@ -95,7 +99,7 @@ pub fn answer(stanza: &Stanza, site: &Site) -> Answer {
                 .child(El::new("version").text(env!("CARGO_PKG_VERSION"))),
         )
     } else {
-        return Answer::Now(error_reply(head, None, ErrorType::Cancel, "service-unavailable", None));
+        return Answer::Now(error_reply(head, None, ErrorType::Cancel, Condition::ServiceUnavailable, None));
     };
     Answer::Now(result_reply(head, payload))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use warren_model::Routed;
 use warren_room::Declared;
-use warren_xmpp::{Kind, Stanza};
+use warren_xmpp::{Kind, PresenceType, Stanza};
 
 /// What came.
 #[derive(Clone, Debug)]
@@ -60,18 +60,18 @@ impl QueuedInput {
     /// Whether somebody waits for an answer, so that giving up is an answer too.
     pub(crate) fn is_request(&self) -> bool {
         let InputKind::Stanza(stanza) = &self.kind else { return false };
-        let type_ = stanza.head.type_.as_deref();
-        match stanza.head.kind {
-            Kind::Iq => matches!(type_, Some("get" | "set")),
-            Kind::Message => type_ != Some("error"),
-            Kind::Presence => type_.is_none(),
+        let type_ = &stanza.head.type_;
+        match stanza.head.kind() {
+            Kind::Iq => type_.is_iq_request(),
+            Kind::Message => !type_.is_error(),
+            Kind::Presence => *type_ == PresenceType::Available,
         }
     }
 
     /// Whether it says that somebody goes: nobody says so a second time, and without it a ghost stays.
     pub(crate) fn is_leave(&self) -> bool {
         matches!(&self.kind, InputKind::Stanza(stanza)
-            if stanza.head.kind == Kind::Presence && stanza.head.type_.as_deref() == Some("unavailable"))
+            if stanza.head.type_ == PresenceType::Unavailable)
     }
 
     /// How often its write may fail.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use jid::BareJid;
 use warren_model::Routed;
-use warren_xmpp::{ErrorType, Kind, Stanza, error_reply, ns};
+use warren_xmpp::{Condition, ErrorType, Kind, PresenceType, Stanza, error_reply, ns};
 
 use crate::io::Out;
 use crate::item::{InputKind, QueuedInput};
@@ -36,14 +36,14 @@ pub(crate) fn handled(routed: Option<Routed>, out: &mut Vec<Out>) {
     out.extend(routed.map(Out::Handled));
 }
 
-fn error(room: &BareJid, stanza: &Stanza, kind: ErrorType, condition: &str, text: &str) -> Option<Bytes> {
+fn error(room: &BareJid, stanza: &Stanza, kind: ErrorType, condition: Condition, text: &str) -> Option<Bytes> {
     error_reply(&stanza.head, Some(room.as_str()), kind, condition, Some(text))
 }
 
 /// The room could not be loaded in time. Clients stay in a room that answers so (XEP-0410), and no peer
 /// concludes anything but that the path is bad.
 pub(crate) fn parked_too_long(room: &BareJid, stanza: &Stanza) -> Option<Bytes> {
-    error(room, stanza, ErrorType::Wait, "remote-server-timeout", "the room is not reachable at the moment")
+    error(room, stanza, ErrorType::Wait, Condition::RemoteServerTimeout, "the room is not reachable at the moment")
 }
 
 /// Too much waits for this room.
@@ -58,26 +58,27 @@ pub(crate) fn not_stored(room: &BareJid, stanza: &Stanza) -> Option<Bytes> {
 
 /// A leave is not answered: there is nothing that its sender could do.
 fn try_later(room: &BareJid, stanza: &Stanza, text: &str) -> Option<Bytes> {
-    let leaves = stanza.head.type_.as_deref() == Some("unavailable");
-    (!leaves).then(|| error(room, stanza, ErrorType::Wait, "resource-constraint", text)).flatten()
+    let leaves = stanza.head.type_ == PresenceType::Unavailable;
+    (!leaves).then(|| error(room, stanza, ErrorType::Wait, Condition::ResourceConstraint, text)).flatten()
 }
 
 /// There is no such room; `why` tells whoever wanted to join why he has not made it (XEP-0045 7.2.11, 10.1.1).
 pub(crate) fn absent(room: &BareJid, item: &QueuedInput, why: &str, out: &mut Vec<Out>) {
     let answer = if let InputKind::Stanza(stanza) = &item.kind {
         let join = stanza.content.has("x", ns::MUC);
-        match (stanza.head.kind, stanza.head.type_.as_deref()) {
-            (Kind::Presence, None) if join => error(room, stanza, ErrorType::Cancel, "not-allowed", why),
+        let available = stanza.head.type_ == PresenceType::Available;
+        match stanza.head.kind() {
+            Kind::Presence if !available => None,
+            Kind::Presence if join => error(room, stanza, ErrorType::Cancel, Condition::NotAllowed, why),
             // Who asks from inside, as a self-ping does, may not have been told that the room was destroyed: a node may die
             // before that. "Not found" would mean to his client that he is still in it (XEP-0410 3.2).
-            (Kind::Iq, _) if stanza.head.to.as_ref().is_some_and(|to| to.resource().is_some()) => {
-                error(room, stanza, ErrorType::Cancel, "not-acceptable", "there is no such room")
+            Kind::Iq if stanza.head.to.as_ref().is_some_and(|to| to.resource().is_some()) => {
+                error(room, stanza, ErrorType::Cancel, Condition::NotAcceptable, "there is no such room")
             }
             // Whoever believes to be in the room learns that it is not there.
-            (Kind::Presence, None) | (Kind::Message | Kind::Iq, _) => {
-                error(room, stanza, ErrorType::Cancel, "item-not-found", "there is no such room")
+            Kind::Presence | Kind::Message | Kind::Iq => {
+                error(room, stanza, ErrorType::Cancel, Condition::ItemNotFound, "there is no such room")
             }
-            (Kind::Presence, Some(_)) => None,
         }
     } else {
         None

@@ -9,7 +9,7 @@ use data_encoding::HEXLOWER;
 use jid::Jid;
 use sha1::{Digest, Sha1};
 use warren_xmpp::{
-    El, Event as Wired, Head, Kind, Limits, Nonza, Refusal, Stanza, StanzaWriter, StreamCondition, StreamError,
+    El, Event as Wired, Head, IqType, Kind, Limits, Nonza, Refusal, Stanza, StanzaWriter, StreamCondition, StreamError,
     StreamFault, StreamHeader, error_reply, escape_into, ns,
 };
 
@@ -304,7 +304,7 @@ impl Component {
 
     /// Our ping as a request, or the server's error about it: both have been there and back.
     fn is_own_ping(&self, head: &Head) -> bool {
-        head.kind == Kind::Iq
+        head.kind() == Kind::Iq
             && head.id.as_deref().is_some_and(|id| id.starts_with(PING_ID))
             && self.domain.is_some()
             && head.from == self.domain
@@ -329,12 +329,8 @@ impl Component {
         };
         self.pings += 1;
         let id = format!("{PING_ID}{:016x}-{}", self.seed, self.pings);
-        let ping = StanzaWriter::new(Kind::Iq)
-            .from(domain.as_str())
-            .type_(Some("get"))
-            .id(Some(&id))
-            .el(El::ns("ping", ns::PING))
-            .finish();
+        let ping =
+            StanzaWriter::new(IqType::Get).from(domain.as_str()).id(Some(&id)).el(El::ns("ping", ns::PING)).finish();
         self.events.push_back(Event::Send(ping.to(domain)));
         self.state = State::Pinged { id, until: self.now + self.config.liveness_timeout };
     }

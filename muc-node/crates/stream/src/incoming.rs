@@ -9,7 +9,7 @@ use bytes::Bytes;
 use data_encoding::BASE64;
 use warren_model::S2sConfig;
 use warren_xmpp::{
-    ChildRef, El, ErrorType, Event as Wired, HardLimits, Head, Limits, Nonza, Pending, Refusal, Stanza,
+    ChildRef, Condition, El, ErrorType, Event as Wired, HardLimits, Head, Limits, Nonza, Pending, Refusal, Stanza,
     StreamCondition, StreamFault, StreamHeader, error_reply, ns,
 };
 
@@ -365,18 +365,18 @@ impl Incoming {
         let from = result.attr("from").unwrap_or_default().into_owned();
         let to = result.attr("to").unwrap_or_default();
         if domain(&to).as_ref() != Some(&self.domain) {
-            return self.unproved(&from, "item-not-found");
+            return self.unproved(&from, Condition::ItemNotFound);
         }
         // From here on only the prepared name counts: the one as it was sent may belong to somebody else in the DNS.
-        let Some(from) = domain(&from) else { return self.unproved(&from, "jid-malformed") };
+        let Some(from) = domain(&from) else { return self.unproved(&from, Condition::JidMalformed) };
         if self.is_blocked(&from) || !self.policy.dialback {
-            self.unproved(&from, "forbidden");
+            self.unproved(&from, Condition::Forbidden);
         } else if self.proved.contains(&from) {
             self.verified(&from, Verdict::Valid);
         } else if self.asked.contains(&from) {
             // The one answer is for both: servers repeat themselves.
         } else if self.proved.len() + self.asked.len() >= DOMAINS {
-            self.unproved(&from, "resource-constraint");
+            self.unproved(&from, Condition::ResourceConstraint);
         } else if self.has_certificate(&from) {
             // Need not be asked back (XEP-0344).
             self.verified(&from, Verdict::Valid);
@@ -395,8 +395,8 @@ impl Incoming {
         let type_ = match verdict {
             Verdict::Valid => "valid",
             Verdict::Invalid => "invalid",
-            Verdict::Unreachable => return self.unproved(from, "remote-server-not-found"),
-            Verdict::Refused => return self.unproved(from, "forbidden"),
+            Verdict::Unreachable => return self.unproved(from, Condition::RemoteServerNotFound),
+            Verdict::Refused => return self.unproved(from, Condition::Forbidden),
         };
         self.events.push_back(Event::Send(element("result", &self.domain, from, &[("type", type_)], b"")));
         if verdict == Verdict::Valid {
@@ -406,7 +406,7 @@ impl Incoming {
         }
     }
 
-    fn unproved(&mut self, from: &str, condition: &str) {
+    fn unproved(&mut self, from: &str, condition: Condition) {
         let error = dialback_error(condition);
         self.events.push_back(Event::Send(element("result", &self.domain, from, &[("type", "error")], &error)));
         self.failed();
@@ -416,7 +416,7 @@ impl Incoming {
     fn verify(&mut self, question: &ChildRef<'_>) {
         let [from, to, id] = ["from", "to", "id"].map(|name| question.attr(name).unwrap_or_default());
         let (type_, error) = if domain(&to).as_ref() != Some(&self.domain) {
-            ("error", dialback_error("item-not-found"))
+            ("error", dialback_error(Condition::ItemNotFound))
         } else if self.secrets.is_key(question.text().trim(), &from, &to, &id) {
             ("valid", Bytes::new())
         } else {
@@ -482,8 +482,8 @@ impl Incoming {
     }
 }
 
-fn dialback_error(condition: &str) -> Bytes {
-    El::new("error").attr("type", "cancel").child(El::ns(condition, ns::STANZAS)).to_bytes()
+fn dialback_error(condition: Condition) -> Bytes {
+    El::new("error").attr("type", "cancel").child(warren_xmpp::error::condition_element(condition)).to_bytes()
 }
 
 /// What those may send who have proved nothing.

@@ -2,10 +2,14 @@
 
 use bytes::Bytes;
 use jid::Jid;
+use minidom::Element;
+/// The defined condition of a stanza error (RFC 6120 section 8.3.3).
+pub use xmpp_parsers::stanza_error::DefinedCondition as Condition;
 
 use crate::limits::Limits;
 use crate::ns;
 use crate::stanza::{ChildRef, Content, Head, Kind};
+use crate::stanza_type::{IqType, StanzaType};
 use crate::writer::{El, StanzaWriter};
 
 /// What the sender of a stanza that failed should do (RFC 6120 section 8.3.2).
@@ -41,11 +45,14 @@ impl ErrorType {
     }
 }
 
-/// A received stanza error. Read leniently: what is missing or unknown stays visible as such.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A received stanza error. Parsing is lenient: missing and unknown parts get defaults.
+#[derive(Debug, Clone, PartialEq)]
 pub struct StanzaError {
-    /// The name of the defined condition; `undefined-condition` if there is none.
-    pub condition: String,
+    /// The condition, or `UndefinedCondition` if it is missing or unknown. The address inside `gone` and `redirect`
+    /// is not read.
+    pub condition: Condition,
+    /// The name of the condition as received, which may be one that RFC 6120 does not define.
+    condition_name: Box<str>,
     /// What to do; `None` if absent or unknown.
     pub type_: Option<ErrorType>,
     /// Who made the error (RFC 6120 section 8.3.1).
@@ -63,23 +70,38 @@ impl StanzaError {
     /// The error in its own element.
     pub fn of(error: &ChildRef<'_>) -> Self {
         let children = error.children();
-        let condition = children
+        let name = children
             .iter()
             .find(|child| child.ns == ns::STANZAS && child.name != "text")
-            .map_or("undefined-condition", |child| child.name)
-            .to_owned();
+            .map_or(UNDEFINED, |child| child.name);
         Self {
-            condition,
+            condition: Condition::try_from(Element::bare(name, ns::STANZAS)).unwrap_or(Condition::UndefinedCondition),
+            condition_name: name.into(),
             type_: error.attr("type").and_then(|t| ErrorType::parse(&t)),
             by: error.attr("by").and_then(|by| Jid::new(&by).ok()),
             text: children.find("text", ns::STANZAS).map(|text| text.text()),
         }
     }
+
+    /// The `error` element to relay to another occupant. It has only the type and the condition, because `by` and the
+    /// text may reveal a real JID.
+    pub fn redacted(&self) -> El {
+        let type_ = self.type_.unwrap_or(ErrorType::Cancel);
+        El::new("error").attr("type", type_.as_str()).child(El::ns(&self.condition_name, ns::STANZAS))
+    }
+}
+
+const UNDEFINED: &str = "undefined-condition";
+
+/// The element of a condition, including the new address of `gone` and `redirect`.
+pub fn condition_element(condition: Condition) -> El {
+    let element = Element::from(condition);
+    El::ns(element.name(), ns::STANZAS).text(&element.text())
 }
 
 /// The element `error` (RFC 6120 section 8.3.2).
-pub fn error_element(by: Option<&str>, kind: ErrorType, condition: &str, text: Option<&str>) -> El {
-    let error = El::new("error").attr("type", kind.as_str()).attr_opt("by", by).child(El::ns(condition, ns::STANZAS));
+pub fn error_element(by: Option<&str>, kind: ErrorType, condition: Condition, text: Option<&str>) -> El {
+    let error = El::new("error").attr("type", kind.as_str()).attr_opt("by", by).child(condition_element(condition));
     match text {
         Some(text) => error.child(El::ns("text", ns::STANZAS).attr("xml:lang", "en").text(text)),
         None => error,
@@ -94,20 +116,19 @@ pub fn error_reply(
     head: &Head,
     by: Option<&str>,
     kind: ErrorType,
-    condition: &str,
+    condition: Condition,
     text: Option<&str>,
 ) -> Option<Bytes> {
-    let type_ = head.type_.as_deref();
-    if type_ == Some("error") || (head.kind == Kind::Iq && type_ == Some("result")) {
+    if head.type_.is_error() || head.type_ == IqType::Result {
         return None;
     }
     let to = head.from.as_ref()?;
-    let mut writer = StanzaWriter::new(head.kind);
+    let mut writer = StanzaWriter::new(StanzaType::error(head.kind()));
     if let Some(from) = &head.to {
         writer = writer.from(from.as_str());
     }
-    writer = writer.type_(Some("error")).id(head.id.as_deref());
-    if head.kind == Kind::Presence {
+    writer = writer.id(head.id.as_deref());
+    if head.kind() == Kind::Presence {
         // By this some clients know that it is about a room (XEP-0045 7.2).
         writer = writer.el(El::ns("x", ns::MUC));
     }
@@ -117,14 +138,14 @@ pub fn error_reply(
 /// The result that answers an IQ with this head. One that a server would end the link for becomes an error.
 pub fn result_reply(head: &Head, payload: Option<El>) -> Option<Bytes> {
     let (from, to) = (head.to.as_ref()?, head.from.as_ref()?);
-    let mut writer = StanzaWriter::new(Kind::Iq).from(from.as_str()).type_(Some("result")).id(head.id.as_deref());
+    let mut writer = StanzaWriter::new(IqType::Result).from(from.as_str()).id(head.id.as_deref());
     if let Some(payload) = payload {
         writer = writer.el(payload);
     }
     let bytes = writer.finish().to(to);
     if bytes.len() > Limits::LARGEST {
         let text = "the answer is too long";
-        return error_reply(head, None, ErrorType::Cancel, "resource-constraint", Some(text));
+        return error_reply(head, None, ErrorType::Cancel, Condition::ResourceConstraint, Some(text));
     }
     Some(bytes)
 }
@@ -216,10 +237,7 @@ const STREAM_CONDITIONS: [(StreamCondition, &str); 25] = [
 impl StreamCondition {
     /// The name of the element.
     pub fn as_str(self) -> &'static str {
-        STREAM_CONDITIONS
-            .iter()
-            .find(|(condition, _)| *condition == self)
-            .map_or("undefined-condition", |(_, name)| name)
+        STREAM_CONDITIONS.iter().find(|(condition, _)| *condition == self).map_or(UNDEFINED, |(_, name)| name)
     }
 
     /// Reads the name of the element.
@@ -273,8 +291,7 @@ mod tests {
             from: Jid::new("romeo@montague.lit/garden").ok(),
             to: Jid::new("balcony@rooms.lit/juliet").ok(),
             id: Some("i1".into()),
-            type_: type_.map(Into::into),
-            ..Head::new(kind)
+            ..Head::new(StanzaType::parse(kind, type_))
         }
     }
 
@@ -284,7 +301,7 @@ mod tests {
             &head(Kind::Message, Some("groupchat")),
             Some("rooms.lit"),
             ErrorType::Modify,
-            "policy-violation",
+            Condition::PolicyViolation,
             Some("too big"),
         )
         .unwrap();
@@ -298,13 +315,14 @@ mod tests {
 
     #[test]
     fn errors_and_results_are_never_answered() {
-        let reply = |kind, type_| error_reply(&head(kind, type_), None, ErrorType::Wait, "gone", None).is_some();
+        let reply =
+            |kind, type_| error_reply(&head(kind, type_), None, ErrorType::Wait, Condition::Conflict, None).is_some();
         assert!(!reply(Kind::Iq, Some("result")));
         assert!(!reply(Kind::Iq, Some("error")));
         assert!(!reply(Kind::Presence, Some("error")));
         assert!(reply(Kind::Iq, Some("get")));
         assert!(reply(Kind::Presence, None));
-        assert!(error_reply(&Head::new(Kind::Presence), None, ErrorType::Wait, "gone", None).is_none());
+        assert!(error_reply(&Head::new(IqType::Get), None, ErrorType::Wait, Condition::Conflict, None).is_none());
     }
 
     #[test]
@@ -312,17 +330,30 @@ mod tests {
         let content = Content::empty().with(error_element(
             Some("a.lit"),
             ErrorType::Wait,
-            "remote-server-timeout",
+            Condition::RemoteServerTimeout,
             Some("Component unavailable"),
         ));
         let error = StanzaError::read(&content).unwrap();
-        assert_eq!(error.condition, "remote-server-timeout");
+        assert_eq!(error.condition, Condition::RemoteServerTimeout);
         assert_eq!(error.type_, Some(ErrorType::Wait));
         assert_eq!(error.by, Jid::new("a.lit").ok());
         assert_eq!(error.text.as_deref(), Some("Component unavailable"));
         let bare = StanzaError::read(&Content::empty().with(El::new("error"))).unwrap();
-        assert_eq!((bare.condition.as_str(), bare.type_), ("undefined-condition", None));
+        assert_eq!((bare.condition, bare.type_), (Condition::UndefinedCondition, None));
         assert_eq!(StanzaError::read(&Content::empty()), None);
+    }
+
+    #[test]
+    fn a_redacted_error_keeps_only_the_type_and_the_name_of_the_condition() {
+        let gone = Condition::Gone { new_address: None };
+        for (name, expected) in [("gone", gone), ("payment-required", Condition::UndefinedCondition)] {
+            let condition = El::ns(name, ns::STANZAS).text("xmpp:romeo@montague.lit");
+            let content = Content::empty().with(El::new("error").attr("by", "montague.lit").child(condition));
+            let error = StanzaError::read(&content).unwrap();
+            assert_eq!(error.condition, expected);
+            let redacted = format!("<error type='cancel'><{name} xmlns='{}'/></error>", ns::STANZAS);
+            assert_eq!(error.redacted().to_bytes(), redacted);
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@
 //! The hard limits on component links must lie above what the server lets its users send: Prosody
 //! passes on 256 KiB from clients and 512 KiB from other servers, nested as deep as fits.
 
-use crate::error::ErrorType;
+use crate::error::{Condition, ErrorType};
 
 /// The limits of one stream.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -162,10 +162,10 @@ impl Refusal {
     }
 
     /// The condition and type of the error that tells the sender (RFC 6120 section 8.3.3).
-    pub fn condition(self) -> (ErrorType, &'static str) {
+    pub fn condition(self) -> (ErrorType, Condition) {
         match self {
-            Self::BadAddress => (ErrorType::Modify, "jid-malformed"),
-            _ => (ErrorType::Modify, "policy-violation"),
+            Self::BadAddress => (ErrorType::Modify, Condition::JidMalformed),
+            _ => (ErrorType::Modify, Condition::PolicyViolation),
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::limits::{Limits, Refusal};
 use crate::names::{Ns, Scopes};
 use crate::ns;
 use crate::stanza::{Head, Kind, Stanza};
+use crate::stanza_type::StanzaType;
 use crate::tag::{Attr, Tag};
 use crate::tokens::Token;
 use crate::xml::Name;
@@ -333,7 +334,7 @@ fn is_head(name: Name<'_>) -> bool {
 
 /// The head, and whether its addresses are sound.
 fn read_head(kind: Kind, tag: &Tag) -> (Head, bool) {
-    let mut head = Head::new(kind);
+    let mut head = Head::new(StanzaType::parse(kind, None));
     let mut sound = true;
     for Attr { prefix, name, value } in tag.attrs() {
         match (prefix, name) {
@@ -347,7 +348,7 @@ fn read_head(kind: Kind, tag: &Tag) -> (Head, bool) {
                 }
             }
             (None, "id") => head.id = Some(value.into()),
-            (None, "type") => head.type_ = Some(value.into()),
+            (None, "type") => head.type_ = StanzaType::parse(kind, Some(value)),
             (Some("xml"), "lang") => head.lang = Some(value.into()),
             _ => {}
         }

@@ -24,6 +24,7 @@ use jid::Jid;
 
 use crate::escape::unescape;
 use crate::ns;
+use crate::stanza_type::StanzaType;
 use crate::walk::{Step, Tag, Walk, elements};
 use crate::writer::{El, StanzaWriter};
 
@@ -57,24 +58,27 @@ impl Kind {
 /// The attributes of a stanza that have a meaning (RFC 6120 section 8.1). Others are not kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Head {
-    /// Message, presence or IQ.
-    pub kind: Kind,
+    /// The kind of the stanza and its `type` attribute.
+    pub type_: StanzaType,
     /// The sender.
     pub from: Option<Jid>,
     /// The recipient.
     pub to: Option<Jid>,
     /// The sender's id, any string.
     pub id: Option<Box<str>>,
-    /// The type as it came; unknown types are the reader's to judge.
-    pub type_: Option<Box<str>>,
     /// `xml:lang` of the stanza itself; a stream's default is not copied here.
     pub lang: Option<Box<str>>,
 }
 
 impl Head {
-    /// A head without any attribute.
-    pub fn new(kind: Kind) -> Self {
-        Self { kind, from: None, to: None, id: None, type_: None, lang: None }
+    /// A head without addresses, id or language.
+    pub fn new(type_: impl Into<StanzaType>) -> Self {
+        Self { type_: type_.into(), from: None, to: None, id: None, lang: None }
+    }
+
+    /// Message, presence or IQ.
+    pub fn kind(&self) -> Kind {
+        self.type_.kind()
     }
 }
 

@@ -11,6 +11,7 @@ pub use crate::escape::{escape_attr, escape_into};
 use crate::escape::{escape_into as attr_into, escape_text_into};
 use crate::ns;
 use crate::stanza::{Head, Kind};
+use crate::stanza_type::StanzaType;
 
 /// A small element under construction.
 ///
@@ -224,7 +225,7 @@ impl Template {
     }
 }
 
-/// Writes one stanza, into one buffer. `from` comes first, wherever it is called; the other attributes come in the
+/// Writes one stanza, into one buffer. `from` and `type` come first. The other attributes come in the
 /// order of the calls, each at most once, and before all children.
 #[derive(Debug, Clone)]
 pub struct StanzaWriter {
@@ -237,20 +238,22 @@ pub struct StanzaWriter {
 }
 
 impl StanzaWriter {
-    /// An empty stanza.
-    pub fn new(kind: Kind) -> Self {
+    /// An empty stanza of the given kind and type.
+    pub fn new(type_: impl Into<StanzaType>) -> Self {
+        let type_ = type_.into();
+        let kind = type_.kind();
         let name = kind.as_str();
         // Most stanzas fit.
         let mut out = Vec::with_capacity(512);
         out.push(b'<');
         out.extend_from_slice(name.as_bytes());
         let at = out.len();
-        Self { kind, out, at, tag: at }
+        Self { kind, out, at, tag: at }.attr("type", type_.attribute())
     }
 
     /// A stanza with the `type`, `id` and `lang` of `head`, but its own `from`.
     pub fn like(head: &Head) -> Self {
-        Self::new(head.kind).type_(head.type_.as_deref()).id(head.id.as_deref()).lang(head.lang.as_deref())
+        Self::new(head.type_.clone()).id(head.id.as_deref()).lang(head.lang.as_deref())
     }
 
     /// Sets `from`, not escaped yet.
@@ -262,8 +265,7 @@ impl StanzaWriter {
     /// Sets `from` to a JID in two parts, not escaped yet: the bare one and its resource.
     #[must_use]
     pub fn from_parts(mut self, bare: &str, resource: Option<&str>) -> Self {
-        let rest = self.out.split_off(self.at);
-        let begin = self.at;
+        let end = self.out.len();
         self.out.extend_from_slice(b" from='");
         attr_into(&mut self.out, bare);
         if let Some(resource) = resource {
@@ -271,16 +273,12 @@ impl StanzaWriter {
             attr_into(&mut self.out, resource);
         }
         self.out.push(b'\'');
-        self.at = self.out.len();
-        self.tag += self.at - begin;
-        self.out.extend_from_slice(&rest);
+        // Move the new attribute in front of those that were written earlier.
+        let added = self.out.len() - end;
+        self.out[self.at..].rotate_right(added);
+        self.at += added;
+        self.tag += added;
         self
-    }
-
-    /// Adds `type`, if there is one.
-    #[must_use]
-    pub fn type_(self, type_: Option<&str>) -> Self {
-        self.attr("type", type_)
     }
 
     /// Adds `id`, if there is one.
@@ -360,6 +358,7 @@ impl StanzaWriter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{MessageType, PresenceType};
 
     #[test]
     fn elements() {
@@ -376,8 +375,7 @@ mod tests {
 
     #[test]
     fn a_template_takes_its_recipient_last() {
-        let template = StanzaWriter::new(Kind::Message)
-            .type_(Some("groupchat"))
+        let template = StanzaWriter::new(MessageType::Groupchat)
             .id(Some("1'2"))
             .lang(Some("en"))
             .el(El::new("body").text("hi"))
@@ -391,7 +389,7 @@ mod tests {
              id='1&apos;2' xml:lang='en'><body>hi</body><x xmlns='u'/></message>"
         );
         assert_eq!(
-            StanzaWriter::new(Kind::Presence).finish().to(&to),
+            StanzaWriter::new(PresenceType::Available).finish().to(&to),
             "<presence to='dartagnan@gascon.lit/d&apos;a'/>"
         );
     }
@@ -400,7 +398,7 @@ mod tests {
     fn a_template_takes_one_more_child() {
         let to = Jid::new("a@b.lit/c").unwrap();
         let with = |template: Template| template.with(b"<y xmlns='u'/>").to(&to);
-        let empty = StanzaWriter::new(Kind::Presence).from("r@s.lit");
+        let empty = StanzaWriter::new(PresenceType::Available).from("r@s.lit");
         let own = empty.clone().el(El::new("status").text("a < b"));
         let begin = "<presence from='r@s.lit' to='a@b.lit/c'>";
         assert_eq!(with(empty.finish()), format!("{begin}<y xmlns='u'/></presence>"));
@@ -409,7 +407,7 @@ mod tests {
 
     #[test]
     fn the_stanza_namespace_is_never_written_at_the_top() {
-        let template = StanzaWriter::new(Kind::Message).el(El::ns("body", ns::CLIENT).text("x")).finish();
+        let template = StanzaWriter::new(MessageType::Unspecified).el(El::ns("body", ns::CLIENT).text("x")).finish();
         assert_eq!(template.bytes, "<message><body>x</body></message>");
         let inner = El::ns("forwarded", ns::FORWARD).child(El::ns("message", ns::CLIENT));
         assert_eq!(

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used)] // helpers of tests
 
 use jid::Jid;
-use warren_xmpp::{Decoder, Event, Kind, Limits, Refusal, Stanza, StreamCondition, StreamFault, ns};
+use warren_xmpp::{Decoder, Event, Kind, Limits, MessageType, Refusal, Stanza, StreamCondition, StreamFault, ns};
 
 const OPEN: &str = "<?xml version='1.0'?><stream:stream xmlns='jabber:component:accept' \
     xmlns:stream='http://etherx.jabber.org/streams' id='s1' from='muc.lit'>";
@@ -86,11 +86,11 @@ fn a_whole_stream() {
 #[test]
 fn heads() {
     let stanza = stanza("<message from='a@b/c' to='d@e' id='&lt;1' type='groupchat' xml:lang='de' x='y'>\n</message>");
-    assert_eq!(stanza.head.kind, Kind::Message);
+    assert_eq!(stanza.head.kind(), Kind::Message);
     assert_eq!(stanza.head.from, Jid::new("a@b/c").ok());
     assert_eq!(stanza.head.to, Jid::new("d@e").ok());
     assert_eq!(stanza.head.id.as_deref(), Some("<1"));
-    assert_eq!(stanza.head.type_.as_deref(), Some("groupchat"));
+    assert_eq!(stanza.head.type_, MessageType::Groupchat);
     assert_eq!(stanza.head.lang.as_deref(), Some("de"));
     assert!(stanza.content.is_empty());
     assert_eq!(stanza.to_bytes(), "<message from='a@b/c' to='d@e' type='groupchat' id='&lt;1' xml:lang='de'/>");
@@ -269,7 +269,7 @@ fn soft_limits_cost_one_stanza() {
         assert_eq!(refusal, why, "{}", &xml[..100]);
         assert_eq!(head.from, Jid::new("a@b/c").ok(), "{why:?}");
         assert_eq!(head.to, Jid::new("r@muc.lit").ok(), "{why:?}");
-        assert_eq!((head.id.as_deref(), head.type_.as_deref()), (Some("1"), Some("groupchat")), "{why:?}");
+        assert_eq!((head.id.as_deref(), head.type_.attribute()), (Some("1"), Some("groupchat")), "{why:?}");
     }
 }
 

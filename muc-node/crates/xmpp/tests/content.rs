@@ -87,7 +87,7 @@ fn a_child_is_read() {
 fn whole_stanzas() {
     let xml = "<message from='a@b/c' to='d@e' type='groupchat' id='1' xml:lang='en'><body>x</body></message>";
     let stanza = Stanza::parse(xml.as_bytes()).unwrap();
-    assert_eq!(stanza.head.kind, Kind::Message);
+    assert_eq!(stanza.head.kind(), Kind::Message);
     assert_eq!(stanza.to_bytes(), xml);
     assert_eq!(Stanza::parse(b" <iq xmlns='jabber:client'/>\n").unwrap().to_bytes(), "<iq/>");
     assert_eq!(Stanza::parse(b"<x/>"), Err(ParseError::NoStanza));

@@ -1,6 +1,6 @@
 //! What users do.
 
-use warren_xmpp::{ErrorType, Kind};
+use warren_xmpp::{Condition, ErrorType, IqType};
 
 use super::client::{Belief, Client};
 use super::queue::{Channel, Event};
@@ -9,7 +9,7 @@ use crate::deed::Deed;
 use crate::history::{Said, Speech};
 use crate::names::{MS, SEC, full, room};
 use crate::plan::Flavour;
-use crate::stanza::{Forgery, bounce, forge, is_groupchat, is_type, join, leave, rename, self_ping, speak};
+use crate::stanza::{Forgery, bounce, forge, is_groupchat, join, leave, rename, self_ping, speak};
 
 /// Some are wanted by two.
 const NICKS: [&str; 6] = ["rose", "crow", "jester", "raven", "thistle", "fool"];
@@ -229,14 +229,14 @@ impl World {
             self.disturb(site, Some(domain));
         }
         for stanza in kept {
-            let request = stanza.head.kind == Kind::Iq && is_type(&stanza, "get");
+            let request = stanza.head.type_ == IqType::Get;
             if !request && !is_groupchat(&stanza) {
                 continue;
             }
             match self.plan.flavours[server] {
                 Flavour::Ejabberd => self.refuse_gone(server, &stanza),
                 Flavour::Prosody => {
-                    if let Some(error) = bounce(&stanza, None, ErrorType::Cancel, "recipient-unavailable") {
+                    if let Some(error) = bounce(&stanza, None, ErrorType::Cancel, Condition::RecipientUnavailable) {
                         self.route(server, Parcel::of(error));
                     }
                 }

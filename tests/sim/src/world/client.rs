@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
-use warren_xmpp::{Kind, Stanza, StanzaError};
+use warren_xmpp::{Condition, Kind, PresenceType, Stanza, StanzaError, StanzaType};
 
 use super::queue::{Channel, Event, Line};
 use super::{Parcel, World};
 use crate::history::{Receipt, Speech, Whisper};
 use crate::names::{Domain, MS, Micros, SEC};
-use crate::stanza::{codes, is_groupchat, is_type, leave, spoken, stamp, stanza_id, text_of_subject, token};
+use crate::stanza::{codes, is_groupchat, leave, spoken, stamp, stanza_id, text_of_subject, token};
 
 /// What a client believes of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ impl World {
         if !from_room {
             return;
         }
-        match stanza.head.kind {
+        match stanza.head.kind() {
             Kind::Presence => self.sees_presence(client, stanza),
             Kind::Message => self.sees_message(client, stanza),
             Kind::Iq => self.sees_answer(client, stanza),
@@ -102,10 +102,11 @@ impl World {
         let (codes, new) = codes(&stanza.content);
         let own = codes.contains(&110);
         let here = &mut self.clients[client];
-        match stanza.head.type_.as_deref() {
+        let StanzaType::Presence(type_) = stanza.head.type_ else { return };
+        match type_ {
             // An answer that comes late, after an error or a leave: only who still wants in believes it.
-            None if here.belief == Belief::Out && !here.wants => {}
-            None => {
+            PresenceType::Available if here.belief == Belief::Out && !here.wants => {}
+            PresenceType::Available => {
                 here.view.insert(nick.clone());
                 if let Some(listed) = &mut here.listed {
                     listed.insert(nick.clone());
@@ -121,7 +122,7 @@ impl World {
                     }
                 }
             }
-            Some("unavailable") => {
+            PresenceType::Unavailable => {
                 here.view.remove(&nick);
                 if let Some(listed) = &mut here.listed {
                     listed.remove(&nick);
@@ -134,8 +135,9 @@ impl World {
                     here.listed = None;
                 }
             }
-            Some("error") => {
-                let conflict = StanzaError::read(&stanza.content).is_some_and(|error| error.condition == "conflict");
+            PresenceType::Error => {
+                let conflict =
+                    StanzaError::read(&stanza.content).is_some_and(|error| error.condition == Condition::Conflict);
                 if matches!(here.belief, Belief::Joining(_)) {
                     here.belief = Belief::Out;
                     if conflict {
@@ -143,7 +145,7 @@ impl World {
                     }
                 }
             }
-            Some(_) => {}
+            _ => {}
         }
     }
 
@@ -162,7 +164,7 @@ impl World {
 
     fn sees_message(&mut self, client: usize, stanza: &Stanza) {
         let here = &mut self.clients[client];
-        if is_type(stanza, "error") {
+        if stanza.head.type_.is_error() {
             let id = stanza.head.id.as_deref().and_then(token);
             if let Some(said) = id.and_then(|token| self.said(token)) {
                 said.bounced = true;
@@ -216,16 +218,16 @@ impl World {
             return self.sees_consent(stanza);
         }
         here.ping = None;
-        let Some(error) = StanzaError::read(&stanza.content).filter(|_| is_type(stanza, "error")) else { return };
+        let Some(error) = StanzaError::read(&stanza.content).filter(|_| stanza.head.type_.is_error()) else { return };
         let unknown = [
-            "service-unavailable",
-            "feature-not-implemented",
-            "item-not-found",
-            "remote-server-not-found",
-            "remote-server-timeout",
-            "recipient-unavailable",
+            Condition::ServiceUnavailable,
+            Condition::FeatureNotImplemented,
+            Condition::ItemNotFound,
+            Condition::RemoteServerNotFound,
+            Condition::RemoteServerTimeout,
+            Condition::RecipientUnavailable,
         ];
-        if !unknown.contains(&error.condition.as_str()) && here.belief == Belief::In {
+        if !unknown.contains(&error.condition) && here.belief == Belief::In {
             here.belief = Belief::Out;
             here.view.clear();
         }

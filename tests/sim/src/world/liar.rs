@@ -2,14 +2,14 @@
 //! others' users, under the nicks of people who are here, with ids and times that are not its own.
 
 use jid::Jid;
-use warren_xmpp::{Kind, Stanza};
+use warren_xmpp::{IqType, Stanza};
 
 use super::misbehave::lookalike;
 use super::queue::Event;
 use super::{Parcel, World};
 use crate::deed::Deed;
 use crate::names::{Domain, MS, bare, full, room};
-use crate::stanza::{LIAR, Lie, is_type, pong};
+use crate::stanza::{LIAR, Lie, pong};
 
 /// Whom it may speak for.
 const OWN: [&str; 2] = ["dum", "dee"];
@@ -80,7 +80,7 @@ impl World {
 
     /// It answers pings, and forgets everything else.
     pub(super) fn arrive_at_liar(&mut self, stanza: &Stanza) {
-        let request = stanza.head.kind == Kind::Iq && is_type(stanza, "get");
+        let request = stanza.head.type_ == IqType::Get;
         if let Some(answer) = pong(stanza).filter(|_| request) {
             self.route(Domain::Mirror.server(), Parcel::of(answer));
         }

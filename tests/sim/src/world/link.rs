@@ -2,7 +2,7 @@
 //! server keeps the later one, as Prosody does with `kick_old`.
 
 use warren_node::Input;
-use warren_xmpp::{Decoder, Event as Read, Kind, Limits, StanzaError, ns};
+use warren_xmpp::{Condition, Decoder, Event as Read, IqType, Kind, Limits, MessageType, StanzaError, ns};
 
 use super::queue::{Channel, Event, Line, Pid};
 use super::site::{Ending, Process};
@@ -10,7 +10,7 @@ use super::{Parcel, World};
 use crate::fault::Step;
 use crate::history::Arrival;
 use crate::names::{Domain, MS, Micros, Place, SEC, bare};
-use crate::stanza::{is_path_ping, is_type, joins_room, token};
+use crate::stanza::{is_path_ping, joins_room, token};
 
 /// Header of the stream that the node's output is read with.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:component:accept' \
@@ -313,8 +313,8 @@ impl World {
         }
         self.trace.line(now, || format!("{at} reads  {}", show(&stanza)));
         let head = &stanza.head;
-        if head.kind == Kind::Iq
-            && (is_type(&stanza, "result") || is_type(&stanza, "error"))
+        if head.kind() == Kind::Iq
+            && (stanza.head.type_ == IqType::Result || stanza.head.type_.is_error())
             && head.id.as_deref().is_some_and(|id| id.starts_with("ping"))
         {
             if !self.step(at, Step::Evidence) {
@@ -325,7 +325,7 @@ impl World {
                 return self.queue.push(until, Event::Input(pid, Box::new(Input::Stanza(stanza))));
             }
             self.answered_ping(at, &stanza);
-        } else if head.kind == Kind::Message && is_type(&stanza, "groupchat") {
+        } else if stanza.head.type_ == MessageType::Groupchat {
             self.arrived(at, &stanza);
         }
         self.input(at, Input::Stanza(stanza));
@@ -347,14 +347,14 @@ impl World {
         let head = &stanza.head;
         let (is_replica, now) = (self.plan.replica.is_some(), self.now);
         let to_user = head.to.as_ref().and_then(Domain::of).is_some_and(|to| !to.is_component());
-        if head.kind == Kind::Message
-            && is_type(stanza, "error")
+        if head.kind() == Kind::Message
+            && stanza.head.type_.is_error()
             && to_user
             && let Some(token) = head.id.as_deref().and_then(token)
             && let Some(error) = StanzaError::read(&stanza.content)
             && let Some(said) = self.said(token)
         {
-            let unconfirmed = is_replica && at.site == 1 && error.condition == "remote-server-timeout";
+            let unconfirmed = is_replica && at.site == 1 && error.condition == Condition::RemoteServerTimeout;
             said.unconfirmed |= unconfirmed;
             if !unconfirmed {
                 said.refused += 1;
@@ -405,8 +405,8 @@ pub(super) fn show(stanza: &warren_xmpp::Stanza) -> String {
     let children: String = children.replace("http://jabber.org/protocol/", "").chars().take(260).collect();
     format!(
         "{} {} {} -> {} id={} {children}",
-        head.kind.as_str(),
-        part(head.type_.as_deref()),
+        head.kind().as_str(),
+        part(head.type_.attribute()),
         part(head.from.as_ref().map(jid::Jid::as_str)),
         part(head.to.as_ref().map(jid::Jid::as_str)),
         part(head.id.as_deref()),

@@ -2,7 +2,7 @@
 //! that look like another's, messages that fill the history.
 
 use jid::Jid;
-use warren_xmpp::ErrorType;
+use warren_xmpp::{Condition, ErrorType};
 
 use super::World;
 use crate::deed::Deed;
@@ -11,7 +11,8 @@ use crate::names::full;
 use crate::stanza::{Forgery, complain, join, occupant, rename};
 
 /// Conditions by which servers say that somebody cannot be reached.
-const UNREACHABLE: [&str; 3] = ["remote-server-timeout", "remote-server-not-found", "recipient-unavailable"];
+static UNREACHABLE: [Condition; 3] =
+    [Condition::RemoteServerTimeout, Condition::RemoteServerNotFound, Condition::RecipientUnavailable];
 
 /// Another nick that looks the same.
 pub(super) fn lookalike(nick: &str) -> String {
@@ -34,7 +35,7 @@ impl World {
                     [Jid::from(room.clone()), occupant(&room, other.as_deref().unwrap_or("nobody")), service];
                 for n in 0..self.rng.range(5, 30) {
                     let to = &everywhere[self.rng.index(everywhere.len())];
-                    let condition = UNREACHABLE[self.rng.index(UNREACHABLE.len())];
+                    let condition = UNREACHABLE[self.rng.index(UNREACHABLE.len())].clone();
                     let error = complain(&jid, to, &format!("ping{n}"), ErrorType::Wait, condition);
                     self.send(client, error);
                 }
@@ -43,7 +44,8 @@ impl World {
                 let seen = self.history.receipts.iter().rev().filter(|receipt| receipt.session == client);
                 let seen: Vec<_> = seen.take(20).map(|receipt| (receipt.token, receipt.nick.clone())).collect();
                 for (token, nick) in seen {
-                    let (from, condition) = (occupant(&room, &nick), UNREACHABLE[self.rng.index(UNREACHABLE.len())]);
+                    let (from, condition) =
+                        (occupant(&room, &nick), UNREACHABLE[self.rng.index(UNREACHABLE.len())].clone());
                     let error = complain(&jid, &from, &format!("m{token}"), ErrorType::Cancel, condition);
                     self.send(client, error);
                 }

@@ -1,14 +1,14 @@
 //! What owners ask of their room about others (XEP-0045 8.2, 9.1), and what is known of it afterwards.
 
 use warren_store::Window;
-use warren_xmpp::Stanza;
+use warren_xmpp::{IqType, Stanza};
 
 use super::World;
 use super::client::Belief;
 use crate::deed::Deed;
 use crate::history::{Demand, Order};
 use crate::names::{SITES, room};
-use crate::stanza::{is_type, request};
+use crate::stanza::request;
 
 impl World {
     /// An owner bans, lifts a ban, or kicks.
@@ -61,7 +61,7 @@ impl World {
         let order = stanza.head.id.as_deref().and_then(|id| id.strip_prefix("order")?.parse::<usize>().ok());
         let (heads, now) = (self.heads(), self.now);
         if let Some(order) =
-            order.and_then(|order| self.history.orders.get_mut(order)).filter(|_| is_type(stanza, "result"))
+            order.and_then(|order| self.history.orders.get_mut(order)).filter(|_| stanza.head.type_ == IqType::Result)
         {
             (order.done, order.answered) = (Some(heads[order.site]), now);
         }

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use warren_node::Input;
-use warren_xmpp::ErrorType;
+use warren_xmpp::{Condition, ErrorType, IqType, StanzaType};
 
 use super::queue::{Channel, Event, Line};
 use super::{Parcel, World};
@@ -191,9 +191,9 @@ impl World {
         let prosody = self.plan.flavours[from.server()] == Flavour::Prosody;
         let wait = !prosody || self.rng.percent(20);
         let (kind, condition) = if wait {
-            (ErrorType::Wait, "remote-server-timeout")
+            (ErrorType::Wait, Condition::RemoteServerTimeout)
         } else {
-            (ErrorType::Cancel, "remote-server-not-found")
+            (ErrorType::Cancel, Condition::RemoteServerNotFound)
         };
         let by = prosody.then_some(from.name());
         if let Some(error) = bounce(&parcel.stanza, by, kind, condition) {
@@ -242,8 +242,8 @@ impl World {
         if acks {
             // Also for those that have arrived.
             for (_, parcel) in recent {
-                let error = bounce(&parcel.stanza, None, ErrorType::Cancel, "recipient-unavailable");
-                let presence = parcel.stanza.head.kind == warren_xmpp::Kind::Presence;
+                let error = bounce(&parcel.stanza, None, ErrorType::Cancel, Condition::RecipientUnavailable);
+                let presence = parcel.stanza.head.kind() == warren_xmpp::Kind::Presence;
                 if let Some(error) = error.filter(|_| !presence) {
                     self.route(from.server(), Parcel::of(error));
                 }
@@ -266,8 +266,8 @@ impl World {
     /// An answer to one of a component's pings reached it.
     pub(super) fn answered_ping(&mut self, at: Place, stanza: &warren_xmpp::Stanza) {
         let head = &stanza.head;
-        let (Some("result"), Some(id), Some(domain)) =
-            (head.type_.as_deref(), head.id.as_deref(), head.from.as_ref().and_then(Domain::of))
+        let (StanzaType::Iq(IqType::Result), Some(id), Some(domain)) =
+            (&head.type_, head.id.as_deref(), head.from.as_ref().and_then(Domain::of))
         else {
             return;
         };
@@ -290,8 +290,8 @@ impl World {
         }
         let rooms = Domain::rooms(site);
         let (by, kind, condition) = match self.plan.flavours[site] {
-            Flavour::Prosody => (Some(rooms.name()), ErrorType::Wait, "remote-server-timeout"),
-            Flavour::Ejabberd if from.server() == site => (None, ErrorType::Cancel, "remote-server-not-found"),
+            Flavour::Prosody => (Some(rooms.name()), ErrorType::Wait, Condition::RemoteServerTimeout),
+            Flavour::Ejabberd if from.server() == site => (None, ErrorType::Cancel, Condition::RemoteServerNotFound),
             Flavour::Ejabberd => {
                 // It closes the stream; this one is lost, the next ones bounce at their own server.
                 let id = StreamId { from, to: rooms, node: 0 };

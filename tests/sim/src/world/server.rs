@@ -1,11 +1,11 @@
 //! What a server does with a stanza.
 
-use warren_xmpp::{ErrorType, Kind};
+use warren_xmpp::{Condition, ErrorType, IqType};
 
 use super::queue::{Event, Line};
 use super::{Parcel, World};
 use crate::names::{Domain, MS};
-use crate::stanza::{bounce, is_groupchat, is_type, pong};
+use crate::stanza::{bounce, is_groupchat, pong};
 
 impl World {
     /// A stanza is at a server.
@@ -26,7 +26,7 @@ impl World {
     fn for_user(&mut self, server: usize, parcel: Parcel) {
         let stanza = &parcel.stanza;
         let Some(to) = &stanza.head.to else { return };
-        let request = stanza.head.kind == Kind::Iq && is_type(stanza, "get");
+        let request = stanza.head.type_ == IqType::Get;
         if to.node().is_none() {
             // It answers pings of its own domain itself.
             if let Some(answer) = pong(stanza).filter(|_| request) {
@@ -46,7 +46,7 @@ impl World {
 
     /// There is no such session.
     pub(super) fn refuse_gone(&mut self, server: usize, stanza: &warren_xmpp::Stanza) {
-        if let Some(error) = bounce(stanza, None, ErrorType::Cancel, "service-unavailable") {
+        if let Some(error) = bounce(stanza, None, ErrorType::Cancel, Condition::ServiceUnavailable) {
             self.route(server, Parcel::of(error));
         }
     }

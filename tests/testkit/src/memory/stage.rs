@@ -8,7 +8,7 @@ use jid::Jid;
 use minidom::Element;
 use warren_model::{Now, ServiceConfig, UnixMs};
 use warren_node::Input;
-use warren_xmpp::{ErrorType, Kind, Stanza, StanzaWriter, error_reply, ns};
+use warren_xmpp::{Condition, ErrorType, IqType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
 
 use super::site::{MemorySite, declared};
 use crate::story::{Fault, Place, Scene, Seen, SiteDecl, Stage, Story, Until};
@@ -120,12 +120,10 @@ impl CoreStage {
                 self.deliver(&site, stanza)
             }
             // A server answers pings of its own domain.
-            _ if to.node().is_none() && stanza.head.type_.as_deref() == Some("get") => {
-                self.deliver(from, answer(&stanza, &to)?)
-            }
+            _ if to.node().is_none() && stanza.head.type_ == IqType::Get => self.deliver(from, answer(&stanza, &to)?),
             // A session that the story does not know is gone.
-            None if stanza.head.kind == Kind::Message && to.is_full() => {
-                match error_reply(&stanza.head, None, ErrorType::Cancel, "service-unavailable", None) {
+            None if stanza.head.kind() == Kind::Message && to.is_full() => {
+                match error_reply(&stanza.head, None, ErrorType::Cancel, Condition::ServiceUnavailable, None) {
                     Some(bounce) => self.deliver(from, parse(&bounce)?),
                     None => Ok(()),
                 }
@@ -142,7 +140,8 @@ impl CoreStage {
         }
         // The component is away: the server bounces.
         let by = target.domain().to_owned();
-        let Some(bounce) = error_reply(&stanza.head, Some(&by), ErrorType::Wait, "remote-server-timeout", None) else {
+        let Some(bounce) = error_reply(&stanza.head, Some(&by), ErrorType::Wait, Condition::RemoteServerTimeout, None)
+        else {
             return Ok(());
         };
         let sender = stanza.head.from.as_ref().and_then(|from| {
@@ -241,16 +240,14 @@ fn is_plumbing(stanza: &Stanza) -> bool {
     let head = &stanza.head;
     let to_domain = head.to.as_ref().is_some_and(|to| to.node().is_none());
     let from_domain = head.from.as_ref().is_some_and(|from| from.node().is_none());
-    let ping = head.kind == Kind::Iq && to_domain && from_domain;
-    let ghost_check =
-        head.kind == Kind::Message && head.type_.as_deref() == Some("groupchat") && stanza.content.is_empty();
+    let ping = head.kind() == Kind::Iq && to_domain && from_domain;
+    let ghost_check = head.type_ == MessageType::Groupchat && stanza.content.is_empty();
     ping || ghost_check
 }
 
 fn answer(ping: &Stanza, by: &Jid) -> Result<Stanza> {
     let to = ping.head.from.as_ref().context("a ping without `from`")?;
-    let bytes =
-        StanzaWriter::new(Kind::Iq).from(by.as_str()).type_(Some("result")).id(ping.head.id.as_deref()).finish();
+    let bytes = StanzaWriter::new(IqType::Result).from(by.as_str()).id(ping.head.id.as_deref()).finish();
     parse(&bytes.to(to))
 }
 
@@ -262,7 +259,7 @@ fn parse(xml: &[u8]) -> Result<Stanza> {
 fn element(stanza: &Stanza) -> Result<Element> {
     let bytes = stanza.to_bytes();
     let xml = String::from_utf8(bytes.to_vec())?;
-    let name = stanza.head.kind.as_str();
+    let name = stanza.head.kind().as_str();
     let xml = xml.replacen(&format!("<{name}"), &format!("<{name} xmlns='{}'", ns::CLIENT), 1);
     xml.parse().with_context(|| xml)
 }

@@ -12,7 +12,7 @@ use warren_node::Input;
 use warren_store::Reader;
 use warren_testkit::memory::{MemorySite, service};
 use warren_testkit::rng::Rng;
-use warren_xmpp::{ErrorType, Kind, Stanza, StanzaWriter, error_reply};
+use warren_xmpp::{Condition, ErrorType, IqType, Kind, MessageType, Stanza, StanzaWriter, error_reply};
 
 pub const BEGIN: u64 = 1_795_176_000_000;
 /// What joins what, the best first.
@@ -178,14 +178,14 @@ impl World {
     pub fn send(&mut self, from: usize, stanza: Stanza) {
         let to = stanza.head.to.clone().unwrap();
         let Some(site) = Self::site_of(&to) else {
-            if stanza.head.type_.as_deref() == Some("groupchat") {
+            if stanza.head.type_ == MessageType::Groupchat {
                 let id = stanza.head.id.as_deref().and_then(|id| id.strip_prefix('m')?.parse::<usize>().ok());
                 self.shown.extend(id);
             }
             // A server answers pings of its own domain; users only listen.
-            if to.node().is_none() && stanza.head.type_.as_deref() == Some("get") {
+            if to.node().is_none() && stanza.head.type_ == IqType::Get {
                 let back = stanza.head.from.clone().unwrap();
-                let text = StanzaWriter::new(Kind::Iq).from(to.as_str()).type_(Some("result"));
+                let text = StanzaWriter::new(IqType::Result).from(to.as_str());
                 let bytes = text.id(stanza.head.id.as_deref()).finish().to(&back);
                 let now = self.now(from);
                 self.sites[from].handle(Input::Stanza(Stanza::parse(&bytes).unwrap()), now).unwrap();
@@ -196,7 +196,8 @@ impl World {
         let cut = self.cuts.get(&way).filter(|(until, _)| *until > self.now).map(|(_, told)| *told);
         let away = !self.sites[site].is_up();
         if cut == Some(true) || away && cut.is_none() {
-            let error = error_reply(&stanza.head, Some(&domain(from)), ErrorType::Wait, "remote-server-timeout", None);
+            let error =
+                error_reply(&stanza.head, Some(&domain(from)), ErrorType::Wait, Condition::RemoteServerTimeout, None);
             if let Some(bytes) = error.filter(|_| stanza.head.from.as_ref().is_some_and(|from| from.node().is_some())) {
                 let now = self.now(from);
                 self.sites[from].handle(Input::Stanza(Stanza::parse(&bytes).unwrap()), now).unwrap();
@@ -206,7 +207,7 @@ impl World {
         if cut.is_some() || away {
             return;
         }
-        if self.tell && stanza.head.kind != Kind::Iq {
+        if self.tell && stanza.head.kind() != Kind::Iq {
             println!("{:?} {from} -> {site}: {}", self.now, String::from_utf8_lossy(&stanza.to_bytes()));
         }
         self.bytes += stanza.to_bytes().len();

@@ -8,7 +8,7 @@ use smallvec::smallvec;
 use warren_egress::{Breakage, Consumed, Egress, Event, Settings};
 use warren_model::{Batch, Now, RoomId, Seq, UnixMs};
 use warren_xmpp::broadcast::{Broadcast, GroupChange, Member, Output, PathState, ReplayMark, SessionId};
-use warren_xmpp::{Kind, Stanza, StanzaWriter};
+use warren_xmpp::{MessageType, Stanza, StanzaWriter};
 
 pub const OURS: &str = "rooms.lit";
 
@@ -45,7 +45,7 @@ pub fn member(session: u32, domain: &str, join_seq: u64) -> Member {
 /// A broadcast whose id says room and row.
 pub fn broadcast(n: u64, seq: Option<u64>) -> Broadcast {
     let id = seq.map_or_else(|| format!("{n}/-"), |seq| format!("{n}/{seq}"));
-    let plain = StanzaWriter::new(Kind::Message).from(room(n).as_str()).id(Some(&id)).finish();
+    let plain = StanzaWriter::new(MessageType::Unspecified).from(room(n).as_str()).id(Some(&id)).finish();
     Broadcast { seq: seq.map(Seq), only: None, except: smallvec![], variants: plain.into(), annotated: None }
 }
 

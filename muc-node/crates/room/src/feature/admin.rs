@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jid::BareJid;
 use warren_model::{Affiliation, AffiliationRow, Notify, Role};
-use warren_xmpp::{Content, El, ErrorType, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::affiliation::{LISTS_ARE_FULL, MAX_LISTS};
 use super::settings::{By, ROLES, Setting, names, roles};
@@ -60,21 +60,24 @@ impl Asker {
     }
 }
 
-pub(super) const FORBIDDEN: Refusal =
-    (ErrorType::Auth, "forbidden", "you do not have the right to do this here: ask an admin or owner of the room");
+pub(super) const FORBIDDEN: Refusal = (
+    ErrorType::Auth,
+    Condition::Forbidden,
+    "you do not have the right to do this here: ask an admin or owner of the room",
+);
 pub(super) const NOT_ALLOWED: Refusal =
-    (ErrorType::Cancel, "not-allowed", "their affiliation protects them: ask an owner of the room");
+    (ErrorType::Cancel, Condition::NotAllowed, "their affiliation protects them: ask an owner of the room");
 const BAD_REQUEST: Refusal =
-    (ErrorType::Modify, "bad-request", "an item names one nick or JID and one role or affiliation");
+    (ErrorType::Modify, Condition::BadRequest, "an item names one nick or JID and one role or affiliation");
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if incoming.nick.is_some() {
         return false;
     }
     let head = &incoming.stanza.head;
-    let outcome = if incoming.is_iq("set", "query", ns::MUC_ADMIN) {
+    let outcome = if incoming.is_iq(IqType::Set, "query", ns::MUC_ADMIN) {
         room.change_many(incoming).map(|()| None)
-    } else if incoming.is_iq("get", "query", ns::MUC_ADMIN) {
+    } else if incoming.is_iq(IqType::Get, "query", ns::MUC_ADMIN) {
         room.list(incoming).map(Some)
     } else {
         return false;
@@ -116,7 +119,7 @@ impl Room {
         }
         let mut named = BTreeSet::new();
         if changes.iter().any(|change| matches!(change, Change::Role { nick, .. } if !named.insert(nick))) {
-            return Err((ErrorType::Modify, "bad-request", "two of these give one occupant a role"));
+            return Err((ErrorType::Modify, Condition::BadRequest, "two of these give one occupant a role"));
         }
         let mut given = BTreeSet::new();
         let nicks = changes.iter().filter_map(|change| match change {
@@ -126,7 +129,7 @@ impl Room {
         for nick in nicks {
             let looks = BTreeSet::from(looks(nick));
             if !given.is_disjoint(&looks) {
-                return Err((ErrorType::Cancel, "conflict", "two of these cannot have one nick"));
+                return Err((ErrorType::Cancel, Condition::Conflict, "two of these cannot have one nick"));
             }
             given.extend(looks);
         }
@@ -192,7 +195,7 @@ impl Room {
         let reason = item.children().iter().find(|child| child.name == "reason").map(|child| child.text());
         let reason = reason.filter(|text| !text.is_empty());
         if reason.as_ref().is_some_and(|text| text.len() > MAX_REASON) {
-            return Err((ErrorType::Modify, "policy-violation", "a reason has 1,024 bytes at most"));
+            return Err((ErrorType::Modify, Condition::PolicyViolation, "a reason has 1,024 bytes at most"));
         }
         let nick: Option<Nick> = item.attr("nick").map(|nick| nick.as_ref().into());
         match (item.attr("role"), item.attr("affiliation")) {
@@ -203,7 +206,7 @@ impl Room {
                     (None, Some(jid)) => {
                         let jid = jid::Jid::new(&jid).map_err(|_| BAD_REQUEST)?;
                         let found = self.occupants.by_jid(&jid).map(|occupant| occupant.nick.clone());
-                        found.ok_or((ErrorType::Cancel, "item-not-found", "nobody of this address is here"))?
+                        found.ok_or((ErrorType::Cancel, Condition::ItemNotFound, "nobody of this address is here"))?
                     }
                     (None, None) => return Err(BAD_REQUEST),
                 };
@@ -213,11 +216,11 @@ impl Room {
                 let value = Affiliation::parse(&value).ok_or(BAD_REQUEST)?;
                 let user = match (item.attr("jid"), &nick) {
                     (Some(jid), _) => jid::Jid::new(&jid)
-                        .map_err(|_| (ErrorType::Modify, "jid-malformed", "this is not an address"))?
+                        .map_err(|_| (ErrorType::Modify, Condition::JidMalformed, "this is not an address"))?
                         .into_bare(),
                     (None, Some(nick)) => self.occupants.get(nick).map(crate::state::Occupant::bare).ok_or((
                         ErrorType::Cancel,
-                        "item-not-found",
+                        Condition::ItemNotFound,
                         "nobody of this nick is here",
                     ))?,
                     (None, None) => return Err(BAD_REQUEST),

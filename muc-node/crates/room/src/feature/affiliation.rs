@@ -2,7 +2,7 @@
 
 use jid::BareJid;
 use warren_model::{Affiliation, AffiliationRow, Role, Row};
-use warren_xmpp::ErrorType;
+use warren_xmpp::{Condition, ErrorType};
 
 use super::admin::{Asker, FORBIDDEN, NOT_ALLOWED};
 use crate::io::Effect;
@@ -15,8 +15,11 @@ use crate::state::Nick;
 /// Bytes of a room's lists, which it keeps in memory.
 pub(super) const MAX_LISTS: usize = 1 << 20;
 
-pub(super) const LISTS_ARE_FULL: Refusal =
-    (ErrorType::Wait, "resource-constraint", "the lists of this room are too long: take somebody off them first");
+pub(super) const LISTS_ARE_FULL: Refusal = (
+    ErrorType::Wait,
+    Condition::ResourceConstraint,
+    "the lists of this room are too long: take somebody off them first",
+);
 
 /// Bytes that an entry counts. A nick is kept in four ways, to be found.
 pub(super) fn weight(user: &BareJid, reason: Option<&str>, nick: Option<&str>) -> usize {
@@ -59,7 +62,7 @@ impl Room {
         if user.node().is_none() && value >= Affiliation::Admin {
             return Err((
                 ErrorType::Cancel,
-                "not-allowed",
+                Condition::NotAllowed,
                 "a whole domain can be let in or kept out, not be in charge",
             ));
         }
@@ -68,10 +71,10 @@ impl Room {
         let is_last = self.listed(user) == Affiliation::Owner && value < Affiliation::Owner && self.owners() < 2;
         if asker.user == *user {
             if value == Affiliation::Outcast {
-                return Err((ErrorType::Cancel, "conflict", "you cannot ban yourself"));
+                return Err((ErrorType::Cancel, Condition::Conflict, "you cannot ban yourself"));
             }
             if is_last {
-                return Err((ErrorType::Cancel, "conflict", "the last owner cannot resign"));
+                return Err((ErrorType::Cancel, Condition::Conflict, "the last owner cannot resign"));
             }
         }
         // Admins deal with members and outcasts; owners with everybody.
@@ -80,7 +83,7 @@ impl Room {
             return Err(if current > asker.affiliation { NOT_ALLOWED } else { FORBIDDEN });
         }
         if is_last {
-            return Err((ErrorType::Cancel, "conflict", "a room needs an owner"));
+            return Err((ErrorType::Cancel, Condition::Conflict, "a room needs an owner"));
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use jid::{BareJid, Jid};
 use warren_model::Affiliation;
-use warren_xmpp::{El, ErrorType, Head, Kind, Stanza, StanzaWriter, Template, error_reply, ns};
+use warren_xmpp::{Condition, El, ErrorType, Head, MessageType, Stanza, StanzaWriter, Template, error_reply, ns};
 
 use crate::room::Room;
 use crate::state::{Nick, Occupant};
@@ -93,7 +93,7 @@ impl Room {
     fn lists_text(&self, since: Option<&str>, until: &str, items: impl IntoIterator<Item = El>) -> Template {
         let version = El::ns("mav", ns::MUC_AFFILIATIONS_VERSIONING).attr_opt("since", since).attr("until", until);
         let x = El::ns("x", ns::MUC_USER).child(version).children(items);
-        StanzaWriter::new(Kind::Message).from(self.jid.as_str()).el(x).finish()
+        StanzaWriter::new(MessageType::Unspecified).from(self.jid.as_str()).el(x).finish()
     }
 
     /// Somebody's affiliation is about to become another one.
@@ -140,9 +140,10 @@ impl Room {
         }
         let Some(asked) = asked else { return 0 };
         let Some(bans) = bans else {
-            let head = Head { kind: Kind::Message, to: Some(self.jid.clone().into()), ..join.head.clone() };
+            let head =
+                Head { type_: MessageType::Unspecified.into(), to: Some(self.jid.clone().into()), ..join.head.clone() };
             let why = Some("you may not read who has which affiliation here");
-            let error = error_reply(&head, Some(self.jid.as_str()), ErrorType::Auth, "forbidden", why);
+            let error = error_reply(&head, Some(self.jid.as_str()), ErrorType::Auth, Condition::Forbidden, why);
             if let Some(error) = error {
                 self.send(client, error);
             }

@@ -9,7 +9,9 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use warren_model::query::STRETCH;
 use warren_model::{Affiliation, Answer, LogRow, Mark, Query, Role, Seq, UnixMs};
-use warren_xmpp::{ChildRef, El, ErrorType, Head, Kind, Stanza, StanzaWriter, Template, ns};
+use warren_xmpp::{
+    ChildRef, Condition, El, ErrorType, Head, IqType, MessageType, Stanza, StanzaType, StanzaWriter, Template, ns,
+};
 
 use super::settings::{By, Kind as Values, Setting, flag};
 use super::{Feature, Incoming};
@@ -125,18 +127,27 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let Some(child) = stanza.content.iter().find(|child| child.ns == ns::MAM) else { return false };
     if let Err(why) = room.may_read(from) {
-        room.refuse(&stanza.head, ErrorType::Auth, "forbidden", why);
+        room.refuse(&stanza.head, ErrorType::Auth, Condition::Forbidden, why);
         return true;
     }
-    match (incoming.type_(), child.name) {
-        (Some("get"), "query") => room.result(&stanza.head, Some(El::ns("query", ns::MAM).child(filters()))),
-        (Some("get"), "metadata") | (Some("set"), "query") => room.ask_archive(stanza, from),
-        (Some("get"), "prefs") => {
+    match (&stanza.head.type_, child.name) {
+        (StanzaType::Iq(IqType::Get), "query") => {
+            room.result(&stanza.head, Some(El::ns("query", ns::MAM).child(filters())))
+        }
+        (StanzaType::Iq(IqType::Get), "metadata") | (StanzaType::Iq(IqType::Set), "query") => {
+            room.ask_archive(stanza, from)
+        }
+        (StanzaType::Iq(IqType::Get), "prefs") => {
             let prefs = El::ns("prefs", ns::MAM).attr("default", "always");
             room.result(&stanza.head, Some(prefs.child(El::new("always")).child(El::new("never"))));
         }
-        (Some("set"), "prefs") => {
-            room.refuse(&stanza.head, ErrorType::Cancel, "not-allowed", "what a room keeps is the same for everybody");
+        (StanzaType::Iq(IqType::Set), "prefs") => {
+            room.refuse(
+                &stanza.head,
+                ErrorType::Cancel,
+                Condition::NotAllowed,
+                "what a room keeps is the same for everybody",
+            );
         }
         _ => return false,
     }
@@ -178,14 +189,14 @@ impl Room {
     fn ask_archive(&mut self, stanza: &Stanza, from: &Jid) {
         let head = &stanza.head;
         if stanza.content.bytes().len() > QUERY_BYTES {
-            return self.refuse(head, ErrorType::Modify, "bad-request", "this query is too long");
+            return self.refuse(head, ErrorType::Modify, Condition::BadRequest, "this query is too long");
         }
         if self.archive.is_full() || self.archive.is_busy(from) || self.reading.due(from) > self.now.mono {
             let (user, waiting) = (from.to_bare(), &self.archive.waiting);
             let theirs = waiting.iter().filter(|other| asker(other).is_some_and(|a| a.to_bare() == user));
             if waiting.len() >= ALL_WAITING || theirs.count() >= WAITING {
                 let text = "too many queries at once: wait for the answers";
-                return self.refuse(head, ErrorType::Wait, "resource-constraint", text);
+                return self.refuse(head, ErrorType::Wait, Condition::ResourceConstraint, text);
             }
             self.archive.waiting.push_back(stanza.clone());
             return self.archive.due = self.next_due();
@@ -221,10 +232,10 @@ impl Room {
         let form = children.find("x", ns::DATA_FORMS).map(|form| form.children()).unwrap_or_default();
         let set = children.find("set", ns::RSM).map(|set| set.children()).unwrap_or_default();
         let set = |name: &str| set.find(name, ns::RSM).map(|wish| wish.text());
-        let unknown = |text| (ErrorType::Cancel, "feature-not-implemented", text);
+        let unknown = |text| (ErrorType::Cancel, Condition::FeatureNotImplemented, text);
         let moment = |text: &str| {
             text.parse::<UnixMs>()
-                .map_err(|_| (ErrorType::Modify, "bad-request", "start and end are times as in XEP-0082"))
+                .map_err(|_| (ErrorType::Modify, Condition::BadRequest, "start and end are times as in XEP-0082"))
         };
         let (mut start, mut end, mut by) = (UnixMs(0), UnixMs(u64::MAX), None);
         let (mut after, mut before, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
@@ -246,7 +257,7 @@ impl Room {
             return Err(unknown("pages are asked for by the ids before and after them"));
         }
         let max = set("max").map(|max| max.parse::<usize>()).transpose();
-        let max = max.map_err(|_| (ErrorType::Modify, "bad-request", "max is a number"))?;
+        let max = max.map_err(|_| (ErrorType::Modify, Condition::BadRequest, "max is a number"))?;
         let last = set("before");
         let back = last.is_some();
         after.extend(set("after"));
@@ -256,7 +267,7 @@ impl Room {
         let mut marks = vec![Mark::Since(start), Mark::Since(end)];
         marks.extend(ids.map(|id| self.mark(&id)));
         if marks.len() > MOST + 2 {
-            return Err((ErrorType::Modify, "bad-request", "a query may name 100 ids"));
+            return Err((ErrorType::Modify, Condition::BadRequest, "a query may name 100 ids"));
         }
         // Whoever names messages wants all of them.
         let max = max.unwrap_or(if marks.len() > bounds.0 + bounds.1 + 2 { MOST } else { PAGE }).min(MOST);
@@ -267,11 +278,16 @@ impl Room {
 
     /// An occupant of this room, or a user for those who may know who is who.
     fn author(&self, with: &str, full: bool) -> Result<Author, Refusal> {
-        let jid = Jid::new(with).map_err(|_| (ErrorType::Modify, "jid-malformed", "with is the address of nobody"))?;
+        let jid = Jid::new(with)
+            .map_err(|_| (ErrorType::Modify, Condition::JidMalformed, "with is the address of nobody"))?;
         match jid.resource() {
             Some(nick) if jid.to_bare() == self.jid => Ok(Author::Nick(nick.to_string())),
             _ if full => Ok(Author::User(jid)),
-            _ => Err((ErrorType::Auth, "forbidden", "who is who in this room is not for you to know: write room/nick")),
+            _ => Err((
+                ErrorType::Auth,
+                Condition::Forbidden,
+                "who is who in this room is not for you to know: write room/nick",
+            )),
         }
     }
 
@@ -282,7 +298,7 @@ impl Room {
             Answer::Positions(found) => {
                 let Some(found) = found.iter().copied().collect::<Option<Vec<_>>>() else {
                     let text = "a message that the query names is not in the archive, or not any more";
-                    self.refuse(&request.head, ErrorType::Cancel, "item-not-found", text);
+                    self.refuse(&request.head, ErrorType::Cancel, Condition::ItemNotFound, text);
                     self.next_query();
                     return true;
                 };
@@ -387,7 +403,7 @@ impl Room {
             .attr_opt("queryid", queryid)
             .attr("id", &id)
             .child(self.forwarded(&id, logged, message, full));
-        StanzaWriter::new(Kind::Message).from(self.jid.as_str()).el(result).finish()
+        StanzaWriter::new(MessageType::Unspecified).from(self.jid.as_str()).el(result).finish()
     }
 
     /// The same without the archive around it (XEP-0297).

@@ -1,6 +1,6 @@
 //! Errors that come back: who is gone, and who only cannot be reached now (XEP-0045 11.1 and 17.4).
 
-use warren_xmpp::{ErrorType, Kind, StanzaError, StanzaWriter};
+use warren_xmpp::{Condition, Kind, MessageType, StanzaError, StanzaWriter};
 
 use super::{Feature, Incoming};
 use crate::payload::{Cause, Leave};
@@ -10,10 +10,16 @@ pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
 /// Conditions by which an occupant's own server says that this session is no more.
 /// Not `recipient-unavailable`: Prosody makes it itself for live users when a stream dies.
-const GONE: &[&str] = &["service-unavailable", "gone", "item-not-found", "redirect", "jid-malformed"];
+const GONE: &[Condition] = &[
+    Condition::ServiceUnavailable,
+    Condition::Gone { new_address: None },
+    Condition::ItemNotFound,
+    Condition::Redirect { new_address: None },
+    Condition::JidMalformed,
+];
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if incoming.type_() != Some("error") || incoming.kind() == Kind::Iq {
+    if !incoming.stanza.head.type_.is_error() || incoming.kind() == Kind::Iq {
         return false;
     }
     // From here on the stanza is taken: an error is never answered (RFC 6120 8.3.1).
@@ -25,7 +31,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let by_us = error.by.as_ref().is_some_and(|by| by.domain().as_str() == &*room.site.domain);
     // Only an answer to a groupchat message proves anything: presence is never bounced by a server
     // that lives, and private messages and IQs bounce for other reasons.
-    if incoming.kind() == Kind::Message && !by_us && GONE.contains(&error.condition.as_str()) {
+    if incoming.kind() == Kind::Message && !by_us && GONE.contains(&error.condition) {
         let why = Leave { cause: Cause::Technical, ..Leave::default() };
         room.remove_session(nick, &incoming.from, &why);
     }
@@ -45,13 +51,10 @@ impl Room {
         };
         let Some(sent) = self.private.remove(at) else { return true };
         let from = incoming.sender.as_ref().map_or_else(|| self.jid.to_string(), |nick| self.occupant_jid(nick));
-        let kind = error.type_.unwrap_or(ErrorType::Cancel);
-        // The text is the server's and may name the real address; it is not passed on.
-        let bytes = StanzaWriter::new(Kind::Message)
+        let bytes = StanzaWriter::new(MessageType::Error)
             .from(from)
-            .type_(Some("error"))
             .id(Some(id))
-            .el(warren_xmpp::error::error_element(None, kind, &error.condition, None))
+            .el(error.redacted())
             .finish()
             .to(&sent.author);
         if self.occupants.nick_of(&sent.author).is_some() {

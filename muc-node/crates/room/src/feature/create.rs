@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::{Affiliation, History, Made, Now, OwnersConfig, RoomConfig, RoomCreation};
-use warren_xmpp::{Kind, Stanza, ns};
+use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
 use super::Incoming;
 use crate::fmuc::on_demand;
@@ -21,7 +21,7 @@ const LOCK: Duration = Duration::from_mins(10);
 /// Who makes a room with this stanza if there is none yet; an error says why nobody does.
 pub fn maker(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'static, str>> {
     let head = &stanza.head;
-    let joins = head.kind == Kind::Presence && head.type_.is_none() && stanza.content.has("x", ns::MUC);
+    let joins = head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC);
     let from = head.from.as_ref().filter(|from| joins && from.is_full() && !stanza.content.has_ns(ns::FMUC));
     let (Some(from), Some(to)) = (from, head.to.as_ref().filter(|to| to.is_full())) else {
         return Err("there is no such room".into());
@@ -97,7 +97,11 @@ impl Room {
     pub(crate) fn is_locked_to(&self, incoming: &Incoming<'_>) -> bool {
         self.is_locked()
             && incoming.sender.is_none()
-            && (if incoming.kind() == Kind::Presence { incoming.type_().is_none() } else { incoming.nick.is_none() })
+            && (if incoming.kind() == Kind::Presence {
+                incoming.is(PresenceType::Available)
+            } else {
+                incoming.nick.is_none()
+            })
             && self.affiliation(&incoming.from.to_bare()) < Affiliation::Owner
     }
 

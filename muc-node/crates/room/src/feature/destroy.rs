@@ -3,7 +3,7 @@
 use jid::BareJid;
 use warren_model::{Affiliation, Row};
 use warren_xmpp::broadcast::Output;
-use warren_xmpp::{Content, El, ErrorType, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, ns};
 
 use super::{Feature, Incoming};
 use crate::io::Effect;
@@ -21,14 +21,14 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let Some(destroy) = query.as_ref().and_then(|query| query.find("destroy", ns::MUC_OWNER)) else { return false };
     let head = &incoming.stanza.head;
     if room.affiliation(&incoming.from.to_bare()) < Affiliation::Owner {
-        room.refuse(head, ErrorType::Auth, "forbidden", "only owners may do this");
+        room.refuse(head, ErrorType::Auth, Condition::Forbidden, "only owners may do this");
         return true;
     }
     if !room.row.object_uid.is_empty() {
         // It would be there again, without its lists and its log, as soon as the declaration is applied again.
         let text = "this room is declared by a FederatedRoom resource: whoever manages that can delete it, with \
                     deletionPolicy: Destroy";
-        room.refuse(head, ErrorType::Cancel, "not-allowed", text);
+        room.refuse(head, ErrorType::Cancel, Condition::NotAllowed, text);
         return true;
     }
     let alternate = destroy.attr("jid").and_then(|jid| BareJid::new(&jid).ok());

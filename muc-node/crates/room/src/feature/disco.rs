@@ -1,7 +1,7 @@
 //! What a room says of itself (XEP-0045 6.4, 6.5; XEP-0030).
 
 use warren_model::Anonymity;
-use warren_xmpp::{El, ErrorType, ns};
+use warren_xmpp::{Condition, El, ErrorType, IqType, ns};
 
 use super::settings::{By, Kind, Setting, flag};
 use super::{ALL, Feature, Incoming};
@@ -79,8 +79,8 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return false;
     }
     let head = &incoming.stanza.head;
-    let info = incoming.is_iq("get", "query", ns::DISCO_INFO);
-    if !info && !incoming.is_iq("get", "query", ns::DISCO_ITEMS) {
+    let info = incoming.is_iq(IqType::Get, "query", ns::DISCO_INFO);
+    if !info && !incoming.is_iq(IqType::Get, "query", ns::DISCO_ITEMS) {
         return false;
     }
     let name = if info { ns::DISCO_INFO } else { ns::DISCO_ITEMS };
@@ -92,7 +92,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             let nick = room.reserved_nick(&incoming.from.to_bare()).map(|nick| identity.attr("name", nick));
             room.result(head, Some(El::ns("query", ns::DISCO_INFO).attr("node", node).children(nick)));
         } else {
-            room.refuse(head, ErrorType::Cancel, "item-not-found", "the room has no such node");
+            room.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "the room has no such node");
         }
     } else if info {
         let query = room.info();

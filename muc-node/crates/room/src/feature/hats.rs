@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
 use warren_model::{Affiliation, Hat, RoomConfig};
-use warren_xmpp::{Content, El, ErrorType, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::admin::FORBIDDEN;
 use super::{Feature, Incoming};
@@ -54,7 +54,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let head = &incoming.stanza.head;
     let may = room.affiliation(&incoming.from.to_bare()) >= Affiliation::Admin;
-    if incoming.type_() == Some("get") {
+    if incoming.is(IqType::Get) {
         let all: &[_] = if may { &COMMANDS } else { &[] };
         let Some(about) = described(incoming.stanza, all) else { return false };
         room.result(head, Some(about));
@@ -78,7 +78,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return true;
     }
     let Some(blank) = blank(&node, hats) else {
-        room.refuse(head, ErrorType::Cancel, "item-not-found", "there is no such command");
+        room.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "there is no such command");
         return true;
     };
     match step(&command, blank) {
@@ -124,9 +124,9 @@ fn blank(node: &str, hats: &Hats) -> Option<El> {
 /// Does what a filled-in form says. Gives those who look different now.
 fn change(hats: &mut Hats, node: &str, fields: &Content) -> Result<BTreeSet<BareJid>, Refusal> {
     let text = |var| value(fields, var).map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
-    let bad = |text| (ErrorType::Modify, "bad-request", text);
+    let bad = |text| (ErrorType::Modify, Condition::BadRequest, text);
     if [URI, TITLE].into_iter().filter_map(text).any(|text| text.len() > MAX_TEXT) {
-        return Err((ErrorType::Modify, "not-acceptable", "a title or a URI has 256 bytes at most"));
+        return Err((ErrorType::Modify, Condition::NotAcceptable, "a title or a URI has 256 bytes at most"));
     }
     if node == CREATE {
         let title = text(TITLE).ok_or(bad("write a title"))?;
@@ -138,7 +138,7 @@ fn change(hats: &mut Hats, node: &str, fields: &Content) -> Result<BTreeSet<Bare
         };
         let uri = text(URI).unwrap_or_else(|| format!("urn:warren:hat:{}", title.replace(char::is_whitespace, "-")));
         if hats.len() >= MAX_HATS && !hats.contains_key(&*uri) {
-            return Err((ErrorType::Wait, "resource-constraint", "a room has 32 hats at most"));
+            return Err((ErrorType::Wait, Condition::ResourceConstraint, "a room has 32 hats at most"));
         }
         let hat = hats.entry(uri.into()).or_default();
         (hat.title, hat.hue) = (title, hue);
@@ -146,21 +146,21 @@ fn change(hats: &mut Hats, node: &str, fields: &Content) -> Result<BTreeSet<Bare
     }
     let given: usize = hats.values().map(|hat| hat.given_to.len()).sum();
     let uri = text(URI).ok_or(bad("choose a hat"))?;
-    let hat = hats.get_mut(&*uri).ok_or((ErrorType::Cancel, "item-not-found", "the room has no such hat"))?;
+    let hat = hats.get_mut(&*uri).ok_or((ErrorType::Cancel, Condition::ItemNotFound, "the room has no such hat"))?;
     if node == DESTROY {
         return Ok(hats.remove(&*uri).map(|hat| hat.given_to).unwrap_or_default());
     }
     let user =
         text(USER).and_then(|user| Jid::new(&user).ok()).map(Jid::into_bare).filter(|user| user.node().is_some());
-    let user = user.ok_or((ErrorType::Modify, "jid-malformed", "write the address of a person"))?;
+    let user = user.ok_or((ErrorType::Modify, Condition::JidMalformed, "write the address of a person"))?;
     if node == UNASSIGN {
         hat.given_to.remove(&user);
     } else if given >= MAX_GIVEN {
-        return Err((ErrorType::Wait, "resource-constraint", "people of one room have 1,000 hats at most"));
+        return Err((ErrorType::Wait, Condition::ResourceConstraint, "people of one room have 1,000 hats at most"));
     } else {
         hat.given_to.insert(user.clone());
         if hats.values().filter(|hat| hat.given_to.contains(&user)).count() > MAX_WORN {
-            return Err((ErrorType::Wait, "resource-constraint", "a person has 8 hats at most"));
+            return Err((ErrorType::Wait, Condition::ResourceConstraint, "a person has 8 hats at most"));
         }
     }
     Ok([user].into())

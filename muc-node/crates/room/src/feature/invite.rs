@@ -4,7 +4,7 @@
 
 use jid::{BareJid, Jid};
 use warren_model::Affiliation;
-use warren_xmpp::{ChildRef, Content, El, ErrorType, Kind, StanzaWriter, ns};
+use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, MessageType, StanzaWriter, ns};
 
 use super::affiliation::{LISTS_ARE_FULL, MAX_LISTS, weight};
 use super::settings::{By, Kind as Values, Setting, flag};
@@ -39,7 +39,7 @@ pub(crate) struct Invited {
 }
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if !incoming.is_message("normal") || incoming.nick.is_some() {
+    if !incoming.stanza.head.type_.is_normal_message() || incoming.nick.is_some() {
         return false;
     }
     let Some(x) = incoming.stanza.content.find("x", ns::MUC_USER) else { return false };
@@ -58,24 +58,29 @@ impl Room {
     fn invite(&mut self, incoming: &Incoming<'_>, x: &Content) {
         let head = &incoming.stanza.head;
         let Some(by) = &incoming.sender else {
-            return self.refuse(head, ErrorType::Modify, "not-acceptable", "only occupants may invite: join first");
+            return self.refuse(
+                head,
+                ErrorType::Modify,
+                Condition::NotAcceptable,
+                "only occupants may invite: join first",
+            );
         };
         let least = if self.config.owners.members_may_invite { Affiliation::Member } else { Affiliation::Admin };
         if self.config.members_only && self.affiliation(&incoming.from.to_bare()) < least {
             let text = "only admins may invite into this members-only room";
-            return self.refuse(head, ErrorType::Auth, "forbidden", text);
+            return self.refuse(head, ErrorType::Auth, Condition::Forbidden, text);
         }
         let invites: Vec<_> = x.iter().filter(|child| child.is("invite", ns::MUC_USER)).collect();
         let whom: Option<Vec<Jid>> =
             invites.iter().map(|invite| invite.attr("to").and_then(|to| Jid::new(&to).ok())).collect();
         let Some(whom) = whom.filter(|whom| whom.len() <= MAX_INVITES) else {
-            return self.refuse(head, ErrorType::Modify, "jid-malformed", "an invitation names one address");
+            return self.refuse(head, ErrorType::Modify, Condition::JidMalformed, "an invitation names one address");
         };
         let banned = |who: &Jid| self.affiliation(&who.to_bare()) == Affiliation::Outcast;
         // An invitation makes a member there, which would lift the ban. Elsewhere it would tell anybody who is banned.
         if self.config.members_only && whom.iter().any(banned) {
             let text = "who is invited is banned from this room: lift the ban first";
-            return self.refuse(head, ErrorType::Cancel, "not-allowed", text);
+            return self.refuse(head, ErrorType::Cancel, Condition::NotAllowed, text);
         }
         let strangers = whom.iter().map(Jid::to_bare).filter(|who| self.affiliation(who) < Affiliation::Member);
         let more: usize = strangers.map(|who| weight(&who, None, None)).sum();
@@ -117,7 +122,7 @@ impl Room {
         if let Some(reason) = reason {
             text = format!("{text}: {reason}");
         }
-        let message = StanzaWriter::new(Kind::Message)
+        let message = StanzaWriter::new(MessageType::Unspecified)
             .from(self.jid.as_str())
             .el(mediated)
             .el(direct)
@@ -142,7 +147,7 @@ impl Room {
         let Some(Invited { by: client, .. }) = self.invited.remove(at) else { return };
         let inviter = if self.occupants.nick_of(&client).is_some() { client } else { by.into() };
         let x = El::ns("x", ns::MUC_USER).child(words(decline, "decline", who.as_str()));
-        let message = StanzaWriter::new(Kind::Message).from(self.jid.as_str()).el(x);
+        let message = StanzaWriter::new(MessageType::Unspecified).from(self.jid.as_str()).el(x);
         self.send(&inviter, message.finish().to(&inviter));
     }
 }

@@ -4,7 +4,7 @@
 //! One to an occupant of another site goes to the room there, from the occupant JID of who asks, and on from there in the same way.
 
 use jid::Jid;
-use warren_xmpp::{Content, ErrorType, Kind, StanzaError, StanzaWriter, error, ns};
+use warren_xmpp::{Condition, Content, ErrorType, Kind, StanzaError, StanzaWriter, error, ns};
 
 use super::{Feature, Incoming};
 use crate::fmuc::at_peer;
@@ -35,22 +35,22 @@ impl Room {
         let asker = incoming.sender.as_ref().or_else(|| Some(&self.sent_by_peer(&incoming.from)?.nick));
         let Some(asker) = asker.cloned() else {
             let text = "only occupants may ask occupants: join first";
-            return self.refuse(head, ErrorType::Cancel, "not-acceptable", text);
+            return self.refuse(head, ErrorType::Cancel, Condition::NotAcceptable, text);
         };
         // What a peer asks about its own occupants has gone astray, and would come back.
         let from = incoming.from.to_bare();
         let Some(target) = self.occupants.get(nick).filter(|target| target.peer() != Some(&from)) else {
-            return self.refuse(head, ErrorType::Cancel, "item-not-found", "nobody of this nick is here");
+            return self.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "nobody of this nick is here");
         };
         let target = match &target.home {
             Home::Peer { room, .. } if self.is_slow(room) => {
                 let text = "the link to the site of this occupant is slow, and carries only messages";
-                return self.refuse(head, ErrorType::Cancel, "service-unavailable", text);
+                return self.refuse(head, ErrorType::Cancel, Condition::ServiceUnavailable, text);
             }
             Home::Peer { room, nick, .. } if self.is_linked(room) => at_peer(room, nick),
             Home::Peer { .. } => {
                 let text = "the site of this occupant cannot be reached now";
-                return self.refuse(head, ErrorType::Wait, "recipient-unavailable", text);
+                return self.refuse(head, ErrorType::Wait, Condition::RecipientUnavailable, text);
             }
             Home::Here => {
                 // What the account answers and not the client goes to the account (practice of Prosody and ejabberd).
@@ -62,11 +62,15 @@ impl Room {
         let Some(id) =
             head.id.as_deref().and_then(|id| self.keys.forward_id(incoming.from.as_str(), target.as_str(), id))
         else {
-            return self.refuse(head, ErrorType::Modify, "bad-request", "an id is missing or longer than 256 bytes");
+            return self.refuse(
+                head,
+                ErrorType::Modify,
+                Condition::BadRequest,
+                "an id is missing or longer than 256 bytes",
+            );
         };
-        let text = StanzaWriter::new(Kind::Iq)
+        let text = StanzaWriter::new(head.type_.clone())
             .from(self.occupant_jid(&asker))
-            .type_(head.type_.as_deref())
             .id(Some(&id))
             .lang(head.lang.as_deref())
             .raw(incoming.stanza.content.bytes());
@@ -84,20 +88,17 @@ impl Room {
         let answered = self.keys.unforward(id, incoming.from.as_str(), askers.iter().map(Jid::as_str));
         let Some((to, id)) = answered.and_then(|(to, id)| Some((Jid::new(to).ok()?, id))) else { return };
         let Some(answerer) = self.answerer(incoming) else { return };
-        let content = if head.type_.as_deref() == Some("error") {
-            // `by` and `text` of an error may name the real address.
-            let error = StanzaError::read(&incoming.stanza.content);
-            let (condition, kind) = error.map_or(("undefined-condition".to_owned(), None), |e| (e.condition, e.type_));
-            let kind = kind.unwrap_or(ErrorType::Cancel);
-            Content::empty().with(error::error_element(None, kind, &condition, None))
+        let content = if head.type_.is_error() {
+            let error = StanzaError::read(&incoming.stanza.content).map_or_else(
+                || error::error_element(None, ErrorType::Cancel, Condition::UndefinedCondition, None),
+                |error| error.redacted(),
+            );
+            Content::empty().with(error)
         } else {
             incoming.stanza.content.filter(|child| child.ns != ns::FMUC)
         };
-        let text = StanzaWriter::new(Kind::Iq)
-            .from(self.occupant_jid(&answerer))
-            .type_(head.type_.as_deref())
-            .id(Some(&id))
-            .raw(content.bytes());
+        let text =
+            StanzaWriter::new(head.type_.clone()).from(self.occupant_jid(&answerer)).id(Some(&id)).raw(content.bytes());
         self.send_on(&to, text);
     }
 

@@ -5,7 +5,7 @@ use jid::Jid;
 use smallvec::smallvec;
 use warren_model::{Affiliation, Anonymity, LogKind, Role, UnixMs};
 use warren_xmpp::broadcast::Variants;
-use warren_xmpp::{Content, El, ErrorType, Kind, Stanza, StanzaWriter, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::fast_reconnect::{presence_to_store, wants_annotation};
 use super::settings::{By, Kind as Values, Setting, flag};
@@ -148,7 +148,7 @@ impl HistoryLimits {
 }
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if incoming.kind() != Kind::Presence || incoming.type_().is_some() {
+    if !incoming.is(PresenceType::Available) {
         return false;
     }
     match incoming.stanza.content.find("x", ns::MUC) {
@@ -164,24 +164,29 @@ impl Room {
         let head = &incoming.stanza.head;
         let user = incoming.from.to_bare();
         if incoming.from.is_bare() {
-            return self.refuse(head, ErrorType::Modify, "jid-malformed", "join from a full JID");
+            return self.refuse(head, ErrorType::Modify, Condition::JidMalformed, "join from a full JID");
         }
         let Some(nick) = incoming.nick.clone() else {
-            return self.refuse(head, ErrorType::Modify, "jid-malformed", "a nick is missing: join room@service/nick");
+            return self.refuse(
+                head,
+                ErrorType::Modify,
+                Condition::JidMalformed,
+                "a nick is missing: join room@service/nick",
+            );
         };
         let affiliation = self.affiliation(&user);
         let privileged = affiliation >= Affiliation::Admin;
         if affiliation == Affiliation::Outcast {
-            return self.refuse(head, ErrorType::Auth, "forbidden", "you are banned from this room");
+            return self.refuse(head, ErrorType::Auth, Condition::Forbidden, "you are banned from this room");
         }
         if let Err(why) = self.check_on_demand(&incoming.from) {
-            return self.refuse(head, ErrorType::Cancel, "not-allowed", &why);
+            return self.refuse(head, ErrorType::Cancel, Condition::NotAllowed, &why);
         }
         if self.config.members_only && affiliation < Affiliation::Member {
             return self.refuse(
                 head,
                 ErrorType::Auth,
-                "registration-required",
+                Condition::RegistrationRequired,
                 "this room is for members only: ask somebody who is in it to invite you",
             );
         }
@@ -189,7 +194,7 @@ impl Room {
             let given = x.find("password", ns::MUC).map(|child| child.text());
             // Compared in full length, so that the time taken says nothing about how much was right.
             if !given.is_some_and(|given| same(given.as_bytes(), password.as_bytes())) {
-                return self.refuse(head, ErrorType::Auth, "not-authorized", "this room needs a password");
+                return self.refuse(head, ErrorType::Auth, Condition::NotAuthorized, "this room needs a password");
             }
         }
         let already = incoming.sender.clone();
@@ -209,12 +214,12 @@ impl Room {
             && locals >= usize::try_from(most).unwrap_or(usize::MAX)
         {
             let text = "this room is full";
-            return self.refuse_by("maxOccupants", head, ErrorType::Wait, "service-unavailable", text);
+            return self.refuse_by("maxOccupants", head, ErrorType::Wait, Condition::ServiceUnavailable, text);
         }
         let max = self.site.limits.max_sessions_per_user;
         if already.is_none() && self.other_clients(&incoming.from) >= usize::try_from(max).unwrap_or(usize::MAX) {
             let text = format!("{max} clients of yours are in this room: leave it with one of them first");
-            return self.refuse_by("maxSessionsPerUser", head, ErrorType::Wait, "resource-constraint", &text);
+            return self.refuse_by("maxSessionsPerUser", head, ErrorType::Wait, Condition::ResourceConstraint, &text);
         }
         if let Some(old) = &already {
             // What it reads before its answer does not say how much it knows.
@@ -346,9 +351,8 @@ impl Room {
         for code in ["110", "307", "333"] {
             x = x.child(El::new("status").attr("code", code));
         }
-        let bytes = StanzaWriter::new(Kind::Presence)
+        let bytes = StanzaWriter::new(PresenceType::Unavailable)
             .from(self.occupant_jid(nick))
-            .type_(Some("unavailable"))
             .id(incoming.stanza.head.id.as_deref())
             .el(x)
             .finish()

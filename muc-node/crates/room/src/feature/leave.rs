@@ -2,7 +2,7 @@
 
 use jid::Jid;
 use warren_model::{LogKind, Row};
-use warren_xmpp::{Kind, ns};
+use warren_xmpp::{PresenceType, ns};
 
 use super::{Feature, Incoming};
 use crate::log::Entry;
@@ -17,7 +17,7 @@ pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 const MAX_OLD: usize = 1 << 10;
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if incoming.kind() != Kind::Presence || incoming.type_() != Some("unavailable") {
+    if !incoming.is(PresenceType::Unavailable) {
         return false;
     }
     room.join_rate.forget(&incoming.from);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jid::Jid;
 use serde_bytes::ByteBuf;
 use warren_model::{LogKind, Role};
-use warren_xmpp::{Content, ErrorType, Head, Stanza, ns};
+use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 
 use super::{Feature, Incoming, is_for_rooms_to_say, is_passing};
 use crate::log::{Entry, Logged};
@@ -15,7 +15,7 @@ use crate::room::Room;
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::SID, ns::STABLE_ID, ns::OCCUPANT_ID], handle };
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if !incoming.is_message("groupchat") || incoming.nick.is_some() {
+    if !incoming.is(MessageType::Groupchat) || incoming.nick.is_some() {
         return false;
     }
     room.send_groupchat(incoming, LogKind::Message);
@@ -27,14 +27,19 @@ impl Room {
     pub(super) fn send_groupchat(&mut self, incoming: &Incoming<'_>, kind: LogKind) {
         let head = &incoming.stanza.head;
         let Some(nick) = &incoming.sender else {
-            return self.refuse(head, ErrorType::Modify, "not-acceptable", "only occupants may speak: join first");
+            return self.refuse(
+                head,
+                ErrorType::Modify,
+                Condition::NotAcceptable,
+                "only occupants may speak: join first",
+            );
         };
         let Some(occupant) = self.occupants.get(nick) else { return };
         if kind == LogKind::Message && occupant.role < Role::Participant {
             return self.refuse(
                 head,
                 ErrorType::Auth,
-                "forbidden",
+                Condition::Forbidden,
                 "you have no voice here yet: ask a moderator for it",
             );
         }

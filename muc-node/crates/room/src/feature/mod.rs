@@ -44,7 +44,7 @@ pub(crate) mod vcard;
 mod voice_request;
 
 use jid::Jid;
-use warren_xmpp::{ChildRef, Content, ErrorType, Kind, Stanza, ns};
+use warren_xmpp::{ChildRef, Condition, Content, ErrorType, IqType, Kind, MessageType, Stanza, StanzaType, ns};
 
 pub(crate) use admin::MAX_REASON;
 pub(crate) use message::cleaned_message;
@@ -70,26 +70,22 @@ pub(crate) struct Incoming<'a> {
 
 impl Incoming<'_> {
     pub(crate) fn kind(&self) -> Kind {
-        self.stanza.head.kind
+        self.stanza.head.kind()
     }
 
-    pub(crate) fn type_(&self) -> Option<&str> {
-        self.stanza.head.type_.as_deref()
+    /// Whether the stanza has this kind and type.
+    pub(crate) fn is(&self, type_: impl Into<StanzaType>) -> bool {
+        self.stanza.head.type_ == type_.into()
     }
 
-    /// A message of that type; a message without type is `normal` (RFC 6121 5.2.2).
-    pub(crate) fn is_message(&self, type_: &str) -> bool {
-        self.kind() == Kind::Message && self.type_().unwrap_or("normal") == type_
+    /// Whether the stanza is an IQ of this type with this payload.
+    pub(crate) fn is_iq(&self, type_: IqType, name: &str, ns: &str) -> bool {
+        self.is(type_) && self.stanza.content.has(name, ns)
     }
 
-    /// A request with that payload.
-    pub(crate) fn is_iq(&self, type_: &str, name: &str, ns: &str) -> bool {
-        self.kind() == Kind::Iq && self.type_() == Some(type_) && self.stanza.content.has(name, ns)
-    }
-
-    /// A request.
+    /// Whether the stanza is an IQ of type `get` or `set`.
     pub(crate) fn is_request(&self) -> bool {
-        self.kind() == Kind::Iq && matches!(self.type_(), Some("get" | "set"))
+        self.stanza.head.type_.is_iq_request()
     }
 }
 
@@ -134,12 +130,12 @@ pub(crate) fn dispatch(room: &mut Room, incoming: &Incoming<'_>) {
         return;
     }
     let head = &incoming.stanza.head;
-    match head.kind {
+    match head.kind() {
         Kind::Iq if incoming.is_request() => {
-            room.refuse(head, ErrorType::Cancel, "service-unavailable", "the room does not know this request");
+            room.refuse(head, ErrorType::Cancel, Condition::ServiceUnavailable, "the room does not know this request");
         }
-        Kind::Message if incoming.type_() != Some("headline") && !incoming.stanza.content.is_empty() => {
-            room.refuse(head, ErrorType::Modify, "bad-request", "to speak in the room, send type='groupchat'");
+        Kind::Message if !incoming.is(MessageType::Headline) && !incoming.stanza.content.is_empty() => {
+            room.refuse(head, ErrorType::Modify, Condition::BadRequest, "to speak in the room, send type='groupchat'");
         }
         _ => {}
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
 use warren_model::{LogKind, Role};
-use warren_xmpp::{Content, El, ErrorType, Head, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, Head, IqType, ns};
 
 use super::admin::{FORBIDDEN, MAX_REASON};
 use super::retract::Wanted;
@@ -68,14 +68,14 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     };
     let head = &incoming.stanza.head;
     let checked = room.may_moderate(&incoming.from).map(drop).and_then(|()| match id {
-        Some(id) if incoming.type_() == Some("set") && wish.iter().any(|child| child.name == "retract") => Ok(id),
-        _ => Err((ErrorType::Modify, "bad-request", "say which message is to be retracted")),
+        Some(id) if incoming.is(IqType::Set) && wish.iter().any(|child| child.name == "retract") => Ok(id),
+        _ => Err((ErrorType::Modify, Condition::BadRequest, "say which message is to be retracted")),
     });
     let reason = reason(&wish);
     match checked {
         Err((kind, condition, text)) => room.refuse(head, kind, condition, text),
         Ok(_) if reason.as_ref().is_some_and(|reason| reason.len() > MAX_REASON) => {
-            room.refuse(head, ErrorType::Modify, "policy-violation", "a reason has 1,024 bytes at most");
+            room.refuse(head, ErrorType::Modify, Condition::PolicyViolation, "a reason has 1,024 bytes at most");
         }
         Ok(id) => {
             let request = Request { head: head.clone(), id: id.clone(), reason };
@@ -96,9 +96,9 @@ impl Room {
     pub(super) fn moderate(&mut self, request: &Request, message: Option<&Arc<Logged>>, rows: &[Arc<Logged>]) {
         let moderator = request.head.from.as_ref().map_or(Err(FORBIDDEN), |from| self.may_moderate(from));
         let checked = moderator.and_then(|moderator| match message {
-            None => Err((ErrorType::Cancel, "item-not-found", "there is no such message, or not any more")),
+            None => Err((ErrorType::Cancel, Condition::ItemNotFound, "there is no such message, or not any more")),
             Some(subject) if self.is_subject(subject) => {
-                Err((ErrorType::Cancel, "not-allowed", "this is the subject of the room: set another one"))
+                Err((ErrorType::Cancel, Condition::NotAllowed, "this is the subject of the room: set another one"))
             }
             Some(message) => Ok((moderator, message)),
         });

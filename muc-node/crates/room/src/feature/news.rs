@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::Affiliation;
-use warren_xmpp::{El, Kind, StanzaWriter, Template, ns};
+use warren_xmpp::{El, MessageType, StanzaWriter, Template, ns};
 
 use super::affiliation_versions::{item, seen};
 use crate::render::Parts;
@@ -53,7 +53,7 @@ impl Room {
             let changed = affiliations.iter().filter(|(user, old)| now(user) != seen(**old, bans));
             let text = |(user, _)| {
                 let x = El::ns("x", ns::MUC_USER).child(item(user, now(user)).attr("role", "none"));
-                StanzaWriter::new(Kind::Message).from(self.jid.as_str()).el(x).finish()
+                StanzaWriter::new(MessageType::Unspecified).from(self.jid.as_str()).el(x).finish()
             };
             changed.map(text).collect::<Vec<_>>()
         });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jid::BareJid;
 use serde_bytes::ByteBuf;
 use warren_model::{LogKind, Row};
-use warren_xmpp::{ErrorType, Kind, ns};
+use warren_xmpp::{Condition, ErrorType, PresenceType, ns};
 
 use super::{Feature, Incoming};
 use crate::log::Entry;
@@ -23,11 +23,7 @@ pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let (Some(old), Some(new)) = (&incoming.sender, &incoming.nick) else { return false };
-    if incoming.kind() != Kind::Presence
-        || incoming.type_().is_some()
-        || old == new
-        || incoming.stanza.content.has("x", ns::MUC)
-    {
+    if !incoming.is(PresenceType::Available) || old == new || incoming.stanza.content.has("x", ns::MUC) {
         return false;
     }
     // Nor may the same user be there under it with another client.
@@ -46,7 +42,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 }
 
 const TAKEN: Refusal =
-    (ErrorType::Cancel, "conflict", "somebody has this nick, or one that looks like it: choose another");
+    (ErrorType::Cancel, Condition::Conflict, "somebody has this nick, or one that looks like it: choose another");
 
 /// When the changes of nick of each user count no more.
 #[derive(Debug, Default)]
@@ -56,13 +52,13 @@ impl Room {
     /// Whether a user may have that nick here.
     pub(super) fn may_be_called(&self, user: &BareJid, nick: &str) -> Result<(), Refusal> {
         if !is_visible(nick) {
-            return Err((ErrorType::Modify, "not-acceptable", "a nick needs a visible character"));
+            return Err((ErrorType::Modify, Condition::NotAcceptable, "a nick needs a visible character"));
         }
         if self.occupants.like(nick).any(|holder| !holder.is_local() || holder.bare() != *user) {
             return Err(TAKEN);
         }
         if self.reserved_by(nick).any(|holder| holder != user) {
-            return Err((ErrorType::Cancel, "conflict", "somebody has reserved this nick"));
+            return Err((ErrorType::Cancel, Condition::Conflict, "somebody has reserved this nick"));
         }
         Ok(())
     }
@@ -76,7 +72,7 @@ impl Room {
         if next > now + MINUTE {
             let text =
                 format!("too many changes of nick: try again in {} s", next.saturating_sub(now + MINUTE).as_secs() + 1);
-            self.refuse_by("nicksPerMinute", &incoming.stanza.head, ErrorType::Cancel, "conflict", &text);
+            self.refuse_by("nicksPerMinute", &incoming.stanza.head, ErrorType::Cancel, Condition::Conflict, &text);
             return false;
         }
         *until = next;

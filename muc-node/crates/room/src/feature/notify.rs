@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::{AffiliationRow, Notify};
-use warren_xmpp::{Content, El, Kind, StanzaWriter, ns};
+use warren_xmpp::{Content, El, MessageType, StanzaWriter, ns};
 
 use crate::io::Effect;
 use crate::log::Logged;
@@ -172,7 +172,7 @@ impl Room {
             return;
         }
         let id = self.id_of(&logged.row);
-        let mut text = StanzaWriter::new(Kind::Message)
+        let mut text = StanzaWriter::new(MessageType::Unspecified)
             .from(self.jid.as_str())
             .id(Some(&id))
             .lang(message.lang.as_deref())

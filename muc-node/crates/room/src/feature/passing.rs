@@ -1,7 +1,7 @@
 //! Messages that nobody looks for later: shown once to whoever can be reached, and in no log, history or archive.
 
 use jid::BareJid;
-use warren_xmpp::{ChildRef, Content, Head, Kind, StanzaWriter, ns};
+use warren_xmpp::{ChildRef, Content, Head, MessageType, StanzaWriter, ns};
 
 use crate::room::Room;
 
@@ -22,9 +22,8 @@ impl Room {
     /// Shows what an occupant says without keeping it. `from`: the peer that has brought it.
     pub(crate) fn show_once(&mut self, nick: &str, head: &Head, content: &Content, from: Option<&BareJid>) {
         let Some(occupant) = self.occupants.get(nick) else { return };
-        let text = StanzaWriter::new(Kind::Message)
+        let text = StanzaWriter::new(MessageType::Groupchat)
             .from(self.occupant_jid(nick))
-            .type_(Some("groupchat"))
             .id(head.id.as_deref())
             .lang(head.lang.as_deref())
             .raw(content.bytes())

@@ -1,6 +1,6 @@
 //! Ping of the room itself (XEP-0199).
 
-use warren_xmpp::ns;
+use warren_xmpp::{IqType, ns};
 
 use super::{Feature, Incoming};
 use crate::room::Room;
@@ -8,7 +8,7 @@ use crate::room::Room;
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::PING], handle };
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if incoming.nick.is_some() || !incoming.is_iq("get", "ping", ns::PING) {
+    if incoming.nick.is_some() || !incoming.is_iq(IqType::Get, "ping", ns::PING) {
         return false;
     }
     room.result(&incoming.stanza.head, None);

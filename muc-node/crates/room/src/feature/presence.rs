@@ -1,6 +1,6 @@
 //! What an occupant says of itself (XEP-0045 7.7), and probes (17.3).
 
-use warren_xmpp::{Kind, ns};
+use warren_xmpp::{StanzaType, ns};
 
 use super::{Feature, Incoming, cleaned_presence};
 use crate::room::Room;
@@ -8,17 +8,17 @@ use crate::room::Room;
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if incoming.kind() != Kind::Presence {
-        return false;
-    }
-    match (incoming.type_(), &incoming.sender) {
-        (None, Some(nick)) if !incoming.stanza.content.has("x", ns::MUC) => {
+    use warren_xmpp::PresenceType::{Available, Probe, Subscribe, Subscribed, Unsubscribe, Unsubscribed};
+
+    let StanzaType::Presence(type_) = incoming.stanza.head.type_ else { return false };
+    match (type_, &incoming.sender) {
+        (Available, Some(nick)) if !incoming.stanza.content.has("x", ns::MUC) => {
             room.says_of_itself(nick, &incoming.from, cleaned_presence(&incoming.stanza.content));
             true
         }
         // Subscriptions and probes of strangers: rooms have no roster, and who is not here learns nothing.
-        (Some("subscribe" | "subscribed" | "unsubscribe" | "unsubscribed"), _) | (Some("probe"), None) => true,
-        (Some("probe"), Some(_)) => {
+        (Subscribe | Subscribed | Unsubscribe | Unsubscribed, _) | (Probe, None) => true,
+        (Probe, Some(_)) => {
             room.answer_probe(incoming);
             true
         }

@@ -2,7 +2,7 @@
 
 use jid::Jid;
 use warren_model::{PrivateMessages, Role};
-use warren_xmpp::{Content, El, ErrorType, Head, Kind, StanzaWriter, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, Head, Kind, MessageType, StanzaWriter, ns};
 
 use super::message::cleaned_message;
 use super::settings::{By, Kind as Values, Setting};
@@ -48,25 +48,30 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
 }];
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if incoming.kind() != Kind::Message || incoming.type_() == Some("error") {
+    if incoming.kind() != Kind::Message || incoming.stanza.head.type_.is_error() {
         return false;
     }
     let Some(to) = &incoming.nick else { return false };
     let head = &incoming.stanza.head;
     let Some(sender) = &incoming.sender else {
-        room.refuse(head, ErrorType::Modify, "not-acceptable", "only occupants may send private messages: join first");
+        room.refuse(
+            head,
+            ErrorType::Modify,
+            Condition::NotAcceptable,
+            "only occupants may send private messages: join first",
+        );
         return true;
     };
-    if incoming.type_() == Some("groupchat") {
-        room.refuse(head, ErrorType::Modify, "bad-request", "a private message must not have type='groupchat'");
+    if incoming.is(MessageType::Groupchat) {
+        room.refuse(head, ErrorType::Modify, Condition::BadRequest, "a private message must not have type='groupchat'");
         return true;
     }
     if !room.may_send_private(sender) {
-        room.refuse(head, ErrorType::Auth, "forbidden", NOT_ALLOWED);
+        room.refuse(head, ErrorType::Auth, Condition::Forbidden, NOT_ALLOWED);
         return true;
     }
     let Some(target) = room.occupants.get(to) else {
-        room.refuse(head, ErrorType::Cancel, "item-not-found", "nobody of this nick is here");
+        room.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "nobody of this nick is here");
         return true;
     };
     let content = cleaned_message(&incoming.stanza.content);
@@ -78,7 +83,12 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let unreachable = target.sessions.iter().any(|s| !room.path_is_up(s.jid.domain().as_str()));
     if unreachable {
         // Nothing repeats a private message, so it is refused rather than thrown away.
-        room.refuse(head, ErrorType::Wait, "recipient-unavailable", "this occupant's server cannot be reached now");
+        room.refuse(
+            head,
+            ErrorType::Wait,
+            Condition::RecipientUnavailable,
+            "this occupant's server cannot be reached now",
+        );
         return true;
     }
     room.send_private(sender, &incoming.from, to, head, &content);

@@ -3,7 +3,7 @@
 //! banned or the room is closed to strangers.
 
 use warren_model::{Affiliation, AffiliationRow, Notify, Row};
-use warren_xmpp::{Content, El, ErrorType, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::affiliation::{MAX_LISTS, weight};
 use super::notify::CHOICES;
@@ -21,7 +21,7 @@ const NOTIFY: &str = "{urn:warren:muc:0}notify";
 /// Nicks that are reserved in one room, and by users of one foreign domain who are not members.
 const MAX_RESERVED: usize = 10_000;
 const MAX_OF_DOMAIN: usize = 100;
-const TOO_MANY: Refusal = (ErrorType::Wait, "resource-constraint", "too many nicks are reserved in this room");
+const TOO_MANY: Refusal = (ErrorType::Wait, Condition::ResourceConstraint, "too many nicks are reserved in this room");
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if incoming.nick.is_some() || !incoming.is_request() {
@@ -31,7 +31,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return false;
     };
     let head = &incoming.stanza.head;
-    let outcome = if incoming.type_() == Some("get") {
+    let outcome = if incoming.is(IqType::Get) {
         room.registration(incoming).map(Some)
     } else if query.has("remove", ns::REGISTER) {
         room.unregister(incoming).map(|()| None)
@@ -60,15 +60,15 @@ impl Room {
     fn may_register(&self, incoming: &Incoming<'_>) -> Result<(), Refusal> {
         let affiliation = self.affiliation(&incoming.from.to_bare());
         if affiliation == Affiliation::Outcast {
-            return Err((ErrorType::Auth, "forbidden", "you are banned from this room"));
+            return Err((ErrorType::Auth, Condition::Forbidden, "you are banned from this room"));
         }
         let open = !self.config.members_only && !self.config.moderated && self.config.password.is_none();
         if affiliation < Affiliation::Member && !open {
             let text = "only members may register with this room: ask its admins to make you one";
-            return Err((ErrorType::Cancel, "not-allowed", text));
+            return Err((ErrorType::Cancel, Condition::NotAllowed, text));
         }
         if affiliation < Affiliation::Member && incoming.sender.is_none() {
-            return Err((ErrorType::Cancel, "not-allowed", "join the room first, then register"));
+            return Err((ErrorType::Cancel, Condition::NotAllowed, "join the room first, then register"));
         }
         Ok(())
     }
@@ -125,11 +125,15 @@ impl Room {
             None => Some(before),
         };
         let Some(notify) = notify else {
-            return Err((ErrorType::Modify, "bad-request", "mentions, everything or nothing: these are the choices"));
+            return Err((
+                ErrorType::Modify,
+                Condition::BadRequest,
+                "mentions, everything or nothing: these are the choices",
+            ));
         };
         if notify == Notify::Everything && before != notify && self.notifications.is_full() {
             let text = "too many want to be told of all messages of this room: choose mentions";
-            return Err((ErrorType::Wait, "resource-constraint", text));
+            return Err((ErrorType::Wait, Condition::ResourceConstraint, text));
         }
         self.reserve(&user, Some((nick, notify)));
         Ok(())
@@ -138,7 +142,7 @@ impl Room {
     /// The nick as it will be in the address of whoever uses it, if that user may have it.
     pub(super) fn free_nick(&self, user: &jid::BareJid, nick: &str) -> Result<String, Refusal> {
         let Ok(seat) = self.jid.with_resource_str(nick) else {
-            return Err((ErrorType::Modify, "bad-request", "a nick is missing, or it cannot be one"));
+            return Err((ErrorType::Modify, Condition::BadRequest, "a nick is missing, or it cannot be one"));
         };
         let nick = seat.resource().as_str().to_owned();
         self.may_be_called(user, &nick)?;
@@ -161,7 +165,7 @@ impl Room {
     fn unregister(&mut self, incoming: &Incoming<'_>) -> Result<(), Refusal> {
         let user = incoming.from.to_bare();
         if self.reserved_nick(&user).is_none() {
-            return Err((ErrorType::Cancel, "item-not-found", "you are not registered with this room"));
+            return Err((ErrorType::Cancel, Condition::ItemNotFound, "you are not registered with this room"));
         }
         self.reserve(&user, None);
         Ok(())

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use warren_model::query::STRETCH;
 use warren_model::{Answer, LogRow, Mark, Query, RemoteModeration, Row, Seq, UnixMs};
-use warren_xmpp::{Content, El, ErrorType, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, ns};
 
 use super::moderate::Request;
 use crate::history::{WINDOW, size};
@@ -87,7 +87,7 @@ impl Room {
         match wanted {
             Wanted::Moderated(request) => {
                 let text = "too many messages are being taken down: try again in a moment";
-                self.refuse(&request.head, ErrorType::Wait, "resource-constraint", text);
+                self.refuse(&request.head, ErrorType::Wait, Condition::ResourceConstraint, text);
             }
             // The log is the queue.
             Wanted::Retracted(retraction) => {

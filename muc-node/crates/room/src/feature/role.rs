@@ -1,7 +1,7 @@
 //! Roles: kicking (XEP-0045 8.2), voice (8.3, 8.4), moderators (9.6, 9.7).
 
 use warren_model::{Affiliation, LogKind, Role};
-use warren_xmpp::ErrorType;
+use warren_xmpp::{Condition, ErrorType};
 
 use super::admin::{Asker, FORBIDDEN, NOT_ALLOWED};
 use crate::log::Entry;
@@ -14,7 +14,7 @@ impl Room {
     /// Whether `asker` may give that role to that occupant.
     pub(super) fn may_set_role(&self, asker: &Asker, nick: &str, role: Role) -> Result<(), Refusal> {
         let Some(target) = self.occupants.get(nick) else {
-            return Err((ErrorType::Cancel, "item-not-found", "nobody of this nick is here"));
+            return Err((ErrorType::Cancel, Condition::ItemNotFound, "nobody of this nick is here"));
         };
         // What a peer shows as affiliation of its users is no rank here.
         let rank = if target.is_local() { self.affiliation(&target.bare()) } else { Affiliation::None };
@@ -28,7 +28,7 @@ impl Room {
         if !target.is_local() && role != Role::None && (role == Role::Moderator || self.trusts_peers()) {
             return Err((
                 ErrorType::Cancel,
-                "not-allowed",
+                Condition::NotAllowed,
                 "this is decided on the site of this occupant; you can only kick it",
             ));
         }

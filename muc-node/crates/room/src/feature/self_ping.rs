@@ -1,6 +1,6 @@
 //! "Am I still in the room?" (XEP-0410): answered from memory, by the room itself.
 
-use warren_xmpp::{ErrorType, ns};
+use warren_xmpp::{Condition, ErrorType, IqType, ns};
 
 use super::{Feature, Incoming};
 use crate::room::Room;
@@ -9,7 +9,7 @@ pub(super) const FEATURE: Feature = Feature { vars: &[ns::SELF_PING_OPT], handle
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let Some(nick) = &incoming.nick else { return false };
-    if !incoming.is_iq("get", "ping", ns::PING) {
+    if !incoming.is_iq(IqType::Get, "ping", ns::PING) {
         return false;
     }
     match &incoming.sender {
@@ -22,7 +22,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             room.refuse(
                 &incoming.stanza.head,
                 ErrorType::Cancel,
-                "service-unavailable",
+                Condition::ServiceUnavailable,
                 "you are in the room, and nobody has this nick",
             );
             true
@@ -32,7 +32,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         None if room.sent_by_peer(&incoming.from).is_some() => false,
         None => {
             let text = "you are not in this room";
-            room.refuse(&incoming.stanza.head, ErrorType::Cancel, "not-acceptable", text);
+            room.refuse(&incoming.stanza.head, ErrorType::Cancel, Condition::NotAcceptable, text);
             true
         }
     }

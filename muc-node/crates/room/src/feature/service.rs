@@ -1,6 +1,6 @@
 //! What the service itself tells a room, because an admin of the service wants it (`commands`).
 
-use warren_xmpp::{Kind, StanzaWriter, ns};
+use warren_xmpp::{MessageType, StanzaWriter, ns};
 
 use super::{Feature, Incoming};
 use crate::room::Room;
@@ -9,7 +9,7 @@ pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     // Its server vouches that nobody else has this address.
-    if !incoming.is_message("normal") || *incoming.from.as_str() != *room.site.domain {
+    if !incoming.stanza.head.type_.is_normal_message() || *incoming.from.as_str() != *room.site.domain {
         return false;
     }
     let content = &incoming.stanza.content;
@@ -22,8 +22,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return true;
     }
     // Shown once, and in no log.
-    let text =
-        StanzaWriter::new(Kind::Message).from(room.jid.as_str()).type_(Some("groupchat")).raw(content.bytes()).finish();
+    let text = StanzaWriter::new(MessageType::Groupchat).from(room.jid.as_str()).raw(content.bytes()).finish();
     room.broadcast(None, text);
     true
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use warren_model::{Affiliation, Role, RoomConfig};
-use warren_xmpp::{Content, El, ErrorType, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::admin::{self, Change, MAX_ITEMS};
 use super::{Feature, Incoming, archive, disco, invite, join, presence_broadcast, private, subject};
@@ -153,8 +153,8 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let Some(query) = incoming.stanza.content.find("query", ns::MUC_OWNER) else { return false };
     let head = &incoming.stanza.head;
     if room.affiliation(&incoming.from.to_bare()) < Affiliation::Owner {
-        room.refuse(head, ErrorType::Auth, "forbidden", "only owners may do this");
-    } else if incoming.type_() == Some("get") {
+        room.refuse(head, ErrorType::Auth, Condition::Forbidden, "only owners may do this");
+    } else if incoming.is(IqType::Get) {
         let form = El::ns("query", ns::MUC_OWNER).child(room.settings());
         room.result(head, Some(form));
     } else {
@@ -171,7 +171,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             Some((Some("cancel"), _)) => room.result(head, None),
             _ => {
                 let text = "send the form with type='submit', or <destroy/>";
-                room.refuse(head, ErrorType::Modify, "bad-request", text);
+                room.refuse(head, ErrorType::Modify, Condition::BadRequest, text);
             }
         }
     }
@@ -179,7 +179,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 }
 
 /// Type, condition and text of an error.
-type Refusal = (ErrorType, &'static str, String);
+type Refusal = (ErrorType, Condition, String);
 
 impl Room {
     /// Whether an object says what the room is.
@@ -244,17 +244,17 @@ impl Room {
             if matches!(setting.kind, Kind::Yes) && !yes(&given) && !yes(&(setting.get)(&self.config)) {
                 continue;
             }
-            setting.set(&mut config, &given).map_err(|text| (ErrorType::Modify, "not-acceptable", text))?;
+            setting.set(&mut config, &given).map_err(|text| (ErrorType::Modify, Condition::NotAcceptable, text))?;
             if self.is_fixed(setting) && (setting.get)(&config) != (setting.get)(&self.config) {
                 let (label, uid) = (setting.label, &self.row.object_uid);
                 let text = format!("{label} is set by the FederatedRoom resource {uid}: ask whoever manages it");
-                return Err((ErrorType::Cancel, "not-allowed", text));
+                return Err((ErrorType::Cancel, Condition::NotAllowed, text));
             }
         }
         if self.site.archive_disabled && self.config.archive_disabled && !config.archive_disabled {
-            return Err((ErrorType::Cancel, "not-allowed", "this service has no archives of rooms".to_owned()));
+            return Err((ErrorType::Cancel, Condition::NotAllowed, "this service has no archives of rooms".to_owned()));
         }
-        self.may_share(&incoming.from, &config).map_err(|text| (ErrorType::Cancel, "not-allowed", text))?;
+        self.may_share(&incoming.from, &config).map_err(|text| (ErrorType::Cancel, Condition::NotAllowed, text))?;
         let changes = self.changed_lists(fields)?;
         let checked = self.check_all(self.asker(incoming), &changes);
         checked.map_err(|(kind, condition, text)| (kind, condition, text.to_owned()))?;
@@ -282,7 +282,7 @@ impl Room {
             let given: Result<BTreeSet<BareJid>, _> =
                 given.iter().filter(|jid| !jid.trim().is_empty()).map(|jid| BareJid::new(jid.trim())).collect();
             let given = given.map_err(|_| {
-                (ErrorType::Modify, "jid-malformed", format!("{label} ({var}): one of these is not an address"))
+                (ErrorType::Modify, Condition::JidMalformed, format!("{label} ({var}): one of these is not an address"))
             })?;
             let of_it = || self.affiliations.values().filter(|row| row.value == affiliation).map(|row| &row.jid);
             for gone in of_it().filter(|user| !given.contains(*user)) {
@@ -294,7 +294,7 @@ impl Room {
         }
         if changed.len() > MAX_ITEMS {
             let text = format!("change the affiliations of {MAX_ITEMS} people at a time");
-            return Err((ErrorType::Modify, "bad-request", text));
+            return Err((ErrorType::Modify, Condition::BadRequest, text));
         }
         let mut changed: Vec<_> = changed.into_iter().collect();
         // There is always an owner if the new one comes first.

@@ -1,7 +1,7 @@
 //! The subject (XEP-0045 8.1): a message with `<subject/>` and neither body nor thread.
 
 use warren_model::{LogKind, Role};
-use warren_xmpp::{Content, ErrorType, ns};
+use warren_xmpp::{Condition, Content, ErrorType, MessageType, ns};
 
 use super::settings::{By, Kind, Setting, flag};
 use super::{Feature, Incoming};
@@ -23,7 +23,7 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
 }];
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if !incoming.is_message("groupchat") || incoming.nick.is_some() || !is_subject(&incoming.stanza.content) {
+    if !incoming.is(MessageType::Groupchat) || incoming.nick.is_some() || !is_subject(&incoming.stanza.content) {
         return false;
     }
     let needed = if room.config.participants_may_set_subject { Role::Participant } else { Role::Moderator };
@@ -33,7 +33,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             Role::Moderator => "only moderators set the subject here",
             _ => "you have no voice here yet: ask a moderator for it",
         };
-        room.refuse(&incoming.stanza.head, ErrorType::Auth, "forbidden", text);
+        room.refuse(&incoming.stanza.head, ErrorType::Auth, Condition::Forbidden, text);
     } else {
         room.send_groupchat(incoming, LogKind::Subject);
     }

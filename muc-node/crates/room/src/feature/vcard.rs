@@ -4,7 +4,7 @@
 use data_encoding::{BASE64, HEXLOWER};
 use sha1::{Digest, Sha1};
 use warren_model::{Affiliation, Row};
-use warren_xmpp::{ChildRef, Content, El, ErrorType, Kind, StanzaWriter, ns};
+use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, IqType, StanzaWriter, ns};
 
 use super::{Feature, Incoming};
 use crate::room::Room;
@@ -50,14 +50,19 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let Some(vcard) = incoming.stanza.content.find("vCard", ns::VCARD) else { return false };
     let head = &incoming.stanza.head;
-    if incoming.type_() == Some("get") {
+    if incoming.is(IqType::Get) {
         room.send_vcard(incoming);
     } else if room.affiliation(&incoming.from.to_bare()) < Affiliation::Owner {
-        room.refuse(head, ErrorType::Auth, "forbidden", "only owners may change the picture of a room");
+        room.refuse(head, ErrorType::Auth, Condition::Forbidden, "only owners may change the picture of a room");
     } else if vcard.bytes.len() > MAX {
-        room.refuse(head, ErrorType::Modify, "not-acceptable", "a vCard has 64 KiB at most: choose a smaller picture");
+        room.refuse(
+            head,
+            ErrorType::Modify,
+            Condition::NotAcceptable,
+            "a vCard has 64 KiB at most: choose a smaller picture",
+        );
     } else if hashes(&vcard).contains(&None) {
-        room.refuse(head, ErrorType::Modify, "bad-request", "a picture is in BINVAL, as base64");
+        room.refuse(head, ErrorType::Modify, Condition::BadRequest, "a picture is in BINVAL, as base64");
     } else {
         room.result(head, None);
         let is_empty = vcard.children().is_empty();
@@ -69,7 +74,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 impl Room {
     fn send_vcard(&mut self, incoming: &Incoming<'_>) {
         let head = &incoming.stanza.head;
-        let answer = StanzaWriter::new(Kind::Iq).from(self.jid.as_str()).type_(Some("result")).id(head.id.as_deref());
+        let answer = StanzaWriter::new(IqType::Result).from(self.jid.as_str()).id(head.id.as_deref());
         let answer = if self.vcard.bytes.is_empty() {
             answer.el(El::ns("vCard", ns::VCARD))
         } else {

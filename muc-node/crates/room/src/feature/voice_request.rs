@@ -2,7 +2,7 @@
 
 use warren_model::Role;
 use warren_xmpp::broadcast::{Audience, Variants};
-use warren_xmpp::{Content, El, ErrorType, Kind, StanzaWriter, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, MessageType, StanzaWriter, ns};
 
 use super::{Feature, Incoming};
 use crate::form::{field, form, option, value, yes};
@@ -12,7 +12,7 @@ use crate::state::Nick;
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::MUC_REQUEST], handle };
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
-    if !incoming.is_message("normal") || incoming.nick.is_some() {
+    if !incoming.stanza.head.type_.is_normal_message() || incoming.nick.is_some() {
         return false;
     }
     let Some(form) = incoming.stanza.content.find("x", ns::DATA_FORMS) else { return false };
@@ -22,7 +22,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let head = &incoming.stanza.head;
     let Some(sender) = &incoming.sender else {
-        room.refuse(head, ErrorType::Modify, "not-acceptable", "only occupants may ask for voice: join first");
+        room.refuse(head, ErrorType::Modify, Condition::NotAcceptable, "only occupants may ask for voice: join first");
         return true;
     };
     if value(&fields, "muc#request_allow").is_some() {
@@ -37,7 +37,12 @@ impl Room {
     fn voice_wanted(&mut self, incoming: &Incoming<'_>, nick: &Nick, fields: &Content) {
         let head = &incoming.stanza.head;
         if value(fields, "muc#role").as_deref() != Some("participant") {
-            return self.refuse(head, ErrorType::Modify, "bad-request", "only the role participant can be asked for");
+            return self.refuse(
+                head,
+                ErrorType::Modify,
+                Condition::BadRequest,
+                "only the role participant can be asked for",
+            );
         }
         if self.occupants.get(nick).is_none_or(|occupant| occupant.role != Role::Visitor) {
             // It has voice already: nothing to ask anybody for.
@@ -50,13 +55,18 @@ impl Room {
             .child(field("muc#jid", "jid-single", [incoming.from.as_str()]).attr("label", "User"))
             .child(field("muc#roomnick", "text-single", [nick]).attr("label", "Nick"))
             .child(field("muc#request_allow", "boolean", ["false"]).attr("label", "Grant voice to this person?"));
-        let text = StanzaWriter::new(Kind::Message).from(self.jid.as_str()).el(form).finish();
+        let text = StanzaWriter::new(MessageType::Unspecified).from(self.jid.as_str()).el(form).finish();
         self.broadcast(None, Variants { who: Audience::Moderators, ..text.into() });
     }
 
     fn voice_decided(&mut self, incoming: &Incoming<'_>, moderator: &Nick, fields: &Content) {
         if self.occupants.get(moderator).is_none_or(|occupant| occupant.role < Role::Moderator) {
-            return self.refuse(&incoming.stanza.head, ErrorType::Auth, "forbidden", "only moderators grant voice");
+            return self.refuse(
+                &incoming.stanza.head,
+                ErrorType::Auth,
+                Condition::Forbidden,
+                "only moderators grant voice",
+            );
         }
         let allowed = value(fields, "muc#request_allow").is_some_and(|allowed| yes(&allowed));
         let nick = value(fields, "muc#roomnick").unwrap_or_default();

@@ -4,7 +4,7 @@ use jid::{BareJid, Jid, ResourceRef};
 use serde_bytes::ByteBuf;
 use smallvec::smallvec;
 use warren_model::{LogKind, PeeringState};
-use warren_xmpp::{Content, Stanza, ns};
+use warren_xmpp::{Condition, Content, PresenceType, Stanza, ns};
 
 use super::wire::{Fmuc, Shown, Standing};
 use crate::feature::cleaned_presence;
@@ -34,10 +34,10 @@ impl Room {
             // Our own user's echo (listing 4) says nothing new, and of another node's users only that node may speak.
             return;
         }
-        if stanza.head.type_.as_deref() == Some("unavailable") {
+        if stanza.head.type_ == PresenceType::Unavailable {
             return self.departure_from(peer, user, stanza);
         }
-        if stanza.head.type_.is_some() {
+        if stanza.head.type_ != PresenceType::Available {
             return;
         }
         match self.may_come(peer, user, nick, Shown::read(&stanza.content).standing) {
@@ -60,7 +60,7 @@ impl Room {
         claimed: Standing,
     ) -> Option<Standing> {
         if !self.may_vouch(peer, user) {
-            self.refuse_user(peer, user, there.as_str(), "forbidden", "your site may not vouch for this user");
+            self.refuse_user(peer, user, there.as_str(), Condition::Forbidden, "your site may not vouch for this user");
             return None;
         }
         let cause = match self.standing_here(peer, user, claimed) {

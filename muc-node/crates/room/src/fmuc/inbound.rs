@@ -8,7 +8,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
 use warren_model::{FmucKeyRow, LogKind, PeeringState, Role, Row, Seq, UnixMs};
-use warren_xmpp::{ChildRef, Content, El, Stanza, ns};
+use warren_xmpp::{ChildRef, Content, El, MessageType, Stanza, ns};
 
 use super::peering::{Event, Peering, Place};
 use super::wire::{self, Fmuc, Standing};
@@ -83,7 +83,7 @@ impl Room {
 
     /// A message between nodes.
     pub(super) fn peer_message(&mut self, peer: &BareJid, from: &Jid, stanza: &Stanza, fmuc: &Fmuc) {
-        if stanza.head.type_.as_deref() != Some("groupchat") {
+        if stanza.head.type_ != MessageType::Groupchat {
             return self.private_from(peer, stanza, fmuc);
         }
         if let Some(h) = &fmuc.h {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_model::{Direction, Flavour, PeeringState, Seq};
-use warren_xmpp::{El, Kind, Stanza, StanzaWriter, ns};
+use warren_xmpp::{El, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::pace::Later;
 use super::peering::{Event, Joined, Peering};
@@ -260,8 +260,11 @@ impl Room {
 
     /// A control stanza: an available presence from bare to bare, which is no occupant's.
     pub(super) fn send_control(&mut self, peer: &BareJid, fmuc: El) {
-        let bytes =
-            StanzaWriter::new(Kind::Presence).from(self.jid.as_str()).el(fmuc).finish().to(&Jid::from(peer.clone()));
+        let bytes = StanzaWriter::new(PresenceType::Available)
+            .from(self.jid.as_str())
+            .el(fmuc)
+            .finish()
+            .to(&Jid::from(peer.clone()));
         self.send_to_peer(peer, bytes);
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
 use warren_model::{Direction, PeeringState, Row};
-use warren_xmpp::{El, Kind, Stanza, StanzaError, StanzaWriter, ns};
+use warren_xmpp::{Condition, El, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::peering::{Event, Peering};
 use super::wire::{self, Fmuc, Resumed};
@@ -61,7 +61,7 @@ impl Room {
         let bytes = if let Some((_, nick)) = first {
             self.occupant_text(&nick, content.bytes(), fmuc, true, None, &at_peer(peer, &nick))
         } else {
-            let presence = StanzaWriter::new(Kind::Presence).from(self.jid.as_str()).el(fmuc);
+            let presence = StanzaWriter::new(PresenceType::Available).from(self.jid.as_str()).el(fmuc);
             presence.el(El::ns("x", ns::MUC)).finish().to(&Jid::from(peer.clone()))
         };
         self.send_to_peer(peer, bytes);
@@ -177,13 +177,13 @@ impl Room {
         let Some(error) = StanzaError::read(&stanza.content) else { return };
         let by_itself = error.by.as_ref().is_some_and(|by| by.to_bare() == *peer);
         let transport = error.by.as_ref().is_some_and(|by| by.domain().as_str() == &*self.site.domain)
-            || ["remote-server-timeout", "remote-server-not-found", "recipient-unavailable"]
-                .contains(&error.condition.as_str());
+            || [Condition::RemoteServerTimeout, Condition::RemoteServerNotFound, Condition::RecipientUnavailable]
+                .contains(&error.condition);
         if transport && !by_itself {
             let lost = self.history.iter().rev().find(|logged| {
                 matches!(&logged.payload, Payload::Message(message) if message.id.is_some() && message.id == stanza.head.id)
             });
-            let lost = lost.map(|logged| logged.row.seq).filter(|_| stanza.head.kind == Kind::Message);
+            let lost = lost.map(|logged| logged.row.seq).filter(|_| stanza.head.kind() == Kind::Message);
             self.tell(peer, Event::Lost);
             if let (Some(seq), Some(peering)) = (lost, self.peerings.get_mut(peer)) {
                 peering.lacks(seq);
@@ -204,7 +204,7 @@ impl Room {
         let joining = self.state_of(peer) == Some(PeeringState::Joining);
         let nick = stanza.head.to.as_ref().and_then(|to| to.resource()).map(|nick| nick.as_str().to_owned());
         let from = stanza.head.from.as_ref().and_then(|from| from.resource()).map(|nick| nick.as_str().to_owned());
-        if stanza.head.kind != Kind::Presence || stanza.head.type_.is_some() || !joining {
+        if stanza.head.type_ != PresenceType::Available || !joining {
             return;
         }
         if let Some(nick) = nick.or(from).filter(|nick| self.occupants.get(nick).is_some()) {

@@ -47,7 +47,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use warren_model::{Direction, PeerTimers, PeeringState, Row};
 use warren_xmpp::broadcast::PathState;
-use warren_xmpp::{Kind, Stanza, ns};
+use warren_xmpp::{IqType, Kind, PresenceType, Stanza, ns};
 
 pub use inbound::digest;
 pub(crate) use joining::at_peer;
@@ -68,24 +68,24 @@ impl Room {
     /// it is an error from a peer. A client that sends `fmuc` is treated as any other client.
     pub(crate) fn is_federation(&self, stanza: &Stanza, from: &Jid) -> bool {
         if !self.peerings.is_empty() && self.peerings.contains_key(&from.to_bare()) {
-            let (type_, id) = (stanza.head.type_.as_deref(), stanza.head.id.as_deref());
-            return stanza.head.kind != Kind::Iq
-                || from.is_bare() && (type_, id) == (Some("result"), Some(openfire::WHO));
+            let head = &stanza.head;
+            return head.kind() != Kind::Iq
+                || from.is_bare() && head.type_ == IqType::Result && head.id.as_deref() == Some(openfire::WHO);
         }
         stanza.content.has("fmuc", ns::FMUC)
-            && stanza.head.kind != Kind::Iq
+            && stanza.head.kind() != Kind::Iq
             && self.occupants.nick_of(from).is_none()
             && !self.site.home_domains.contains(from.domain().as_str())
-            && (stanza.head.kind == Kind::Presence || self.site.peers.contains_key(from.domain().as_str()))
+            && (stanza.head.kind() == Kind::Presence || self.site.peers.contains_key(from.domain().as_str()))
     }
 
     /// A stanza from another node.
     pub(crate) fn federation(&mut self, stanza: &Stanza, from: &Jid) {
         let peer = from.to_bare();
-        if stanza.head.type_.as_deref() == Some("error") {
+        if stanza.head.type_.is_error() {
             return self.peer_error(&peer, stanza);
         }
-        if stanza.head.kind == Kind::Iq {
+        if stanza.head.kind() == Kind::Iq {
             return self.told_who(&peer, stanza);
         }
         let Some(mut fmuc) = Fmuc::read(&stanza.content) else { return self.not_fmuc(&peer, stanza) };
@@ -110,7 +110,7 @@ impl Room {
         {
             self.tell(&peer, Event::Reachable);
         }
-        match stanza.head.kind {
+        match stanza.head.kind() {
             Kind::Presence => self.peer_presence(&peer, from, stanza, &fmuc),
             Kind::Message => self.peer_message(&peer, from, stanza, &fmuc),
             Kind::Iq => {}
@@ -362,5 +362,5 @@ impl Room {
 
 /// A presence that asks to join: available, with the element of XEP-0045 7.2.
 fn is_join(stanza: &Stanza) -> bool {
-    stanza.head.kind == Kind::Presence && stanza.head.type_.is_none() && stanza.content.has("x", ns::MUC)
+    stanza.head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC)
 }

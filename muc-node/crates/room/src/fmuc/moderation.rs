@@ -4,7 +4,7 @@
 use jid::{BareJid, Jid};
 use warren_model::{Affiliation, PeeringState, RemoteKick, RemoteModeration, RemotePolicy};
 use warren_xmpp::broadcast::{Audience, Variants};
-use warren_xmpp::{El, ErrorType, Kind, Stanza, StanzaError, StanzaWriter, ns};
+use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::wire::{self, Fmuc, Shown};
 use crate::feature::{MAX_REASON, Moderation};
@@ -46,7 +46,7 @@ impl Room {
     /// lists are ours. So he may come again, and is removed again as soon as the peer is told. True: the stanza is dealt with.
     pub(super) fn kicked_from_afar(&mut self, peer: &BareJid, user: &Jid, stanza: &Stanza, fmuc: &Fmuc) -> bool {
         let Shown { codes, reason, actor, .. } = Shown::read(&stanza.content);
-        let removal = stanza.head.type_.as_deref() == Some("unavailable")
+        let removal = stanza.head.type_ == PresenceType::Unavailable
             && codes.iter().any(|code| matches!(code, 307 | 301 | 321 | 322));
         let in_touch = matches!(
             self.state_of(peer),
@@ -111,15 +111,15 @@ impl Room {
     /// The peer does not let one of our users in, who is told so: everybody else here hears him.
     pub(super) fn kept_out_by(&mut self, peer: &BareJid, stanza: &Stanza, error: &StanzaError) -> bool {
         let Some(user) = Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.from) else { return false };
-        if stanza.head.kind != Kind::Presence
-            || !["registration-required", "forbidden"].contains(&error.condition.as_str())
+        if stanza.head.kind() != Kind::Presence
+            || ![Condition::RegistrationRequired, Condition::Forbidden].contains(&error.condition)
             || !matches!(self.state_of(peer), Some(PeeringState::Syncing | PeeringState::Up))
             || self.occupants.by_jid(&user).is_none()
         {
             return false;
         }
-        let why = match error.condition.as_str() {
-            "registration-required" => "That room is for its members",
+        let why = match error.condition {
+            Condition::RegistrationRequired => "That room is for its members",
             _ => "That site does not admit you",
         };
         if self.is_on_demand() {
@@ -150,9 +150,9 @@ impl Room {
         if !self.is_warren(peer) {
             return;
         }
-        let error = warren_xmpp::error::error_element(None, ErrorType::Cancel, "not-allowed", None);
+        let error = warren_xmpp::error::error_element(None, ErrorType::Cancel, Condition::NotAllowed, None);
         let about = about.child(El::ns("kept", ns::WARREN_FMUC));
-        let text = StanzaWriter::new(Kind::Message).from(self.jid.as_str()).type_(Some("error")).el(about).el(error);
+        let text = StanzaWriter::new(MessageType::Error).from(self.jid.as_str()).el(about).el(error);
         let bytes = text.finish().to(&Jid::from(peer.clone()));
         self.send_to_peer(peer, bytes);
     }
@@ -193,7 +193,7 @@ impl Room {
 
     /// Something that the room says to some, and that is not kept.
     fn notice(&self, text: &str) -> warren_xmpp::Template {
-        let writer = StanzaWriter::new(Kind::Message).from(self.jid.as_str()).type_(Some("groupchat"));
+        let writer = StanzaWriter::new(MessageType::Groupchat).from(self.jid.as_str());
         writer.el(El::new("body").text(text)).finish()
     }
 }

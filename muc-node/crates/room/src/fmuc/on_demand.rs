@@ -13,7 +13,7 @@ use jid::{BareJid, Jid};
 use warren_model::{
     FederationConfig, LogKind, Made, OwnersConfig, PeeringState, RemoteMembers, RoomConfig, Seq, UnixMs, Uplink,
 };
-use warren_xmpp::{El, Kind, Stanza, ns, result_reply};
+use warren_xmpp::{El, IqType, Stanza, ns, result_reply};
 
 use super::peering::Peering;
 use super::shared::shared_with;
@@ -105,7 +105,7 @@ fn title(there: &BareJid) -> String {
 pub fn described(stanza: &Stanza, site: &Site) -> Option<Bytes> {
     let head = &stanza.head;
     let query = stanza.content.find("query", ns::DISCO_INFO).filter(|query| query.attr("node").is_none());
-    let asked = head.kind == Kind::Iq && head.type_.as_deref() == Some("get") && query.is_some();
+    let asked = head.type_ == IqType::Get && query.is_some();
     let room = head.to.as_ref().filter(|to| asked && to.is_bare())?;
     let there = stands_for(&room.to_bare(), site)?;
     may_enter(head.from.as_ref()?, &there, site).ok()?;

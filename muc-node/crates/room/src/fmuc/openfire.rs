@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid, ResourcePart};
 use warren_model::{Direction, FlavourHint, PeeringState};
-use warren_xmpp::{El, Kind, Stanza, StanzaWriter, ns};
+use warren_xmpp::{El, IqType, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::joining::at_peer;
 use super::pace::Later;
@@ -117,7 +117,7 @@ impl Room {
         let Some(peering) = self.peerings.get_mut(peer) else { return };
         peering.asks_who(head);
         let query = El::ns("query", ns::DISCO_ITEMS);
-        let text = StanzaWriter::new(Kind::Iq).from(self.jid.as_str()).type_(Some("get")).id(Some(WHO)).el(query);
+        let text = StanzaWriter::new(IqType::Get).from(self.jid.as_str()).id(Some(WHO)).el(query);
         let bytes = text.finish().to(&Jid::from(peer.clone()));
         self.send_to_peer(peer, bytes);
     }
@@ -155,8 +155,10 @@ impl Room {
             if openfire && joined {
                 let x = El::ns("x", ns::MUC_USER)
                     .child(El::new("item").attr("affiliation", "none").attr("role", "participant"));
-                let text =
-                    StanzaWriter::new(Kind::Presence).from(self.occupant_jid(&nick)).el(wire::about(&user)).el(x);
+                let text = StanzaWriter::new(PresenceType::Available)
+                    .from(self.occupant_jid(&nick))
+                    .el(wire::about(&user))
+                    .el(x);
                 let bytes = text.finish().to(&at_peer(peer, &nick));
                 self.send_to_peer(peer, bytes);
             }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::{Direction, LogKind, PeeringState, Role, Seq};
-use warren_xmpp::{Content, El, Head, Kind, StanzaWriter, ns};
+use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::joining::at_peer;
 use super::peering::{Event, Peering};
@@ -193,9 +193,8 @@ impl Room {
     /// A message or subject of the log, as nodes are told it.
     fn logged_text(&self, peer: &BareJid, logged: &Logged, message: &Message, fmuc: El, late: bool) -> Bytes {
         let (row, origin) = (&logged.row, message.origin.as_ref().unwrap_or(&self.jid));
-        let mut writer = StanzaWriter::new(Kind::Message)
+        let mut writer = StanzaWriter::new(MessageType::Groupchat)
             .from(if row.nick.is_empty() { self.jid.to_string() } else { self.occupant_jid(&row.nick) })
-            .type_(Some("groupchat"))
             .id(message.id.as_deref())
             .lang(message.lang.as_deref())
             .raw(&message.content)
@@ -226,7 +225,7 @@ impl Room {
         let bytes = if let Some((logged, Payload::Message(message))) = said {
             self.logged_text(peer, logged, message, fmuc, true)
         } else {
-            let none = StanzaWriter::new(Kind::Message).from(self.jid.as_str()).type_(Some("groupchat"));
+            let none = StanzaWriter::new(MessageType::Groupchat).from(self.jid.as_str());
             none.el(El::new("subject")).el(fmuc).finish().to(&Jid::from(peer.clone()))
         };
         self.send_to_peer(peer, bytes);
@@ -239,9 +238,8 @@ impl Room {
             _ => None,
         };
         let text = text.and_then(|content| content.find("subject", ns::CLIENT).map(|subject| subject.text()));
-        let bytes = StanzaWriter::new(Kind::Message)
+        let bytes = StanzaWriter::new(MessageType::Groupchat)
             .from(self.jid.as_str())
-            .type_(Some("groupchat"))
             .el(El::new("subject").text(&text.unwrap_or_default()))
             .el(wire::about(&Jid::from(self.jid.clone())))
             .finish()
@@ -279,7 +277,7 @@ impl Room {
         change: Option<&RoleChange>,
         to: &Jid,
     ) -> Bytes {
-        let mut writer = StanzaWriter::new(Kind::Presence).from(self.occupant_jid(nick)).raw(content).el(fmuc);
+        let mut writer = StanzaWriter::new(PresenceType::Available).from(self.occupant_jid(nick)).raw(content).el(fmuc);
         if joins {
             writer = writer.el(El::ns("x", ns::MUC));
         }
@@ -311,9 +309,8 @@ impl Room {
             x = x.child(El::new("status").attr("code", code.to_string()));
         }
         let status = crate::render::status_bytes(leave.status.as_deref());
-        StanzaWriter::new(Kind::Presence)
+        StanzaWriter::new(PresenceType::Unavailable)
             .from(self.occupant_jid(nick))
-            .type_(Some("unavailable"))
             .raw(&status)
             .el(fmuc)
             .el(x)
@@ -336,9 +333,8 @@ impl Room {
         };
         let x = El::ns("x", ns::MUC_USER).child(item.el(self.is_open())).child(El::new("status").attr("code", "303"));
         let old = &logged.row.nick;
-        let bytes = StanzaWriter::new(Kind::Presence)
+        let bytes = StanzaWriter::new(PresenceType::Unavailable)
             .from(self.occupant_jid(old))
-            .type_(Some("unavailable"))
             .el(fmuc)
             .el(x)
             .finish()
@@ -412,9 +408,8 @@ impl Room {
             if self.is_slow(&peer) && !is_said {
                 continue;
             }
-            let bytes = StanzaWriter::new(Kind::Message)
+            let bytes = StanzaWriter::new(MessageType::Groupchat)
                 .from(self.occupant_jid(nick))
-                .type_(Some("groupchat"))
                 .id(head.id.as_deref())
                 .lang(head.lang.as_deref())
                 .raw(content.bytes())

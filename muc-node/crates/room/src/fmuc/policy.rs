@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::{Affiliation, Flavour, FlavourHint, PeerRooms, RemoteMembers, Role, Vouch};
-use warren_xmpp::{Kind, StanzaWriter, ns};
+use warren_xmpp::{Condition, PresenceType, StanzaWriter, ns};
 
 use super::wire::{self, Standing};
 use crate::payload::{Cause, Leave};
@@ -166,18 +166,23 @@ impl Room {
     /// should carry out (XEP-0289 5.5); who is no member here may well stay there.
     pub(super) fn keep_out(&mut self, peer: &BareJid, user: &Jid, there: &str, why: &Leave) {
         if matches!(why.cause, Cause::Affiliation | Cause::MembersOnly) {
-            return self.refuse_user(peer, user, there, "registration-required", "this room is for members only");
+            return self.refuse_user(
+                peer,
+                user,
+                there,
+                Condition::RegistrationRequired,
+                "this room is for members only",
+            );
         }
         let bytes = self.leave_text(peer, there, user, why, wire::about(user));
         self.send_to_peer(peer, bytes);
     }
 
     /// The peer may not bring that user: it is told so in the way of a failed join.
-    pub(super) fn refuse_user(&mut self, peer: &BareJid, user: &Jid, there: &str, condition: &str, text: &str) {
+    pub(super) fn refuse_user(&mut self, peer: &BareJid, user: &Jid, there: &str, condition: Condition, text: &str) {
         let error = warren_xmpp::error::error_element(None, warren_xmpp::ErrorType::Auth, condition, Some(text));
-        let bytes = StanzaWriter::new(Kind::Presence)
+        let bytes = StanzaWriter::new(PresenceType::Error)
             .from(self.occupant_jid(there))
-            .type_(Some("error"))
             .el(wire::about(user))
             .el(error)
             .finish()
@@ -195,5 +200,5 @@ impl Room {
 /// What a room says to one that may not join it.
 pub fn rejection(room: &BareJid, peer: &BareJid, text: &str) -> Bytes {
     let fmuc = wire::control().child(warren_xmpp::El::ns("reject", ns::FMUC).text(text));
-    StanzaWriter::new(Kind::Presence).from(room.as_str()).el(fmuc).finish().to(&Jid::from(peer.clone()))
+    StanzaWriter::new(PresenceType::Available).from(room.as_str()).el(fmuc).finish().to(&Jid::from(peer.clone()))
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_model::{Direction, FmucKeyRow, LogKind, LogRow, Now, PeeringStatus, Row, Seq, WhenCut};
-use warren_xmpp::{ChildRef, El, ErrorType, Kind, Stanza, StanzaError, StanzaWriter, ns};
+use warren_xmpp::{ChildRef, Condition, El, ErrorType, Kind, MessageType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::peering::{Event, Peering};
 use super::wire::{self, Fmuc};
@@ -118,7 +118,7 @@ impl Room {
         if !open && self.when_cut() == Some(WhenCut::Refuse) {
             // It must not come later after all, behind what its author says next.
             known.and_then(|at| self.waiting.said.remove(at));
-            return self.give_back(&said, ErrorType::Wait, "remote-server-timeout", CUT_OFF);
+            return self.give_back(&said, ErrorType::Wait, Condition::RemoteServerTimeout, CUT_OFF);
         }
         if open && known.is_some() {
             return;
@@ -160,9 +160,8 @@ impl Room {
                 fmuc = fmuc.child(El::ns("s", ns::WARREN_FMUC).attr_opt("p", before));
             }
             let content = said.stanza.content.filter(|child| child.ns != ns::FMUC && !child.is("stanza-id", ns::SID));
-            let mut writer = StanzaWriter::new(Kind::Message)
+            let mut writer = StanzaWriter::new(MessageType::Groupchat)
                 .from(self.occupant_jid(&said.nick))
-                .type_(Some("groupchat"))
                 .id(said.stanza.head.id.as_deref())
                 .lang(said.stanza.head.lang.as_deref())
                 .raw(content.bytes())
@@ -266,7 +265,7 @@ impl Room {
             let said = all.pop()?;
             // What was sent before it was lost, or another subject has taken its place: the primary takes all in order.
             for lost in all {
-                self.give_back(&lost, ErrorType::Wait, "remote-server-timeout", UNKNOWN);
+                self.give_back(&lost, ErrorType::Wait, Condition::RemoteServerTimeout, UNKNOWN);
             }
             self.stop_waiting(said.row);
             let nick = self.nick_now(said.below.as_ref(), &said.user).unwrap_or(said.nick);
@@ -300,7 +299,7 @@ impl Room {
 
     /// An error from a primary about something that was said here.
     pub(super) fn refused_by_primary(&mut self, peer: &BareJid, stanza: &Stanza, error: &StanzaError) -> bool {
-        if !self.is_primary(peer) || stanza.head.kind != Kind::Message {
+        if !self.is_primary(peer) || stanza.head.kind() != Kind::Message {
             return false;
         }
         let user = Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.from).map(|user| user.to_bare());
@@ -311,20 +310,20 @@ impl Room {
             return false;
         };
         if error.type_ == Some(ErrorType::Wait) {
-            self.give_back(&said, ErrorType::Wait, "remote-server-timeout", CUT_OFF);
+            self.give_back(&said, ErrorType::Wait, Condition::RemoteServerTimeout, CUT_OFF);
         } else {
-            self.give_back(&said, ErrorType::Auth, "forbidden", NOT_TAKEN);
+            self.give_back(&said, ErrorType::Auth, Condition::Forbidden, NOT_TAKEN);
         }
         true
     }
 
     /// The author hears that his message is not shown.
-    fn give_back(&mut self, said: &Said, kind: ErrorType, condition: &'static str, text: &'static str) {
+    fn give_back(&mut self, said: &Said, kind: ErrorType, condition: Condition, text: &'static str) {
         self.stop_waiting(said.row.clone());
         self.tell_author(said, kind, condition, text);
     }
 
-    fn tell_author(&mut self, said: &Said, kind: ErrorType, condition: &'static str, text: &'static str) {
+    fn tell_author(&mut self, said: &Said, kind: ErrorType, condition: Condition, text: &'static str) {
         match &said.below {
             None => self.refuse(&said.stanza.head, kind, condition, text),
             Some(_) => self.refuse_from_afar(&said.stanza, &said.user, (kind, condition, text)),
@@ -334,7 +333,7 @@ impl Room {
     /// What a user of a replica has said is not taken here.
     pub(super) fn not_taken(&mut self, peer: &BareJid, stanza: &Stanza, fmuc: &Fmuc) {
         if let Some(user) = fmuc.from.as_ref().filter(|_| self.is_said_by_replica(peer, fmuc)) {
-            self.refuse_from_afar(stanza, user, (ErrorType::Auth, "forbidden", NOT_TAKEN));
+            self.refuse_from_afar(stanza, user, (ErrorType::Auth, Condition::Forbidden, NOT_TAKEN));
         }
     }
 
@@ -367,7 +366,7 @@ impl Room {
             if self.when_cut() != Some(WhenCut::Refuse) {
                 self.go_on_alone();
             } else if let Some(said) = self.waiting.said.pop_front() {
-                self.tell_author(&said, ErrorType::Wait, "remote-server-timeout", UNKNOWN);
+                self.tell_author(&said, ErrorType::Wait, Condition::RemoteServerTimeout, UNKNOWN);
                 self.give_up(said);
             }
         }

@@ -3,7 +3,7 @@
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_model::{Direction, PeeringState};
-use warren_xmpp::{El, Stanza, ns};
+use warren_xmpp::{El, PresenceType, Stanza, ns};
 
 use super::is_join;
 use super::peering::{Event, Peering};
@@ -88,7 +88,7 @@ impl Room {
         stanza: &Stanza,
         fmuc: &Fmuc,
     ) -> bool {
-        let gone = stanza.head.type_.as_deref() == Some("unavailable");
+        let gone = stanza.head.type_ == PresenceType::Unavailable;
         if self.is_there_too(peer, user, there, gone || fmuc.relayed) {
             return true;
         }

@@ -2,7 +2,7 @@
 
 use jid::{BareJid, Jid};
 
-use warren_xmpp::{Content, El, ErrorType, Kind, Stanza, StanzaError, StanzaWriter, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, Kind, MessageType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::joining::at_peer;
 use super::wire::{self, Fmuc};
@@ -26,13 +26,13 @@ impl Room {
         if self.is_openfire(peer) {
             // It would show it to everybody.
             let text = "the site of this occupant takes no private messages from other sites";
-            return self.refuse(head, ErrorType::Cancel, "feature-not-implemented", text);
+            return self.refuse(head, ErrorType::Cancel, Condition::FeatureNotImplemented, text);
         }
         if !self.is_linked(peer) {
             return self.refuse(
                 head,
                 ErrorType::Wait,
-                "recipient-unavailable",
+                Condition::RecipientUnavailable,
                 "the site of this occupant cannot be reached now",
             );
         }
@@ -61,7 +61,7 @@ impl Room {
         }
         let Some(sender) = self.occupants.vouched(peer, user).map(|occupant| occupant.nick.clone()) else { return };
         if !self.may_send_private(&sender) {
-            return self.refuse_from_afar(stanza, user, (ErrorType::Auth, "forbidden", NO_PRIVATE_MESSAGES));
+            return self.refuse_from_afar(stanza, user, (ErrorType::Auth, Condition::Forbidden, NO_PRIVATE_MESSAGES));
         }
         let content = cleaned_message(&stanza.content);
         let head = &stanza.head;
@@ -83,7 +83,7 @@ impl Room {
                 self.send_to_peer(&next, bytes);
             }
             None => {
-                let why = (ErrorType::Cancel, "item-not-found", "nobody of this nick is here");
+                let why = (ErrorType::Cancel, Condition::ItemNotFound, "nobody of this nick is here");
                 self.refuse_from_afar(stanza, user, why);
             }
         }
@@ -92,9 +92,8 @@ impl Room {
     /// A peer's user hears from his node that his message is not taken.
     pub(super) fn refuse_from_afar(&mut self, stanza: &Stanza, user: &Jid, (kind, condition, text): Refusal) {
         let Some((from, to)) = stanza.head.to.as_ref().zip(stanza.head.from.as_ref()) else { return };
-        let bytes = StanzaWriter::new(Kind::Message)
+        let bytes = StanzaWriter::new(MessageType::Error)
             .from(from.as_str())
-            .type_(Some("error"))
             .id(stanza.head.id.as_deref())
             .el(wire::about(user))
             .el(warren_xmpp::error::error_element(Some(self.jid.as_str()), kind, condition, Some(text)))
@@ -107,15 +106,13 @@ impl Room {
     pub(super) fn private_refused(&mut self, peer: &BareJid, stanza: &Stanza, error: &StanzaError) -> bool {
         let Some(author) = Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.from) else { return false };
         let there = stanza.head.from.as_ref().and_then(|from| from.resource());
-        let (Kind::Message, Some(there)) = (stanza.head.kind, there) else { return false };
+        let (Kind::Message, Some(there)) = (stanza.head.kind(), there) else { return false };
         let nick = self.nick_for(peer, None, there);
         if self.occupants.nick_of(&author).is_some() {
-            let kind = error.type_.unwrap_or(ErrorType::Cancel);
-            let bytes = StanzaWriter::new(Kind::Message)
+            let bytes = StanzaWriter::new(MessageType::Error)
                 .from(self.occupant_jid(&nick))
-                .type_(Some("error"))
                 .id(stanza.head.id.as_deref())
-                .el(warren_xmpp::error::error_element(None, kind, &error.condition, None))
+                .el(error.redacted())
                 .finish()
                 .to(&author);
             self.send(&author, bytes);

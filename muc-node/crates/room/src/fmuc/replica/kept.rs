@@ -3,7 +3,7 @@
 use jid::Jid;
 use serde_bytes::ByteBuf;
 use warren_model::{Answer, LogKind, LogRow, Mark, Now, Query, Row, Seq, UnixMs};
-use warren_xmpp::{Content, Head, Kind, Stanza};
+use warren_xmpp::{Content, Head, MessageType, Stanza};
 
 use super::{MAX_GIVEN_UP, Said};
 use crate::feature::subject_only;
@@ -100,8 +100,8 @@ impl Room {
             return self.stop_waiting(Some(row));
         }
         let (from, to) = (Some(user.clone()), Some(Jid::from(self.jid.clone())));
-        let type_ = Some("groupchat".into());
-        let head = Head { kind: Kind::Message, from, to, id: message.id, type_, lang: message.lang };
+        let type_ = MessageType::Groupchat.into();
+        let head = Head { from, to, id: message.id, type_, lang: message.lang };
         let stanza = Stanza::new(head, Content::parse(&message.content).unwrap_or_default());
         let mut said = Said {
             kind: if subject_only(&stanza.content) { LogKind::Subject } else { LogKind::Message },
