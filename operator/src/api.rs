@@ -153,6 +153,21 @@ impl Writer {
         Ok(patched.metadata.resource_version)
     }
 
+    /// Sets the finalizers of an object to those of `meta`, unless the object has changed since `meta` was read.
+    ///
+    /// # Errors
+    /// [`WriteError`].
+    pub async fn replace_finalizers<K>(&self, namespace: &str, name: &str, meta: &ObjectMeta) -> Result<(), WriteError>
+    where
+        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
+        K::DynamicType: Default,
+    {
+        let body = json!({"metadata": {"resourceVersion": meta.resource_version, "finalizers": meta.finalizers}});
+        let api: Api<K> = self.api(namespace);
+        self.within("finalizer", api.patch_metadata(name, &PatchParams::default(), &Patch::Merge(&body))).await?;
+        Ok(())
+    }
+
     /// Makes a child what it should be. Fields that we do not name stay as they are.
     ///
     /// # Errors

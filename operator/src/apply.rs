@@ -21,7 +21,7 @@ use crate::build::{Details, Item, ServiceKey, Verdict};
 use crate::certificates;
 use crate::engine::Context;
 use crate::stores::{Kept, Stores};
-use crate::workload::Child;
+use crate::workload::{Child, public_name};
 
 /// Whoever waits for the rollouts of others looks again after so long.
 const TURN: Duration = Duration::from_secs(5);
@@ -297,8 +297,9 @@ fn keep_replicas(body: &mut Value, known: &Value) {
 
 /// Deletes what is ours, has the service's own name and is not among the children.
 async fn unmake<C: Made>(ctx: &Context, item: &Item, children: &[Child]) -> Named<()> {
-    let (namespace, name) = (&item.name.namespace, &item.name.name);
     let kind = C::kind(&()).into_owned();
+    let namespace = &item.name.namespace;
+    let name = &if kind == "Service" { public_name(&item.name.name) } else { item.name.name.clone() };
     if children.iter().any(|child| child.kind == kind && child.name == *name) {
         return Ok(());
     }

@@ -33,6 +33,8 @@ pub struct Item {
     pub services: Vec<ServiceKey>,
     /// What they are told.
     pub verdict: Verdict,
+    /// The warnings of validation, one on each line. Empty if there are none.
+    pub warnings: String,
     /// What else the kind has.
     pub details: Details,
 }
@@ -122,7 +124,7 @@ impl Plan {
 pub fn build(snapshot: &Snapshot, validated: &Validated<'_>, judged: Judged, image: &str) -> Plan {
     let mut objects: BTreeMap<ObjectName, Object> =
         warren_crds::build(validated).into_iter().map(|o| (o.name.clone(), o)).collect();
-    let Judged { mut refusals, waiting } = judged;
+    let Judged { mut refusals, waiting, warnings } = judged;
     let mut verdict = |name: &ObjectName| match (objects.remove(name), refusals.remove(name)) {
         _ if waiting.contains(name) => Verdict::Waiting,
         (Some(object), None) => Verdict::Accepted(Box::new(object)),
@@ -190,6 +192,11 @@ pub fn build(snapshot: &Snapshot, validated: &Validated<'_>, judged: Judged, ima
         };
         plan.add(item(name, service.meta(), vec![key], verdict, details));
     }
+    for (name, text) in warnings {
+        if let Some(item) = plan.items.get_mut(&name) {
+            Arc::make_mut(item).warnings = text;
+        }
+    }
     plan
 }
 
@@ -218,6 +225,7 @@ fn item(name: ObjectName, meta: &ObjectMeta, services: Vec<ServiceKey>, verdict:
         paused: meta.annotations.as_ref().is_some_and(|a| a.get(PAUSED).is_some_and(|v| v == "true")),
         services,
         verdict,
+        warnings: String::new(),
         details,
     }
 }

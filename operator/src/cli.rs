@@ -50,6 +50,9 @@ pub struct Args {
     /// Our name in the Lease and in Events. Default: the host's
     #[arg(long, env = "WARREN_NAME", value_name = "NAME")]
     name: Option<String>,
+    /// Deprecated: use --name, which takes precedence
+    #[arg(long, env = "WARREN_POD", value_name = "NAME")]
+    pod: Option<String>,
     /// Image of the pods of services that name none
     #[arg(long, env = "WARREN_IMAGE", value_name = "IMAGE", default_value = concat!("localhost/muc-node:", env!("CARGO_PKG_VERSION")))]
     image: String,
@@ -105,6 +108,9 @@ async fn client(args: &Args) -> anyhow::Result<Client> {
 async fn operate(args: &Args) -> anyhow::Result<()> {
     let filter = EnvFilter::try_new(&args.log).context("--log")?;
     tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(false).init();
+    if args.pod.is_some() {
+        tracing::warn!("--pod and WARREN_POD are deprecated; use --name or WARREN_NAME");
+    }
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let stop = async {
         tokio::select! {
@@ -120,7 +126,7 @@ async fn operate(args: &Args) -> anyhow::Result<()> {
     tracing::info!(%addr, version = env!("CARGO_PKG_VERSION"), "the admin listener is up");
     let client = client(args).await?;
     let host = || std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned();
-    let pod = args.name.clone().unwrap_or_else(host);
+    let pod = args.name.clone().or_else(|| args.pod.clone()).unwrap_or_else(host);
     let mut random = [0; 4];
     getrandom::fill(&mut random).map_err(|e| anyhow::anyhow!("no randomness: {e}"))?;
     let me = format!("{pod}-{:08x}", u32::from_be_bytes(random));

@@ -19,6 +19,7 @@ use crate::apply::{self, Programmed};
 use crate::build::{Details, Item, Plan, ServiceKey, Verdict, build};
 use crate::conditions::{get, names::AVAILABLE};
 use crate::dereference::dereference;
+use crate::finalizer;
 use crate::guests::guests;
 use crate::metrics::Metrics;
 use crate::pods::{PodEvent, Pods, Security, View, endpoints};
@@ -185,7 +186,7 @@ impl Context {
         self.pods.sync(self.reachable(&plan));
         let accepted = plan.items.len().saturating_sub(refused);
         *self.plan.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(plan);
-        for name in changed {
+        for name in changed.into_iter().chain(finalizer::holders(&self.stores)) {
             self.queue.add(name, Duration::ZERO);
         }
         self.metrics.planned(accepted, refused);
@@ -311,6 +312,11 @@ impl Context {
     }
 
     async fn work(&self, name: ObjectName) {
+        self.queue.started(&name);
+        // A failure here is retried, but must not keep the object from being reconciled.
+        let released = finalizer::remove(&self.stores, &self.writer, &name).await.inspect_err(|error| {
+            tracing::warn!(object = %name, %error, "cannot remove an obsolete finalizer; check the operator's RBAC rules");
+        });
         let result = match self.item(&name) {
             // Deleted: the pods let go of it, now or when they can be asked. No finalizer waits for that, so nothing hangs when
             // the operator is gone.
@@ -327,7 +333,7 @@ impl Context {
                 ObjectKind::FederatedRoom => self.reconcile::<FederatedRoom>(&item).await,
             },
         };
-        match result {
+        match result.and(released.map_err(Again::from)) {
             Ok(()) => self.queue.done(&name),
             Err(Again::Soon) => {
                 self.queue.done(&name);
@@ -415,6 +421,7 @@ pub async fn run(writer: Writer, watching: Watching, ready: Ready, metrics: Metr
             _ = sweep.tick() => {
                 ctx.pods.sweep();
                 ctx.metrics.unavailable(ctx.unavailable());
+                ctx.metrics.queued(ctx.queue.waiting());
                 ready.turned();
             }
             () = &mut working => return,

@@ -71,6 +71,7 @@ mod tests {
             paused: false,
             services: vec![("chat".to_owned(), "rooms".to_owned())],
             verdict: Verdict::Accepted(Box::new(object)),
+            warnings: String::new(),
             details: Details::Peer,
         }
     }

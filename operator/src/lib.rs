@@ -22,6 +22,7 @@ pub mod conditions;
 pub mod dereference;
 pub mod engine;
 pub mod explain;
+mod finalizer;
 pub mod guests;
 pub mod lease;
 pub mod metrics;

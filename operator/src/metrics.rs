@@ -23,6 +23,7 @@ pub struct Metrics {
     calls: Family<What, Counter>,
     failures: Family<What, Counter>,
     plans: Counter<u64, AtomicU64>,
+    queued: Gauge<i64, AtomicI64>,
     objects: Family<What, Gauge>,
     leads: Gauge<i64, AtomicI64>,
     unavailable: Gauge<i64, AtomicI64>,
@@ -42,6 +43,8 @@ impl Default for Metrics {
             Family::clone(&failures),
         );
         registry.register("warren_operator_plans", "Times that everything was validated", plans.clone());
+        let queued = Gauge::default();
+        registry.register("warren_operator_queued", "Objects waiting to be reconciled", queued.clone());
         registry.register("warren_operator_objects", "Objects by state", objects.clone());
         registry.register("warren_operator_leads", "1 when this process leads", leads.clone());
         registry.register(
@@ -49,11 +52,30 @@ impl Default for Metrics {
             "MucServices in whose rooms nobody can talk, and that are not scaled to 0",
             unavailable.clone(),
         );
-        Self { registry: Arc::new(registry), writes, calls, failures, plans, objects, leads, unavailable }
+        let registry = Arc::new(registry);
+        let metrics = Self { registry, writes, calls, failures, plans, queued, objects, leads, unavailable };
+        metrics.expose_zeros();
+        metrics
     }
 }
 
 impl Metrics {
+    /// Creates every series, because `rate()` does not see the first increment of a counter that appears with it.
+    fn expose_zeros(&self) {
+        for (family, values) in [
+            (&self.writes, &["child", "event", "finalizer", "status"][..]),
+            (&self.calls, &["apply", "remove"]),
+            (&self.failures, &["apply", "lease", "reconcile", "remove"]),
+        ] {
+            for what in values {
+                drop(family.get_or_create(&What { what }));
+            }
+        }
+        for what in ["accepted", "refused"] {
+            drop(self.objects.get_or_create(&What { what }));
+        }
+    }
+
     /// A write to the API server.
     pub fn wrote(&self, what: &'static str) {
         self.writes.get_or_create(&What { what }).inc();
@@ -77,6 +99,11 @@ impl Metrics {
         };
         set("accepted", accepted);
         set("refused", refused);
+    }
+
+    /// Sets the length of the work queue.
+    pub fn queued(&self, objects: usize) {
+        self.queued.set(i64::try_from(objects).unwrap_or(i64::MAX));
     }
 
     /// Whether this process leads.

@@ -23,6 +23,8 @@ const LONGEST: Duration = Duration::from_mins(5);
 #[derive(Debug)]
 pub struct Queue<K> {
     requests: UnboundedSender<ScheduleRequest<K>>,
+    /// The keys in the scheduler, which cannot count them.
+    waiting: Mutex<HashSet<K>>,
     /// Failures in a row.
     failures: Mutex<HashMap<K, u32>>,
 }
@@ -34,13 +36,24 @@ impl<K: Clone + Eq + Hash + Send + 'static> Queue<K> {
     /// A queue, and the end where [`run`] takes from it.
     pub fn new() -> (Self, Requests<K>) {
         let (requests, requested) = unbounded();
-        (Self { requests, failures: Mutex::default() }, scheduler(requested))
+        (Self { requests, waiting: Mutex::default(), failures: Mutex::default() }, scheduler(requested))
     }
 
     /// Has `key` looked at after `delay`, or earlier if that was wanted before.
     pub fn add(&self, key: K, delay: Duration) {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).insert(key.clone());
         // Nobody listens only at the very end.
         let _ = self.requests.unbounded_send(ScheduleRequest { message: key, run_at: Instant::now() + delay });
+    }
+
+    /// Records that a worker has taken `key`.
+    pub fn started(&self, key: &K) {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).remove(key);
+    }
+
+    /// The number of keys that wait for a worker or for their delay.
+    pub fn waiting(&self) -> usize {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner).len()
     }
 
     /// Done; looked at again only when somebody asks for it.
@@ -123,6 +136,19 @@ mod tests {
         });
         assert!(timeout(Duration::from_hours(1), work).await.is_err(), "it goes on for ever");
         assert_eq!(*seen.lock().unwrap(), [("a", 1), ("b", 2), ("a", 4)], "and nothing comes by itself");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_key_counts_as_waiting_once_until_it_is_started() {
+        let (queue, _requests) = Queue::new();
+        for key in ["a", "a", "b"] {
+            queue.add(key, Duration::ZERO);
+        }
+        assert_eq!(queue.waiting(), 2);
+        queue.started(&"a");
+        assert_eq!(queue.waiting(), 1);
+        queue.failed(&"a", 0.0);
+        assert_eq!(queue.waiting(), 2);
     }
 
     #[tokio::test(start_paused = true)]

@@ -92,7 +92,7 @@ impl Observed<'_> {
 fn common(known: &Observed<'_>, conditions: &mut Vec<Condition>) {
     let (generation, now) = (known.generation(), &known.now);
     let accepted = match &known.item.verdict {
-        Verdict::Accepted(_) => (Is::True, n::ACCEPTED, String::new()),
+        Verdict::Accepted(_) => (Is::True, n::ACCEPTED, known.item.warnings.clone()),
         Verdict::Refused(refusal) => (Is::False, refusal.reason.as_str(), refusal.message.clone()),
         Verdict::Waiting => (Is::Unknown, n::AWAITING_SECRET, "a Secret has not been read yet".to_owned()),
     };
@@ -425,10 +425,24 @@ pub async fn report<K: Kind>(
     if let Some((event, about)) = event::<K>(known, &found.status, &new) {
         ctx.writer.event(event, &about).await;
     }
-    for event in K::turns(known, &found.status, &new) {
+    let warning = validation_warning(K::conditions(&found.status), K::conditions(&new));
+    for event in K::turns(known, &found.status, &new).into_iter().chain(warning) {
         ctx.writer.event(event, &reference::<K>(known.item)).await;
     }
     Ok(())
+}
+
+/// An Event for new warnings of an accepted object, which are the message of its `Accepted` condition.
+fn validation_warning(old: &[Condition], new: &[Condition]) -> Option<Event> {
+    let accepted =
+        get(new, n::ACCEPTED).filter(|accepted| accepted.status == "True" && !accepted.message.is_empty())?;
+    get(old, n::ACCEPTED).is_none_or(|before| before.message != accepted.message).then(|| Event {
+        type_: EventType::Warning,
+        reason: "ValidationWarning".to_owned(),
+        note: Some(accepted.message.clone()),
+        action: "Validate".to_owned(),
+        secondary: None,
+    })
 }
 
 /// What has turned: Ready, by status or reason.

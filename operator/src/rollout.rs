@@ -139,8 +139,16 @@ mod tests {
             let refusal = Refusal { reason: String::new(), message: String::new() };
             let verdict = if accepted { Verdict::Accepted(Box::new(object)) } else { Verdict::Refused(refusal) };
             let (uid, generation) = ("u".to_owned(), Generation(1));
-            let item =
-                Item { name: name.clone(), uid, generation, paused, services: vec![], verdict, details: Details::Peer };
+            let item = Item {
+                name: name.clone(),
+                uid,
+                generation,
+                paused,
+                services: vec![],
+                verdict,
+                warnings: String::new(),
+                details: Details::Peer,
+            };
             (name, Arc::new(item))
         };
         let waits_for = |stuck: &[&str], paused: bool, accepted: bool, uid: &str| {

@@ -26,6 +26,8 @@ pub struct Judged {
     pub refusals: BTreeMap<ObjectName, Refusal>,
     /// Of these nobody can say yet: a Secret that they need, or that what they need needs, has not been read.
     pub waiting: BTreeSet<ObjectName>,
+    /// The warnings of each object that has any, one on each line.
+    pub warnings: BTreeMap<ObjectName, String>,
 }
 
 /// Judges everything.
@@ -50,7 +52,14 @@ pub fn validate(snapshot: &Snapshot) -> (Validated<'_>, Judged) {
         let message = format!("the object cannot be read: {error}; correct it, or update the operator");
         refusals.insert(name.clone(), Refusal { reason: "InvalidObject".to_owned(), message: short(&message) });
     }
-    (validated, Judged { refusals, waiting })
+    let mut warnings: BTreeMap<ObjectName, Vec<String>> = BTreeMap::new();
+    for Problem { resource, field, message, remedy, .. } in &validated.warnings {
+        if let Some(name) = resource.object_name() {
+            warnings.entry(name).or_default().push(format!("warning: {field}: {message}; {remedy}"));
+        }
+    }
+    let warnings = warnings.into_iter().map(|(name, lines)| (name, short(&lines.join("\n")))).collect();
+    (validated, Judged { refusals, waiting, warnings })
 }
 
 /// The first problem names the reason; all of them are said as far as there is room.

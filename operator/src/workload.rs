@@ -35,7 +35,24 @@ pub const WANTED: &str = "warren.chat/wanted";
 
 /// Name of the control Service.
 pub fn control_name(service: &str) -> String {
-    format!("{service}-control")
+    service_object_name(service, "-control")
+}
+
+/// Name of the Service that other XMPP servers connect to.
+pub fn public_name(service: &str) -> String {
+    service_object_name(service, "")
+}
+
+/// The name of a Service must be an RFC 1035 label, but that of a `MucService` may be longer, contain dots or begin with a
+/// digit. Such a name is shortened and made unique by a hash.
+fn service_object_name(service: &str, suffix: &str) -> String {
+    const MAX_LABEL_LENGTH: usize = 63;
+    let name = format!("{service}{suffix}");
+    if name.len() <= MAX_LABEL_LENGTH && name.starts_with(|c: char| c.is_ascii_lowercase()) && !name.contains('.') {
+        return name;
+    }
+    let stem: String = service.replace('.', "-").chars().take(40).collect();
+    format!("muc-{stem}-{}{suffix}", &digest(&service)[..8])
 }
 
 /// Host name for which the pods' certificate is.
@@ -132,7 +149,7 @@ fn control(service: &MucService) -> Child {
 
 /// Where other servers reach the rooms.
 fn public(service: &MucService) -> Child {
-    let name = service.metadata.name.clone().unwrap_or_default();
+    let name = public_name(service.metadata.name.as_deref().unwrap_or_default());
     let networking = service.spec.networking.clone().unwrap_or_default();
     let mut metadata = metadata(service, &name);
     metadata["annotations"] = json!(networking.annotations);

@@ -28,6 +28,7 @@ fn room(required: bool) -> Item {
             digest: "d".to_owned(),
             body: Body::Room { jid: jid.parse().unwrap(), config: RoomConfig::default(), destroy_on_delete: false },
         })),
+        warnings: String::new(),
         details: Details::Room {
             jid: Some(jid),
             peers: vec![PeerOfRoom {
@@ -92,6 +93,17 @@ fn the_same_facts_an_hour_later_are_the_same_status() {
         let again = FederatedRoom::judge(&known(&item, state, 3600), &first);
         assert_eq!(serde_json::to_string(&again).unwrap(), serde_json::to_string(&first).unwrap());
     }
+}
+
+#[test]
+fn warnings_are_published_once_and_leave_the_room_ready() {
+    let item = Item { warnings: "warning: spec.federation.uplink.sync: deprecated".to_owned(), ..room(true) };
+    let before = FederatedRoom::judge(&known(&room(true), None, 0), &FederatedRoomStatus::default());
+    assert!(validation_warning(&[], &before.conditions).is_none());
+    let after = FederatedRoom::judge(&known(&item, None, 1), &before);
+    assert_eq!(said(&after, n::READY), pair("True", n::READY));
+    assert_eq!(validation_warning(&before.conditions, &after.conditions).unwrap().note, Some(item.warnings));
+    assert!(validation_warning(&after.conditions, &after.conditions).is_none());
 }
 
 #[test]

@@ -201,3 +201,16 @@ fn one_file_has_one_process() {
     assert_eq!(deployment.body["spec"]["strategy"]["type"], "Recreate");
     assert!(env(&deployment).iter().all(|(name, _)| !name.contains("MESH")), "it is alone");
 }
+
+#[test]
+fn services_get_valid_and_distinct_names_for_every_name_of_a_muc_service() {
+    assert_eq!((control_name("chat").as_str(), public_name("chat").as_str()), ("chat-control", "chat"));
+    assert_eq!(control_name(&"n".repeat(55)), "n".repeat(55) + "-control");
+    let names = ["chat.rooms", "chat-rooms", "1st", &"n".repeat(56), &"n".repeat(63)];
+    let labels: std::collections::BTreeSet<_> =
+        names.iter().flat_map(|name| [control_name(name), public_name(name)]).collect();
+    assert_eq!(labels.len(), 2 * names.len());
+    for label in labels {
+        assert!(label.len() <= 63 && label.starts_with(char::is_alphabetic) && !label.contains('.'), "{label}");
+    }
+}
