@@ -63,9 +63,9 @@ impl Metrics {
     /// Creates every series, because `rate()` does not see the first increment of a counter that appears with it.
     fn expose_zeros(&self) {
         for (family, values) in [
-            (&self.writes, &["child", "event", "finalizer", "status"][..]),
+            (&self.writes, &["child", "event", "finalizer", "lease", "status"][..]),
             (&self.calls, &["apply", "remove"]),
-            (&self.failures, &["apply", "lease", "reconcile", "remove"]),
+            (&self.failures, &["apply", "reconcile", "remove"]),
         ] {
             for what in values {
                 drop(family.get_or_create(&What { what }));
