@@ -5,6 +5,7 @@
 //! of other groups get a warning. Nothing is built unless everything is right.
 
 mod document;
+mod files;
 mod node;
 mod schema;
 mod split;
@@ -20,6 +21,8 @@ use warren_model::Object;
 
 use crate::problem::{Problem, Reason, Resource};
 use crate::validate::{Declared, for_kubernetes, name, namespace, validate_site};
+use files::Listing;
+pub use files::{Depth, SkippedFile};
 use node::{Node, Place};
 
 /// How bad it is.
@@ -87,6 +90,8 @@ pub struct Manifests {
     pub declared: Declared,
     /// What is wrong, by file and line.
     pub diagnostics: Vec<Diagnostic>,
+    /// Files that look like manifests but were not read. Each has a warning in `diagnostics`.
+    pub skipped: Vec<SkippedFile>,
     /// What `build` makes of what is right, with generation 1 (see `control::renumber`).
     objects: Vec<Object>,
 }
@@ -103,22 +108,25 @@ impl Manifests {
     }
 }
 
-/// Reads a directory, or one file. Never fails: what cannot be read is a diagnostic.
+/// Reads one file, or a directory without its subdirectories. Never fails: read errors become diagnostics.
 pub fn read(path: &Path) -> Manifests {
+    read_to_depth(path, Depth::TopLevel)
+}
+
+/// Like [`read`], optionally with subdirectories.
+pub fn read_to_depth(path: &Path, depth: Depth) -> Manifests {
     let mut unreadable = Vec::new();
-    let files = match list(path) {
-        Ok(files) => files,
-        Err(e) => {
-            unreadable.push(unreadable_file(
-                path,
-                format!("cannot be read: {e}"),
-                "check the path and its permissions",
-            ));
-            Vec::new()
-        }
-    };
+    let Listing { files, skipped, diagnostics } = Listing::of(path, depth).unwrap_or_else(|error| {
+        unreadable.push(unreadable_file(
+            path,
+            format!("cannot be read: {error}"),
+            "check the path and its permissions",
+        ));
+        Listing::default()
+    });
     if files.is_empty() && unreadable.is_empty() {
-        let remedy = "put files *.yaml, *.yml or *.json directly into it; subdirectories are not read";
+        let remedy =
+            "put files *.yaml, *.yml or *.json directly into it; subdirectories are read only with --recursive";
         unreadable.push(unreadable_file(path, "holds no manifests".to_owned(), remedy));
     }
     let mut texts = Vec::new();
@@ -135,28 +143,10 @@ pub fn read(path: &Path) -> Manifests {
         }
     }
     let mut manifests = parse(&texts);
-    manifests.diagnostics.extend(unreadable);
+    manifests.skipped = skipped;
+    manifests.diagnostics.extend(unreadable.into_iter().chain(diagnostics));
     sort(&mut manifests.diagnostics);
     manifests
-}
-
-/// The manifest files of a directory, sorted. Dot files are skipped: editors and macOS put them next to real files.
-fn list(path: &Path) -> std::io::Result<Vec<PathBuf>> {
-    if !std::fs::metadata(path)?.is_dir() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let mut files = Vec::new();
-    for entry in std::fs::read_dir(path)? {
-        let file = entry?.path();
-        let known = file.extension().is_some_and(|e| e == "yaml" || e == "yml" || e == "json");
-        // Mounted ConfigMaps and Secrets are links to files; a link to nowhere is reported when it is read.
-        let hidden = file.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-        if known && !hidden && !file.is_dir() {
-            files.push(file);
-        }
-    }
-    files.sort();
-    Ok(files)
 }
 
 fn unreadable_file(file: &Path, message: String, remedy: &str) -> Diagnostic {

@@ -124,7 +124,7 @@ fn a_missing_and_an_empty_directory_are_said() {
     assert_eq!(
         said(dir.path()),
         "DIR: error: holds no manifests (UnreadableManifest)\n  \
-         help: put files *.yaml, *.yml or *.json directly into it; subdirectories are not read\n"
+         help: put files *.yaml, *.yml or *.json directly into it; subdirectories are read only with --recursive\n"
     );
     assert_eq!(
         said(&dir.path().join("nowhere")),

@@ -1,15 +1,36 @@
-//! From a directory of manifests to calls of Apply and Remove: all of them, or none.
+//! Turns a directory of manifests into Apply and Remove calls. If any object would be refused, none is applied.
+
+mod review;
+mod step;
 
 use std::fmt::{self, Write as _};
 use std::path::Path;
 
 use anyhow::{Context, bail};
+use clap::Args;
 use warren_control::{Change, Registry, diff, renumber};
-use warren_crds::manifests::{self, Diagnostic};
-use warren_model::{Body, Object, ObjectName, ServiceConfig};
-
-use crate::control::Control;
+use warren_crds::manifests::{self, Depth, Diagnostic, Manifests, SkippedFile};
+use warren_model::{Body, Object, ObjectKind, ObjectName, ServiceConfig};
 use warren_node::Outcome;
+
+pub use self::review::Review;
+use self::step::{Action, Step};
+use crate::control::Control;
+
+/// The flag that `serve` and `check` share.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct DepthArgs {
+    /// Also read the manifests in subdirectories, like kubectl apply --recursive
+    #[arg(short = 'R', long, env = "WARREN_RECURSIVE", value_parser = clap::builder::BoolishValueParser::new())]
+    recursive: bool,
+}
+
+impl DepthArgs {
+    /// Reads the manifests at `path`.
+    pub fn read(self, path: &Path) -> Manifests {
+        manifests::read_to_depth(path, if self.recursive { Depth::Recursive } else { Depth::TopLevel })
+    }
+}
 
 /// What is wrong with a directory of manifests, for people: the report of `muc-node check`.
 #[derive(Debug)]
@@ -24,24 +45,45 @@ impl fmt::Display for Wrong {
 
 impl std::error::Error for Wrong {}
 
-/// What a directory declares.
+/// The objects that a directory declares.
 #[derive(Debug)]
 pub struct Wanted {
-    /// Its name, for people.
+    /// The directory's name, for messages.
     directory: String,
     objects: Vec<Object>,
+    skipped: Vec<SkippedFile>,
 }
 
 impl Wanted {
-    /// Reads it.
+    /// Reads a directory and logs its warnings.
     ///
     /// # Errors
-    /// Everything that is wrong with it.
-    pub fn read(directory: &Path) -> anyhow::Result<Self> {
-        let objects = manifests::read(directory).into_objects().map_err(Wrong)?;
-        let wanted = Self { directory: directory.display().to_string(), objects };
+    /// As [`Self::new`].
+    pub fn read(directory: &Path, depth: DepthArgs) -> anyhow::Result<Self> {
+        let manifests = depth.read(directory);
+        if manifests.is_ok() {
+            for warning in &manifests.diagnostics {
+                tracing::warn!("{}", warning.to_string().replace("\n  ", "; "));
+            }
+        }
+        Self::new(directory, manifests)
+    }
+
+    /// Accepts the manifests that were read from `directory`.
+    ///
+    /// # Errors
+    /// If they are invalid, or do not declare exactly one service.
+    pub fn new(directory: &Path, mut manifests: Manifests) -> anyhow::Result<Self> {
+        let skipped = std::mem::take(&mut manifests.skipped);
+        let objects = manifests.into_objects().map_err(Wrong)?;
+        let wanted = Self { directory: directory.display().to_string(), objects, skipped };
         wanted.service()?;
         Ok(wanted)
+    }
+
+    /// The number of objects of one kind.
+    pub fn count(&self, kind: ObjectKind) -> usize {
+        self.objects.iter().filter(|object| object.name.kind == kind).count()
     }
 
     /// The one service in it.
@@ -53,13 +95,14 @@ impl Wanted {
     }
 }
 
-/// What leads from what is stored to what is wanted.
+/// The changes that turn the stored objects into the wanted ones.
 #[derive(Debug)]
 pub struct Plan {
-    /// The calls, in order.
-    pub changes: Vec<Change>,
-    /// The one service that is served then; `None`: nobody has said yet, and somebody will.
+    /// In the order of execution.
+    pub steps: Vec<Step>,
+    /// The service afterwards. `None` if the node has to wait for the operator to apply one.
     pub service: Option<ServiceConfig>,
+    skipped: Vec<SkippedFile>,
 }
 
 /// Works out the calls and whether every one of them will be accepted. Without manifests everything stays as it is stored,
@@ -68,13 +111,13 @@ pub struct Plan {
 /// # Errors
 /// One text that says what is in the way of each object.
 pub fn plan(stored: &Registry, wanted: Option<Wanted>, awaited: bool) -> anyhow::Result<Plan> {
-    let Some(Wanted { directory, objects }) = wanted else {
+    let Some(Wanted { directory, objects, skipped }) = wanted else {
         let source = "the store (no --manifests were given)";
         let service = match stored.services().next() {
             None if awaited => None,
             _ => Some(one_service(source, stored.services())?),
         };
-        return Ok(Plan { changes: Vec::new(), service });
+        return Ok(Plan { steps: Vec::new(), service, skipped: Vec::new() });
     };
     let changes = diff(stored, renumber(stored, objects));
     let mut registry = stored.clone();
@@ -92,11 +135,12 @@ pub fn plan(stored: &Registry, wanted: Option<Wanted>, awaited: bool) -> anyhow:
     if !refused.is_empty() {
         bail!("the manifests do not fit what is stored, so nothing of them was applied{refused}");
     }
-    Ok(Plan { changes, service: Some(one_service(&directory, registry.services())?) })
+    let steps = changes.into_iter().map(|change| Step::new(change, stored)).collect();
+    Ok(Plan { steps, service: Some(one_service(&directory, registry.services())?), skipped })
 }
 
 /// The services among these objects.
-pub fn services(objects: &[Object]) -> impl Iterator<Item = (&ObjectName, &ServiceConfig)> {
+fn services(objects: &[Object]) -> impl Iterator<Item = (&ObjectName, &ServiceConfig)> {
     objects.iter().filter_map(|object| match &object.body {
         Body::Service(service) => Some((&object.name, service)),
         _ => None,
@@ -130,28 +174,36 @@ pub fn one_service<'a>(
     }
 }
 
-/// Makes the calls, in order, and waits for all.
+/// Carries out the steps and logs each one.
+///
+/// Consecutive steps of one sort are pipelined. A removal has to finish before its address can be claimed again, and
+/// the final removals wait until everything else is applied.
 ///
 /// # Errors
-/// When one is refused, which means that the store could not take it. Others may have been carried out; the next
-/// start or SIGHUP does the rest.
-pub async fn execute(control: &Control, changes: Vec<Change>) -> anyhow::Result<()> {
-    let all = changes.len();
-    let mut answers = Vec::with_capacity(all);
-    for change in changes {
-        let what = match &change {
-            Change::Apply(object) => format!("{} cannot be applied", object.name),
-            Change::Remove { name, .. } => format!("{name} cannot be removed"),
-        };
-        answers.push((control.call(change).await.with_context(|| what.clone())?, what));
-    }
-    for (answer, what) in answers {
-        match answer.outcome().await.with_context(|| what.clone())? {
-            Outcome::Done(_) => {}
-            Outcome::Refused(why) => bail!("{what}: {why}"),
-            Outcome::Failed(why) => bail!("{what}: {why}"),
+/// If the node refuses a step or cannot store it. Other steps may have been carried out; the next start or reload does
+/// the rest.
+pub async fn execute(control: &Control, steps: Vec<Step>) -> anyhow::Result<()> {
+    let changes = steps.len();
+    let mut steps = steps.into_iter().peekable();
+    while let Some(removing) = steps.peek().map(Step::is_removal) {
+        let failed = |name: &ObjectName| format!("{name} cannot be {}", if removing { "removed" } else { "applied" });
+        let mut calls = Vec::new();
+        while let Some(step) = steps.next_if(|step| step.is_removal() == removing) {
+            let name = step.name().clone();
+            calls.push((control.call(step.change).await.with_context(|| failed(&name))?, name, step.action));
+        }
+        let mut errors = Vec::new();
+        for (answer, name, action) in calls {
+            match answer.outcome().await.with_context(|| failed(&name))? {
+                Outcome::Done(_) => action.log(&name),
+                Outcome::Refused(why) => errors.push(format!("{}: {why}", failed(&name))),
+                Outcome::Failed(why) => errors.push(format!("{}: {why}", failed(&name))),
+            }
+        }
+        if let Some(first) = errors.first() {
+            bail!("{first} ({} of {changes} changes failed)", errors.len());
         }
     }
-    tracing::info!(changes = all, "the manifests are applied");
+    tracing::info!(changes, "the manifests are applied");
     Ok(())
 }

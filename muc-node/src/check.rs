@@ -1,49 +1,92 @@
-//! `muc-node check DIR`: what `serve` would say of a directory, without serving.
+//! `muc-node check DIR`: validates manifests and previews their effect on a store, without changing anything.
 
-use std::io::{self, Write};
+use std::io::Write;
 use std::path::PathBuf;
 
 use clap::Args;
-use warren_crds::manifests::{self, Severity};
+use warren_control::Registry;
+use warren_crds::manifests::Severity;
+use warren_model::ObjectKind;
 
-use crate::apply::{one_service, services};
+use crate::apply::{DepthArgs, Review, Wanted, plan};
+use crate::store::StoreUrl;
 
-/// What `check` needs to know.
+/// The arguments of `check`.
 #[derive(Clone, Debug, Args)]
 pub struct CheckArgs {
     /// Directory of manifests, or one file
     #[arg(value_name = "DIR", env = "WARREN_MANIFESTS")]
     manifests: PathBuf,
+    #[command(flatten)]
+    depth: DepthArgs,
+    /// Also preview what a start or reload would add, change, remove or refuse in this store. The store is only read,
+    /// so a node may be running on it
+    #[arg(long, env = "WARREN_STORE", hide_env_values = true, value_name = "URL")]
+    store: Option<StoreUrl>,
 }
 
-/// Writes the report to `out`: each thing that is wrong with file, line, column, document, object, field and remedy.
-/// Returns whether the node would serve this.
+/// Writes the report to `out` and returns whether a node would apply the manifests.
 ///
 /// # Errors
-/// When nothing can be written.
-pub fn run(args: &CheckArgs, out: &mut impl Write) -> io::Result<bool> {
-    let manifests = manifests::read(&args.manifests);
+/// If the store cannot be read or the report cannot be written.
+pub fn run(args: &CheckArgs, out: &mut impl Write) -> anyhow::Result<bool> {
+    let manifests = args.depth.read(&args.manifests);
     for diagnostic in &manifests.diagnostics {
         writeln!(out, "{diagnostic}")?;
     }
     let count = |severity| manifests.diagnostics.iter().filter(|d| d.severity == severity).count();
-    let (errors, warnings) = (count(Severity::Error), count(Severity::Warning));
-    let source = args.manifests.display().to_string();
-    let summary = match manifests.into_objects() {
-        Err(_) => Err(format!("{errors} errors, {warnings} warnings: nothing would be applied")),
-        Ok(objects) => match one_service(&source, services(&objects)) {
-            Err(why) => Err(why.to_string()),
-            Ok(service) => {
-                let rooms = objects.iter().filter(|o| matches!(o.body, warren_model::Body::Room { .. })).count();
-                let peers = objects.len() - rooms - 1;
-                Ok(format!("right: {} with {rooms} rooms and {peers} peers, {warnings} warnings", service.domain))
+    let (mut errors, mut warnings) = (count(Severity::Error), count(Severity::Warning));
+    let source = args.manifests.display();
+    if errors == 0 {
+        let wanted = match Wanted::new(&args.manifests, manifests) {
+            Ok(wanted) => wanted,
+            Err(why) => {
+                writeln!(out, "{source}: {why}")?;
+                return Ok(false);
             }
-        },
+        };
+        let domain = wanted.service()?.domain;
+        let (rooms, peers) = (wanted.count(ObjectKind::FederatedRoom), wanted.count(ObjectKind::FederationPeer));
+        if let Some(store) = &args.store {
+            let review = preview(wanted, store, out)?;
+            errors += review.errors.len();
+            warnings += review.warnings.len();
+        }
+        if errors == 0 {
+            writeln!(out, "{source}: right: {domain} with {rooms} rooms and {peers} peers, {warnings} warnings")?;
+            return Ok(true);
+        }
+    }
+    writeln!(out, "{source}: {errors} errors, {warnings} warnings: nothing would be applied")?;
+    Ok(false)
+}
+
+/// Prints the changes that the manifests would make to the store, and the findings about them.
+fn preview(wanted: Wanted, store: &StoreUrl, out: &mut impl Write) -> anyhow::Result<Review> {
+    let mut reader = store.reader_if_any()?;
+    let stored = match &mut reader {
+        Some(reader) => warren_node::registry(reader.objects()?),
+        None => Registry::default(),
     };
-    let (right, summary) = match summary {
-        Ok(summary) => (true, summary),
-        Err(summary) => (false, summary),
+    let mut review = match plan(&stored, Some(wanted), false) {
+        Ok(plan) => {
+            for step in &plan.steps {
+                writeln!(out, "would {step}")?;
+            }
+            if plan.steps.is_empty() {
+                writeln!(out, "no changes: the store already matches the manifests")?;
+            }
+            Review::of(&plan)
+        }
+        Err(conflict) => Review { errors: vec![conflict.to_string()], warnings: Vec::new() },
     };
-    writeln!(out, "{source}: {summary}")?;
-    Ok(right)
+    if reader.is_none() {
+        review.warnings.push(format!("the store {store} does not exist yet; check --store if it should"));
+    }
+    for (severity, findings) in [("error", &review.errors), ("warning", &review.warnings)] {
+        for finding in findings {
+            writeln!(out, "{severity}: {finding}")?;
+        }
+    }
+    Ok(review)
 }

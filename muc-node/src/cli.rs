@@ -77,7 +77,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<bool> {
     logging::start(&cli.log)?;
     match &cli.command {
         Command::Serve(args) => serve::run(args).map(|()| true),
-        Command::Check(args) => Ok(check::run(args, &mut io::stdout().lock())?),
+        Command::Check(args) => check::run(args, &mut io::stdout().lock()),
         Command::Import(args) => import::run(args, &mut io::stdout().lock()),
         Command::Restore(args) => restore::run(args, &mut io::stdout().lock()),
         Command::Erase(args) => erase::run(args, &mut io::stdout().lock()).map(|()| true),

@@ -1,4 +1,4 @@
-//! SIGHUP: the manifests are read again while the node serves.
+//! Reloads the manifests on SIGHUP while the node keeps serving.
 
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -7,20 +7,44 @@ use anyhow::bail;
 use tokio::signal::unix::Signal;
 use warren_control::Registry;
 
-use crate::apply::Wanted;
+use crate::apply::{DepthArgs, Plan, Review, Wanted};
 use crate::control::Control;
 use crate::driver::{Driver, Fatal};
+use crate::store::StoreUrl;
 use crate::{apply, serve};
 
-/// Serves, and at each SIGHUP makes the node what its manifests say by then.
+/// What a reload reads.
+#[derive(Clone, Debug)]
+pub struct Source {
+    /// The value of `--manifests`.
+    pub manifests: PathBuf,
+    /// Whether subdirectories are read.
+    pub depth: DepthArgs,
+    /// Read to compare the manifests with the stored rooms.
+    pub store: StoreUrl,
+}
+
+impl Source {
+    /// Plans and reviews the changes to what is `applied`. Blocks.
+    fn plan(&self, applied: &Registry, domain: &str) -> anyhow::Result<Plan> {
+        let plan = apply::plan(applied, Some(Wanted::read(&self.manifests, self.depth)?), false)?;
+        if let Some(service) = plan.service.as_ref().filter(|service| *service.domain != *domain) {
+            bail!("this node serves {domain}; for {} it must be started again", service.domain);
+        }
+        Review::of(&plan).enforce()?;
+        Ok(plan)
+    }
+}
+
+/// Runs the driver, and applies the manifests after each SIGHUP.
 ///
 /// # Errors
-/// Only when the loop cannot go on: manifests that are not right are logged, and change nothing.
+/// Only if the driver fails. A refused reload is logged and changes nothing.
 pub async fn follow(
     driver: &mut Driver,
     control: &Control,
     hangups: &mut Signal,
-    manifests: Option<&PathBuf>,
+    source: Option<Source>,
 ) -> Result<Infallible, Fatal> {
     loop {
         tokio::select! {
@@ -28,34 +52,24 @@ pub async fn follow(
             ended = driver.run() => match ended? {},
             _ = hangups.recv() => {}
         }
-        let Some(manifests) = manifests else {
+        let Some(source) = source.clone() else {
             tracing::info!("SIGHUP: there are no --manifests that could be read again");
             continue;
         };
-        tracing::info!(manifests = %manifests.display(), "SIGHUP: the manifests are read again");
+        tracing::info!(manifests = %source.manifests.display(), "SIGHUP: the manifests are read again");
         let applied = driver.node().registry().clone();
         let domain = driver.node().domain().to_owned();
-        let changed = tokio::select! {
+        let reload = async {
+            let plan = serve::blocking(move || source.plan(&applied, &domain)).await?;
+            apply::execute(control, plan.steps).await
+        };
+        let reloaded = tokio::select! {
             biased;
             ended = driver.run() => match ended? {},
-            changed = change(control, applied, domain, manifests.clone()) => changed,
+            reloaded = reload => reloaded,
         };
-        if let Err(error) = changed {
+        if let Err(error) = reloaded {
             tracing::error!("the node goes on with what is applied: {error:#}");
         }
     }
-}
-
-/// Applies what differs from what is `applied`.
-async fn change(control: &Control, applied: Registry, domain: String, manifests: PathBuf) -> anyhow::Result<()> {
-    let plan = serve::blocking(move || {
-        let plan = apply::plan(&applied, Some(Wanted::read(&manifests)?), false)?;
-        match &plan.service {
-            Some(service) if *service.domain != *domain => {
-                bail!("this node serves {domain}; for {} it must be started again", service.domain)
-            }
-            _ => Ok(plan),
-        }
-    });
-    apply::execute(control, plan.await?.changes).await
 }

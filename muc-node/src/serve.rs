@@ -13,7 +13,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::spawn_blocking;
 
 use crate::admin::{self, Admin};
-use crate::apply::Wanted;
+use crate::apply::{DepthArgs, Review, Wanted};
 use crate::cluster::Cluster;
 use crate::control::{self, Control, await_service};
 use crate::driver::Driver;
@@ -23,7 +23,7 @@ use crate::listener::{self, ControlArgs, TlsArgs};
 use crate::member::{Entry, Member, MemberArgs};
 use crate::mesh::listen::MeshArgs;
 use crate::metrics::Metrics;
-use crate::reload::follow;
+use crate::reload::{Source, follow};
 use crate::s2s::S2sArgs;
 use crate::s2s::secrets::{self, Secrets};
 use crate::stop::{Signals, stop};
@@ -43,6 +43,8 @@ pub struct ServeArgs {
     /// node serves what is stored
     #[arg(long, env = "WARREN_MANIFESTS", value_name = "DIR")]
     manifests: Option<PathBuf>,
+    #[command(flatten)]
+    depth: DepthArgs,
     /// Where everything is kept. sqlite:FILE for one node: the file is made if it is not there, and
     /// sqlite:FILE?max_page_count=N bounds it to N pages of 4 KiB. postgres://USER:PASSWORD@HOST/DATABASE for several
     /// nodes, each of which has a part of the rooms; of TLS it may hold sslmode and sslrootcert. Prefer the
@@ -194,8 +196,8 @@ async fn begin(
         tracing::info!(%addr, "the admin listener is up");
     }
     // Before anything is opened: what is wrong here should not first take over from a node that works.
-    let manifests = args.manifests.clone();
-    let wanted = blocking(move || manifests.as_deref().map(Wanted::read).transpose()).await?;
+    let (manifests, depth) = (args.manifests.clone(), args.depth);
+    let wanted = blocking(move || manifests.as_deref().map(|path| Wanted::read(path, depth)).transpose()).await?;
     let me = Incarnation(u128::from_be_bytes(entropy::bytes()?));
     let (store, plan) = open(args, wanted, me).await?;
     health.store_open();
@@ -257,6 +259,7 @@ async fn open(args: &ServeArgs, wanted: Option<Wanted>, me: Incarnation) -> anyh
             blocking(move || {
                 let opened = store::open(&path, max_pages, me)?;
                 let plan = apply::plan(&opened.stored.registry, wanted, awaited)?;
+                Review::of(&plan).enforce()?;
                 Ok((Store::Alone(Box::new(opened)), plan))
             })
             .await
@@ -275,6 +278,7 @@ async fn open(args: &ServeArgs, wanted: Option<Wanted>, me: Incarnation) -> anyh
                     postgres.belong_to(&domain)?;
                 }
                 let plan = apply::plan(&warren_node::registry(postgres.objects()?), wanted, awaited)?;
+                Review::of(&plan).enforce()?;
                 Ok((Store::Shared(Box::new(postgres)), plan))
             })
             .await
@@ -358,15 +362,17 @@ async fn serve_node(
     health: &Health,
     hangups: &mut Signal,
 ) -> anyhow::Result<std::convert::Infallible> {
-    if !plan.changes.is_empty() {
+    if !plan.steps.is_empty() {
         tokio::select! {
             biased;
             ended = driver.run() => match ended? {},
-            applied = apply::execute(control, plan.changes) => applied?,
+            applied = apply::execute(control, plan.steps) => applied?,
         }
     }
     health.manifests_applied();
     let seed = u64::from_be_bytes(entropy::bytes()?);
     driver.connect(Links { retry_max: args.reconnect_max, seed, s2s: args.s2s.clone(), secrets });
-    match follow(driver, control, hangups, args.manifests.as_ref()).await? {}
+    let source =
+        args.manifests.clone().map(|manifests| Source { manifests, depth: args.depth, store: args.store.clone() });
+    match follow(driver, control, hangups, source).await? {}
 }

@@ -1,5 +1,7 @@
 //! SIGHUP: the manifests are read again while people talk.
 
+mod safeguards;
+
 use std::time::Duration;
 
 use tokio::io::AsyncWriteExt;

@@ -1,0 +1,82 @@
+//! Finds the steps of a plan that would destroy or expose a room by accident.
+
+use std::collections::BTreeMap;
+
+use anyhow::bail;
+use jid::BareJid;
+use warren_control::Change;
+use warren_model::{Address, ObjectName};
+
+use super::{Action, Plan};
+
+/// The findings about a plan.
+#[derive(Debug, Default)]
+pub struct Review {
+    /// Reasons to apply nothing.
+    pub errors: Vec<String>,
+    /// Consequences that the administrator should know about.
+    pub warnings: Vec<String>,
+}
+
+impl Review {
+    /// Reviews `plan`.
+    pub fn of(plan: &Plan) -> Self {
+        let mut review = Self::default();
+        let applied = plan.steps.iter().filter_map(|step| match &step.change {
+            Change::Apply(object) => Some((Address::of(object), &object.name)),
+            Change::Remove { .. } => None,
+        });
+        let applied: BTreeMap<_, _> = applied.collect();
+        for step in &plan.steps {
+            if let Action::Destroy(room) = &step.action {
+                let name = step.name();
+                let successor = applied.get(&Address::Room(room.clone())).copied();
+                let accident = accidental_destruction(plan, name, room, successor);
+                review.errors.extend(accident.map(|why| format!("{name}: {room} would be destroyed, {why}")));
+            }
+        }
+        review
+    }
+
+    /// Logs the warnings.
+    ///
+    /// # Errors
+    /// If the plan must not be applied.
+    pub fn enforce(self) -> anyhow::Result<()> {
+        if !self.errors.is_empty() {
+            bail!("the manifests would expose or destroy data, so nothing was applied\n{}", self.errors.join("\n"));
+        }
+        for warning in self.warnings {
+            tracing::warn!("{warning}");
+        }
+        Ok(())
+    }
+}
+
+/// The cause and remedy, if the room's manifest is probably missing by mistake.
+fn accidental_destruction(
+    plan: &Plan,
+    name: &ObjectName,
+    room: &BareJid,
+    successor: Option<&ObjectName>,
+) -> Option<String> {
+    if let Some(file) = plan.skipped.iter().find(|file| file.may_declare(name)) {
+        return Some(format!(
+            "because its manifest {} is skipped; move or rename the file so that it is read (--recursive reads \
+             subdirectories), or delete the file to destroy the room",
+            file.path.display()
+        ));
+    }
+    if let Some(successor) = successor {
+        return Some(format!(
+            "because the object is renamed to {successor}; to keep the room, first apply the old name with \
+             deletionPolicy: Retain; to start afresh, first apply the manifests without either object"
+        ));
+    }
+    let other = plan.service.as_ref().filter(|service| *service.domain != *room.domain().as_str())?;
+    Some(format!(
+        "because the manifests are for another domain ({}); check --manifests and --store, or first remove the room \
+         from the manifests of its own domain",
+        other.domain
+    ))
+}
