@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use jiff::SignedDuration;
+use jiff::civil::{Date, DateTime, Time};
 use serde::{Deserialize, Serialize};
 
 /// Milliseconds since 1970-01-01T00:00:00Z, for stamps that people and peers see.
@@ -31,101 +33,96 @@ impl UnixMs {
     }
 }
 
+/// Arithmetic uses civil time in UTC, because `jiff::Timestamp` ends before the year 9999 does.
+const EPOCH: DateTime = DateTime::constant(1970, 1, 1, 0, 0, 0, 0);
+
 impl fmt::Display for UnixMs {
-    /// XEP-0082 date-time in UTC, with milliseconds only when there are any.
+    /// An XEP-0082 date-time in UTC. Milliseconds are omitted when they are zero.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (days, in_day) = (self.0 / 86_400_000, self.0 % 86_400_000);
-        let (year, month, day) = civil(days);
-        let (hour, minute, second, milli) =
-            (in_day / 3_600_000, in_day / 60_000 % 60, in_day / 1000 % 60, in_day % 1000);
-        write!(f, "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}")?;
-        if milli > 0 {
-            write!(f, ".{milli:03}")?;
-        }
-        f.write_str("Z")
+        let utc = EPOCH.saturating_add(Duration::from_millis(self.0));
+        if utc.millisecond() == 0 { write!(f, "{utc:.0}Z") } else { write!(f, "{utc:.3}Z") }
     }
-}
-
-/// Year, month and day of a day number counted from 1970-01-01, in the proleptic Gregorian calendar.
-fn civil(days: u64) -> (u64, u64, u64) {
-    // Count from 0000-03-01, so that the leap day is the last day of a "year".
-    let z = days + 719_468;
-    let era = z / 146_097;
-    let day_of_era = z % 146_097;
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let shifted_month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * shifted_month + 2) / 5 + 1;
-    let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 };
-    (era * 400 + year_of_era + u64::from(month <= 2), month, day)
-}
-
-/// Day number since 1970-01-01 of a Gregorian date; `None` before 1970 or for a date that does not exist.
-fn days_from_civil(year: u64, month: u64, day: u64) -> Option<u64> {
-    if !(1970..=9999).contains(&year) || !(1..=12).contains(&month) || day == 0 {
-        return None;
-    }
-    let y = year - u64::from(month <= 2);
-    let shifted_month = (month + 9) % 12;
-    let day_of_year = (153 * shifted_month + 2) / 5 + day - 1;
-    let year_of_era = y % 400;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    let days = (y / 400 * 146_097 + day_of_era).checked_sub(719_468)?;
-    (civil(days) == (year, month, day)).then_some(days)
 }
 
 impl std::str::FromStr for UnixMs {
     type Err = InvalidStamp;
 
-    /// XEP-0082 date-time (`2012-04-19T16:00:44.5+02:00`) or the older form of XEP-0091
-    /// (`20120419T16:00:44`), which is taken as UTC.
+    /// Parses an XEP-0082 date-time (`2012-04-19T16:00:44.5+02:00`) or the legacy form of XEP-0091
+    /// (`20120419T16:00:44`). Like Prosody, it takes a missing zone as UTC and accepts the offsets `+0200` and `+02`.
+    /// A time before 1970 becomes the epoch.
     fn from_str(s: &str) -> Result<Self, InvalidStamp> {
-        parse(s).ok_or(InvalidStamp)
+        parse(s.trim()).ok_or(InvalidStamp)
     }
 }
 
-/// A stamp that is neither XEP-0082 nor XEP-0091.
+/// A timestamp that follows neither XEP-0082 nor XEP-0091.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InvalidStamp;
 
 impl fmt::Display for InvalidStamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("not a date-time of XEP-0082 or XEP-0091")
+        f.write_str("not an XEP-0082 date-time, such as 2024-05-01T12:00:00Z")
     }
 }
 
 impl std::error::Error for InvalidStamp {}
 
+// The parser of `jiff` follows ISO 8601, which allows forms that XML Schema forbids and lacks `24:00:00`. So the fields
+// are split here, and `jiff` validates them.
 fn parse(s: &str) -> Option<UnixMs> {
     let (date, time) = s.split_once('T')?;
-    let digits = |s: &str| -> Option<u64> { s.bytes().all(|b| b.is_ascii_digit()).then(|| s.parse().ok()).flatten() };
-    let (year, month, day) = match date.len() {
-        10 if date.as_bytes()[4] == b'-' && date.as_bytes()[7] == b'-' => {
-            (date.get(..4)?, date.get(5..7)?, date.get(8..)?)
+    let (time, zone) = time.split_at(time.find(['Z', '+', '-']).unwrap_or(time.len()));
+    let midnight = parse_date(date)?.to_datetime(Time::midnight()).duration_since(EPOCH);
+    let since_epoch = midnight + parse_time(time)? - parse_offset(zone)?;
+    Some(UnixMs(u64::try_from(since_epoch.as_millis()).unwrap_or(0)))
+}
+
+fn two_digits(tens: u8, ones: u8) -> Option<i8> {
+    let digit = |byte: u8| i8::try_from(char::from(byte).to_digit(10)?).ok();
+    Some(digit(tens)? * 10 + digit(ones)?)
+}
+
+fn parse_date(date: &str) -> Option<Date> {
+    let (&[c1, c2, y1, y2, b'-', m1, m2, b'-', d1, d2] | &[c1, c2, y1, y2, m1, m2, d1, d2]) = date.as_bytes() else {
+        return None;
+    };
+    let year = i16::from(two_digits(c1, c2)?) * 100 + i16::from(two_digits(y1, y2)?);
+    Date::new(year, two_digits(m1, m2)?, two_digits(d1, d2)?).ok()
+}
+
+/// The time since midnight, truncated to milliseconds.
+fn parse_time(time: &str) -> Option<SignedDuration> {
+    let (whole, fraction) = time.split_once('.').unwrap_or((time, ""));
+    let &[h1, h2, b':', m1, m2, b':', s1, s2] = whole.as_bytes() else { return None };
+    if !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let millis = fraction.bytes().chain(*b"000").take(3).fold(0, |sum, byte| sum * 10 + i64::from(byte - b'0'));
+    let whole = match (two_digits(h1, h2)?, two_digits(m1, m2)?, two_digits(s1, s2)?) {
+        (24, 0, 0) if fraction.bytes().all(|byte| byte == b'0') => SignedDuration::from_hours(24),
+        // A leap second.
+        (hour, minute, 60) => {
+            Time::new(hour, minute, 59, 0).ok()?.duration_since(Time::midnight()) + SignedDuration::from_secs(1)
         }
-        8 => (date.get(..4)?, date.get(4..6)?, date.get(6..)?),
+        (hour, minute, second) => Time::new(hour, minute, second, 0).ok()?.duration_since(Time::midnight()),
+    };
+    Some(whole + SignedDuration::from_millis(millis))
+}
+
+/// The offset from UTC. XML Schema limits it to 14 hours.
+fn parse_offset(zone: &str) -> Option<SignedDuration> {
+    let (sign, hours, minutes) = match *zone.as_bytes() {
+        [] | [b'Z'] => return Some(SignedDuration::ZERO),
+        [sign, h1, h2] => (sign, two_digits(h1, h2)?, 0),
+        [sign, h1, h2, b':', m1, m2] | [sign, h1, h2, m1, m2] => (sign, two_digits(h1, h2)?, two_digits(m1, m2)?),
         _ => return None,
     };
-    let days = days_from_civil(digits(year)?, digits(month)?, digits(day)?)?;
-    let zone_at = time.find(['Z', '+', '-']).unwrap_or(time.len());
-    let (clock, zone) = time.split_at(zone_at);
-    let (whole, fraction) = clock.split_once('.').unwrap_or((clock, ""));
-    if whole.len() != 8 || whole.as_bytes()[2] != b':' || whole.as_bytes()[5] != b':' {
-        return None;
-    }
-    let (h, m, sec) = (digits(whole.get(..2)?)?, digits(whole.get(3..5)?)?, digits(whole.get(6..)?)?);
-    if h > 24 || m > 59 || sec > 60 || !fraction.bytes().all(|b| b.is_ascii_digit()) {
-        return None;
-    }
-    let millis = fraction.bytes().chain(*b"000").take(3).fold(0, |sum, b| sum * 10 + u64::from(b - b'0'));
-    let ms = ((days * 24 + h) * 60 + m) * 60_000 + sec * 1000 + millis;
-    match zone {
-        "" | "Z" => Some(UnixMs(ms)),
-        _ => {
-            let (hours, minutes) = zone.get(1..)?.split_once(':')?;
-            let offset = (digits(hours)? * 60 + digits(minutes)?) * 60_000;
-            if zone.starts_with('+') { ms.checked_sub(offset) } else { ms.checked_add(offset) }.map(UnixMs)
-        }
+    let offset = Time::new(hours, minutes, 0, 0).ok()?.duration_since(Time::midnight());
+    match sign {
+        _ if offset > SignedDuration::from_hours(14) => None,
+        b'+' => Some(offset),
+        b'-' => Some(-offset),
+        _ => None,
     }
 }
 
@@ -134,32 +131,56 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stamps_round_trip_and_both_old_forms_are_read() {
-        let stamp = UnixMs(1_334_851_244_000);
-        assert_eq!(stamp.to_string(), "2012-04-19T16:00:44Z");
-        assert_eq!("2012-04-19T16:00:44Z".parse(), Ok(stamp));
-        assert_eq!("20120419T16:00:44".parse(), Ok(stamp), "XEP-0289 writes the form of XEP-0091");
-        assert_eq!("2012-04-19T18:00:44.000+02:00".parse(), Ok(stamp));
-        assert_eq!(UnixMs(951_782_400_123).to_string(), "2000-02-29T00:00:00.123Z");
-        assert_eq!("2000-02-29T00:00:00.123Z".parse(), Ok(UnixMs(951_782_400_123)));
-        for wrong in [
-            "",
-            "2001-02-29T00:00:00Z",
-            "2012-04-19",
-            "2012-13-01T00:00:00Z",
-            "T",
-            "é012-04-19T16:00:44Z",
-            "2012-04-19T16:00:44+2",
+    fn timestamps_round_trip() {
+        for (millis, text) in [
+            (0, "1970-01-01T00:00:00Z"),
+            (951_782_400_120, "2000-02-29T00:00:00.120Z"),
+            (1_334_851_244_000, "2012-04-19T16:00:44Z"),
+            (253_402_300_799_999, "9999-12-31T23:59:59.999Z"),
         ] {
-            assert_eq!(wrong.parse::<UnixMs>(), Err(InvalidStamp), "{wrong}");
+            assert_eq!(UnixMs(millis).to_string(), text);
+            assert_eq!(text.parse(), Ok(UnixMs(millis)));
+        }
+        assert_eq!(UnixMs(u64::MAX).to_string(), "9999-12-31T23:59:59.999Z");
+    }
+
+    #[test]
+    fn equivalent_notations_are_the_same_instant() {
+        for text in [
+            "20120420T00:00:00",
+            "2012-04-20T00:00:00",
+            " 2012-04-20T00:00:00Z\n",
+            "2012-04-20T00:00:00.000999999999999Z",
+            "2012-04-20T02:00:00.000+02:00",
+            "2012-04-20T05:45:00+0545",
+            "2012-04-20T14:00:00+14",
+            "2012-04-19T14:30:00-09:30",
+            "2012-04-19T24:00:00Z",
+            "2012-04-19T23:59:60Z",
+        ] {
+            assert_eq!(text.parse(), Ok(UnixMs(1_334_880_000_000)), "{text}");
         }
     }
 
     #[test]
-    fn every_day_of_four_centuries_round_trips() {
-        for day in 0..146_097 {
-            let (y, m, d) = civil(day);
-            assert_eq!(days_from_civil(y, m, d), Some(day));
+    fn times_before_1970_become_the_epoch() {
+        for text in ["1970-01-01T00:00:00+01:00", "1969-07-21T02:56:15Z", "0001-01-01T00:00:00Z"] {
+            assert_eq!(text.parse(), Ok(UnixMs(0)), "{text}");
+        }
+        assert_eq!("1969-12-31T23:30:00-01:00".parse(), Ok(UnixMs(1_800_000)));
+    }
+
+    #[test]
+    fn invalid_timestamps_are_refused() {
+        let dates = ["2001-02-29", "1900-02-29", "2012-13-01", "2012-04-00", "é012-04-19", "12012-04-19", ""];
+        let times = ["24:00:01", "24:30:00", "24:00:00.1", "16:60:00", "16:00:61", "16:00", "16:00:00.x"];
+        let zones = ["+2", "+14:01", "+01:60", "-999999999999999999:00", "Z01", "Z+01:00", "+01:00:00", "+", "z"];
+        let all = (dates.map(|date| format!("{date}T16:00:44Z")).into_iter())
+            .chain(times.map(|time| format!("2012-04-19T{time}Z")))
+            .chain(zones.map(|zone| format!("2012-04-19T16:00:44{zone}")))
+            .chain(["", "T", "2012-04-19"].map(String::from));
+        for text in all {
+            assert_eq!(text.parse::<UnixMs>(), Err(InvalidStamp), "{text}");
         }
     }
 }
