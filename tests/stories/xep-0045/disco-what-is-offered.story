@@ -17,7 +17,7 @@ alice receives
     <x xmlns='jabber:x:data' type='result'>{*}
       <field var='muc#roomconfig_roomname' type='text-single'><value>den</value></field>
       <field var='muc#roomconfig_allowinvites' type='boolean'><value>0</value></field>
-      <field var='muc#roomconfig_allowpm' type='text-single'><value>moderators</value></field></x></query></iq>
+      <field var='muc#roomconfig_allowpm' type='list-single'><value>moderators</value></field></x></query></iq>
 alice sends
   <iq type='set' id='c2' to='den@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/muc#owner'>
     <x xmlns='jabber:x:data' type='submit'>

@@ -26,8 +26,7 @@ alice receives
       <field var='muc#roomconfig_passwordprotectedroom' type='boolean'><value>0</value></field>
       <field var='muc#roomconfig_maxusers' type='list-single'><value>none</value><option><value>none</value></option>
         <option><value>10</value></option><option><value>50</value></option><option><value>200</value></option></field>
-      <field var='muc#maxhistoryfetch' type='list-single'><value>50</value><option><value>0</value></option>
-        <option><value>20</value></option><option><value>50</value></option><option><value>200</value></option></field>
+      <field var='muc#maxhistoryfetch' type='text-single'><value>50</value></field>
       <field var='muc#roomconfig_enablearchiving' type='boolean'><value>1</value></field>
       <field var='muc#roomconfig_changesubject' type='boolean'><value>0</value></field>
       <field var='muc#roomconfig_allowpm' type='list-single'><value>anyone</value><option><value>anyone</value></option>

@@ -34,4 +34,4 @@ alice receives
       <field var='muc#roominfo_changesubject' type='boolean'><value>0</value></field>
       <field var='muc#roominfo_subjectmod' type='boolean'><value>0</value></field>
       <field var='muc#roomconfig_allowinvites' type='boolean'><value>0</value></field>
-      <field var='muc#roomconfig_allowpm' type='text-single'><value>anyone</value></field></x></query></iq>
+      <field var='muc#roomconfig_allowpm' type='list-single'><value>anyone</value></field></x></query></iq>

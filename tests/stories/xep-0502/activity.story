@@ -50,4 +50,4 @@ bob receives
       <field var='muc#roominfo_changesubject' type='boolean'><value>0</value></field>
       <field var='muc#roominfo_subjectmod' type='boolean'><value>0</value></field>
       <field var='muc#roomconfig_allowinvites' type='boolean'><value>1</value></field>
-      <field var='muc#roomconfig_allowpm' type='text-single'><value>anyone</value></field></x></query></iq>
+      <field var='muc#roomconfig_allowpm' type='list-single'><value>anyone</value></field></x></query></iq>

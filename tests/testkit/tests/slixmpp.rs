@@ -43,3 +43,31 @@ async fn both() -> Result<()> {
     }
     world.stop().await
 }
+
+mod system {
+    use super::*;
+
+    /// aioxmpp rejects a form in which a field does not have its registered type.
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn aioxmpp_reads_and_submits_the_configuration_form() -> Result<()> {
+        let site = Site::Wonderland;
+        let world = World::builder().tls(false).start().await?;
+        let mut node = Node::start(&world, site).await?;
+        let c2s = world.c2s(site);
+        let args = serde_json::json!({
+            "host": c2s.ip().to_string(),
+            "port": c2s.port(),
+            "user": world.account(site, "anna").await?,
+            "password": PASSWORD,
+            "room": format!("tea@{}", site.rooms()),
+        });
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../aioxmpp/configure_room.py");
+        // The distribution's interpreter, which sees the package python3-aioxmpp.
+        let mut client = Command::new("/usr/bin/python3");
+        client.arg(script).arg(args.to_string()).kill_on_drop(true);
+        let output = timeout(TIMEOUT, client.output()).await.context("the aioxmpp client did not finish")??;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        node.stop().await?;
+        world.stop().await
+    }
+}

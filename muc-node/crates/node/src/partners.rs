@@ -14,10 +14,10 @@ use warren_xmpp::{Content, El, IqType, Stanza, StanzaWriter, ns};
 use crate::{Frame, Node};
 
 /// Rooms that are taken of one partner, and over a slow link.
-const ROOMS: usize = 500;
+const ROOMS: usize = 2000;
 const ROOMS_OF_SLOW: usize = 50;
-/// Bytes of a room's name.
-const NAME: usize = 256;
+/// The length of a room's name.
+const MAX_NAME_CHARS: usize = 256;
 /// So often a partner is asked, and if somebody has asked us since, or it has not answered.
 const PAUSE: Duration = Duration::from_mins(10);
 const SHORT_PAUSE: Duration = Duration::from_mins(1);
@@ -141,8 +141,7 @@ fn rooms_of(peer: &PeerConfig, items: &Content, site: &Site) -> Vec<Offered> {
         let there = item.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
         let Some(there) = there.filter(|there| *there.domain().as_str() == *peer.domain) else { continue };
         let Some(here) = way_to(&there, site) else { continue };
-        let mut name = item.attr("name").map(String::from).unwrap_or_default();
-        name.truncate(name.floor_char_boundary(NAME));
+        let mut name = item.attr("name").unwrap_or_default().chars().take(MAX_NAME_CHARS).collect::<String>();
         if name.trim().is_empty() {
             name = there.node().map(ToString::to_string).unwrap_or_default();
         }
@@ -187,7 +186,7 @@ mod tests {
         }
         let rooms = heard(&items, PeerRooms::All);
         assert_eq!(rooms.len(), ROOMS);
-        assert!(rooms.iter().all(|(_, name)| name.len() <= NAME + " (rooms.verona.lit)".len()));
+        assert!(rooms.iter().all(|(_, name)| name.chars().count() <= MAX_NAME_CHARS + " (rooms.verona.lit)".len()));
         let long = format!("<item jid='{}@rooms.verona.lit'/>", "x".repeat(1020));
         assert_eq!(heard(&long, PeerRooms::All), [], "no address of ours has room for it");
     }

@@ -7,8 +7,9 @@ use warren_xmpp::{
     ChildRef, Condition, Content, El, ErrorType, Head, IqType, MessageType, PresenceType, Stanza, StanzaType,
     error_reply, ns, result_reply,
 };
+use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity, Item};
 
-use crate::form::{field, form, value};
+use crate::form::{DataForm, Field, FieldExt, FieldType, Table, exceeds_chars, form, value};
 use crate::out::Refusal;
 use crate::service::Answer;
 
@@ -21,8 +22,8 @@ const ALL: [(&str, &str); 3] =
 
 /// Bytes of the rooms in one answer.
 const MAX_LIST: usize = 64 << 10;
-/// Bytes of an announcement or a reason.
-const MAX_TEXT: usize = 4 << 10;
+/// The length of an announcement or a reason.
+const MAX_TEXT_CHARS: usize = 4096;
 
 /// What is to be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,15 +71,21 @@ pub(crate) fn described(stanza: &Stanza, all: &[(&str, &str)]) -> Option<El> {
     let query = stanza.content.iter().next()?;
     let node = query.attr("node")?;
     if query.is("query", ns::DISCO_ITEMS) && node == ns::COMMANDS {
-        let service = stanza.head.to.as_ref().map_or("", |to| to.as_str());
+        let jid = stanza.head.to.as_ref()?;
         let item =
-            |(node, name): &(&str, &str)| El::new("item").attr("jid", service).attr("node", node).attr("name", name);
-        return Some(El::ns("query", ns::DISCO_ITEMS).attr("node", &node).children(all.iter().map(item)));
+            |&(node, name): &(&str, &str)| Item { jid: jid.clone(), node: Some(node.into()), name: Some(name.into()) };
+        let items = all.iter().map(item).collect();
+        return Some(El::typed(DiscoItemsResult { node: Some(node.into()), items, rsm: None }));
     }
-    let (_, name) = all.iter().find(|(known, _)| query.is("query", ns::DISCO_INFO) && *known == node)?;
-    let identity = El::new("identity").attr("category", "automation").attr("type", "command-node").attr("name", name);
-    let features = [ns::COMMANDS, ns::DATA_FORMS].map(|var| El::new("feature").attr("var", var));
-    Some(El::ns("query", ns::DISCO_INFO).attr("node", &node).child(identity).children(features))
+    let &(_, name) = all.iter().find(|(known, _)| query.is("query", ns::DISCO_INFO) && *known == node)?;
+    let identity =
+        Identity { category: "automation".into(), type_: "command-node".into(), lang: None, name: Some(name.into()) };
+    Some(El::typed(DiscoInfoResult {
+        node: Some(node.into()),
+        identities: vec![identity],
+        features: [ns::COMMANDS, ns::DATA_FORMS].map(String::from).into(),
+        extensions: Vec::new(),
+    }))
 }
 
 fn run(head: &Head, command: &ChildRef<'_>) -> Result<Answer, Refusal> {
@@ -101,7 +108,7 @@ pub(crate) enum Step {
 }
 
 /// One step: first the form, then what was filled in.
-pub(crate) fn step(command: &ChildRef<'_>, blank: El) -> Step {
+pub(crate) fn step(command: &ChildRef<'_>, blank: DataForm) -> Step {
     let node = command.attr("node").unwrap_or_default();
     if command.attr("action").as_deref() == Some("cancel") {
         return Step::Answer(reply(&node, "canceled"));
@@ -110,24 +117,24 @@ pub(crate) fn step(command: &ChildRef<'_>, blank: El) -> Step {
     let form = children.find("x", ns::DATA_FORMS).filter(|x| x.attr("type").as_deref() == Some("submit"));
     let Some(fields) = form.map(|x| x.children()) else {
         let actions = El::new("actions").attr("execute", "complete").child(El::new("complete"));
-        return Step::Answer(reply(&node, "executing").child(actions).child(blank));
+        return Step::Answer(reply(&node, "executing").child(actions).child(El::typed(blank)));
     };
     Step::Filled(fields)
 }
 
 /// The form that a command begins with.
-fn blank(node: &str) -> Option<El> {
-    let text = |var: &str, label: &str| field(var, "text-single", [""]).attr("label", label);
-    let needed = |field: El| field.child(El::new("required"));
-    let form = form("form", ns::ADMIN);
-    Some(match node {
-        ROOMS => form.child(text("room", "Begin with this room")),
-        DESTROY => form
-            .child(needed(field("room", "jid-single", [""]).attr("label", "Address of the room")))
-            .child(text("reason", "Reason, for those who are in it")),
-        ANNOUNCE => form.child(needed(field("announcement", "text-multi", [""]).attr("label", "Announcement"))),
+fn blank(node: &str) -> Option<DataForm> {
+    let text = |var: &str, label: &str| Field::new(var, FieldType::TextSingle).label(label);
+    let fields = match node {
+        ROOMS => vec![text("room", "Begin with this room")],
+        DESTROY => vec![
+            Field::new("room", FieldType::JidSingle).label("Address of the room").required(),
+            text("reason", "Reason, shown to the occupants"),
+        ],
+        ANNOUNCE => vec![Field::new("announcement", FieldType::TextMulti).label("Announcement").required()],
         _ => return None,
-    })
+    };
+    Some(form(ns::ADMIN, fields))
 }
 
 fn read(node: &str, fields: &Content) -> Result<Command, &'static str> {
@@ -146,8 +153,8 @@ fn read(node: &str, fields: &Content) -> Result<Command, &'static str> {
     };
     match &command {
         Command::Announce(text) if text.is_empty() => Err("write what is to be announced"),
-        Command::Announce(text) | Command::Destroy { reason: text, .. } if text.len() > MAX_TEXT => {
-            Err("a text has 4,096 bytes at most")
+        Command::Announce(text) | Command::Destroy { reason: text, .. } if exceeds_chars(text, MAX_TEXT_CHARS) => {
+            Err("a text may have at most 4,096 characters")
         }
         _ => Ok(command),
     }
@@ -173,17 +180,13 @@ pub fn listed<'a>(stanza: &Stanza, from: &str, rooms: impl Iterator<Item = [&'a 
     let columns = [("room", "Address"), ("name", "Name"), ("made-by", "Made by")];
     let mut rooms: Vec<_> = rooms.filter(|[room, ..]| *room >= from).collect();
     rooms.sort_unstable();
-    let reported = El::new("reported")
-        .children(columns.map(|(var, label)| field(var, "text-single", [""; 0]).attr("label", label)));
-    let (mut form, mut bytes, mut shown) = (form("result", ns::ADMIN).child(reported), 0, 0);
+    let (mut table, mut bytes, mut shown) = (Table::new(&columns), 0, 0);
     for room in &rooms {
         bytes += room.iter().map(|text| text.len() + 64).sum::<usize>();
         if bytes > MAX_LIST {
             break;
         }
-        let cells = columns.iter().zip(room);
-        let cells = cells.map(|((var, _), text)| El::new("field").attr("var", var).child(El::new("value").text(text)));
-        form = form.child(El::new("item").children(cells));
+        table = table.row(room);
         shown += 1;
     }
     let note = match rooms.get(shown) {
@@ -191,7 +194,7 @@ pub fn listed<'a>(stanza: &Stanza, from: &str, rooms: impl Iterator<Item = [&'a 
         None => format!("Rooms: {shown}"),
     };
     let note = El::new("note").attr("type", "info").text(&note);
-    result_reply(&stanza.head, Some(reply(&node_of(stanza), "completed").child(note).child(form)))
+    result_reply(&stanza.head, Some(reply(&node_of(stanza), "completed").child(note).child(table.finish())))
 }
 
 /// Tells a room to end (`feature/service.rs`).

@@ -1,24 +1,86 @@
-//! Data forms (XEP-0004), as far as rooms ask with them and read what was filled in.
+//! Data forms (XEP-0004).
+//!
+//! Outgoing forms are built with the types of `xmpp-parsers`. Submitted forms are read field by field instead, because
+//! that library rejects a whole form for mistakes that other servers ignore, such as options in an untyped field.
 
 use warren_xmpp::{Content, El, ns};
+use xmpp_parsers::data_forms::Option_;
+pub(crate) use xmpp_parsers::data_forms::{DataForm, DataFormType, Field, FieldType};
 
-/// A form; its fields are added as children.
-pub(crate) fn form(kind: &str, form_type: &str) -> El {
-    El::ns("x", ns::DATA_FORMS).attr("type", kind).child(field("FORM_TYPE", "hidden", [form_type]))
+/// A form for the user to fill in.
+pub(crate) fn form(form_type: &str, fields: impl IntoIterator<Item = Field>) -> DataForm {
+    DataForm::new(DataFormType::Form, form_type, fields.into_iter().collect())
+}
+
+/// A form that reports values, as in extended service discovery (XEP-0128).
+pub(crate) fn result_form(form_type: &str, fields: impl IntoIterator<Item = Field>) -> DataForm {
+    DataForm::new(DataFormType::Result_, form_type, fields.into_iter().collect())
 }
 
 /// A field with its values.
-pub(crate) fn field(var: &str, kind: &str, values: impl IntoIterator<Item = impl AsRef<str>>) -> El {
-    let values = values.into_iter().map(|value| El::new("value").text(value.as_ref()));
-    El::new("field").attr("var", var).attr("type", kind).children(values)
+pub(crate) fn field(var: &str, type_: FieldType, values: impl IntoIterator<Item = impl AsRef<str>>) -> Field {
+    let values = values.into_iter().map(|value| value.as_ref().to_owned()).collect();
+    Field { values, ..Field::new(var, type_) }
 }
 
-/// One choice of a field.
-pub(crate) fn option(label: &str, value: &str) -> El {
-    El::new("option").attr("label", label).child(El::new("value").text(value))
+/// A field that only displays text.
+pub(crate) fn fixed(text: &str) -> Field {
+    Field { var: None, ..field("", FieldType::Fixed, [text]) }
 }
 
-/// The fields that a form has, with their values.
+/// Builder methods for [`Field`].
+pub(crate) trait FieldExt {
+    fn label(self, label: &str) -> Self;
+    fn required(self) -> Self;
+    fn option(self, label: &str, value: &str) -> Self;
+}
+
+impl FieldExt for Field {
+    fn label(self, label: &str) -> Self {
+        Self { label: Some(label.to_owned()), ..self }
+    }
+
+    fn required(self) -> Self {
+        Self { required: true, ..self }
+    }
+
+    fn option(mut self, label: &str, value: &str) -> Self {
+        // Labels must be unique within a field (XEP-0004 section 3.3).
+        let is_taken = self.options.iter().any(|option| option.label.as_deref() == Some(label));
+        let label = if is_taken { format!("{label} ({value})") } else { label.to_owned() };
+        self.options.push(Option_ { label: Some(label), value: value.to_owned() });
+        self
+    }
+}
+
+/// A result with multiple items (XEP-0004 section 3.4). Such a form must not have top-level fields, not even
+/// `FORM_TYPE`, and each row must have every column.
+pub(crate) struct Table<'a> {
+    /// The `var` and the label of each column.
+    columns: &'a [(&'a str, &'a str)],
+    form: El,
+}
+
+impl<'a> Table<'a> {
+    pub(crate) fn new(columns: &'a [(&'a str, &'a str)]) -> Self {
+        let header = columns.iter().map(|(var, label)| El::typed(Field::new(var, FieldType::TextSingle).label(label)));
+        let reported = El::ns("reported", ns::DATA_FORMS).children(header);
+        Self { columns, form: El::ns("x", ns::DATA_FORMS).attr("type", "result").child(reported) }
+    }
+
+    /// Appends a row. Cells beyond the last column are ignored.
+    pub(crate) fn row(self, cells: &[&str]) -> Self {
+        let cells = self.columns.iter().zip(cells);
+        let cells = cells.map(|((var, _), text)| El::new("field").attr("var", var).child(El::new("value").text(text)));
+        Self { form: self.form.child(El::new("item").children(cells)), ..self }
+    }
+
+    pub(crate) fn finish(self) -> El {
+        self.form
+    }
+}
+
+/// The `var` and the values of each field of a submitted form.
 pub(crate) fn fields(form: &Content) -> impl Iterator<Item = (String, Vec<String>)> {
     form.iter().filter(|child| child.name == "field").map(|field| {
         let (var, values) = (field.attr("var").unwrap_or_default(), field.children());
@@ -27,17 +89,28 @@ pub(crate) fn fields(form: &Content) -> impl Iterator<Item = (String, Vec<String
     })
 }
 
-/// The values that a form has for a field; `None`: it does not have the field.
+/// The values of a field, or `None` if the form does not have the field.
 pub(crate) fn values(form: &Content, var: &str) -> Option<Vec<String>> {
     fields(form).find(|(name, _)| name == var).map(|(_, values)| values)
 }
 
-/// The first value of a field; a field without any has an empty one.
+/// The first value of a field. A field without values yields the empty string.
 pub(crate) fn value(form: &Content, var: &str) -> Option<String> {
     values(form, var).map(|values| values.into_iter().next().unwrap_or_default())
 }
 
-/// A boolean as XEP-0004 3.3 writes it.
+/// The first value of a field, or `None` if the field is missing or blank.
+pub(crate) fn non_blank_value(form: &Content, var: &str) -> Option<String> {
+    value(form, var).filter(|value| !value.trim().is_empty())
+}
+
+/// Whether a boolean value is true (XEP-0004 section 3.3).
 pub(crate) fn yes(value: &str) -> bool {
     matches!(value.trim(), "1" | "true")
+}
+
+/// Whether a text has more than `max` characters. Limits on text count characters, so that they are the same in every
+/// script.
+pub(crate) fn exceeds_chars(text: &str, max: usize) -> bool {
+    text.chars().nth(max).is_some()
 }

@@ -3,12 +3,14 @@
 use bytes::Bytes;
 use warren_model::{Contacts, RoomCreation};
 use warren_xmpp::{Condition, El, ErrorType, IqType, Kind, Stanza, error_reply, ns, result_reply};
+use xmpp_parsers::version::VersionResult;
 
 use crate::commands::{self, Command};
+use crate::feature::conference_info;
 use crate::feature::create::may_make;
-use crate::form::{field, form};
+use crate::form::{DataForm, FieldType, field, result_form};
 use crate::io::Site;
-use crate::page::page;
+use crate::rsm::page;
 
 /// Features of the service.
 const FEATURES: &[&str] = &[
@@ -81,23 +83,16 @@ pub fn answer(stanza: &Stanza, site: &Site) -> Answer {
     let payload = if get("ping", ns::PING) {
         None
     } else if get("query", ns::DISCO_INFO) {
-        let mut query = El::ns("query", ns::DISCO_INFO)
-            .child(El::new("identity").attr("category", "conference").attr("type", "text").attr("name", "Chatrooms"));
         let makes = site.room_creation != RoomCreation::Nobody;
         let more = [(is_admin, &ns::COMMANDS), (makes, &ns::MUC_UNIQUE), (!site.peers.is_empty(), &ns::FMUC)];
-        for var in FEATURES.iter().chain(more.iter().filter(|(has, _)| *has).map(|(_, var)| *var)) {
-            query = query.child(El::new("feature").attr("var", var));
-        }
-        Some(query.children(contacts(&site.staff.contacts)))
+        let features = FEATURES.iter().chain(more.iter().filter(|(has, _)| *has).map(|(_, var)| *var));
+        Some(conference_info("Chatrooms", features.copied(), contacts(&site.staff.contacts)))
     } else if get("vCard", ns::VCARD) {
         // Clients look here whether rooms may have pictures (XEP-0486 3.1).
         Some(El::ns("vCard", ns::VCARD).child(El::new("FN").text("Chatrooms")))
     } else if get("query", ns::VERSION) {
-        Some(
-            El::ns("query", ns::VERSION)
-                .child(El::new("name").text("Warren"))
-                .child(El::new("version").text(env!("CARGO_PKG_VERSION"))),
-        )
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        Some(El::typed(VersionResult { name: "Warren".to_owned(), version, os: None }))
     } else {
         return Answer::Now(error_reply(head, None, ErrorType::Cancel, Condition::ServiceUnavailable, None));
     };
@@ -108,7 +103,7 @@ pub fn answer(stanza: &Stanza, site: &Site) -> Answer {
 pub fn rooms<'a>(stanza: &Stanza, rooms: impl Iterator<Item = (&'a str, &'a str)>) -> Option<Bytes> {
     let asked = stanza.content.find("query", ns::DISCO_ITEMS).map(|query| query.children()).unwrap_or_default();
     let item = |jid: &str, name: &&str| El::new("item").attr("jid", jid).attr("name", name);
-    result_reply(&stanza.head, Some(page(El::ns("query", ns::DISCO_ITEMS), &asked, rooms, item)))
+    result_reply(&stanza.head, Some(page(El::ns("query", ns::DISCO_ITEMS), &stanza.head, &asked, rooms, item)))
 }
 
 /// A name for a room that is about to be made (XEP-0307): with 128 random bits it is nobody else's, and nothing has to be kept.
@@ -118,7 +113,7 @@ pub fn unique_name(stanza: &Stanza, bits: &[u8; 48]) -> Option<Bytes> {
 }
 
 /// Whom to write to about the service (XEP-0157); nothing if nobody has said it.
-fn contacts(contacts: &Contacts) -> Option<El> {
+fn contacts(contacts: &Contacts) -> Option<DataForm> {
     let all = [
         ("abuse", &contacts.abuse),
         ("admin", &contacts.admin),
@@ -129,6 +124,6 @@ fn contacts(contacts: &Contacts) -> Option<El> {
     ];
     let mut given = all.into_iter().filter(|(_, uris)| !uris.is_empty()).peekable();
     given.peek()?;
-    let fields = given.map(|(what, uris)| field(&format!("{what}-addresses"), "list-multi", uris));
-    Some(form("result", ns::SERVER_INFO).children(fields))
+    let fields = given.map(|(what, uris)| field(&format!("{what}-addresses"), FieldType::ListMulti, uris));
+    Some(result_form(ns::SERVER_INFO, fields))
 }

@@ -73,7 +73,8 @@ pub(crate) fn absent(room: &BareJid, item: &QueuedInput, why: &str, out: &mut Ve
             // Who asks from inside, as a self-ping does, may not have been told that the room was destroyed: a node may die
             // before that. "Not found" would mean to his client that he is still in it (XEP-0410 3.2).
             Kind::Iq if stanza.head.to.as_ref().is_some_and(|to| to.resource().is_some()) => {
-                error(room, stanza, ErrorType::Cancel, Condition::NotAcceptable, "there is no such room")
+                let (kind, condition) = warren_room::non_occupant_error(stanza);
+                error(room, stanza, kind, condition, "there is no such room")
             }
             // Whoever believes to be in the room learns that it is not there.
             Kind::Presence | Kind::Message | Kind::Iq => {

@@ -1,24 +1,26 @@
 //! The namespaces Warren speaks, each with its specification.
 
+use xmpp_parsers::ns as parsers;
+
 /// The stanza namespace (RFC 6120 section 4.8.2). Inside Warren every stanza is in it, whatever the
 /// stream's own content namespace is.
-pub const CLIENT: &str = "jabber:client";
+pub const CLIENT: &str = parsers::JABBER_CLIENT;
 /// Content namespace of server-to-server streams (RFC 6120 section 4.8.2).
 pub const SERVER: &str = "jabber:server";
 /// Content namespace of component streams (XEP-0114).
-pub const COMPONENT: &str = "jabber:component:accept";
+pub const COMPONENT: &str = parsers::COMPONENT_ACCEPT;
 /// The three names of the stanza namespace: directly under a stanza they mean the same.
 pub const STANZA_NAMESPACES: [&str; 3] = [CLIENT, SERVER, COMPONENT];
 /// Stream header, features and errors (RFC 6120 section 4.8.1).
-pub const STREAMS: &str = "http://etherx.jabber.org/streams";
+pub const STREAMS: &str = parsers::STREAM;
 /// Conditions of stanza errors (RFC 6120 section 8.3.3).
-pub const STANZAS: &str = "urn:ietf:params:xml:ns:xmpp-stanzas";
+pub const STANZAS: &str = parsers::XMPP_STANZAS;
 /// Conditions of stream errors (RFC 6120 section 4.9.3).
-pub const STREAM_ERRORS: &str = "urn:ietf:params:xml:ns:xmpp-streams";
+pub const STREAM_ERRORS: &str = parsers::XMPP_STREAMS;
 /// STARTTLS (RFC 6120 section 5).
-pub const TLS: &str = "urn:ietf:params:xml:ns:xmpp-tls";
+pub const TLS: &str = parsers::TLS;
 /// SASL (RFC 6120 section 6).
-pub const SASL: &str = "urn:ietf:params:xml:ns:xmpp-sasl";
+pub const SASL: &str = parsers::SASL;
 /// The prefix `xml`, as in `xml:lang` (Namespaces in XML 1.0 section 3).
 pub const XML: &str = "http://www.w3.org/XML/1998/namespace";
 /// The prefix `xmlns`, which no document may declare (Namespaces in XML 1.0 section 3).
@@ -29,14 +31,14 @@ pub const DIALBACK: &str = "jabber:server:dialback";
 /// Stream feature of dialback (XEP-0220 section 2.4.2).
 pub const DIALBACK_FEATURE: &str = "urn:xmpp:features:dialback";
 /// Stream management (XEP-0198).
-pub const STREAM_MANAGEMENT: &str = "urn:xmpp:sm:3";
+pub const STREAM_MANAGEMENT: &str = parsers::SM;
 /// Stream limits advertisement (XEP-0478).
-pub const STREAM_LIMITS: &str = "urn:xmpp:stream-limits:0";
+pub const STREAM_LIMITS: &str = parsers::STREAM_LIMITS;
 
 /// Multi-user chat: the join element (XEP-0045 section 7.2).
-pub const MUC: &str = "http://jabber.org/protocol/muc";
+pub const MUC: &str = parsers::MUC;
 /// What the room tells users (XEP-0045 section 7).
-pub const MUC_USER: &str = "http://jabber.org/protocol/muc#user";
+pub const MUC_USER: &str = parsers::MUC_USER;
 /// Roles and affiliations (XEP-0045 sections 8 and 9).
 pub const MUC_ADMIN: &str = "http://jabber.org/protocol/muc#admin";
 /// Configuration and destruction (XEP-0045 section 10).
@@ -68,77 +70,77 @@ pub const CONFERENCE: &str = "jabber:x:conference";
 /// Hats (XEP-0317).
 pub const HATS: &str = "urn:xmpp:hats:0";
 /// Affiliation versioning (XEP-0463).
-pub const MUC_AFFILIATIONS_VERSIONING: &str = "urn:xmpp:muc:affiliations:1";
+pub const MUC_AFFILIATIONS_VERSIONING: &str = parsers::MAV;
 /// Notices of rooms in which something was said (XEP-0437).
 pub const RAI: &str = "urn:xmpp:rai:0";
 /// The field that says how much is said in a room (XEP-0502).
 pub const MESSAGE_ACTIVITY: &str = "{urn:xmpp:muc-activity}message-activity";
 
 /// Unique and stable stanza ids (XEP-0359).
-pub const SID: &str = "urn:xmpp:sid:0";
+pub const SID: &str = parsers::SID;
 /// Anonymous unique occupant identifiers (XEP-0421).
-pub const OCCUPANT_ID: &str = "urn:xmpp:occupant-id:0";
+pub const OCCUPANT_ID: &str = parsers::OID;
 /// Delayed delivery (XEP-0203).
-pub const DELAY: &str = "urn:xmpp:delay";
+pub const DELAY: &str = parsers::DELAY;
 /// Delayed delivery as it was before 2004 (XEP-0091).
 pub const LEGACY_DELAY: &str = "jabber:x:delay";
 /// Ping (XEP-0199).
-pub const PING: &str = "urn:xmpp:ping";
+pub const PING: &str = parsers::PING;
 /// What a server answers to our pings that copies a stanza to all whom it names (`integrations`).
 pub const MULTICAST: &str = "urn:warren:multicast:0";
 /// Software version (XEP-0092).
-pub const VERSION: &str = "jabber:iq:version";
+pub const VERSION: &str = parsers::VERSION;
 /// Entity time (XEP-0202).
-pub const TIME: &str = "urn:xmpp:time";
+pub const TIME: &str = parsers::TIME;
 /// Last activity and uptime (XEP-0012).
 pub const LAST: &str = "jabber:iq:last";
 /// In-band registration (XEP-0077).
-pub const REGISTER: &str = "jabber:iq:register";
+pub const REGISTER: &str = parsers::REGISTER;
 /// Ad-hoc commands (XEP-0050).
 pub const COMMANDS: &str = "http://jabber.org/protocol/commands";
 /// Forms of commands of administrators (XEP-0133).
 pub const ADMIN: &str = "http://jabber.org/protocol/admin";
 /// Privacy of vCards and avatars (XEP-0054).
-pub const VCARD: &str = "vcard-temp";
+pub const VCARD: &str = parsers::VCARD;
 /// What accounts publish, avatars among it (XEP-0060, XEP-0084).
-pub const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+pub const PUBSUB: &str = parsers::PUBSUB;
 /// Service discovery: information (XEP-0030 section 3).
-pub const DISCO_INFO: &str = "http://jabber.org/protocol/disco#info";
+pub const DISCO_INFO: &str = parsers::DISCO_INFO;
 /// Service discovery: items (XEP-0030 section 4).
-pub const DISCO_ITEMS: &str = "http://jabber.org/protocol/disco#items";
+pub const DISCO_ITEMS: &str = parsers::DISCO_ITEMS;
 /// Data forms (XEP-0004).
-pub const DATA_FORMS: &str = "jabber:x:data";
+pub const DATA_FORMS: &str = parsers::DATA_FORMS;
 /// What a field of a form takes (XEP-0122).
-pub const VALIDATE: &str = "http://jabber.org/protocol/xdata-validate";
+pub const VALIDATE: &str = parsers::XDATA_VALIDATE;
 /// Result set management (XEP-0059).
-pub const RSM: &str = "http://jabber.org/protocol/rsm";
+pub const RSM: &str = parsers::RSM;
 /// Extended stanza addressing (XEP-0033).
 pub const ADDRESSES: &str = "http://jabber.org/protocol/address";
 /// Contact addresses of a service (XEP-0157).
-pub const SERVER_INFO: &str = "http://jabber.org/network/serverinfo";
+pub const SERVER_INFO: &str = parsers::SERVER_INFO;
 
 /// Message archive management (XEP-0313).
-pub const MAM: &str = "urn:xmpp:mam:2";
+pub const MAM: &str = parsers::MAM;
 /// The extended archive queries of XEP-0313 section 4.1.5.
 pub const MAM_EXTENDED: &str = "urn:xmpp:mam:2#extended";
 /// Stanza forwarding (XEP-0297).
-pub const FORWARD: &str = "urn:xmpp:forward:0";
+pub const FORWARD: &str = parsers::FORWARD;
 /// Carbons (XEP-0280): the element `private`.
-pub const CARBONS: &str = "urn:xmpp:carbons:2";
+pub const CARBONS: &str = parsers::CARBONS;
 /// Processing hints (XEP-0334).
 pub const HINTS: &str = "urn:xmpp:hints";
 /// Chat state notifications (XEP-0085).
-pub const CHAT_STATES: &str = "http://jabber.org/protocol/chatstates";
+pub const CHAT_STATES: &str = parsers::CHATSTATES;
 /// Delivery receipts (XEP-0184).
-pub const RECEIPTS: &str = "urn:xmpp:receipts";
+pub const RECEIPTS: &str = parsers::RECEIPTS;
 /// Chat markers (XEP-0333).
-pub const CHAT_MARKERS: &str = "urn:xmpp:chat-markers:0";
+pub const CHAT_MARKERS: &str = parsers::DISPLAYED_MARKERS;
 /// Text as it is typed (XEP-0301).
-pub const RTT: &str = "urn:xmpp:rtt:0";
+pub const RTT: &str = parsers::RTT;
 /// Last message correction (XEP-0308).
-pub const CORRECT: &str = "urn:xmpp:message-correct:0";
+pub const CORRECT: &str = parsers::MESSAGE_CORRECT;
 /// Reactions (XEP-0444).
-pub const REACTIONS: &str = "urn:xmpp:reactions:0";
+pub const REACTIONS: &str = parsers::REACTIONS;
 /// References to people and things (XEP-0372).
 pub const REFERENCE: &str = "urn:xmpp:reference:0";
 /// A room tells somebody who is not in it that he is mentioned (XEP-0452).
@@ -156,4 +158,4 @@ pub const MODERATE_0: &str = "urn:xmpp:message-moderate:0";
 /// Message fastening (XEP-0422), which old moderation is built on.
 pub const FASTEN: &str = "urn:xmpp:fasten:0";
 /// Last user interaction in presence (XEP-0319).
-pub const IDLE: &str = "urn:xmpp:idle:1";
+pub const IDLE: &str = parsers::IDLE;

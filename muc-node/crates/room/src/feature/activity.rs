@@ -8,9 +8,9 @@ use std::time::Duration;
 use jid::BareJid;
 use memchr::memmem::Finder;
 use warren_model::{Affiliation, AffiliationRow, UnixMs};
-use warren_xmpp::{El, ns};
+use warren_xmpp::ns;
 
-use crate::form::field;
+use crate::form::{Field, FieldExt, FieldType, field};
 use crate::history::size;
 use crate::log::Logged;
 use crate::payload::Payload;
@@ -74,12 +74,12 @@ impl Room {
     }
 
     /// The field of the room's description; none where strangers are not to know.
-    pub(super) fn activity_field(&self) -> Option<El> {
+    pub(super) fn activity_field(&self) -> Option<Field> {
         let config = &self.config;
         let temporary = config.owners.made.as_ref().is_some_and(|made| made.temporary);
         let open = !config.members_only && config.password.is_none() && !config.owners.hidden && !temporary;
         let rate = format!("{:.2}", self.activity.rate(self.now.wall));
-        open.then(|| field(ns::MESSAGE_ACTIVITY, "text-single", [rate]).attr("label", "Messages per hour"))
+        open.then(|| field(ns::MESSAGE_ACTIVITY, FieldType::TextSingle, [rate]).label("Messages per hour"))
     }
 }
 

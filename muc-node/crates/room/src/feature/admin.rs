@@ -10,10 +10,11 @@ use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 use super::affiliation::{LISTS_ARE_FULL, MAX_LISTS};
 use super::settings::{By, ROLES, Setting, names, roles};
 use super::{Feature, Incoming};
+use crate::form::exceeds_chars;
 use crate::look::looks;
 use crate::out::Refusal;
-use crate::page::page;
 use crate::room::Room;
+use crate::rsm::page;
 use crate::state::Nick;
 
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::MUC_ADMIN, ns::RSM], handle };
@@ -30,11 +31,15 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
     },
 }];
 
-/// Items of one request at most, and people whom a form gives another affiliation.
-pub(super) const MAX_ITEMS: usize = 256;
+/// The number of changes that one request or form may make. Each change visits every occupant, so a crowded room
+/// accepts fewer.
+pub(super) fn max_changes(occupants: usize) -> usize {
+    const MAX_OCCUPANT_VISITS: usize = 256 * 10_000;
+    (MAX_OCCUPANT_VISITS / occupants.max(1)).clamp(256, 2000)
+}
 
-/// Bytes of a reason: it is kept with an affiliation and shown in lists.
-pub(crate) const MAX_REASON: usize = 1024;
+/// The length of a reason. It is stored with an affiliation and shown in lists.
+pub(crate) const MAX_REASON_CHARS: usize = 1024;
 
 /// What one item asks for.
 #[derive(Clone, Debug)]
@@ -114,8 +119,11 @@ impl Room {
         for item in items(&incoming.stanza.content).iter().filter(|child| child.is("item", ns::MUC_ADMIN)) {
             changes.push(self.read_item(&item)?);
         }
-        if changes.is_empty() || changes.len() > MAX_ITEMS {
+        if changes.is_empty() {
             return Err(BAD_REQUEST);
+        }
+        if changes.len() > max_changes(self.occupants.len()) {
+            return Err((ErrorType::Modify, Condition::BadRequest, "too many items: send them in batches of 256"));
         }
         let mut named = BTreeSet::new();
         if changes.iter().any(|change| matches!(change, Change::Role { nick, .. } if !named.insert(nick))) {
@@ -194,8 +202,8 @@ impl Room {
     fn read_item(&self, item: &warren_xmpp::ChildRef<'_>) -> Result<Change, Refusal> {
         let reason = item.children().iter().find(|child| child.name == "reason").map(|child| child.text());
         let reason = reason.filter(|text| !text.is_empty());
-        if reason.as_ref().is_some_and(|text| text.len() > MAX_REASON) {
-            return Err((ErrorType::Modify, Condition::PolicyViolation, "a reason has 1,024 bytes at most"));
+        if reason.as_ref().is_some_and(|text| exceeds_chars(text, MAX_REASON_CHARS)) {
+            return Err((ErrorType::Modify, Condition::PolicyViolation, "a reason may have at most 1,024 characters"));
         }
         let nick: Option<Nick> = item.attr("nick").map(|nick| nick.as_ref().into());
         match (item.attr("role"), item.attr("affiliation")) {
@@ -263,7 +271,7 @@ impl Room {
                     return Err(FORBIDDEN);
                 }
                 let rows = self.affiliations.values().filter(|row| row.value == wanted);
-                Ok(page(list, &query, rows.map(|row| (row.jid.as_str(), row)), |jid, row| {
+                Ok(page(list, &incoming.stanza.head, &query, rows.map(|row| (row.jid.as_str(), row)), |jid, row| {
                     let reason = row.reason.as_ref().map(|reason| El::new("reason").text(reason));
                     let item = El::new("item").attr("affiliation", wanted.as_str()).attr("jid", jid);
                     item.attr_opt("nick", row.nick.as_deref()).children(reason)
@@ -275,13 +283,19 @@ impl Room {
                     return Err(FORBIDDEN);
                 }
                 let occupants = self.occupants.iter().filter(|occupant| occupant.role == wanted);
-                Ok(page(list, &query, occupants.map(|occupant| (&*occupant.nick, occupant)), |nick, occupant| {
-                    El::new("item")
-                        .attr("nick", nick)
-                        .attr("role", wanted.as_str())
-                        .attr("affiliation", self.shown_affiliation(occupant).as_str())
-                        .attr("jid", occupant.sessions[0].jid.as_str())
-                }))
+                Ok(page(
+                    list,
+                    &incoming.stanza.head,
+                    &query,
+                    occupants.map(|occupant| (&*occupant.nick, occupant)),
+                    |nick, occupant| {
+                        El::new("item")
+                            .attr("nick", nick)
+                            .attr("role", wanted.as_str())
+                            .attr("affiliation", self.shown_affiliation(occupant).as_str())
+                            .attr("jid", occupant.sessions[0].jid.as_str())
+                    },
+                ))
             }
             _ => Err(BAD_REQUEST),
         }

@@ -10,15 +10,17 @@ use jid::{BareJid, Jid};
 use warren_model::query::STRETCH;
 use warren_model::{Affiliation, Answer, LogRow, Mark, Query, Role, Seq, UnixMs};
 use warren_xmpp::{
-    ChildRef, Condition, El, ErrorType, Head, IqType, MessageType, Stanza, StanzaType, StanzaWriter, Template, ns,
+    Condition, El, ErrorType, Head, IqType, MessageType, Stanza, StanzaType, StanzaWriter, Template, ns,
 };
+use xmpp_parsers::mam::Fin;
+use xmpp_parsers::rsm::{First, SetResult};
 
+use super::archive_query::{ArchiveQuery, Page, Requester, filter_form};
 use super::settings::{By, Kind as Values, Setting, flag};
 use super::{Feature, Incoming};
-use crate::form::{field, fields, form, yes};
+use crate::form::yes;
 use crate::io::ReadId;
 use crate::log::Logged;
-use crate::out::Refusal;
 use crate::payload::{Message, Payload};
 use crate::render::{Item, LATE, Parts, delay};
 use crate::room::Room;
@@ -38,14 +40,12 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
     },
 }];
 
-/// Messages of a page, unless another number is asked for.
-const PAGE: usize = 50;
-/// Messages of a page at most, and ids in one query.
-const MOST: usize = 100;
 /// Messages that are read at once when those of one author are looked for.
 const AT_ONCE: usize = 256;
 /// Messages that one query looks through for those of one author; the next page goes on from there.
 const LOOKED_AT: usize = 10_000;
+/// Messages that one query scans to count its matches. Beyond this the count is omitted (XEP-0059 section 2.2).
+const MAX_COUNTED_ROWS: usize = 50_000;
 /// Queries of one user that wait for their turn, and bytes of one query.
 const WAITING: usize = 20;
 const QUERY_BYTES: usize = 16 << 10;
@@ -77,38 +77,10 @@ struct Request {
     /// There is more than may be sent at once.
     cut: bool,
     looked_at: usize,
+    /// The rows that matched so far, if the query counts them.
+    matches: usize,
     /// This row was the last one that was looked at, although there may be more.
     stopped: Option<Box<str>>,
-}
-
-/// How a page is wanted.
-#[derive(Debug)]
-struct Page {
-    queryid: Option<String>,
-    flip: bool,
-    back: bool,
-    max: usize,
-    by: Option<Author>,
-    /// How many of the marks are ids that the page lies behind, and how many are ids that it lies before. What is left is wanted
-    /// itself.
-    bounds: (usize, usize),
-}
-
-/// Whose messages are wanted.
-#[derive(Debug)]
-enum Author {
-    Nick(String),
-    User(Jid),
-}
-
-impl Author {
-    fn wrote(&self, row: &LogRow) -> bool {
-        match (self, &row.jid) {
-            (Self::Nick(nick), _) => *row.nick == **nick,
-            (Self::User(user), Some(jid)) if user.is_bare() => jid.to_bare() == user.to_bare(),
-            (Self::User(user), jid) => Some(user) == jid.as_ref(),
-        }
-    }
 }
 
 /// Rows between two positions.
@@ -132,10 +104,10 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     match (&stanza.head.type_, child.name) {
         (StanzaType::Iq(IqType::Get), "query") => {
-            room.result(&stanza.head, Some(El::ns("query", ns::MAM).child(filters())))
+            room.result(&stanza.head, Some(El::ns("query", ns::MAM).child(filter_form())));
         }
         (StanzaType::Iq(IqType::Get), "metadata") | (StanzaType::Iq(IqType::Set), "query") => {
-            room.ask_archive(stanza, from)
+            room.ask_archive(stanza, from);
         }
         (StanzaType::Iq(IqType::Get), "prefs") => {
             let prefs = El::ns("prefs", ns::MAM).attr("default", "always");
@@ -152,15 +124,6 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         _ => return false,
     }
     true
-}
-
-/// The fields that a query may have (XEP-0313 4.1.5).
-fn filters() -> El {
-    let any = El::ns("validate", ns::VALIDATE).attr("datatype", "xs:string").child(El::new("open"));
-    form("form", ns::MAM)
-        .child(field("with", "jid-single", [""; 0]))
-        .children(["start", "end", "before-id", "after-id"].map(|var| El::new("field").attr("var", var)))
-        .child(field("ids", "list-multi", [""; 0]).child(any))
 }
 
 impl Room {
@@ -206,8 +169,12 @@ impl Room {
         let full = self.sees_real(here.map_or_else(|| self.first_role(affiliation), |occupant| occupant.role));
         let (page, marks) = match stanza.content.find("query", ns::MAM) {
             None => (None, vec![Mark::Since(UnixMs(0)), Mark::Since(UnixMs(u64::MAX))]),
-            Some(query) => match self.wish(&query, full) {
-                Ok((page, marks)) => (Some(page), marks),
+            Some(query) => match ArchiveQuery::parse(&query, &self.jid, &Requester { jid: from, sees_real_jids: full })
+            {
+                Ok(ArchiveQuery { start, end, ids, page }) => {
+                    let range = [Mark::Since(start), Mark::Since(end)];
+                    (Some(page), range.into_iter().chain(ids.iter().map(|id| self.mark(id))).collect())
+                }
                 Err((kind, condition, text)) => return self.refuse(head, kind, condition, text),
             },
         };
@@ -221,74 +188,10 @@ impl Room {
             bytes: 0,
             cut: false,
             looked_at: 0,
+            matches: 0,
             stopped: None,
         };
         self.archive.running.insert(read, request);
-    }
-
-    /// What a query wants, and what has to be found for it: the moments where it begins and ends, then ids.
-    fn wish(&self, query: &ChildRef<'_>, full: bool) -> Result<(Page, Vec<Mark>), Refusal> {
-        let children = query.children();
-        let form = children.find("x", ns::DATA_FORMS).map(|form| form.children()).unwrap_or_default();
-        let set = children.find("set", ns::RSM).map(|set| set.children()).unwrap_or_default();
-        let set = |name: &str| set.find(name, ns::RSM).map(|wish| wish.text());
-        let unknown = |text| (ErrorType::Cancel, Condition::FeatureNotImplemented, text);
-        let moment = |text: &str| {
-            text.parse::<UnixMs>()
-                .map_err(|_| (ErrorType::Modify, Condition::BadRequest, "start and end are times as in XEP-0082"))
-        };
-        let (mut start, mut end, mut by) = (UnixMs(0), UnixMs(u64::MAX), None);
-        let (mut after, mut before, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
-        for (var, mut values) in fields(&form) {
-            values.retain(|value| !value.is_empty());
-            let Some(first) = values.first() else { continue };
-            match &*var {
-                "FORM_TYPE" => {}
-                "start" => start = moment(first)?,
-                "end" => end = moment(first)?.plus(Duration::from_millis(1)),
-                "with" => by = Some(self.author(first, full)?),
-                "after-id" => after.extend(values),
-                "before-id" => before.extend(values),
-                "ids" => wanted.extend(values),
-                _ => return Err(unknown("the archive does not know a field of this form")),
-            }
-        }
-        if set("index").is_some() {
-            return Err(unknown("pages are asked for by the ids before and after them"));
-        }
-        let max = set("max").map(|max| max.parse::<usize>()).transpose();
-        let max = max.map_err(|_| (ErrorType::Modify, Condition::BadRequest, "max is a number"))?;
-        let last = set("before");
-        let back = last.is_some();
-        after.extend(set("after"));
-        before.extend(last.filter(|id| !id.is_empty()));
-        let bounds = (after.len(), before.len());
-        let ids = after.into_iter().chain(before).chain(wanted);
-        let mut marks = vec![Mark::Since(start), Mark::Since(end)];
-        marks.extend(ids.map(|id| self.mark(&id)));
-        if marks.len() > MOST + 2 {
-            return Err((ErrorType::Modify, Condition::BadRequest, "a query may name 100 ids"));
-        }
-        // Whoever names messages wants all of them.
-        let max = max.unwrap_or(if marks.len() > bounds.0 + bounds.1 + 2 { MOST } else { PAGE }).min(MOST);
-        let (queryid, flip) = (query.attr("queryid").map(Into::into), children.has("flip-page", ns::MAM));
-        let page = Page { queryid, flip, back, max, by, bounds };
-        Ok((page, marks))
-    }
-
-    /// An occupant of this room, or a user for those who may know who is who.
-    fn author(&self, with: &str, full: bool) -> Result<Author, Refusal> {
-        let jid = Jid::new(with)
-            .map_err(|_| (ErrorType::Modify, Condition::JidMalformed, "with is the address of nobody"))?;
-        match jid.resource() {
-            Some(nick) if jid.to_bare() == self.jid => Ok(Author::Nick(nick.to_string())),
-            _ if full => Ok(Author::User(jid)),
-            _ => Err((
-                ErrorType::Auth,
-                Condition::Forbidden,
-                "who is who in this room is not for you to know: write room/nick",
-            )),
-        }
     }
 
     /// The store has answered a query of the archive. False: it was asked for something else.
@@ -322,7 +225,22 @@ impl Room {
         }
         request.looked_at += rows.len();
         let last = rows.last().map(|row| self.id_of(row));
-        for row in rows.into_iter().filter(|row| by.is_none_or(|by| by.wrote(row))).take(walk.max) {
+        let matching = rows.into_iter().filter(|row| by.is_none_or(|by| by.wrote(row)));
+        if let Some(Page { index: Some(index), max, .. }) = request.page {
+            for row in matching {
+                // The page is a contiguous run of matches. The matches around it are only counted.
+                let is_next = request.matches == index.saturating_add(request.found.len());
+                let fits = request.found.is_empty() || request.bytes + row.payload.len() <= self.history_bytes();
+                request.matches += 1;
+                if is_next && fits && request.found.len() < max {
+                    request.bytes += row.payload.len();
+                    request.found.push(row);
+                }
+            }
+            request.cut = request.looked_at > MAX_COUNTED_ROWS;
+            return;
+        }
+        for row in matching.take(walk.max) {
             request.bytes += row.payload.len();
             request.cut = request.bytes > self.history_bytes() && !request.found.is_empty();
             if request.cut {
@@ -340,9 +258,9 @@ impl Room {
         request.walks.retain(|walk| walk.max > 0 && walk.after.next() < walk.before);
         match request.walks.front() {
             Some(walk) if !request.cut && request.stopped.is_none() => {
-                let at_once = request.page.as_ref().is_some_and(|page| page.by.is_some()).then_some(AT_ONCE);
+                let scans = request.page.as_ref().is_some_and(|page| page.by.is_some() || page.index.is_some());
                 let Walk { after, before, back, max } = *walk;
-                let max = at_once.unwrap_or(max);
+                let max = if scans { AT_ONCE } else { max };
                 let read = self.read(Query::Messages { room: self.row.id, after, before, back, max });
                 self.archive.running.insert(read, request);
             }
@@ -362,7 +280,14 @@ impl Room {
             let ends = first.into_iter().chain(request.found.last().map(|row| end("end", row)));
             return self.result(&request.head, Some(El::ns("metadata", ns::MAM).children(ends)));
         };
-        let more = request.found.len() > page.max;
+        if page.index.is_some() && request.cut && page.max > 0 && request.found.is_empty() {
+            let text = "this index is too far into the archive: page with before or after instead";
+            return self.refuse(&request.head, ErrorType::Cancel, Condition::FeatureNotImplemented, text);
+        }
+        let more = match page.index {
+            Some(index) => request.matches > index.saturating_add(request.found.len()),
+            None => request.found.len() > page.max,
+        };
         request.found.truncate(page.max);
         request.found.sort_unstable_by_key(|row| row.seq);
         let complete = !more && !request.cut && request.stopped.is_none();
@@ -374,10 +299,11 @@ impl Room {
             let end = if page.back { &mut first } else { &mut last };
             *end = Some(stopped.into());
         }
-        let first = first.map(|id| El::new("first").attr_opt("index", all.then_some("0")).text(&id));
-        let last = last.map(|id| El::new("last").text(&id));
-        let count = all.then(|| El::new("count").text(&request.found.len().to_string()));
-        let set = El::ns("set", ns::RSM).children(first).children(last).children(count);
+        let (index, count) = match page.index {
+            Some(index) => (Some(index), (!request.cut).then_some(request.matches)),
+            None => (all.then_some(0), all.then_some(request.found.len())),
+        };
+        let set = SetResult { first: first.map(|item| First { index, item }), last, count };
         let mut parts = Parts::to(&to);
         if page.flip {
             request.found.reverse();
@@ -392,8 +318,7 @@ impl Room {
         for part in parts {
             self.send(&to, part);
         }
-        let fin = El::ns("fin", ns::MAM).attr("complete", complete.to_string()).child(set);
-        self.result(&request.head, Some(fin));
+        self.result(&request.head, Some(El::typed(Fin { complete, set })));
     }
 
     /// A message as the archive has it: as everybody has seen it, and with its author for those who may know (XEP-0313 5.1.2).
@@ -494,6 +419,8 @@ fn walks(page: Option<&Page>, found: &[Seq]) -> VecDeque<Walk> {
     if page.back {
         wanted.reverse();
     }
-    wanted.truncate(page.max + 1);
+    if page.index.is_none() {
+        wanted.truncate(page.max + 1);
+    }
     wanted.into_iter().map(|seq| Walk { after: Seq(seq.0 - 1), before: seq.next(), ..all }).collect()
 }

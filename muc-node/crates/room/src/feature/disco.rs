@@ -2,10 +2,11 @@
 
 use warren_model::Anonymity;
 use warren_xmpp::{Condition, El, ErrorType, IqType, ns};
+use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity};
 
 use super::settings::{By, Kind, Setting, flag};
 use super::{ALL, Feature, Incoming};
-use crate::form::{field, form, yes};
+use crate::form::{DataForm, FieldType, field, result_form, yes};
 use crate::payload::Payload;
 use crate::room::Room;
 
@@ -27,7 +28,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     Setting {
         var: "muc#roomconfig_roomdesc",
         label: "Description",
-        kind: Kind::Text(1024),
+        kind: Kind::Text(4096),
         by: By::Declaration,
         get: |config| config.description.clone(),
         set: |config, value| {
@@ -88,9 +89,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if let Some(node) = node {
         // The nick one has reserved (7.12).
         if info && node == "x-roomuser-item" {
-            let identity = El::new("identity").attr("category", "conference").attr("type", "text");
-            let nick = room.reserved_nick(&incoming.from.to_bare()).map(|nick| identity.attr("name", nick));
-            room.result(head, Some(El::ns("query", ns::DISCO_INFO).attr("node", node).children(nick)));
+            let nick = room.reserved_nick(&incoming.from.to_bare());
+            let identities = nick.map(conference).into_iter().collect();
+            let result =
+                DiscoInfoResult { node: Some(node.into()), identities, features: [].into(), extensions: Vec::new() };
+            room.result(head, Some(El::typed(result)));
         } else {
             room.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "the room has no such node");
         }
@@ -99,21 +102,35 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         room.result(head, Some(query));
     } else {
         // Who is here is said by presence, to those who are here.
-        room.result(head, Some(El::ns("query", ns::DISCO_ITEMS)));
+        room.result(head, Some(El::typed(DiscoItemsResult { node: None, items: Vec::new(), rsm: None })));
     }
     true
+}
+
+fn conference(name: &str) -> Identity {
+    Identity { category: "conference".to_owned(), type_: "text".to_owned(), lang: None, name: Some(name.to_owned()) }
+}
+
+/// The disco#info result of a room or of the service.
+pub(crate) fn conference_info<'a>(
+    name: &str,
+    features: impl IntoIterator<Item = &'a str>,
+    form: Option<DataForm>,
+) -> El {
+    El::typed(DiscoInfoResult {
+        node: None,
+        identities: vec![conference(name)],
+        features: features.into_iter().map(String::from).collect(),
+        extensions: form.into_iter().collect(),
+    })
 }
 
 impl Room {
     fn info(&self) -> El {
         let config = &self.config;
         let one_of = |flag: bool, yes: &'static str, no: &'static str| if flag { yes } else { no };
-        let mut query = El::ns("query", ns::DISCO_INFO).child(
-            El::new("identity").attr("category", "conference").attr("type", "text").attr(
-                "name",
-                if config.title.is_empty() { self.jid.node().map_or("", |n| n.as_str()) } else { &config.title },
-            ),
-        );
+        let name =
+            if config.title.is_empty() { self.jid.node().map_or("", |node| node.as_str()) } else { &config.title };
         let own = ALL.iter().flat_map(|feature| feature.vars.iter().copied());
         let state = [
             one_of(config.owners.hidden, "muc_hidden", "muc_public"),
@@ -125,38 +142,37 @@ impl Room {
         ];
         let archive = [ns::MAM, ns::MAM_EXTENDED].into_iter().filter(|_| !config.archive_disabled);
         let shared = self.shared_field();
-        for var in own.chain(state).chain(archive).chain(shared.is_some().then_some(ns::FMUC)) {
-            query = query.child(El::new("feature").attr("var", var));
-        }
-        let said = |var: &str, value: &str| field(var, "text-single", [value]);
-        let flag = |var: &str, value: bool| field(var, "boolean", [flag(value)]);
-        let mut form = form("result", ns::MUC_ROOMINFO)
-            .child(said("muc#roominfo_description", &config.description))
-            .child(said("muc#roominfo_occupants", &self.occupants.len().to_string()))
-            .child(said("muc#maxhistoryfetch", &config.history.max_messages.to_string()))
-            .child(flag("muc#roominfo_changesubject", config.participants_may_set_subject))
-            .child(flag("muc#roominfo_subjectmod", config.participants_may_set_subject));
-        // By these clients decide what they offer to whoever is here.
+        let features = own.chain(state).chain(archive).chain(shared.is_some().then_some(ns::FMUC));
+        let text = |var: &str, value: &str| field(var, FieldType::TextSingle, [value]);
+        let flag = |var: &str, value: bool| field(var, FieldType::Boolean, [flag(value)]);
+        let mut fields = vec![
+            text("muc#roominfo_description", &config.description),
+            text("muc#roominfo_occupants", &self.occupants.len().to_string()),
+            text("muc#maxhistoryfetch", &config.history.max_messages.to_string()),
+            flag("muc#roominfo_changesubject", config.participants_may_set_subject),
+            flag("muc#roominfo_subjectmod", config.participants_may_set_subject),
+        ];
+        // Clients use these two fields to decide which actions to offer.
         let private = (super::private::SETTINGS[0].get)(config);
-        form = form
-            .child(flag("muc#roomconfig_allowinvites", !config.members_only || config.owners.members_may_invite))
-            .child(said("muc#roomconfig_allowpm", &private));
+        fields.push(flag("muc#roomconfig_allowinvites", !config.members_only || config.owners.members_may_invite));
+        fields.push(field("muc#roomconfig_allowpm", FieldType::ListSingle, [private]));
         if !config.title.is_empty() {
-            form = form.child(said("muc#roomconfig_roomname", &config.title));
+            fields.push(text("muc#roomconfig_roomname", &config.title));
         }
         if !self.vcard.hashes.is_empty() {
-            form = form.child(field("muc#roominfo_avatarhash", "text-multi", &self.vcard.hashes));
+            fields.push(field("muc#roominfo_avatarhash", FieldType::TextMulti, &self.vcard.hashes));
         }
         if !config.owners.language.is_empty() {
-            form = form.child(said("muc#roominfo_lang", &config.owners.language));
+            fields.push(text("muc#roominfo_lang", &config.owners.language));
         }
         // The subject is for those who could enter to read it.
         if let Some(subject) =
             self.subject_words().filter(|_| !config.members_only && config.password.is_none() && !self.is_on_demand())
         {
-            form = form.child(said("muc#roominfo_subject", &subject));
+            fields.push(text("muc#roominfo_subject", &subject));
         }
-        query.child(form.children(self.activity_field()).children(shared))
+        fields.extend(self.activity_field().into_iter().chain(shared));
+        conference_info(name, features, Some(result_form(ns::MUC_ROOMINFO, fields)))
     }
 
     fn subject_words(&self) -> Option<String> {

@@ -11,7 +11,7 @@ use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 use super::admin::FORBIDDEN;
 use super::{Feature, Incoming};
 use crate::commands::{Step, described, reply, step};
-use crate::form::{field, form, option, value};
+use crate::form::{DataForm, Field, FieldExt, FieldType, Table, exceeds_chars, form, value};
 use crate::out::Refusal;
 use crate::room::Room;
 
@@ -40,11 +40,13 @@ const TITLE: &str = "hats#title";
 const HUE: &str = "hats#hue";
 const USER: &str = "hats#jid";
 
-/// Hats of one room, hats that its people have altogether, those of one of them, and bytes of a title or a URI.
+/// Hats of one room, hats that its people have altogether, and those of one of them.
 const MAX_HATS: usize = 32;
 const MAX_GIVEN: usize = 1000;
 const MAX_WORN: usize = 8;
-const MAX_TEXT: usize = 256;
+const MAX_TITLE_CHARS: usize = 256;
+/// Long enough for the URI that is derived from a title.
+const MAX_URI_CHARS: usize = 512;
 
 type Hats = BTreeMap<Box<str>, Hat>;
 
@@ -101,32 +103,38 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 }
 
 /// The form that a command begins with.
-fn blank(node: &str, hats: &Hats) -> Option<El> {
-    let needed = |field: El| field.child(El::new("required"));
-    let text = |var, label: &str| field(var, "text-single", [""; 0]).attr("label", label);
-    let which = || {
-        let all = hats.iter().map(|(uri, hat)| option(&hat.title, uri));
-        needed(field(URI, "list-single", [""; 0]).attr("label", "Hat").children(all))
+fn blank(node: &str, hats: &Hats) -> Option<DataForm> {
+    let text = |var, label: &str| Field::new(var, FieldType::TextSingle).label(label);
+    let hat = || {
+        let choice = Field::new(URI, FieldType::ListSingle).label("Hat").required();
+        hats.iter().fold(choice, |choice, (uri, hat)| choice.option(&hat.title, uri))
     };
-    let whose = || needed(field(USER, "jid-single", [""; 0]).attr("label", "Address of the person"));
-    let form = form("form", FORM);
-    Some(match node {
-        CREATE => form
-            .child(needed(text(TITLE, "Title, such as Host")))
-            .child(text(HUE, "Colour: a number from 0 to 360"))
-            .child(text(URI, "URI, if it is to have a certain one")),
-        ASSIGN | UNASSIGN => form.child(whose()).child(which()),
-        DESTROY => form.child(which()),
+    let fields = match node {
+        CREATE => vec![
+            text(TITLE, "Title, such as Host").required(),
+            text(HUE, "Colour: a number from 0 to 360"),
+            text(URI, "URI (optional)"),
+        ],
+        ASSIGN | UNASSIGN => {
+            vec![Field::new(USER, FieldType::JidSingle).label("Address of the user").required(), hat()]
+        }
+        DESTROY => vec![hat()],
         _ => return None,
-    })
+    };
+    Some(form(FORM, fields))
 }
 
 /// Does what a filled-in form says. Gives those who look different now.
 fn change(hats: &mut Hats, node: &str, fields: &Content) -> Result<BTreeSet<BareJid>, Refusal> {
     let text = |var| value(fields, var).map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
     let bad = |text| (ErrorType::Modify, Condition::BadRequest, text);
-    if [URI, TITLE].into_iter().filter_map(text).any(|text| text.len() > MAX_TEXT) {
-        return Err((ErrorType::Modify, Condition::NotAcceptable, "a title or a URI has 256 bytes at most"));
+    let is_too_long = |var, max| text(var).is_some_and(|text| exceeds_chars(&text, max));
+    if is_too_long(TITLE, MAX_TITLE_CHARS) || is_too_long(URI, MAX_URI_CHARS) {
+        return Err((
+            ErrorType::Modify,
+            Condition::NotAcceptable,
+            "a title may have at most 256 characters, a URI 512",
+        ));
     }
     if node == CREATE {
         let title = text(TITLE).ok_or(bad("write a title"))?;
@@ -168,20 +176,15 @@ fn change(hats: &mut Hats, node: &str, fields: &Content) -> Result<BTreeSet<Bare
 
 /// All hats, or who has which.
 fn list(hats: &Hats, given: bool) -> El {
-    let said = |var: &str, text: &str| El::new("field").attr("var", var).child(El::new("value").text(text));
     let columns = [(URI, "URI"), (TITLE, "Title"), (HUE, "Colour"), (USER, "Person")];
-    let columns = columns.iter().take(if given { 4 } else { 3 });
-    let columns = columns.map(|(var, label)| field(var, "text-single", [""; 0]).attr("label", label));
-    let form = form("result", FORM).child(El::new("reported").children(columns));
-    let items = hats.iter().flat_map(|(uri, hat)| {
-        let whose: Vec<_> = if given { hat.given_to.iter().map(Some).collect() } else { vec![None] };
-        whose.into_iter().map(move |user| {
-            let item = El::new("item").child(said(URI, uri)).child(said(TITLE, &hat.title));
-            let item = item.children(hat.hue.as_deref().map(|hue| said(HUE, hue)));
-            item.children(user.map(|user| said(USER, user.as_str())))
-        })
-    });
-    form.children(items)
+    let mut table = Table::new(if given { &columns } else { &columns[..3] });
+    for (uri, hat) in hats {
+        let users = if given { hat.given_to.iter().map(|user| user.as_str()).collect() } else { vec![""] };
+        for user in users {
+            table = table.row(&[uri, &hat.title, hat.hue.as_deref().unwrap_or_default(), user]);
+        }
+    }
+    table.finish()
 }
 
 impl Room {

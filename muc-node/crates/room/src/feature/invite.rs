@@ -27,7 +27,7 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
 }];
 
 /// Invitations of one message at most.
-const MAX_INVITES: usize = 16;
+const MAX_INVITES: usize = 256;
 /// Invitations that a decline is still taken for; older ones, and those of before a restart, are forgotten.
 const REMEMBERED: usize = 256;
 
@@ -73,7 +73,11 @@ impl Room {
         let invites: Vec<_> = x.iter().filter(|child| child.is("invite", ns::MUC_USER)).collect();
         let whom: Option<Vec<Jid>> =
             invites.iter().map(|invite| invite.attr("to").and_then(|to| Jid::new(&to).ok())).collect();
-        let Some(whom) = whom.filter(|whom| whom.len() <= MAX_INVITES) else {
+        if invites.len() > MAX_INVITES {
+            let text = format!("a message may carry at most {MAX_INVITES} invitations");
+            return self.refuse(head, ErrorType::Modify, Condition::PolicyViolation, &text);
+        }
+        let Some(whom) = whom else {
             return self.refuse(head, ErrorType::Modify, Condition::JidMalformed, "an invitation names one address");
         };
         let banned = |who: &Jid| self.affiliation(&who.to_bare()) == Affiliation::Outcast;

@@ -4,7 +4,7 @@
 //! One to an occupant of another site goes to the room there, from the occupant JID of who asks, and on from there in the same way.
 
 use jid::Jid;
-use warren_xmpp::{Condition, Content, ErrorType, Kind, StanzaError, StanzaWriter, error, ns};
+use warren_xmpp::{Condition, Content, ErrorType, Kind, Stanza, StanzaError, StanzaWriter, error, ns};
 
 use super::{Feature, Incoming};
 use crate::fmuc::at_peer;
@@ -23,6 +23,16 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     true
 }
 
+/// The error for an IQ that a non-occupant sends to an occupant JID. Service discovery gets `bad-request` (XEP-0045
+/// section 6.6). Other requests get `not-acceptable`, which tells a client that it is not joined (XEP-0410 section 3.2).
+pub fn non_occupant_error(iq: &Stanza) -> (ErrorType, Condition) {
+    if iq.content.has_ns(ns::DISCO_INFO) || iq.content.has_ns(ns::DISCO_ITEMS) {
+        (ErrorType::Modify, Condition::BadRequest)
+    } else {
+        (ErrorType::Cancel, Condition::NotAcceptable)
+    }
+}
+
 impl Room {
     /// The occupant of another site whose room sends this for him.
     pub(super) fn sent_by_peer(&self, from: &Jid) -> Option<&Occupant> {
@@ -34,8 +44,8 @@ impl Room {
         let head = &incoming.stanza.head;
         let asker = incoming.sender.as_ref().or_else(|| Some(&self.sent_by_peer(&incoming.from)?.nick));
         let Some(asker) = asker.cloned() else {
-            let text = "only occupants may ask occupants: join first";
-            return self.refuse(head, ErrorType::Cancel, Condition::NotAcceptable, text);
+            let (kind, condition) = non_occupant_error(incoming.stanza);
+            return self.refuse(head, kind, condition, "only occupants may query occupants: join the room first");
         };
         // What a peer asks about its own occupants has gone astray, and would come back.
         let from = incoming.from.to_bare();

@@ -96,7 +96,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     Setting {
         var: "muc#maxhistoryfetch",
         label: "Messages that newcomers are shown",
-        kind: Values::Number(&[("0", "None"), ("20", "20"), ("50", "50"), ("200", "200")]),
+        kind: Values::Integer,
         by: By::Declaration,
         get: |config| config.history.max_messages.to_string(),
         set: |config, value| {

@@ -10,6 +10,7 @@ mod admin;
 mod affiliation;
 pub(crate) mod affiliation_versions;
 pub(crate) mod archive;
+mod archive_query;
 mod bounce;
 mod config;
 pub(crate) mod create;
@@ -46,7 +47,9 @@ mod voice_request;
 use jid::Jid;
 use warren_xmpp::{ChildRef, Condition, Content, ErrorType, IqType, Kind, MessageType, Stanza, StanzaType, ns};
 
-pub(crate) use admin::MAX_REASON;
+pub(crate) use admin::MAX_REASON_CHARS;
+pub(crate) use disco::conference_info;
+pub use iq::non_occupant_error;
 pub(crate) use message::cleaned_message;
 pub use moderate::{Moderation, moderation};
 pub(crate) use passing::is_passing;

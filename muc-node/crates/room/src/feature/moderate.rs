@@ -7,9 +7,10 @@ use serde_bytes::ByteBuf;
 use warren_model::{LogKind, Role};
 use warren_xmpp::{Condition, Content, El, ErrorType, Head, IqType, ns};
 
-use super::admin::{FORBIDDEN, MAX_REASON};
+use super::admin::{FORBIDDEN, MAX_REASON_CHARS};
 use super::retract::Wanted;
 use super::{Feature, Incoming};
+use crate::form::exceeds_chars;
 use crate::log::{Entry, Logged};
 use crate::out::Refusal;
 use crate::payload::{Message, Payload};
@@ -74,8 +75,13 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let reason = reason(&wish);
     match checked {
         Err((kind, condition, text)) => room.refuse(head, kind, condition, text),
-        Ok(_) if reason.as_ref().is_some_and(|reason| reason.len() > MAX_REASON) => {
-            room.refuse(head, ErrorType::Modify, Condition::PolicyViolation, "a reason has 1,024 bytes at most");
+        Ok(_) if reason.as_ref().is_some_and(|reason| exceeds_chars(reason, MAX_REASON_CHARS)) => {
+            room.refuse(
+                head,
+                ErrorType::Modify,
+                Condition::PolicyViolation,
+                "a reason may have at most 1,024 characters",
+            );
         }
         Ok(id) => {
             let request = Request { head: head.clone(), id: id.clone(), reason };

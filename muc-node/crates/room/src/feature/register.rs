@@ -8,7 +8,7 @@ use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 use super::affiliation::{MAX_LISTS, weight};
 use super::notify::CHOICES;
 use super::{Feature, Incoming};
-use crate::form::{field, form, option, value};
+use crate::form::{DataForm, FieldExt, FieldType, field, form, non_blank_value, value};
 use crate::look::looks;
 use crate::out::Refusal;
 use crate::room::Room;
@@ -95,14 +95,13 @@ impl Room {
             query = query.child(El::new("instructions").text(text));
         }
         let current = reserved.or(incoming.sender.as_deref()).unwrap_or_default();
-        let nick = field(NICK, "text-single", [current]).attr("label", "Nick").child(El::new("required"));
+        let nick = field(NICK, FieldType::TextSingle, [current]).label("Nick").required();
         let chosen = self.affiliations.get(&user).map(|row| row.notify).unwrap_or_default();
         let chosen = CHOICES.iter().filter(|(choice, ..)| *choice == chosen).map(|(_, value, _)| value);
-        let notify = field(NOTIFY, "list-single", chosen)
-            .attr("label", "What I am told of while I am not in the room")
-            .children(CHOICES.iter().map(|(_, value, label)| option(label, value)));
-        let form = form("form", ns::MUC_REGISTER).child(El::new("instructions").text(text));
-        Ok(query.child(form.child(nick).child(notify)))
+        let notify = field(NOTIFY, FieldType::ListSingle, chosen).label("What I am told of while I am not in the room");
+        let notify = CHOICES.iter().fold(notify, |notify, (_, value, label)| notify.option(label, value));
+        let form = DataForm { instructions: Some(text.to_owned()), ..form(ns::MUC_REGISTER, [nick, notify]) };
+        Ok(query.child(El::typed(form)))
     }
 
     fn register(&mut self, incoming: &Incoming<'_>, query: &Content) -> Result<(), Refusal> {
@@ -120,7 +119,7 @@ impl Room {
             return Err(TOO_MANY);
         }
         let before = self.affiliations.get(&user).map(|row| row.notify).unwrap_or_default();
-        let notify = match value(&fields, NOTIFY) {
+        let notify = match non_blank_value(&fields, NOTIFY) {
             Some(wish) => CHOICES.iter().find(|(_, value, _)| *value == wish).map(|(choice, ..)| *choice),
             None => Some(before),
         };

@@ -4,14 +4,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use warren_model::{Affiliation, Role, RoomConfig};
 use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
-use super::admin::{self, Change, MAX_ITEMS};
+use super::admin::{self, Change, max_changes};
 use super::{Feature, Incoming, archive, disco, invite, join, presence_broadcast, private, subject};
 use crate::fmuc::shared;
-use crate::form::{field, form, option, value, values, yes};
+use crate::form::{DataForm, FieldExt, FieldType, exceeds_chars, field, fixed, form, non_blank_value, values, yes};
 use crate::room::Room;
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
@@ -59,9 +59,11 @@ pub(crate) enum By {
 /// What a setting may be.
 pub(crate) enum Kind {
     Yes,
-    /// Bytes at most.
+    /// Text of at most so many characters.
     Text(usize),
     Secret(usize),
+    /// A non-negative integer, entered as text.
+    Integer,
     /// Values and what they mean.
     OneOf(&'static [(&'static str, &'static str)]),
     /// The same, or any other number.
@@ -71,38 +73,54 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    fn type_(&self) -> &'static str {
+    /// The field type. Clients reject a form in which it differs from the XSF registry (XEP-0045 section 16.5.3).
+    fn field_type(&self) -> FieldType {
         match self {
-            Self::Yes => "boolean",
-            Self::Text(_) => "text-single",
-            Self::Secret(_) => "text-private",
-            Self::OneOf(_) | Self::Number(_) => "list-single",
-            Self::SomeOf(_) => "list-multi",
+            Self::Yes => FieldType::Boolean,
+            Self::Text(_) | Self::Integer => FieldType::TextSingle,
+            Self::Secret(_) => FieldType::TextPrivate,
+            Self::OneOf(_) | Self::Number(_) => FieldType::ListSingle,
+            Self::SomeOf(_) => FieldType::ListMulti,
         }
     }
 
-    /// The value as [`Setting::get`] gives it, if it is one.
+    /// Validates a value and brings it into the form of [`Setting::get`].
     fn read(&self, given: &str) -> Option<String> {
+        let word = given.trim();
+        let is_among = |all: &[(&str, &str)], word: &str| all.iter().any(|(value, _)| *value == word);
         match self {
-            Self::Yes => matches!(given.trim(), "0" | "1" | "true" | "false").then(|| flag(yes(given))),
-            Self::Text(max) | Self::Secret(max) => (given.len() <= *max).then(|| given.to_owned()),
-            Self::OneOf(all) => all.iter().any(|(value, _)| *value == given).then(|| given.to_owned()),
-            Self::Number(all) => {
-                let known = all.iter().any(|(value, _)| *value == given);
-                (known || given.parse::<u32>().is_ok()).then(|| given.to_owned())
-            }
+            Self::Yes => matches!(word, "0" | "1" | "true" | "false").then(|| flag(yes(word))),
+            Self::Text(max) | Self::Secret(max) => (!exceeds_chars(given, *max)).then(|| given.to_owned()),
+            Self::Integer => word.parse::<u32>().is_ok().then(|| word.to_owned()),
+            Self::OneOf(all) => is_among(all, word).then(|| word.to_owned()),
+            Self::Number(all) => (is_among(all, word) || word.parse::<u32>().is_ok()).then(|| word.to_owned()),
             Self::SomeOf(all) => {
-                let given: Vec<&str> = given.split_whitespace().collect();
-                given.iter().all(|given| all.iter().any(|(value, _)| value == given)).then(|| given.join(" "))
+                // Prosody also offers the role `none`, which no occupant has.
+                let words: Vec<&str> = given.split_whitespace().filter(|word| *word != "none").collect();
+                words.iter().all(|word| is_among(all, word)).then(|| words.join(" "))
             }
         }
     }
 
-    /// What a filled-in form says, in the form of [`Setting::get`].
+    /// Describes the valid values for an error message.
+    fn expected(&self) -> String {
+        let list = |all: &[(&str, &str)]| all.iter().map(|(value, _)| *value).collect::<Vec<_>>().join(", ");
+        match self {
+            Self::Yes => "expected 0, 1, false or true".to_owned(),
+            Self::Text(max) | Self::Secret(max) => format!("expected at most {max} characters"),
+            Self::Integer => "expected a non-negative integer".to_owned(),
+            Self::OneOf(all) => format!("expected one of {}", list(all)),
+            Self::Number(all) => format!("expected a non-negative integer or one of {}", list(all)),
+            Self::SomeOf(all) => format!("expected any of {}", list(all)),
+        }
+    }
+
+    /// The submitted value, or `None` to leave the setting unchanged. An empty field clears a text or a multiple choice.
+    /// Other kinds cannot be empty, so an empty field leaves them unchanged, as in Prosody.
     fn given(&self, fields: &Content, var: &str) -> Option<String> {
         match self {
-            Self::SomeOf(_) => values(fields, var).map(|values| values.join(" ")),
-            _ => value(fields, var),
+            Self::Text(_) | Self::Secret(_) | Self::SomeOf(_) => values(fields, var).map(|values| values.join(" ")),
+            Self::Yes | Self::Integer | Self::OneOf(_) | Self::Number(_) => non_blank_value(fields, var),
         }
     }
 }
@@ -136,7 +154,7 @@ pub fn set(config: &mut RoomConfig, var: &str, value: &str) -> Result<(), String
 impl Setting {
     fn set(&self, config: &mut RoomConfig, given: &str) -> Result<(), String> {
         let not = |why: &str| format!("{} ({}): {why}", self.label, self.var);
-        let given = self.kind.read(given).ok_or_else(|| not("this value is not possible"))?;
+        let given = self.kind.read(given).ok_or_else(|| not(&self.kind.expected()))?;
         (self.set)(config, &given).map_err(not)
     }
 }
@@ -155,7 +173,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if room.affiliation(&incoming.from.to_bare()) < Affiliation::Owner {
         room.refuse(head, ErrorType::Auth, Condition::Forbidden, "only owners may do this");
     } else if incoming.is(IqType::Get) {
-        let form = El::ns("query", ns::MUC_OWNER).child(room.settings());
+        let form = El::ns("query", ns::MUC_OWNER).child(El::typed(room.settings()));
         room.result(head, Some(form));
     } else {
         let query = query.children();
@@ -192,17 +210,15 @@ impl Room {
     }
 
     /// The form with what is in force.
-    fn settings(&self) -> El {
-        let mut form = form("form", ns::MUC_ROOMCONFIG)
-            .child(El::new("title").text(&format!("Settings of {}", self.jid)))
-            .child(El::new("instructions").text("What you leave out stays as it is."));
+    fn settings(&self) -> DataForm {
+        let mut fields = Vec::new();
         if self.is_declared() {
             let text = format!(
                 "This room is declared by the FederatedRoom resource {}: whoever manages that decides about the settings \
                  that cannot be changed here.",
                 self.row.object_uid
             );
-            form = form.child(fixed(&text));
+            fields.push(fixed(&text));
         }
         for setting in SETTINGS.iter().copied().flatten() {
             let value = (setting.get)(&self.config);
@@ -213,26 +229,31 @@ impl Room {
                     Kind::Yes => "no",
                     _ => &value,
                 };
-                form = form.child(fixed(&format!("{}: {shown}", setting.label)));
+                fields.push(fixed(&format!("{}: {shown}", setting.label)));
                 continue;
             }
             let values: Vec<&str> = match setting.kind {
                 Kind::SomeOf(_) => value.split_whitespace().collect(),
                 _ => vec![&value],
             };
-            let mut asked = field(setting.var, setting.kind.type_(), values).attr("label", setting.label);
+            let mut asked = field(setting.var, setting.kind.field_type(), values).label(setting.label);
             if let Kind::OneOf(all) | Kind::Number(all) | Kind::SomeOf(all) = &setting.kind {
-                asked = asked.children(all.iter().map(|(value, label)| option(label, value)));
+                asked = all.iter().fold(asked, |asked, (value, label)| asked.option(label, value));
                 if !matches!(setting.kind, Kind::SomeOf(_)) && !all.iter().any(|(known, _)| *known == value) {
-                    asked = asked.child(option(&value, &value));
+                    asked = asked.option(&value, &value);
                 }
             }
-            form = form.child(asked);
+            fields.push(asked);
         }
-        form.children(LISTS.iter().map(|(var, label, affiliation)| {
+        fields.extend(LISTS.iter().map(|(var, label, affiliation)| {
             let of_it = self.affiliations.values().filter(|row| row.value == *affiliation);
-            field(var, "jid-multi", of_it.map(|row| row.jid.as_str())).attr("label", label)
-        }))
+            field(var, FieldType::JidMulti, of_it.map(|row| row.jid.as_str())).label(label)
+        }));
+        DataForm {
+            title: Some(format!("Settings of {}", self.jid)),
+            instructions: Some("Fields that you omit keep their values.".to_owned()),
+            ..form(ns::MUC_ROOMCONFIG, fields)
+        }
     }
 
     /// Does what a filled-in form says, or nothing of it.
@@ -279,8 +300,11 @@ impl Room {
         let mut changed: BTreeMap<BareJid, Affiliation> = BTreeMap::new();
         for (var, label, affiliation) in LISTS {
             let Some(given) = values(fields, var) else { continue };
-            let given: Result<BTreeSet<BareJid>, _> =
-                given.iter().filter(|jid| !jid.trim().is_empty()).map(|jid| BareJid::new(jid.trim())).collect();
+            let given: Result<BTreeSet<BareJid>, _> = given
+                .iter()
+                .filter(|jid| !jid.trim().is_empty())
+                .map(|jid| Jid::new(jid.trim()).map(Jid::into_bare))
+                .collect();
             let given = given.map_err(|_| {
                 (ErrorType::Modify, Condition::JidMalformed, format!("{label} ({var}): one of these is not an address"))
             })?;
@@ -292,8 +316,9 @@ impl Room {
             let known: BTreeSet<_> = of_it().collect();
             changed.extend(given.iter().filter(|user| !known.contains(user)).map(|user| (user.clone(), affiliation)));
         }
-        if changed.len() > MAX_ITEMS {
-            let text = format!("change the affiliations of {MAX_ITEMS} people at a time");
+        let max = max_changes(self.occupants.len());
+        if changed.len() > max {
+            let text = format!("change the affiliations of at most {max} users at a time");
             return Err((ErrorType::Modify, Condition::BadRequest, text));
         }
         let mut changed: Vec<_> = changed.into_iter().collect();
@@ -302,9 +327,4 @@ impl Room {
         let change = |(user, value)| Change::Affiliation { user, value, reason: None, nick: None };
         Ok(changed.into_iter().map(change).collect())
     }
-}
-
-/// Something to read in a form.
-fn fixed(text: &str) -> El {
-    El::new("field").attr("type", "fixed").child(El::new("value").text(text))
 }

@@ -1,7 +1,7 @@
 //! The picture of a room (XEP-0486): its owners set it with a vCard (XEP-0054), and the hash stands in what the room says of
 //! itself. Also in a room that an object declares: a FederatedRoom has no field for it.
 
-use data_encoding::{BASE64, HEXLOWER};
+use data_encoding::{BASE64_NOPAD, HEXLOWER};
 use sha1::{Digest, Sha1};
 use warren_model::{Affiliation, Row};
 use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, IqType, StanzaWriter, ns};
@@ -11,8 +11,9 @@ use crate::room::Room;
 
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::VCARD], handle };
 
-/// Bytes of a room's vCard. It is in memory with the room.
-const MAX: usize = 64 << 10;
+/// The size of a vCard, which stays in memory with the room. This is the highest value of `maxStanzaBytes`, so that
+/// setting decides in practice.
+const MAX_VCARD_BYTES: usize = 448 << 10;
 /// Pictures of it whose hashes are shown.
 const MAX_PHOTOS: usize = 4;
 
@@ -33,15 +34,19 @@ impl From<Vec<u8>> for Vcard {
     }
 }
 
-/// The hash of each picture; `None`: its data cannot be read.
+/// The hash of each embedded picture, or `None` for invalid base64. Clients remove an avatar with an empty `PHOTO`.
 fn hashes(vcard: &ChildRef<'_>) -> Vec<Option<String>> {
     let children = vcard.children();
-    let photos = children.iter().filter(|child| child.is("PHOTO", ns::VCARD)).map(|photo| photo.children());
-    let hash = |photo: Content| {
-        let data: String = photo.find("BINVAL", ns::VCARD)?.text().split_ascii_whitespace().collect();
-        Some(HEXLOWER.encode(&Sha1::digest(BASE64.decode(data.as_bytes()).ok()?)))
+    let photos = children.iter().filter(|child| child.is("PHOTO", ns::VCARD));
+    let base64 = photos.filter_map(|photo| {
+        let text: String = photo.children().find("BINVAL", ns::VCARD)?.text().split_ascii_whitespace().collect();
+        (!text.is_empty()).then_some(text)
+    });
+    let hash = |text: String| {
+        let picture = BASE64_NOPAD.decode(text.trim_end_matches('=').as_bytes()).ok()?;
+        Some(HEXLOWER.encode(&Sha1::digest(picture)))
     };
-    photos.take(MAX_PHOTOS).map(hash).collect()
+    base64.take(MAX_PHOTOS).map(hash).collect()
 }
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
@@ -54,12 +59,12 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         room.send_vcard(incoming);
     } else if room.affiliation(&incoming.from.to_bare()) < Affiliation::Owner {
         room.refuse(head, ErrorType::Auth, Condition::Forbidden, "only owners may change the picture of a room");
-    } else if vcard.bytes.len() > MAX {
+    } else if vcard.bytes.len() > MAX_VCARD_BYTES {
         room.refuse(
             head,
             ErrorType::Modify,
             Condition::NotAcceptable,
-            "a vCard has 64 KiB at most: choose a smaller picture",
+            "a vCard may have at most 448 KiB: choose a smaller picture",
         );
     } else if hashes(&vcard).contains(&None) {
         room.refuse(head, ErrorType::Modify, Condition::BadRequest, "a picture is in BINVAL, as base64");

@@ -1,13 +1,14 @@
 //! Asking for voice, and granting it by form (XEP-0045 7.13, 8.6).
 
+use jid::Jid;
 use warren_model::Role;
 use warren_xmpp::broadcast::{Audience, Variants};
 use warren_xmpp::{Condition, Content, El, ErrorType, MessageType, StanzaWriter, ns};
 
 use super::{Feature, Incoming};
-use crate::form::{field, form, option, value, yes};
+use crate::form::{DataForm, FieldExt, FieldType, field, form, non_blank_value, value, yes};
 use crate::room::Room;
-use crate::state::Nick;
+use crate::state::{Nick, Occupant};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::MUC_REQUEST], handle };
 
@@ -36,7 +37,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 impl Room {
     fn voice_wanted(&mut self, incoming: &Incoming<'_>, nick: &Nick, fields: &Content) {
         let head = &incoming.stanza.head;
-        if value(fields, "muc#role").as_deref() != Some("participant") {
+        if non_blank_value(fields, "muc#role").is_some_and(|role| role.trim() != "participant") {
             return self.refuse(
                 head,
                 ErrorType::Modify,
@@ -48,13 +49,14 @@ impl Room {
             // It has voice already: nothing to ask anybody for.
             return;
         }
-        let role = field("muc#role", "list-single", ["participant"]).attr("label", "Requested role");
-        let form = form("form", ns::MUC_REQUEST)
-            .child(El::new("title").text("Voice request"))
-            .child(role.child(option("Participant", "participant")))
-            .child(field("muc#jid", "jid-single", [incoming.from.as_str()]).attr("label", "User"))
-            .child(field("muc#roomnick", "text-single", [nick]).attr("label", "Nick"))
-            .child(field("muc#request_allow", "boolean", ["false"]).attr("label", "Grant voice to this person?"));
+        let role = field("muc#role", FieldType::ListSingle, ["participant"]).label("Requested role");
+        let fields = [
+            role.option("Participant", "participant"),
+            field("muc#jid", FieldType::JidSingle, [incoming.from.as_str()]).label("User"),
+            field("muc#roomnick", FieldType::TextSingle, [nick]).label("Nick"),
+            field("muc#request_allow", FieldType::Boolean, ["false"]).label("Grant voice to this person?"),
+        ];
+        let form = El::typed(DataForm { title: Some("Voice request".to_owned()), ..form(ns::MUC_REQUEST, fields) });
         let text = StanzaWriter::new(MessageType::Unspecified).from(self.jid.as_str()).el(form).finish();
         self.broadcast(None, Variants { who: Audience::Moderators, ..text.into() });
     }
@@ -69,13 +71,18 @@ impl Room {
             );
         }
         let allowed = value(fields, "muc#request_allow").is_some_and(|allowed| yes(&allowed));
-        let nick = value(fields, "muc#roomnick").unwrap_or_default();
-        // Whoever has taken the nick meanwhile did not ask.
-        let asked = self.occupants.get(&nick).filter(|occupant| {
-            occupant.is_local()
-                && occupant.role == Role::Visitor
-                && value(fields, "muc#jid").is_some_and(|jid| occupant.sessions.iter().any(|s| s.jid.as_str() == jid))
-        });
+        // The form may name the visitor by nick, by JID or by both. If it has both, they must still belong together.
+        let jid = non_blank_value(fields, "muc#jid").map(|jid| Jid::new(jid.trim()).ok());
+        let has_jid = |occupant: &&Occupant| match &jid {
+            Some(Some(jid)) if jid.is_bare() => occupant.bare() == jid.to_bare(),
+            Some(jid) => occupant.sessions.iter().any(|session| Some(&session.jid) == jid.as_ref()),
+            None => true,
+        };
+        let named = match non_blank_value(fields, "muc#roomnick") {
+            Some(nick) => self.occupants.get(&nick).filter(has_jid),
+            None => self.occupants.local().find(has_jid).filter(|_| jid.is_some()),
+        };
+        let asked = named.filter(|occupant| occupant.is_local() && occupant.role == Role::Visitor);
         if let Some(asked) = asked.map(|occupant| occupant.nick.clone()).filter(|_| allowed) {
             self.show_role(&asked, Role::Participant, None, Some(Box::from(&**moderator)));
         }

@@ -7,7 +7,8 @@ use warren_xmpp::broadcast::{Audience, Variants};
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::wire::{self, Fmuc, Shown};
-use crate::feature::{MAX_REASON, Moderation};
+use crate::feature::{MAX_REASON_CHARS, Moderation};
+use crate::form::exceeds_chars;
 use crate::payload::{Cause, Leave};
 use crate::room::Room;
 use crate::state::{Home, Nick};
@@ -36,7 +37,7 @@ impl Room {
         let known =
             by.as_deref().and_then(|nick| self.occupants.get(nick)).map(|occupant| occupant.occupant_id.clone());
         let by = by.as_deref().map(|nick| (nick, known.as_deref()));
-        let reason = moderation.reason.as_deref().filter(|reason| reason.len() <= MAX_REASON);
+        let reason = moderation.reason.as_deref().filter(|reason| !exceeds_chars(reason, MAX_REASON_CHARS));
         let ours = self.moderation(&moderation.id, by, reason);
         let rest = stanza.content.filter(|child| matches!(child.ns, ns::FMUC | ns::SID | ns::DELAY));
         Some(Stanza::new(stanza.head.clone(), rest.concat(&ours)))

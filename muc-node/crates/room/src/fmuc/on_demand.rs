@@ -13,11 +13,12 @@ use jid::{BareJid, Jid};
 use warren_model::{
     FederationConfig, LogKind, Made, OwnersConfig, PeeringState, RemoteMembers, RoomConfig, Seq, UnixMs, Uplink,
 };
-use warren_xmpp::{El, IqType, Stanza, ns, result_reply};
+use warren_xmpp::{IqType, Stanza, ns, result_reply};
 
 use super::peering::Peering;
 use super::shared::shared_with;
-use crate::form::form;
+use crate::feature::conference_info;
+use crate::form::result_form;
 use crate::io::{Effect, Site};
 use crate::log::Logged;
 use crate::payload::{Cause, Leave};
@@ -109,10 +110,8 @@ pub fn described(stanza: &Stanza, site: &Site) -> Option<Bytes> {
     let room = head.to.as_ref().filter(|to| asked && to.is_bare())?;
     let there = stands_for(&room.to_bare(), site)?;
     may_enter(head.from.as_ref()?, &there, site).ok()?;
-    let identity = El::new("identity").attr("category", "conference").attr("type", "text").attr("name", title(&there));
-    let features = FEATURES.iter().map(|var| El::new("feature").attr("var", var));
-    let query = El::ns("query", ns::DISCO_INFO).child(identity).children(features);
-    result_reply(head, Some(query.child(form("result", ns::MUC_ROOMINFO).child(shared_with([&there])))))
+    let form = result_form(ns::MUC_ROOMINFO, [shared_with([&there])]);
+    result_reply(head, Some(conference_info(&title(&there), FEATURES.iter().copied(), Some(form))))
 }
 
 impl Room {

@@ -3,11 +3,11 @@
 
 use jid::{BareJid, Jid};
 use warren_model::{PeeringState, RoomConfig, Uplink};
-use warren_xmpp::{El, ns};
+use warren_xmpp::ns;
 
 use super::on_demand::may_enter;
 use crate::feature::settings::{By, Kind, Setting};
-use crate::form::field;
+use crate::form::{Field, FieldExt, FieldType, field};
 use crate::room::Room;
 
 pub(crate) const SETTINGS: &[Setting] = &[Setting {
@@ -32,9 +32,9 @@ fn joined(config: &RoomConfig) -> Option<&BareJid> {
 }
 
 /// The field that lists them. The text is for clients that show fields which they do not know.
-pub(super) fn shared_with<'a>(rooms: impl IntoIterator<Item = &'a BareJid>) -> El {
+pub(super) fn shared_with<'a>(rooms: impl IntoIterator<Item = &'a BareJid>) -> Field {
     let rooms = rooms.into_iter().map(|room| room.as_str());
-    field(ns::SHARED_WITH, "jid-multi", rooms).attr("label", "Rooms of other sites that this one is shared with")
+    field(ns::SHARED_WITH, FieldType::JidMulti, rooms).label("Rooms of other sites that this one is shared with")
 }
 
 impl Room {
@@ -50,7 +50,7 @@ impl Room {
 
     /// The best one that this room joins, and all that have joined it, as long as they may come back. Nothing of a room that not everybody
     /// may enter or find.
-    pub(crate) fn shared_field(&self) -> Option<El> {
+    pub(crate) fn shared_field(&self) -> Option<Field> {
         let config = &self.config;
         if config.members_only || config.password.is_some() || config.owners.hidden && !self.is_on_demand() {
             return None;

@@ -16,6 +16,7 @@ use warren_xmpp::{Content, ns};
 
 use crate::world::{self, declared, incoming};
 
+mod queries;
 mod retraction;
 
 const ROOM: &str = "rabbithole@rooms.wonderland.lit";

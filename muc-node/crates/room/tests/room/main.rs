@@ -6,6 +6,7 @@
 mod archive;
 mod costs;
 mod foreign_ids;
+mod forms;
 mod from_afar;
 mod joins;
 mod lists;

@@ -1,0 +1,152 @@
+//! Parses and validates archive queries (XEP-0313 section 4).
+
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+use warren_model::{LogRow, UnixMs};
+use warren_xmpp::{ChildRef, Condition, El, ErrorType, ns};
+use xmpp_parsers::data_forms_validate::{Datatype, Method, Validate};
+use xmpp_parsers::rsm::SetQuery;
+
+use crate::form::{Field, FieldType, fields, form, yes};
+use crate::out::Refusal;
+use crate::rsm;
+
+/// Messages in a page when the query does not state a number.
+const DEFAULT_PAGE_SIZE: usize = 50;
+/// Messages in a page, and ids in one query.
+const MAX_PAGE_SIZE: usize = 100;
+
+/// A validated archive query.
+#[derive(Debug)]
+pub(super) struct ArchiveQuery {
+    /// The time range. The end is exclusive.
+    pub start: UnixMs,
+    pub end: UnixMs,
+    /// The ids that must be resolved to log positions. [`Page::bounds`] gives their meaning.
+    pub ids: Vec<String>,
+    pub page: Page,
+}
+
+/// The page that a query requests.
+#[derive(Debug)]
+pub(super) struct Page {
+    pub queryid: Option<String>,
+    pub flip: bool,
+    /// Whether the page is taken from the end of the range.
+    pub back: bool,
+    pub max: usize,
+    /// The matches to skip, if the query needs all matches to be counted: it pages by index or requests only the count.
+    pub index: Option<usize>,
+    pub by: Option<Author>,
+    /// The numbers of lower and of upper bounds at the start of [`ArchiveQuery::ids`]. The remaining ids select messages.
+    pub bounds: (usize, usize),
+}
+
+/// The `with` filter.
+#[derive(Debug)]
+pub(super) enum Author {
+    Nick(String),
+    User(Jid),
+}
+
+impl Author {
+    pub(super) fn wrote(&self, row: &LogRow) -> bool {
+        match (self, &row.jid) {
+            (Self::Nick(nick), _) => *row.nick == **nick,
+            (Self::User(user), Some(jid)) if user.is_bare() => jid.to_bare() == user.to_bare(),
+            (Self::User(user), jid) => Some(user) == jid.as_ref(),
+        }
+    }
+}
+
+/// The sender of a query.
+pub(super) struct Requester<'a> {
+    pub jid: &'a Jid,
+    pub sees_real_jids: bool,
+}
+
+/// The form that lists the supported filters (section 4.1.5).
+pub(super) fn filter_form() -> El {
+    let open = Validate { datatype: Some(Datatype::String), method: Some(Method::Open), list_range: None };
+    let ids = Field { validate: Some(open), ..Field::new("ids", FieldType::ListMulti) };
+    let text_fields = ["start", "end", "before-id", "after-id"].map(|var| El::new("field").attr("var", var));
+    El::typed(form(ns::MAM, [Field::new("with", FieldType::JidSingle)])).children(text_fields).child(El::typed(ids))
+}
+
+impl ArchiveQuery {
+    pub(super) fn parse(query: &ChildRef<'_>, room: &BareJid, requester: &Requester<'_>) -> Result<Self, Refusal> {
+        let children = query.children();
+        let form = children.find("x", ns::DATA_FORMS).map(|form| form.children()).unwrap_or_default();
+        let (mut start, mut end, mut by) = (UnixMs(0), UnixMs(u64::MAX), None);
+        let (mut lower, mut upper, mut selected) = (Vec::new(), Vec::new(), Vec::new());
+        for (var, mut values) in fields(&form) {
+            values.retain(|value| !value.trim().is_empty());
+            let Some(first) = values.first() else { continue };
+            match &*var {
+                // A field without `var` is a caption.
+                "FORM_TYPE" | "" => {}
+                "include-groupchat" if yes(first) => {}
+                "start" => start = timestamp(first)?,
+                "end" => end = timestamp(first)?.plus(Duration::from_millis(1)),
+                "with" => by = author(first, room, requester)?,
+                "after-id" => lower.extend(values),
+                "before-id" => upper.extend(values),
+                "ids" => selected.extend(values),
+                _ => {
+                    let text = "unsupported filter: use with, start, end, before-id, after-id or ids";
+                    return Err((ErrorType::Cancel, Condition::FeatureNotImplemented, text));
+                }
+            }
+        }
+
+        let SetQuery { max, after, before, index } = match rsm::Request::parse(&children) {
+            Some(request) if request.has_invalid_number => {
+                return Err(bad_request("max and index must be non-negative integers"));
+            }
+            Some(request) => request.set,
+            None => SetQuery { max: None, after: None, before: None, index: None },
+        };
+        let back = before.is_some();
+        let before = before.filter(|id| !id.is_empty());
+        let counts_only = max == Some(0) && after.is_none() && before.is_none();
+        lower.extend(after);
+        upper.extend(before);
+        if lower.len() + upper.len() + selected.len() > MAX_PAGE_SIZE {
+            return Err(bad_request("a query may name at most 100 ids"));
+        }
+        // A query that selects messages by id gets all of them.
+        let default_max = if selected.is_empty() { DEFAULT_PAGE_SIZE } else { MAX_PAGE_SIZE };
+        let page = Page {
+            queryid: query.attr("queryid").map(Into::into),
+            flip: children.has("flip-page", ns::MAM),
+            back,
+            max: max.unwrap_or(default_max).min(MAX_PAGE_SIZE),
+            index: index.or(counts_only.then_some(0)),
+            by,
+            bounds: (lower.len(), upper.len()),
+        };
+        Ok(Self { start, end, ids: [lower, upper, selected].concat(), page })
+    }
+}
+
+fn bad_request(text: &'static str) -> Refusal {
+    (ErrorType::Modify, Condition::BadRequest, text)
+}
+
+fn timestamp(text: &str) -> Result<UnixMs, Refusal> {
+    text.parse().map_err(|_| bad_request("start and end must be XEP-0082 date-times, such as 2024-05-01T12:00:00Z"))
+}
+
+/// Interprets `with`. The room's own JID matches every message.
+fn author(with: &str, room: &BareJid, requester: &Requester<'_>) -> Result<Option<Author>, Refusal> {
+    let jid = Jid::new(with.trim()).map_err(|_| (ErrorType::Modify, Condition::JidMalformed, "with is not a JID"))?;
+    let bare = jid.to_bare();
+    if bare == *room {
+        Ok(jid.resource().map(|nick| Author::Nick(nick.to_string())))
+    } else if requester.sees_real_jids || bare == requester.jid.to_bare() {
+        Ok(Some(Author::User(jid)))
+    } else {
+        Err((ErrorType::Auth, Condition::Forbidden, "real JIDs are hidden in this room: filter by room/nick instead"))
+    }
+}
