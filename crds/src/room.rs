@@ -229,8 +229,9 @@ pub struct FederationSpec {
     /// Who decides which users of other sites may enter a members-only room and speak in a moderated one, and which
     /// role and affiliation are shown for them. Listed: the affiliations of this room, as for everybody; an entry may
     /// name a whole domain (default). TrustPeer: their own site, except that a ban here holds.
-    #[serde(default)]
-    pub remote_members: RemoteMembersSpec,
+    #[schemars(extend("default" = "Listed"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remote_members: Option<RemoteMembersSpec>,
     /// Deprecated: a conflicting nickname always gets an alias. Alias has no effect, and Strict is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub collision: Option<CollisionSpec>,

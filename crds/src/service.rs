@@ -86,8 +86,9 @@ pub struct MucServiceSpec {
 
     /// Who may make rooms that no FederatedRoom declares, by joining them. HomeUsers: users of homeDomains (default).
     /// Anybody: users of all servers. Nobody: all rooms are declared.
-    #[serde(default)]
-    pub room_creation: RoomCreation,
+    #[schemars(extend("default" = "HomeUsers"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub room_creation: Option<RoomCreation>,
 
     /// Bare JIDs of people who run the service: owners of every room, with commands for all of them in their clients. 64 at
     /// most.

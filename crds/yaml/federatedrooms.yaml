@@ -302,6 +302,8 @@ spec:
                     enum:
                     - Listed
                     - TrustPeer
+                    - null
+                    nullable: true
                     type: string
                   required:
                     default: []

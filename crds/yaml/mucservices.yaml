@@ -635,6 +635,8 @@ spec:
                 - Nobody
                 - HomeUsers
                 - Anybody
+                - null
+                nullable: true
                 type: string
               statusDetail:
                 description: "Deprecated: use the metrics of the nodes. Transitions has no effect, and Sampled is refused."

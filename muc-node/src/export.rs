@@ -104,6 +104,7 @@ pub fn run(args: &ExportArgs, out: &mut impl Write) -> anyhow::Result<()> {
             let by = config.owners.made.and_then(|made| made.by);
             print(out, &jid, About { kind: "room", title: config.title, description: config.description, by })?;
         }
+        let keys = Keys::of(&rows);
         for row in rows.affiliations.into_iter().filter(|row| person.is_none_or(|person| row.jid == *person)) {
             let AffiliationRow { jid: user, value, reason, nick, .. } = row;
             let affiliation = value.as_str();
@@ -114,7 +115,6 @@ pub fn run(args: &ExportArgs, out: &mut impl Write) -> anyhow::Result<()> {
                 print(out, &jid, Wears { kind: "hat", jid: user, title: title.clone() })?;
             }
         }
-        let keys = Keys::new(&rows.room.secret, &jid);
         let (mut after, mut nicks, mut nobodys) = (Seq(0), BTreeSet::new(), BTreeMap::<Box<str>, usize>::new());
         while let Some(rows) = page(&mut *store, rows.room.id, &mut after)? {
             for row in rows {

@@ -47,10 +47,11 @@ pub struct LogRoomArgs {
 /// One sentence: the store cannot be read, or there is no such room.
 pub fn run(args: &LogRoomArgs, out: &mut impl Write) -> anyhow::Result<()> {
     let mut store = args.store.reader()?;
-    let Some(room) = load(&mut *store, &args.room)?.map(|rows| rows.room) else {
+    let Some(rows) = load(&mut *store, &args.room)? else {
         bail!("there is no room {} in the store {}", args.room, args.store);
     };
-    let (low, keys) = (room.low, Keys::new(&room.secret, &args.room));
+    let (keys, room) = (Keys::of(&rows), rows.room);
+    let low = room.low;
     let mut after = Seq(args.after);
     if low > after.next() {
         // Beside the log, which programs read.

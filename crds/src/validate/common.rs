@@ -62,6 +62,17 @@ pub(super) fn retention(archives: &[Option<&ArchiveSpec>], finding: &mut Finding
     }
 }
 
+/// The archive fields that none of `archives` sets.
+pub(super) fn unset(archives: &[Option<&ArchiveSpec>]) -> warren_model::Unset {
+    let all = || archives.iter().flatten();
+    warren_model::Unset {
+        archive_enabled: all().all(|archive| archive.enabled.is_none()),
+        max_messages: all().all(|archive| archive.max_messages.is_none()),
+        max_bytes: all().all(|archive| archive.max_bytes.is_none()),
+        room_creation: false,
+    }
+}
+
 fn check_archive(archive: &ArchiveSpec, finding: &mut Finding) {
     if archive.max_age.as_ref().is_some_and(|age| age.parse() != Some(Duration::ZERO)) {
         duration("spec.archive.maxAge", archive.max_age.as_ref(), Duration::ZERO, &KEPT, finding);

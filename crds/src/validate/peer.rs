@@ -32,7 +32,7 @@ pub(super) fn check(object: &FederationPeer, world: &World<'_>, finding: &mut Fi
         FlavourSpec::Xep => FlavourHint::Xep,
     };
     let streams = streams(object, world, finding);
-    let remote = remote(spec.remote_kick, spec.remote_moderation, RemotePolicy::default());
+    let remote = remote(spec.remote_kick, spec.remote_moderation, None);
     let slow = spec.profile == LinkProfile::Slow;
     let timers = timers(spec.timers.as_ref(), if slow { PeerTimers::SLOW } else { PeerTimers::default() }, finding);
     let limits = limits(spec.limits.as_ref(), finding);
@@ -114,12 +114,14 @@ fn streams(object: &FederationPeer, world: &World<'_>, finding: &mut Finding) ->
     PeerStreams { endpoints, proof, require_tls: auth.require_tls, authorities: authorities.unwrap_or_default(), keys }
 }
 
-/// What a peer's moderators may do here; `otherwise` where nothing is said.
+/// The rights of a peer's moderators. An unset field comes from `inherited`, or else from the defaults.
 pub(super) fn remote(
     kick: Option<RemoteKick>,
     moderation: Option<RemoteModeration>,
-    otherwise: RemotePolicy,
+    inherited: Option<RemotePolicy>,
 ) -> RemotePolicy {
+    let moderation_unset = moderation.is_none() && inherited.is_none_or(|policy| policy.moderation_unset);
+    let otherwise = inherited.unwrap_or_default();
     let kick = kick.map_or(otherwise.kick, |kick| match kick {
         RemoteKick::Honour => warren_model::RemoteKick::Honour,
         RemoteKick::Ignore => warren_model::RemoteKick::Ignore,
@@ -129,7 +131,7 @@ pub(super) fn remote(
         RemoteModeration::Hide => warren_model::RemoteModeration::Hide,
         RemoteModeration::Ignore => warren_model::RemoteModeration::Ignore,
     });
-    RemotePolicy { kick, moderation }
+    RemotePolicy { kick, moderation, moderation_unset }
 }
 
 /// What may never be given away: our domains.
@@ -212,7 +214,7 @@ fn unknown_rooms(object: &FederationPeer, world: &World<'_>, finding: &mut Findi
     let declared: BTreeSet<_> = hosted.filter_map(|object| room::address(object, world)).collect();
     let declared: BTreeSet<&str> = declared.iter().filter_map(|jid| Some(jid.node()?.as_str())).collect();
     let only_declared =
-        world.services.in_namespace(ns).all(|service| service.spec.room_creation == RoomCreation::Nobody);
+        world.services.in_namespace(ns).all(|service| service.spec.room_creation == Some(RoomCreation::Nobody));
     let listed: Vec<_> = localparts.iter().map(|text| jid::NodePart::new(text).ok()).collect();
     let admitted: BTreeSet<&str> = listed.iter().flatten().map(|localpart| localpart.as_str()).collect();
     for (i, localpart) in listed.iter().enumerate() {

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use warren_model::{
-    Anonymity, FederationConfig, History, OwnersConfig, RemoteMembers, RemotePolicy, Retention, RoomConfig, Uplink,
-    WhenCut,
+    Anonymity, FederationConfig, History, OwnersConfig, RemoteMembers, Retention, RoomConfig, Uplink, WhenCut,
 };
 
-use super::common::{AGE, FAILOVER, domain, duration, localpart, retention};
+use super::common::{AGE, FAILOVER, domain, duration, localpart, retention, unset};
 use super::users::{Domains, affiliations};
 use super::{AcceptedRoom, World, deprecated, name, namespace, peer, resource, service};
 use crate::peer::{FederationPeer, FlavourSpec};
@@ -61,6 +60,7 @@ pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Fin
         history: history(settings.history.as_ref(), &retention, finding),
         retention,
         archive_disabled: archives.iter().flatten().find_map(|archive| archive.enabled) == Some(false),
+        unset: unset(&archives),
         affiliations: affiliations(entries, &domains, finding),
         affiliations_authoritative: policy == AffiliationPolicy::Authoritative,
         federation,
@@ -177,8 +177,8 @@ fn federation(
         let Some(peer) = find_peer(&field, &downlink.peer, host, world, finding) else { continue };
         let domain = peer.spec.domain.clone().into_boxed_str();
         if downlink.remote_kick.is_some() || downlink.remote_moderation.is_some() {
-            let theirs = peer::remote(peer.spec.remote_kick, peer.spec.remote_moderation, RemotePolicy::default());
-            remote.insert(domain.clone(), peer::remote(downlink.remote_kick, downlink.remote_moderation, theirs));
+            let theirs = peer::remote(peer.spec.remote_kick, peer.spec.remote_moderation, None);
+            remote.insert(domain.clone(), peer::remote(downlink.remote_kick, downlink.remote_moderation, Some(theirs)));
         }
         if !downlinks.insert(domain) {
             let message = format!("{} is listed twice", downlink.peer);
@@ -186,7 +186,7 @@ fn federation(
         }
     }
     required(spec, finding);
-    let remote_members = match spec.remote_members {
+    let remote_members = match spec.remote_members.unwrap_or_default() {
         RemoteMembersSpec::Listed => RemoteMembers::Listed,
         RemoteMembersSpec::TrustPeer => RemoteMembers::TrustPeer,
     };

@@ -1,9 +1,9 @@
 //! Checks of `MucService`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs};
+use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
 
-use super::common::{GRACE, PING, SUSPECT, WAIT, domain, domains, duration, host_mistake, limits, retention};
+use super::common::{GRACE, PING, SUSPECT, WAIT, domain, domains, duration, host_mistake, limits, retention, unset};
 use super::{Declared, World, deprecated, namespace, users};
 use crate::problem::{Finding, Reason, Resource};
 use crate::service::{
@@ -51,13 +51,14 @@ pub(super) fn check(object: &MucService, world: &World<'_>, finding: &mut Findin
         transport: transport?,
         timers,
         limits: limits(spec.limits.as_ref(), finding),
-        room_creation: match spec.room_creation {
+        room_creation: match spec.room_creation.unwrap_or_default() {
             RoomCreation::Nobody => warren_model::RoomCreation::Nobody,
             RoomCreation::HomeUsers => warren_model::RoomCreation::HomeUsers,
             RoomCreation::Anybody => warren_model::RoomCreation::Anybody,
         },
         retention: retention(&[spec.archive.as_ref()], finding),
         archive_disabled: spec.archive.as_ref().and_then(|archive| archive.enabled) == Some(false),
+        unset: Unset { room_creation: spec.room_creation.is_none(), ..unset(&[spec.archive.as_ref()]) },
         staff: Staff { admins: users::admins(spec, finding), contacts: contacts(spec.contacts.as_ref(), finding) },
         maintenance_until: spec
             .maintenance_until

@@ -5,8 +5,8 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::{Value, json};
 use warren_model::{
-    Endpoint, FlavourHint, History, PeerLimits, PeerRooms, PeerStreams, PeerTimers, Proof, RemoteKick,
-    RemoteModeration, RemotePolicy, Retention, ServiceLimits, ServiceTimers, Vouch, WhenCut,
+    Body, Defaults, Endpoint, FlavourHint, History, PeerLimits, PeerRooms, PeerStreams, PeerTimers, Proof, RemoteKick,
+    RemoteModeration, RemotePolicy, Retention, ServiceLimits, ServiceTimers, Unset, Vouch, WhenCut,
 };
 
 use super::*;
@@ -52,7 +52,40 @@ fn defaults_are_those_of_the_model() {
     let peer = &validated.peers[0].body;
     assert_eq!((peer.flavour, &peer.rooms, &peer.vouch), (FlavourHint::Auto, &PeerRooms::Listed, &Vouch::Any));
     assert_eq!(peer.timers, PeerTimers::default());
-    assert_eq!(validated.rooms[0].body.config, RoomConfig::default());
+    let unset = Unset { archive_enabled: true, max_messages: true, max_bytes: true, room_creation: false };
+    assert_eq!(validated.rooms[0].body.config, RoomConfig { unset, ..RoomConfig::default() });
+}
+
+#[test]
+fn recorded_defaults_apply_only_to_fields_that_no_manifest_sets() {
+    let filled = |declared: &Declared| {
+        let mut bodies: Vec<_> = crate::build(&validate(declared)).into_iter().map(|object| object.body).collect();
+        bodies.iter_mut().for_each(|body| Defaults::LEGACY.fill(body));
+        let [Body::Service(service), Body::Peer(peer), Body::Room { config, .. }] = &bodies[..] else {
+            panic!("{bodies:?}")
+        };
+        assert_eq!(config.federation.as_ref().unwrap().remote[&peer.domain].moderation, peer.remote.moderation);
+        assert_eq!(service.archive_disabled, config.archive_disabled);
+        Defaults {
+            archive_enabled: !config.archive_disabled,
+            max_messages: config.retention.max_messages,
+            max_bytes: config.retention.max_bytes,
+            room_creation: service.room_creation,
+            remote_moderation: peer.remote.moderation,
+        }
+    };
+    let mut declared = site(json!({
+        "serviceRef": {"name": "rooms"},
+        "federation": {"jidExposure": "Real", "downlinks": [{"peer": "denmark", "remoteKick": "Ignore"}]},
+    }));
+    assert_eq!(filled(&declared), Defaults::LEGACY);
+
+    // A value counts as set even if it equals the current default.
+    declared.services[0].spec.archive = serde_json::from_value(json!({"enabled": true, "maxBytes": 32 << 20})).unwrap();
+    declared.services[0].spec.room_creation = serde_json::from_value(json!("HomeUsers")).unwrap();
+    declared.rooms[0].spec.archive = serde_json::from_value(json!({"maxMessages": 10_000})).unwrap();
+    declared.peers[0].spec.remote_moderation = serde_json::from_value(json!("Hide")).unwrap();
+    assert_eq!(filled(&declared), Defaults::default());
 }
 
 #[test]
@@ -100,7 +133,7 @@ fn everything_that_is_said_arrives() {
     let federation = config.federation.as_ref().unwrap();
     assert_eq!(federation.uplink.as_ref().unwrap().room.as_str(), "tea@talk.denmark.lit", "our own localpart");
     assert!(federation.downlinks.contains("talk.denmark.lit"));
-    let remote = RemotePolicy { kick: RemoteKick::Ignore, moderation: RemoteModeration::Hide };
+    let remote = RemotePolicy { kick: RemoteKick::Ignore, moderation: RemoteModeration::Hide, moderation_unset: true };
     assert_eq!(federation.remote["talk.denmark.lit"], remote);
     assert_eq!(federation.remote_members, warren_model::RemoteMembers::TrustPeer);
     assert_eq!(config.affiliations[&BareJid::new("denmark.lit").unwrap()], warren_model::Affiliation::Member);

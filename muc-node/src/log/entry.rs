@@ -71,7 +71,7 @@ impl Entry {
             origin: row.sent_at.to_string(),
             kind: kind(row.kind),
             nick: row.nick.clone(),
-            id: row.id.clone().unwrap_or_else(|| keys.encode(row.epoch, row.seq)),
+            id: keys.row_id(row),
             jid: row.jid.as_ref().map(ToString::to_string),
             ingress: row.ingress.as_ref().map(ToString::to_string),
             ..Self::default()

@@ -38,6 +38,7 @@ fn service(domain: &str, server: SocketAddr, generation: i64) -> Object {
         room_creation: RoomCreation::Nobody,
         retention: warren_model::Retention::default(),
         archive_disabled: false,
+        unset: warren_model::Unset::default(),
         staff: warren_model::Staff::default(),
         maintenance_until: None,
     };

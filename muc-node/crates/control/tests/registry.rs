@@ -37,6 +37,7 @@ fn service(name: &str, domain: &str) -> Object {
         room_creation,
         retention,
         archive_disabled,
+        unset: warren_model::Unset::default(),
         staff,
         maintenance_until: None,
     };

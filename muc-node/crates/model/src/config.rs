@@ -7,7 +7,8 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use crate::{RemotePolicy, Role, ServiceLimits, UnixMs};
+use crate::defaults::legacy;
+use crate::{RemotePolicy, Role, ServiceLimits, UnixMs, Unset};
 
 /// Long-lived relation of a user to a room (XEP-0045 5.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -123,12 +124,15 @@ pub struct RoomConfig {
     /// What newcomers are shown.
     #[serde(default)]
     pub history: History,
-    /// What is kept of the log.
-    #[serde(default)]
+    /// Retention limits of the room log.
+    #[serde(default = "legacy::retention")]
     pub retention: Retention,
-    /// Nobody may ask for what was said (XEP-0313).
-    #[serde(default)]
+    /// Archive queries (XEP-0313) are refused.
+    #[serde(default = "legacy::archive_disabled")]
     pub archive_disabled: bool,
+    /// The fields that follow the store's defaults.
+    #[serde(default)]
+    pub unset: Unset,
     /// Affiliations that the configuration ensures.
     #[serde(default)]
     pub affiliations: BTreeMap<BareJid, Affiliation>,
@@ -238,6 +242,7 @@ impl fmt::Debug for RoomConfig {
             .field("history", &self.history)
             .field("retention", &self.retention)
             .field("archive_disabled", &self.archive_disabled)
+            .field("unset", &self.unset)
             .field("affiliations", &self.affiliations)
             .field("affiliations_authoritative", &self.affiliations_authoritative)
             .field("federation", &self.federation)
@@ -348,15 +353,18 @@ pub struct ServiceConfig {
     /// What strangers may do at most.
     #[serde(default)]
     pub limits: ServiceLimits,
-    /// Who may make rooms by joining.
-    #[serde(default)]
+    /// The users who may create a room by joining it.
+    #[serde(default = "legacy::room_creation")]
     pub room_creation: RoomCreation,
-    /// How much is kept of the logs of such rooms.
-    #[serde(default)]
+    /// Retention limits of user-created rooms.
+    #[serde(default = "legacy::retention")]
     pub retention: Retention,
-    /// Nobody may ask for what was said in them.
-    #[serde(default)]
+    /// User-created rooms refuse archive queries.
+    #[serde(default = "legacy::archive_disabled")]
     pub archive_disabled: bool,
+    /// The fields that follow the store's defaults.
+    #[serde(default)]
+    pub unset: Unset,
     /// Who runs the service.
     #[serde(default)]
     pub staff: Staff,

@@ -5,6 +5,7 @@
 
 pub mod cluster;
 pub mod config;
+pub mod defaults;
 pub mod ids;
 pub mod limits;
 pub mod object;
@@ -20,6 +21,7 @@ pub use config::{
     PrivateMessages, RemoteMembers, Retention, RoomConfig, RoomCreation, S2sConfig, ServiceConfig, ServiceTimers,
     Staff, Transport, Uplink, WhenCut,
 };
+pub use defaults::{Defaults, Unset};
 pub use ids::{Batch, Epoch, Generation, Incarnation, Lane, Path, RoomId, RoomInstance, Secret, Seq, Shard, WriteId};
 pub use limits::{PeerLimits, ServiceLimits};
 pub use object::{Address, Body, BodySummary, Kind as ObjectKind, Object, ObjectName, ObjectSummary};

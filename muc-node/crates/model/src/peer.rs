@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::PeerLimits;
+use crate::defaults::legacy;
 
 /// One allow-listed remote domain (`FederationPeer`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +40,7 @@ pub struct PeerConfig {
     #[serde(default)]
     pub shares_archive: bool,
     /// What its moderators may do here.
-    #[serde(default)]
+    #[serde(default = "legacy::remote_policy")]
     pub remote: RemotePolicy,
     /// The way between its server and us.
     #[serde(default)]
@@ -54,6 +55,8 @@ pub struct RemotePolicy {
     pub kick: RemoteKick,
     /// To what was said.
     pub moderation: RemoteModeration,
+    /// No manifest sets `moderation`, so it follows the store's [`Defaults`](crate::Defaults).
+    pub moderation_unset: bool,
 }
 
 /// What becomes of our user whom a peer has kicked or banned.

@@ -97,6 +97,8 @@ pub enum Query {
     },
     /// All declared objects, by kind, namespace and name: [`Answer::Objects`].
     Objects,
+    /// The manifest defaults that the store was created under: [`Answer::Defaults`].
+    Defaults,
 }
 
 /// What is committed, never what is being committed, and all of one moment.
@@ -125,6 +127,8 @@ pub enum Answer {
     Rooms(Vec<RoomSummary>),
     /// Objects.
     Objects(Vec<ObjectSummary>),
+    /// The recorded manifest defaults.
+    Defaults(crate::Defaults),
 }
 
 /// What has a place in a room's archive.

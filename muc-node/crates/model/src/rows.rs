@@ -354,6 +354,9 @@ pub struct RoomRows {
     /// Its vCard.
     #[serde(default)]
     pub vcard: Vec<u8>,
+    /// The last log position that release 83d0614 wrote, or 0. Rows up to it keep that release's id format.
+    #[serde(default)]
+    pub legacy_head: Seq,
     /// Sessions, by `join_seq`.
     pub occupants: Vec<OccupantRow>,
     /// Affiliations.
@@ -379,6 +382,7 @@ impl RoomRows {
         Self {
             room,
             vcard: Vec::new(),
+            legacy_head: Seq(0),
             occupants: Vec::new(),
             affiliations: Vec::new(),
             peerings: Vec::new(),

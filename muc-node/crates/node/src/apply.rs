@@ -155,7 +155,11 @@ impl Node {
             return self.calls.waiting.push((call, change));
         }
         match change {
-            Change::Apply(object) => self.apply(call, *object),
+            Change::Apply(mut object) => {
+                // The digest stays that of the manifest, because the caller compares it with its own.
+                self.defaults.fill(&mut object.body);
+                self.apply(call, *object);
+            }
             Change::Remove { name, uid } => self.remove(call, name, &uid, now),
         }
     }

@@ -71,6 +71,8 @@ pub struct Node {
     host: RoomHost,
     egress: Egress,
     registry: Registry,
+    /// The store's values for the fields that an applied object leaves unset.
+    defaults: warren_model::Defaults,
     site: Arc<Site>,
     /// Where all shards belong, as was said last.
     home: Option<Shard>,

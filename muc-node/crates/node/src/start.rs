@@ -8,7 +8,7 @@ use jid::BareJid;
 use sha2::Sha256;
 use warren_control::Registry;
 use warren_egress::Egress;
-use warren_model::{Batch, Now, ObjectSummary};
+use warren_model::{Batch, Defaults, Now, ObjectSummary};
 use warren_shard::RoomHost;
 use warren_store::{Reader, StoreError};
 
@@ -24,6 +24,8 @@ pub struct Stored {
     pub registry: Registry,
     /// Rooms with somebody in them, or with something to deliver.
     pub occupied: Vec<BareJid>,
+    /// The manifest defaults that the store was created under.
+    pub defaults: Defaults,
 }
 
 impl Stored {
@@ -34,7 +36,7 @@ impl Stored {
 
     /// What one of several nodes begins with: it owns nothing yet.
     pub fn objects_only(store: &mut dyn Reader) -> Result<Self, StoreError> {
-        Ok(Self { registry: registry(store.objects()?), ..Self::default() })
+        Ok(Self { registry: registry(store.objects()?), defaults: store.defaults()?, ..Self::default() })
     }
 }
 
@@ -98,6 +100,7 @@ impl Node {
             host: RoomHost::new(settings.shard, epochs, site.clone()),
             egress: Egress::new(domain, egress),
             registry,
+            defaults: stored.defaults,
             site,
             home: None,
             linked: settings.alone,

@@ -1,11 +1,11 @@
-//! Ids that need no index: each is computed from what it names and a key that only the room has.
+//! Ids that need no index, because each is computed from its subject and the room's secret.
 //!
-//! A message's id is one encrypted block of (tag, epoch, seq): unguessable (XEP-0359 6, XEP-0313), never
-//! given twice because epochs never repeat, and decodable without a table. A wrong tag means that the id
-//! is foreign.
+//! A message id starts with one encrypted block of (tag, epoch, seq). It is unguessable (XEP-0359 6, XEP-0313), unique because
+//! epochs never repeat, and can be decoded without a table. A wrong tag identifies a foreign id.
 //!
-//! Behind the block stands a hash of the room's address. So every room sees whose id it is, and no other room can give it
-//! to a message of its own, however it has learned it.
+//! The *long* format appends a hash of the room's address, so that no other room can claim the id for one of its own messages.
+//! Release 83d0614 issued the *short* format, which is the block alone. Its messages keep their short ids. Both formats resolve
+//! for every message, because 18bf57b showed those same messages under long ids.
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,7 @@ use data_encoding::{Encoding, Specification};
 use hmac::{Hmac, Mac};
 use jid::BareJid;
 use sha2::{Digest, Sha256};
-use warren_model::{Affiliation, Epoch, Secret, Seq};
+use warren_model::{Affiliation, Epoch, LogRow, RoomRows, Secret, Seq};
 
 /// Says "one of ours" after decryption; a foreign id of the right length passes once in 2^32.
 const TAG: u32 = 0x5741_5252;
@@ -41,6 +41,8 @@ static BASE32: LazyLock<Encoding> = LazyLock::new(|| {
 pub struct Keys {
     id: Aes128,
     owner: Box<str>,
+    /// See [`RoomRows::legacy_head`].
+    legacy_head: Seq,
     occupant: [u8; 32],
     iq: [u8; 32],
 }
@@ -70,12 +72,30 @@ fn owner(room: &BareJid) -> Box<str> {
 
 /// Whether an id of a log row may be one of that room's. Ids of rooms that are not Warren's look otherwise and say nothing.
 pub(crate) fn may_be_of(id: &str, room: &BareJid) -> bool {
-    let ours = |part: &str| part.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'2'..=b'7'));
-    id.len() != BLOCK + OWNER || !ours(id) || id[BLOCK..] == *owner(room)
+    id.len() != BLOCK + OWNER || !is_base32(id) || id[BLOCK..] == *owner(room)
+}
+
+fn is_base32(text: &str) -> bool {
+    text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'2'..=b'7'))
+}
+
+/// Converts a short id that `room` issued to the long format. Returns `None` for any other id.
+pub(crate) fn long_form(id: &str, room: &BareJid) -> Option<Box<str>> {
+    (id.len() == BLOCK && is_base32(id)).then(|| [id, &owner(room)].concat().into())
+}
+
+/// Converts a long id to the short format. Returns `None` for any other id.
+pub(crate) fn short_form(id: &str) -> Option<&str> {
+    (id.len() == BLOCK + OWNER && is_base32(id)).then(|| &id[..BLOCK])
 }
 
 impl Keys {
-    /// Derives the keys.
+    /// Derives the keys of a stored room.
+    pub fn of(rows: &RoomRows) -> Self {
+        Self { legacy_head: rows.legacy_head, ..Self::new(&rows.room.secret, &rows.room.jid) }
+    }
+
+    /// Derives the keys of a room that has no messages with short ids.
     pub fn new(secret: &Secret, room: &BareJid) -> Self {
         let id = mac(&secret.0, &[b"id"]);
         let mut key = [0; 16];
@@ -83,12 +103,21 @@ impl Keys {
         Self {
             id: Aes128::new(&key.into()),
             owner: owner(room),
+            legacy_head: Seq(0),
             occupant: mac(&secret.0, &[b"occupant"]),
             iq: mac(&secret.0, &[b"iq"]),
         }
     }
 
-    /// The id of the log row at (epoch, seq): 42 characters.
+    /// The id that clients and peers know a row by.
+    pub fn row_id(&self, row: &LogRow) -> Box<str> {
+        row.id.clone().unwrap_or_else(|| {
+            let id = self.encode(row.epoch, row.seq);
+            if row.seq <= self.legacy_head { id[..BLOCK].into() } else { id }
+        })
+    }
+
+    /// The long id of a log position.
     pub fn encode(&self, epoch: Epoch, seq: Seq) -> Box<str> {
         self.block(TAG, epoch, seq)
     }
@@ -116,13 +145,13 @@ impl Keys {
         id.into()
     }
 
-    /// What one of our ids names; `None`: it is foreign.
+    /// Decodes an id of this room in either format. Returns `None` for a foreign id.
     pub fn decode(&self, id: &str) -> Option<(Epoch, Seq)> {
         self.unblock(TAG, id)
     }
 
     fn unblock(&self, tag: u32, id: &str) -> Option<(Epoch, Seq)> {
-        let block = id.strip_suffix(&*self.owner).filter(|block| block.len() == BLOCK)?;
+        let block = Some(id.strip_suffix(&*self.owner).unwrap_or(id)).filter(|block| block.len() == BLOCK)?;
         let block: [u8; 16] = BASE32.decode(block.as_bytes()).ok()?.try_into().ok()?;
         let mut block = block.into();
         self.id.decrypt_block(&mut block);
@@ -207,6 +236,18 @@ mod tests {
         {
             assert_eq!(keys.decode(foreign), None, "{foreign}");
         }
+    }
+
+    #[test]
+    fn short_and_long_ids_decode_to_the_same_position() {
+        let keys = Keys::new(&Secret([7; 32]), &room());
+        let long = keys.encode(Epoch(3), Seq(42));
+        let short = short_form(&long).unwrap();
+        assert_eq!(keys.decode(short), Some((Epoch(3), Seq(42))));
+        assert_eq!(long_form(short, &room()), Some(long.clone()));
+        let other_room = "mirror@rooms.looking.glass".parse().unwrap();
+        assert_eq!(keys.decode(&long_form(short, &other_room).unwrap()), None);
+        assert_eq!((short_form(&"é".repeat(21)), long_form(&"é".repeat(13), &room())), (None, None));
     }
 
     #[test]

@@ -70,7 +70,8 @@ impl Room {
             low: Seq(0),
             head: Seq(0),
         };
-        let mut room = Self::bare(row, RoomConfig::default(), epoch, site, now);
+        let keys = Keys::new(&row.secret, &row.jid);
+        let mut room = Self::bare(row, keys, RoomConfig::default(), epoch, site, now);
         // As of any room that comes into memory: there is nobody in it.
         fx.push(Effect::Out(Output::ResendMembers));
         room.handle(
@@ -85,7 +86,8 @@ impl Room {
     /// nobody is sent anything merely because the room was loaded.
     pub fn load(rows: RoomRows, epoch: Epoch, site: Arc<Site>, now: Now, fx: &mut Vec<Effect>) -> Self {
         let config = stored_config(&rows.room.config).unwrap_or_default();
-        let mut room = Self::bare(rows.room, config, epoch, site, now);
+        let keys = Keys::of(&rows);
+        let mut room = Self::bare(rows.room, keys, config, epoch, site, now);
         room.affiliations = rows.affiliations.into_iter().map(|row| (row.jid.clone(), row)).collect();
         let nicks = room.affiliations.values().filter_map(|row| Some((row.nick.as_deref()?, &row.jid)));
         room.reserved = nicks.flat_map(|(nick, user)| looks(nick).map(|look| (look, user.clone()))).collect();
@@ -120,9 +122,9 @@ impl Room {
         room
     }
 
-    fn bare(row: RoomRow, config: RoomConfig, epoch: Epoch, site: Arc<Site>, now: Now) -> Self {
+    fn bare(row: RoomRow, keys: Keys, config: RoomConfig, epoch: Epoch, site: Arc<Site>, now: Now) -> Self {
         Self {
-            keys: Keys::new(&row.secret, &row.jid),
+            keys,
             jid: row.jid.clone(),
             instance: row.instance,
             head: row.head,

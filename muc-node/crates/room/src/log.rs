@@ -103,17 +103,20 @@ impl Room {
         logged
     }
 
-    /// The id of a row on the wire: a foreign one as it came, else ours.
+    /// The `stanza-id` of a row.
     pub(crate) fn id_of(&self, row: &LogRow) -> Box<str> {
-        row.id.clone().unwrap_or_else(|| self.keys.encode(row.epoch, row.seq))
+        self.keys.row_id(row)
     }
 
-    /// Where the message of an id is to be looked for.
+    /// The key under which the store finds the message with this id.
     pub(crate) fn mark(&self, id: &str) -> Mark {
-        self.keys.decode(id).map_or_else(|| Mark::Id(id.into()), |(epoch, seq)| Mark::Row(epoch, seq))
+        if let Some((epoch, seq)) = self.keys.decode(id) {
+            return Mark::Row(epoch, seq);
+        }
+        Mark::Id(self.seen.stored_form(id, self.peerings.keys()).into())
     }
 
-    /// Our own id of a position, also where the stanza carries a foreign one: what peers acknowledge.
+    /// The id of a row's position, which peers acknowledge. It is ours even if the message has a foreign id.
     pub(crate) fn own_id(&self, row: &LogRow) -> Box<str> {
         self.keys.encode(row.epoch, row.seq)
     }

@@ -33,7 +33,7 @@
 //! and the suite (feature `conformance`) runs on all of them as it is.
 
 use jid::BareJid;
-use warren_model::{Batch, Lane, LogRow, Object, ObjectSummary, Path, RoomId, RoomRows, Seq, UnixMs};
+use warren_model::{Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, RoomId, RoomRows, Seq, UnixMs};
 
 mod cluster;
 pub mod code;
@@ -43,6 +43,7 @@ mod error;
 mod faulty;
 mod growth;
 mod memory;
+mod migration;
 mod model;
 mod postgres;
 mod queue;
@@ -138,6 +139,11 @@ pub trait Reader: Send {
     /// [`Query::Objects`].
     fn objects(&mut self) -> Result<Vec<ObjectSummary>, StoreError> {
         answer!(self, Query::Objects, Answer::Objects(objects) => objects)
+    }
+
+    /// [`Query::Defaults`].
+    fn defaults(&mut self) -> Result<Defaults, StoreError> {
+        answer!(self, Query::Defaults, Answer::Defaults(defaults) => defaults)
     }
 }
 

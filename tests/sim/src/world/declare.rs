@@ -41,6 +41,7 @@ impl World {
             room_creation: RoomCreation::Nobody,
             retention: warren_model::Retention::default(),
             archive_disabled: false,
+            unset: warren_model::Unset::default(),
             staff: warren_model::Staff::default(),
             maintenance_until: None,
         };

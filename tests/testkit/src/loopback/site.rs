@@ -78,6 +78,7 @@ pub fn declared(decl: &SiteDecl, transport: &Transport) -> Vec<Work> {
         room_creation: decl.room_creation,
         retention: warren_model::Retention::default(),
         archive_disabled: false,
+        unset: warren_model::Unset::default(),
         staff: decl.staff.clone(),
         maintenance_until: None,
     };

@@ -344,6 +344,7 @@ pub fn service(domain: &str, home: &str) -> ServiceConfig {
         room_creation: RoomCreation::Nobody,
         retention: Retention::default(),
         archive_disabled: false,
+        unset: warren_model::Unset::default(),
         staff: Staff::default(),
         maintenance_until: None,
     }

@@ -8,6 +8,7 @@ use warren_model::query::FOREIGN_IDS;
 use warren_model::{FmucKeyRow, Seq};
 use warren_xmpp::{El, ns};
 
+use crate::ids::{long_form, may_be_of, short_form};
 use crate::log::Logged;
 use crate::payload::Payload;
 use crate::room::Room;
@@ -15,11 +16,14 @@ use crate::room::Room;
 /// Bytes of what a join names: a peer may make up rooms, and a stanza that is too long is taken by nobody.
 const MAX_NAMED: usize = 16 << 10;
 
+/// The room that issued an id, the digest of the message, and its position in our log.
+type Entry = (BareJid, u64, Seq);
+
 /// Ids of messages, each with who gave it and the digest of what it names. A peering's chain keeps repeats out by itself; this keeps
 /// out what comes by another way: history at a first join, another life of the peer, a changed uplink.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
-    ids: HashMap<Box<str>, (BareJid, u64, Seq)>,
+    ids: HashMap<Box<str>, Entry>,
     order: VecDeque<Box<str>>,
 }
 
@@ -41,9 +45,28 @@ impl Seen {
         self.ids.contains_key(id)
     }
 
-    /// Whether it names just that.
+    /// Whether the log has the message with this id, origin and digest.
     pub(super) fn is(&self, id: &str, by: &BareJid, digest: u64) -> bool {
-        self.ids.get(id).is_some_and(|(origin, known, _)| (origin, *known) == (by, digest))
+        let found = self.find(id, Some(by)).map(|(_, entry)| entry);
+        found.is_some_and(|(origin, known, _)| (origin, *known) == (by, digest))
+    }
+
+    /// The form in which a foreign id is stored, if it is a recent one. `issuers` are the rooms that a short id may belong to.
+    pub(crate) fn stored_form<'a, 'b>(
+        &'a self,
+        id: &'a str,
+        issuers: impl IntoIterator<Item = &'b BareJid>,
+    ) -> &'a str {
+        self.find(id, issuers).map_or(id, |(stored, _)| stored)
+    }
+
+    /// Looks an id up in both formats, because a peer that runs 18bf57b renames the messages that 83d0614 wrote. The other
+    /// format matches only a message of the same room, so a peer cannot shadow another room's id.
+    fn find<'b>(&self, id: &str, issuers: impl IntoIterator<Item = &'b BareJid>) -> Option<(&str, &Entry)> {
+        let get = |id: &str| self.ids.get_key_value(id).map(|(stored, entry)| (&**stored, entry));
+        get(id)
+            .or_else(|| get(short_form(id)?).filter(|(_, (origin, ..))| may_be_of(id, origin)))
+            .or_else(|| issuers.into_iter().find_map(|room| get(&long_form(id, room)?)))
     }
 
     /// Who gave which id, and where it is in our log, the oldest first.
@@ -91,12 +114,13 @@ impl Room {
         floor: Seq,
         replica: bool,
     ) -> Seq {
-        let at = |id: &str| self.seen.ids.get(id).map(|(.., seq)| *seq);
+        let at = |id: &str, by: &BareJid| self.seen.find(id, Some(by)).map(|(_, (.., seq))| *seq);
         // What was said at a replica has a place only by what it names.
-        let own = seen.get(&self.jid).and_then(|id| at(id).or_else(|| self.position_of(id))).unwrap_or(floor);
+        let own =
+            seen.get(&self.jid).and_then(|id| at(id, &self.jid).or_else(|| self.position_of(id))).unwrap_or(floor);
         let lacks = |(by, _, seq): &(&BareJid, &str, Seq)| match seen.get(*by) {
             // What we do not know is newer than what we have.
-            Some(newest) if **by != self.jid => at(newest).is_some_and(|known| *seq > known),
+            Some(newest) if **by != self.jid => at(newest, by).is_some_and(|known| *seq > known),
             None if *by == peer && !replica => false,
             _ => *seq > own,
         };
@@ -116,5 +140,36 @@ impl Room {
         let came = known.map(|occupant| occupant.first_join_seq);
         let since = joined.into_iter().chain(spoke).chain(came).min()?;
         Some(since.min(self.before_history()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warren_model::{Epoch, Secret, UnixMs};
+
+    use super::*;
+    use crate::ids::Keys;
+
+    fn seen(id: &str, origin: &BareJid) -> Seen {
+        let mut seen = Seen::default();
+        seen.remember(&FmucKeyRow { origin: origin.clone(), id: id.into(), digest: 7, seq: Seq(1), at: UnixMs(0) });
+        seen
+    }
+
+    #[test]
+    fn foreign_id_matches_in_both_formats_only_for_the_room_that_issued_it() {
+        let issuer: BareJid = "elsinore@talk.denmark.lit".parse().unwrap();
+        let other: BareJid = "mirror@rooms.looking.glass".parse().unwrap();
+        let long = Keys::new(&Secret([7; 32]), &issuer).encode(Epoch(1), Seq(1));
+        let (long, short) = (&*long, short_form(&long).unwrap());
+        for (stored, requested) in [(short, long), (long, short)] {
+            let seen = seen(stored, &issuer);
+            assert!(seen.is(requested, &issuer, 7));
+            assert!(!seen.is(requested, &issuer, 8) && !seen.is(requested, &other, 7));
+            assert_eq!(seen.stored_form(requested, [&other, &issuer]), stored);
+        }
+        let shadowed = seen(short, &other);
+        assert!(!shadowed.has(long));
+        assert_eq!(shadowed.stored_form(long, [&other, &issuer]), long);
     }
 }

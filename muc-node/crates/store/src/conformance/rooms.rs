@@ -30,6 +30,7 @@ pub(super) fn all_rows_come_back(store: &mut dyn Backend) {
     let mut no_reason = affiliation("capulet.example", Affiliation::Outcast);
     (no_reason.reason, no_reason.managed) = (None, false);
     let written = warren_model::RoomRows {
+        legacy_head: Seq(0),
         room: warren_model::RoomRow { head: Seq(3), ..first.clone() },
         vcard: vec![0, 0xff, b'\''],
         occupants: vec![foreign.clone(), occupant("a@b.example/c", "A", 8), occupant("b@b.example/c", "A", 8)],

@@ -35,6 +35,7 @@ impl Model {
             Query::Backlog => Answer::Backlog(Box::new(self.backlog())),
             Query::Occupied => Answer::Occupied(self.occupied()),
             Query::Rooms { domain, after, max } => Answer::Rooms(self.rooms(domain, after.as_ref(), *max)),
+            Query::Defaults => Answer::Defaults(warren_model::Defaults::default()),
             Query::Objects => Answer::Objects(self.objects.values().map(Into::into).collect()),
         }
     }
@@ -61,6 +62,7 @@ impl Model {
         Some(RoomRows {
             room: RoomRow { head, ..room.row.clone() },
             vcard: room.vcard.clone(),
+            legacy_head: Seq(0),
             occupants,
             affiliations: room.affiliations.values().cloned().collect(),
             peerings: room.peerings.values().cloned().collect(),

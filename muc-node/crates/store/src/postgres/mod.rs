@@ -40,7 +40,12 @@ use warren_model::{Batch, Lane, Path, UnixMs};
 pub use self::cluster::PostgresCluster;
 use self::schema::Found;
 use self::session::{Connection, PgError, Target, on};
+use crate::migration::log_defaults;
+use crate::sql::Shim;
 use crate::{Answer, Backend, CommitError, Incarnation, Ownership, Query, Reader, Resolved, StoreError, Work};
+
+/// The statement timeout of a migration, which may have to index every stored message.
+const MIGRATION_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// How long things may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +78,7 @@ pub struct Postgres {
 #[derive(Debug)]
 pub struct PostgresReader {
     connection: Connection,
+    shims: Vec<Shim>,
 }
 
 /// As [`on!`], and once more on a new connection if the old one broke before it could have done anything for good:
@@ -87,6 +93,10 @@ macro_rules! again {
 }
 
 impl PostgresReader {
+    fn new(target: &Target) -> Self {
+        Self { connection: Connection::new(target.clone(), false), shims: Vec::new() }
+    }
+
     /// Reads a store that nodes may be running on: it changes nothing, not even an older schema. `None`: the database is empty.
     ///
     /// # Errors
@@ -97,7 +107,8 @@ impl PostgresReader {
         let mut connection = Connection::new(target.clone(), false);
         let found = on!(connection, |wire| schema::check(wire, target.name()));
         match found.map_err(|error| unreachable(target.name(), error.why()))? {
-            Found::Ready => Ok(Some(Self { connection })),
+            Found::Ready => Ok(Some(Self { connection, shims: Vec::new() })),
+            Found::Outdated(found) => Ok(Some(Self { connection, shims: schema::shims(found) })),
             Found::Empty => Ok(None),
             Found::Refused(error) => Err(error),
         }
@@ -120,12 +131,18 @@ impl Postgres {
     pub fn open(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
         let target = Target::parse(dsn, options).map_err(|why| unreachable("connection string", why))?;
         let mut writer = Connection::new(target.clone(), true);
-        let found = on!(writer, |wire| schema::prepare(wire, target.name()));
+        let mut found = on!(writer, |wire| schema::prepare(wire, target.name()));
+        if matches!(found, Ok(Found::Outdated(_))) {
+            let mut patient =
+                Connection::new(target.with(PostgresOptions { answer: MIGRATION_TIMEOUT, ..options }), true);
+            found = on!(patient, |wire| schema::migrate(wire, target.name()));
+        }
         match found.map_err(|error| unreachable(target.name(), error.why()))? {
-            Found::Ready | Found::Empty => {}
+            Found::Ready | Found::Outdated(_) | Found::Empty => {}
             Found::Refused(error) => return Err(error),
         }
-        let reads = PostgresReader { connection: Connection::new(target.clone(), false) };
+        let mut reads = PostgresReader::new(&target);
+        log_defaults(&mut reads)?;
         Ok(Self { target, writer, reads })
     }
 
@@ -163,7 +180,7 @@ impl Postgres {
 
 impl Backend for Postgres {
     fn reader(&self) -> Result<Box<dyn Reader>, StoreError> {
-        Ok(Box::new(PostgresReader { connection: Connection::new(self.target.clone(), false) }))
+        Ok(Box::new(PostgresReader::new(&self.target)))
     }
 
     fn take_over(&mut self, incarnation: Incarnation, now: UnixMs) -> Result<Ownership, StoreError> {
@@ -186,8 +203,8 @@ impl Backend for Postgres {
 
 impl Reader for PostgresReader {
     fn read(&mut self, query: &Query) -> Result<Answer, StoreError> {
-        Ok(match read::answer(&mut self.connection, query) {
-            Err(PgError::Lost(_)) => read::answer(&mut self.connection, query)?,
+        Ok(match read::answer(&mut self.connection, &self.shims, query) {
+            Err(PgError::Lost(_)) => read::answer(&mut self.connection, &self.shims, query)?,
             answer => answer?,
         })
     }

@@ -5,17 +5,17 @@ use std::time::Duration;
 use super::columns::columns;
 use super::session::{Call, Connection, PgError, Session};
 use super::write::all;
-use crate::sql::{self, Columns, Database, Statement};
+use crate::sql::{self, Columns, Database, Shim, Shimmed, Statement};
 use crate::{Answer, Query};
 
 /// Begins a transaction that reads one moment.
 pub const SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
 
 /// As [`crate::Reader::read`].
-pub fn answer(connection: &mut Connection, query: &Query) -> Result<Answer, PgError> {
+pub fn answer(connection: &mut Connection, shims: &[Shim], query: &Query) -> Result<Answer, PgError> {
     let mut reading = Reading { session: connection.take()?, limit: connection.limit() };
     // A statement that was refused may leave a transaction that nobody ends: then the session goes.
-    let answer = sql::read::answer(&mut reading, query)
+    let answer = sql::read::answer(&mut Shimmed(&mut reading, shims), query)
         .map_err(|error| if let PgError::Rule(why) = error { PgError::Refused(why) } else { error });
     connection.put_back(reading.session, answer)
 }

@@ -1,4 +1,4 @@
-//! Tables, and the way from an older schema to this one.
+//! The PostgreSQL schema and its migrations.
 //!
 //! Nodes of two versions work on one store while an update rolls through them, so a change of the schema takes two
 //! versions: the first *expands* (a table, a column with a default, an index: what the version before does not miss),
@@ -11,32 +11,40 @@ use super::columns::{columns, scalar};
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
-use crate::sql::Columns;
+use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, initial_defaults, legacy_rooms};
+use crate::sql::{Columns, Shim};
 
 /// How rooms are spread over shards (`Shard::of`).
 pub const SHARD_SCHEME: u32 = 1;
 
-struct Step {
-    sql: &'static str,
-    /// The lowest schema whose versions go on working after this step.
-    oldest: u32,
-}
-
 /// Step `n` leads from schema `n` to schema `n + 1`. Only ever append.
 const STEPS: &[Step] = &[
-    Step { sql: FIRST, oldest: 1 },
-    Step { sql: ROUTED_BY_ROOM, oldest: 1 },
-    Step { sql: ROUTED_OF_A_SOURCE, oldest: 1 },
-    Step { sql: FOREIGN_IDS, oldest: 1 },
-    Step { sql: RESERVED_NICK, oldest: 1 },
-    Step { sql: SERVICE, oldest: 1 },
-    Step { sql: NOTIFY, oldest: 1 },
-    Step { sql: VCARD, oldest: 1 },
-    Step { sql: DECLARED_ROOM, oldest: 1 },
-    Step { sql: UNDELIVERED, oldest: 1 },
-    Step { sql: SERVICE_SECRET, oldest: 1 },
-    Step { sql: AWAY, oldest: 1 },
-    Step { sql: DIALBACK, oldest: 1 },
+    Step::new("create the tables", FIRST),
+    Step::new("key forwarded stanza numbers by room", ROUTED_BY_ROOM),
+    Step::new("index forwarded stanza numbers by source", ROUTED_OF_A_SOURCE),
+    Step::new("index the message ids of peers", FOREIGN_IDS),
+    Step::new("add reserved nicknames", RESERVED_NICK)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "CAST(NULL AS text) AS nick" }]),
+    Step::new("add the service's domain", SERVICE),
+    Step::new("add notification preferences", NOTIFY)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "CAST(0 AS int8) AS notify" }]),
+    Step::new("add room vCards", VCARD)
+        .with_shims(&[Shim::Column { table: "room", expression: "CAST('' AS bytea) AS vcard" }]),
+    Step::new("index declarations by room address", DECLARED_ROOM),
+    Step::new("add undelivered positions", UNDELIVERED).with_shims(&[Shim::Table {
+        table: "undelivered",
+        query: "SELECT room, peer AS remote, tx_acked AS seq FROM peering WHERE false",
+    }]),
+    Step::new("add the dialback secret", SERVICE_SECRET),
+    Step::new("add peer maintenance windows", AWAY)
+        .with_shims(&[Shim::Column { table: "peering", expression: "CAST(0 AS int8) AS away_until" }]),
+    Step::new("add rotating dialback secrets", DIALBACK),
+    Step::new("record the manifest defaults", DEFAULTS).with_shims(&[Shim::Table {
+        table: "defaults",
+        query: initial_defaults!("body::json #> '{Service,room_creation}' IS NULL"),
+    }]),
+    Step::new("record which messages have short ids", LEGACY_ROOMS)
+        .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
 ];
 
 fn known() -> u32 {
@@ -245,18 +253,36 @@ INSERT INTO dialback SELECT 1, secret, 0 FROM service WHERE secret IS NOT NULL O
 const SERVICE: &str =
     r#"CREATE TABLE IF NOT EXISTS service (one bool PRIMARY KEY CHECK (one), domain text COLLATE "C" NOT NULL)"#;
 
-/// What a start finds.
+const DEFAULTS: &str = concat!(
+    "CREATE TABLE IF NOT EXISTS defaults (one bool PRIMARY KEY CHECK (one), body text NOT NULL);
+     INSERT INTO defaults SELECT true, body FROM (",
+    initial_defaults!("body::json #> '{Service,room_creation}' IS NULL"),
+    ") AS initial ON CONFLICT DO NOTHING"
+);
+
+// A separate table, because adding a column to `room` would wait for an exclusive lock while running nodes queue behind it.
+// The row of a destroyed room stays. Room ids are random, so it never matches again.
+const LEGACY_ROOMS: &str = concat!(
+    "CREATE TABLE IF NOT EXISTS legacy_room (room int8 PRIMARY KEY, head int8 NOT NULL);
+     INSERT INTO legacy_room ",
+    legacy_rooms!(),
+    " ON CONFLICT DO NOTHING"
+);
+
+/// The state of a database when it is opened.
 pub enum Found {
     /// The schema is up to date.
     Ready,
+    /// The schema has this older version.
+    Outdated(u32),
     /// There is nothing in the database.
     Empty,
     /// It cannot be used: this says why.
     Refused(StoreError),
 }
 
-/// Makes the tables of a new store, brings an older one up to date, and refuses what it does not know. Any number of
-/// nodes may do this at once.
+/// Claims an empty database, and checks whether a node can use it or has to [`migrate`] it first. Any number of nodes may do
+/// this at once.
 pub async fn prepare(wire: &mut Wire, name: &str) -> Result<Found, PgError> {
     let not_ours = |why: &str| Ok(Found::Refused(StoreError::NotAStore { path: name.into(), why: why.to_owned() }));
     let encoding = text(&wire.call(Call::plain("SHOW server_encoding")).await?)?;
@@ -284,12 +310,7 @@ pub async fn prepare(wire: &mut Wire, name: &str) -> Result<Found, PgError> {
         }
         row => row?,
     };
-    let Some(mut meta) = row else { return not_ours("its table meta is empty") };
-    if meta.schema < known() && meta.scheme == SHARD_SCHEME {
-        begin(wire).await?;
-        let result = migrate(wire).await;
-        meta = end(wire, result).await?;
-    }
+    let Some(meta) = row else { return not_ours("its table meta is empty") };
     if meta.oldest > known() {
         let (found, known) = (meta.schema, known());
         return Ok(Found::Refused(StoreError::Newer { path: name.into(), found, known }));
@@ -298,7 +319,12 @@ pub async fn prepare(wire: &mut Wire, name: &str) -> Result<Found, PgError> {
         let (found, known) = (meta.scheme, SHARD_SCHEME);
         return Ok(Found::Refused(StoreError::ShardScheme { path: name.into(), found, known }));
     }
-    Ok(Found::Ready)
+    Ok(if meta.schema < known() { Found::Outdated(meta.schema) } else { Found::Ready })
+}
+
+/// The shims that make a store at schema `found` look current.
+pub fn shims(found: u32) -> Vec<Shim> {
+    migration::shims(STEPS, found)
 }
 
 async fn tables(wire: &mut Wire) -> Result<Vec<String>, PgError> {
@@ -307,7 +333,7 @@ async fn tables(wire: &mut Wire) -> Result<Vec<String>, PgError> {
     super::columns::each(&wire.call(Call::plain(sql)).await?, Columns::get)
 }
 
-/// Whether it can be read as it is. Nothing is changed, whatever is found.
+/// Checks whether the store can be read without a migration. Changes nothing.
 pub async fn check(wire: &mut Wire, name: &str) -> Result<Found, PgError> {
     let not_ours = |why: &str| Found::Refused(StoreError::NotAStore { path: name.into(), why: why.to_owned() });
     let tables = tables(wire).await?;
@@ -321,8 +347,10 @@ pub async fn check(wire: &mut Wire, name: &str) -> Result<Found, PgError> {
         return Ok(not_ours("its table meta is empty"));
     };
     let (path, found, known) = (name.into(), meta.schema, known());
-    Ok(if meta.schema < known {
+    Ok(if found < OLDEST_RELEASED_SCHEMA {
         Found::Refused(StoreError::Older { path, found, known })
+    } else if found < known {
+        Found::Outdated(found)
     } else if meta.oldest > known {
         Found::Refused(StoreError::Newer { path, found, known })
     } else {
@@ -344,21 +372,31 @@ async fn found(wire: &mut Wire, sql: &'static str) -> Result<Option<Meta>, PgErr
     Ok(Some(Meta { schema: next()?, oldest: next()?, scheme: next()? }))
 }
 
-async fn migrate(wire: &mut Wire) -> Result<Meta, PgError> {
-    // The lock keeps two nodes apart; what the other one has done meanwhile is seen.
+/// Applies the pending steps, unless another node has just done so, and then checks the store again.
+pub async fn migrate(wire: &mut Wire, name: &str) -> Result<Found, PgError> {
+    begin(wire).await?;
+    let result = apply_steps(wire, name).await;
+    end(wire, result).await?.finish();
+    prepare(wire, name).await
+}
+
+async fn apply_steps(wire: &mut Wire, name: &str) -> Result<Progress, PgError> {
+    // The lock serializes nodes that start at the same time.
     let locked = found(wire, "SELECT schema, oldest, shard_scheme FROM meta WHERE one FOR UPDATE").await?;
     let mut meta = locked.ok_or_else(|| PgError::Corrupt("meta is empty".to_owned()))?;
-    for step in STEPS.iter().skip(meta.schema as usize) {
+    let mut progress = Progress::new(name, meta.schema);
+    for step in migration::pending(STEPS, meta.schema) {
+        progress.step(step);
         wire.script(step.sql).await?;
         meta.schema += 1;
         meta.oldest = meta.oldest.max(step.oldest);
-        let done = Call::new(
-            "UPDATE meta SET schema = $1, oldest = $2",
-            [Box::new(i64::from(meta.schema)) as _, Box::new(i64::from(meta.oldest))],
-        );
-        wire.call(done).await?;
     }
-    Ok(meta)
+    let done = Call::new(
+        "UPDATE meta SET schema = $1, oldest = $2",
+        [Box::new(i64::from(meta.schema)) as _, Box::new(i64::from(meta.oldest))],
+    );
+    wire.call(done).await?;
+    Ok(progress)
 }
 
 fn text(rows: &[Row]) -> Result<String, PgError> {

@@ -4,12 +4,14 @@
 //! Each database keeps its own migrations, its fences, and its way to write many rows at once.
 
 pub mod read;
+mod shim;
 pub mod tables;
 mod value;
 pub mod write;
 
 use std::borrow::Cow;
 
+pub use shim::{Shim, Shimmed};
 pub use value::{Columns, Corrupt, Field, Value, int};
 
 /// SQL that both databases take, with parameters `?1`, `?2`, …. The text is cached, so data must not be part of it.

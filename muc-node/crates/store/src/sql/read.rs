@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use jid::BareJid;
 use warren_model::{
-    AffiliationRow, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow, PeeringState,
-    RoomId, RoomRow, RoomRows, Routed, Seq,
+    AffiliationRow, Defaults, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow,
+    PeeringState, RoomId, RoomRow, RoomRows, Routed, Seq,
 };
 
 use super::tables::Table;
@@ -46,6 +46,7 @@ pub fn answer<D: Database>(db: &mut D, query: &Query) -> Result<Answer, D::Error
             Answer::Rooms(all(db, rooms::<D>(domain, after.as_ref(), *max), room_summary)?)
         }
         Query::Objects => Answer::Objects(objects(db)?),
+        Query::Defaults => Answer::Defaults(defaults(db)?),
     })
 }
 
@@ -84,8 +85,8 @@ fn address(c: &mut Columns) -> Result<BareJid, Corrupt> {
     BareJid::new(&text).map_err(|error| Corrupt(format!("the room {text:?}: {error}")))
 }
 
-/// With its vCard.
-fn room_row(c: &mut Columns) -> Result<(RoomRow, Vec<u8>), Corrupt> {
+/// Returns the room, its vCard and its [`RoomRows::legacy_head`].
+fn room_row(c: &mut Columns) -> Result<(RoomRow, Vec<u8>, Seq), Corrupt> {
     let room = RoomRow {
         id: c.get()?,
         jid: address(c)?,
@@ -98,21 +99,22 @@ fn room_row(c: &mut Columns) -> Result<(RoomRow, Vec<u8>), Corrupt> {
         low: c.get()?,
         head: Seq::max(c.get()?, c.get()?),
     };
-    Ok((room, c.get()?))
+    Ok((room, c.get()?, c.get()?))
 }
 
 /// The rows of a room and the object that declares it, of one moment, in two round trips.
 fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: Window) -> Result<Answer, D::Error> {
     let room = Statement::new(
         "SELECT id, domain, localpart, birth, secret, object_uid, generation, config, subject_seq, low, head, \
-         (SELECT coalesce(max(seq), 0) FROM log WHERE log.room = room.id), vcard \
+         (SELECT coalesce(max(seq), 0) FROM log WHERE log.room = room.id), vcard, \
+         (SELECT coalesce(max(legacy_room.head), 0) FROM legacy_room WHERE legacy_room.room = room.id) \
          FROM room WHERE domain = ?1 AND localpart = ?2",
         [jid.domain().as_str().into(), localpart(jid).into()],
     );
     let declaration = Statement::new(format!("{OBJECT} WHERE {} = ?1", D::DECLARED_ROOM), [jid.value()]);
     let [_, room, declaration] = select(db, [plain(D::SNAPSHOT), room, declaration])?;
     let object = first(declaration, object)?.map(Box::new);
-    let Some((room, vcard)) = first(room, room_row)? else {
+    let Some((room, vcard, legacy_head)) = first(room, room_row)? else {
         select(db, [plain("COMMIT")])?;
         return Ok(Answer::Room { rows: None, object });
     };
@@ -141,6 +143,7 @@ fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: Window) -> Result<A
     let [occupants, affiliations, peerings, history, subject, keys, routed, undelivered, _] = select(db, statements)?;
     let rows = RoomRows {
         vcard,
+        legacy_head,
         occupants: each(occupants, Table::read)?,
         affiliations: each(affiliations, Table::read)?,
         peerings: each(peerings, Table::read)?,
@@ -273,6 +276,12 @@ fn room_summary(c: &mut Columns) -> Result<RoomSummary, Corrupt> {
     let declared = c.get::<Option<String>>()?.map(|text| serde_json::from_str(&text)).transpose();
     let declared = declared.map_err(|error| Corrupt(format!("the retention of {jid}: {error}")))?;
     Ok(RoomSummary { id, jid, config, declared })
+}
+
+fn defaults<D: Database>(db: &mut D) -> Result<Defaults, D::Error> {
+    let body = all(db, plain("SELECT body FROM defaults"), Columns::get::<String>)?.pop();
+    let body = body.ok_or_else(|| Corrupt("the table defaults is empty".to_owned()))?;
+    Ok(serde_json::from_str(&body).map_err(|error| Corrupt(format!("the recorded defaults: {error}")))?)
 }
 
 fn object(c: &mut Columns) -> Result<Object, Corrupt> {

@@ -17,6 +17,8 @@ use warren_model::{Batch, Lane, Path, UnixMs};
 
 use self::lock::{Lock, make_private};
 use self::write::{SqlError, describe};
+use crate::migration::log_defaults;
+use crate::sql::Shim;
 use crate::{Answer, Backend, CommitError, Incarnation, Ownership, Query, Reader, Resolved, StoreError, Work};
 
 /// `PRAGMA synchronous`: FULL.
@@ -77,7 +79,7 @@ impl Home {
     fn reader(&self) -> Result<SqliteReader, StoreError> {
         let conn = self.connect()?;
         conn.pragma_update(None, "query_only", true)?;
-        Ok(SqliteReader { conn, _home: Some(self.clone()) })
+        Ok(SqliteReader { conn, shims: Vec::new(), _home: Some(self.clone()) })
     }
 }
 
@@ -98,6 +100,7 @@ pub struct Sqlite {
 #[derive(Debug)]
 pub struct SqliteReader {
     conn: Connection,
+    shims: Vec<Shim>,
     _home: Option<Home>,
 }
 
@@ -112,8 +115,8 @@ impl SqliteReader {
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let conn = Connection::open_with_flags(path, flags)
             .map_err(|e| StoreError::Unreadable { path: path.to_owned(), why: e.to_string() })?;
-        schema::check(&conn, path)?;
-        Ok(Self { conn, _home: None })
+        let shims = schema::check(&conn, path)?;
+        Ok(Self { conn, shims, _home: None })
     }
 }
 
@@ -138,7 +141,8 @@ impl Sqlite {
             return Err(StoreError::Unreadable { path: home.path.clone(), why });
         }
         drop(conn);
-        let (writer, reads) = (Some(home.writer()?), home.reader()?);
+        let (writer, mut reads) = (Some(home.writer()?), home.reader()?);
+        log_defaults(&mut reads)?;
         Ok(Self { home, writer, reads })
     }
 
@@ -228,7 +232,7 @@ impl Backend for Sqlite {
 
 impl Reader for SqliteReader {
     fn read(&mut self, query: &Query) -> Result<Answer, StoreError> {
-        read::answer(&mut self.conn, query)
+        read::answer(&mut self.conn, &self.shims, query)
     }
 }
 

@@ -3,12 +3,12 @@
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Row, ToSql, params_from_iter};
 
-use crate::sql::{self, Columns, Database, Statement, Value};
+use crate::sql::{self, Columns, Database, Shim, Shimmed, Statement, Value};
 use crate::{Answer, Query, StoreError};
 
 /// As [`crate::Reader::read`].
-pub fn answer(conn: &mut Connection, query: &Query) -> Result<Answer, StoreError> {
-    let answer = sql::read::answer(conn, query);
+pub fn answer(conn: &mut Connection, shims: &[Shim], query: &Query) -> Result<Answer, StoreError> {
+    let answer = sql::read::answer(&mut Shimmed(conn, shims), query);
     if !conn.is_autocommit() {
         conn.execute_batch("ROLLBACK")?;
     }

@@ -1,10 +1,12 @@
-//! Tables, and the way from an older schema to this one.
+//! The SQLite schema and its migrations.
 
 use std::path::Path;
 
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
 use crate::StoreError;
+use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, initial_defaults, legacy_rooms};
+use crate::sql::Shim;
 
 /// Marks the file as ours: "Wrrn".
 const APPLICATION: i32 = 0x5772_726e;
@@ -13,8 +15,30 @@ const APPLICATION: i32 = 0x5772_726e;
 pub const SHARD_SCHEME: u32 = 1;
 
 /// Step `n` leads from schema `n` to schema `n + 1`. Only ever append.
-const STEPS: &[&str] =
-    &[FIRST, ROUTED, ROUTED_BY_ROOM, FOREIGN_IDS, RESERVED_NICK, NOTIFY, VCARD, DECLARED_ROOM, UNDELIVERED, AWAY];
+const STEPS: &[Step] = &[
+    Step::new("create the tables", FIRST),
+    Step::new("add forwarded stanza numbers", ROUTED),
+    Step::new("key forwarded stanza numbers by room", ROUTED_BY_ROOM),
+    Step::new("index the message ids of peers", FOREIGN_IDS),
+    Step::new("add reserved nicknames", RESERVED_NICK)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "NULL AS nick" }]),
+    Step::new("add notification preferences", NOTIFY)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "0 AS notify" }]),
+    Step::new("add room vCards", VCARD).with_shims(&[Shim::Column { table: "room", expression: "x'' AS vcard" }]),
+    Step::new("index declarations by room address", DECLARED_ROOM),
+    Step::new("add undelivered positions", UNDELIVERED).with_shims(&[Shim::Table {
+        table: "undelivered",
+        query: "SELECT room, peer AS remote, tx_acked AS seq FROM peering WHERE false",
+    }]),
+    Step::new("add peer maintenance windows", AWAY)
+        .with_shims(&[Shim::Column { table: "peering", expression: "0 AS away_until" }]),
+    Step::new("record the manifest defaults", DEFAULTS).with_shims(&[Shim::Table {
+        table: "defaults",
+        query: initial_defaults!("json_extract(body, '$.Service.room_creation') IS NULL"),
+    }]),
+    Step::new("record which messages have short ids", LEGACY_ROOMS)
+        .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
+];
 
 /// What `STEPS` lead to.
 pub fn known() -> u32 {
@@ -181,7 +205,23 @@ CREATE TABLE undelivered (
 ) WITHOUT ROWID;
 ";
 
-/// Makes the tables of a new store, brings an older one up to date, and refuses what it does not know.
+const DEFAULTS: &str = concat!(
+    "CREATE TABLE IF NOT EXISTS defaults (one INTEGER PRIMARY KEY CHECK (one = 1), body TEXT NOT NULL);
+     INSERT OR IGNORE INTO defaults SELECT 1, body FROM (",
+    initial_defaults!("json_extract(body, '$.Service.room_creation') IS NULL"),
+    ");"
+);
+
+const LEGACY_ROOMS: &str = concat!(
+    "CREATE TABLE IF NOT EXISTS legacy_room (
+         room INTEGER PRIMARY KEY REFERENCES room (id) ON DELETE CASCADE,
+         head INTEGER NOT NULL
+     );
+     INSERT OR IGNORE INTO legacy_room ",
+    legacy_rooms!()
+);
+
+/// Creates the tables of a new store, migrates an older one, and refuses one that it does not know.
 pub fn prepare(conn: &mut Connection, path: &Path) -> Result<(), StoreError> {
     let not_ours = |why: &str| StoreError::NotAStore { path: path.to_owned(), why: why.to_owned() };
     let failed = |e: rusqlite::Error| match e.sqlite_error_code() {
@@ -216,31 +256,41 @@ pub fn prepare(conn: &mut Connection, path: &Path) -> Result<(), StoreError> {
     if scheme != SHARD_SCHEME {
         return Err(StoreError::ShardScheme { path: path.to_owned(), found: scheme, known: SHARD_SCHEME });
     }
-    for (n, step) in (0..).zip(STEPS).skip(schema as usize) {
-        let tx = conn.transaction().map_err(failed)?;
-        tx.execute_batch(step).map_err(failed)?;
-        if n == 0 {
-            tx.execute(
-                "INSERT INTO meta (one, schema, shard_scheme, epoch, last_lane, questions) VALUES (1, 0, ?1, 0, 0, 0)",
-                [SHARD_SCHEME],
-            )
-            .map_err(failed)?;
-            tx.pragma_update(None, "application_id", APPLICATION).map_err(failed)?;
-        }
-        tx.execute("UPDATE meta SET schema = ?1", [n + 1]).map_err(failed)?;
-        tx.commit().map_err(failed)?;
+    if schema < known() {
+        migrate(conn, path, schema).map_err(failed)?;
     }
     Ok(())
 }
 
-/// Whether it can be read as it is.
-pub fn check(conn: &Connection, path: &Path) -> Result<(), StoreError> {
+/// An interrupted migration leaves the store at its original schema, so the release that wrote it can still open it.
+fn migrate(conn: &mut Connection, path: &Path, found: u32) -> rusqlite::Result<()> {
+    let mut progress = Progress::new(path.display(), found);
+    let tx = conn.transaction()?;
+    for (n, step) in (found..).zip(migration::pending(STEPS, found)) {
+        progress.step(step);
+        tx.execute_batch(step.sql)?;
+        if n == 0 {
+            tx.execute(
+                "INSERT INTO meta (one, schema, shard_scheme, epoch, last_lane, questions) VALUES (1, 0, ?1, 0, 0, 0)",
+                [SHARD_SCHEME],
+            )?;
+            tx.pragma_update(None, "application_id", APPLICATION)?;
+        }
+    }
+    tx.execute("UPDATE meta SET schema = ?1", [known()])?;
+    tx.commit()?;
+    progress.finish();
+    Ok(())
+}
+
+/// Checks that the store can be read without a migration, and returns the shims that its schema needs.
+pub fn check(conn: &Connection, path: &Path) -> Result<Vec<Shim>, StoreError> {
     let path = path.to_owned();
     let schema = conn.query_row("SELECT schema FROM meta", [], |r| r.get(0));
     match schema.map_err(|e| e.to_string()) {
         Ok(found) if found > known() => Err(StoreError::Newer { path, found, known: known() }),
-        Ok(found) if found < known() => Err(StoreError::Older { path, found, known: known() }),
-        Ok(_) => Ok(()),
+        Ok(found) if found < OLDEST_RELEASED_SCHEMA => Err(StoreError::Older { path, found, known: known() }),
+        Ok(found) => Ok(migration::shims(STEPS, found)),
         Err(why) => Err(StoreError::Unreadable { path, why }),
     }
 }
