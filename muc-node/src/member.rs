@@ -31,6 +31,9 @@ pub struct MemberArgs {
     /// Kubernetes the pod's name
     #[arg(long, env = "WARREN_NAME", value_name = "NAME")]
     name: Option<String>,
+    /// Deprecated: use --name, which takes precedence
+    #[arg(long, env = "WARREN_POD", value_name = "NAME")]
+    pod: Option<String>,
     /// A node that shares a store and has not been heard of for so long is taken over by another one, such as 6s.
     /// The same for all nodes of a store
     #[arg(long, env = "WARREN_TTL", value_name = "TIME", default_value = "6s", value_parser = crate::serve::time)]
@@ -40,7 +43,18 @@ pub struct MemberArgs {
 impl MemberArgs {
     /// Our name in reports.
     pub fn name(&self) -> &str {
-        self.name.as_deref().unwrap_or("muc-node")
+        self.given_name().unwrap_or("muc-node")
+    }
+
+    fn given_name(&self) -> Option<&str> {
+        self.name.as_deref().or(self.pod.as_deref())
+    }
+
+    /// Logs a warning for each deprecated flag that is set.
+    pub fn warn_if_deprecated(&self) {
+        if self.pod.is_some() {
+            tracing::warn!(name = self.name(), "--pod and WARREN_POD are deprecated; use --name or WARREN_NAME");
+        }
     }
 
     /// Name and TTL, for a store that is shared.
@@ -48,7 +62,7 @@ impl MemberArgs {
     /// # Errors
     /// One sentence.
     pub fn check(&self) -> anyhow::Result<(&str, Duration)> {
-        let Some(name) = self.name.as_deref().filter(|name| !name.is_empty()) else {
+        let Some(name) = self.given_name().filter(|name| !name.is_empty()) else {
             bail!(
                 "--name is missing: nodes that share a store are told apart by it, and a node that is started \
                  again under its name takes over from itself at once"
@@ -206,5 +220,28 @@ impl Member {
             // A thread that died of a panic sends no more heartbeats, which comes to the same a TTL later.
             drop(thread.join());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches};
+
+    use super::*;
+
+    fn parse(args: &[&str]) -> MemberArgs {
+        let command = MemberArgs::augment_args(Command::new("serve").no_binary_name(true));
+        MemberArgs::from_arg_matches(&command.get_matches_from(args)).unwrap()
+    }
+
+    #[test]
+    fn the_deprecated_pod_flag_names_the_node_unless_name_is_set() {
+        assert_eq!(parse(&["--pod", "old"]).check().unwrap().0, "old");
+        assert_eq!(parse(&["--pod", "old", "--name", "new"]).name(), "new");
+    }
+
+    #[test]
+    fn the_ttl_may_be_a_compound_duration() {
+        assert_eq!(parse(&["--name", "a", "--ttl", "1m30s"]).check().unwrap().1, Duration::from_secs(90));
     }
 }

@@ -30,6 +30,7 @@ use crate::stop::{Signals, stop};
 use crate::store::StoreUrl;
 use crate::{apply, clock, entropy, store};
 
+use warren_crds::types::DurationText;
 use warren_mesh::grpc::{PeerOptions, Peers};
 use warren_model::{Incarnation, ServiceConfig, Transport};
 use warren_node::{Node, Settings};
@@ -76,18 +77,9 @@ pub struct ServeArgs {
 /// A node that waits for its service looks into the store so often.
 const LOOK: Duration = Duration::from_millis(500);
 
-/// A number and a unit, as in manifests.
-pub(crate) fn time(text: &str) -> Result<Duration, String> {
-    let wrong = || "write a whole number and one of ms, s, m".to_owned();
-    let at = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
-    let number: u32 = text[..at].parse().map_err(|_| wrong())?;
-    let unit = match &text[at..] {
-        "ms" => Duration::from_millis(1),
-        "s" => Duration::from_secs(1),
-        "m" => Duration::from_mins(1),
-        _ => return Err(wrong()),
-    };
-    Ok(unit * number)
+/// Parses a duration in the notation of manifests.
+pub(crate) fn time(text: &str) -> Result<Duration, &'static str> {
+    DurationText(text.to_owned()).parse().ok_or("write numbers with the units ms, s, m or h, such as 500ms or 1m30s")
 }
 
 /// An address, or none.
@@ -112,6 +104,7 @@ impl FromStr for AdminAddr {
 /// # Errors
 /// One text for people.
 pub fn run(args: &ServeArgs) -> anyhow::Result<()> {
+    args.member.warn_if_deprecated();
     let runtime = runtime::Builder::new_current_thread().enable_all().build().context("the event loop cannot start")?;
     let result = runtime.block_on(serve(args));
     // A start that was given up may still be at work; each of its steps is whole or nothing.
