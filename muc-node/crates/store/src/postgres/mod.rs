@@ -22,7 +22,7 @@
 
 mod cluster;
 mod columns;
-mod dsn;
+mod connect;
 mod error;
 mod group;
 mod owners;
@@ -30,7 +30,6 @@ mod read;
 mod rows;
 mod schema;
 mod session;
-mod tls;
 mod write;
 
 use std::time::Duration;
@@ -50,7 +49,8 @@ const MIGRATION_TIMEOUT: Duration = Duration::from_hours(1);
 /// How long things may take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PostgresOptions {
-    /// Attempts to connect go on for so long, so that a server that restarts is a pause and no error.
+    /// How long failed connection attempts are repeated, so that a server restart is only a pause. It is also the
+    /// timeout for each host, unless the connection string sets `connect_timeout`.
     pub connect: Duration,
     /// A statement that takes longer is an error.
     pub answer: Duration,
@@ -122,8 +122,7 @@ fn unreachable(name: &str, why: String) -> StoreError {
 impl Postgres {
     /// Opens a store and brings its schema up to date; makes it if the database has no tables.
     ///
-    /// `dsn` is a libpq connection string or URL; of TLS it may hold `sslmode` (`disable`, `prefer`, `require`,
-    /// `verify-ca`, `verify-full`), `sslrootcert`, `sslcert` and `sslkey`.
+    /// `dsn` is a libpq connection string or URL. The `PG*` environment variables supply defaults, as they do for psql.
     ///
     /// # Errors
     ///

@@ -3,7 +3,7 @@
 //! Every connection of a store belongs to one thread for its whole life (the writer's, a reader's, the heartbeat's), so a
 //! pool would hand the same connection to the same caller for ever and cost a hop between threads for each answer.
 //! What a pool is good for besides, a new connection in the place of a broken one, is three lines in
-//! [`Connection::session`]. The client library is asynchronous; a runtime of one thread beside each connection runs
+//! [`Connection::take`]. The client library is asynchronous; a runtime of one thread beside each connection runs
 //! it inside the calls below, and only there.
 
 use std::borrow::Cow;
@@ -13,16 +13,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::runtime::{Builder, Handle, Runtime};
-use tokio_postgres::config::{SslMode as ClientSsl, TargetSessionAttrs};
 use tokio_postgres::error::Severity;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{AsyncMessage, Client, Config, NoTls, Row, Statement};
+use tokio_postgres::{AsyncMessage, Client, Row, Statement};
 
 use super::PostgresOptions;
-use super::dsn::{self, Ssl, SslMode};
+pub use super::connect::Target;
 pub use super::error::PgError;
-use super::error::{chain, described};
-use super::tls;
+use super::error::described;
 use crate::sql;
 
 /// A parameter of a statement.
@@ -53,108 +51,27 @@ impl<'a> From<sql::Statement<'a>> for Call<'a> {
     }
 }
 
-/// Where a store is.
-#[derive(Clone, Debug)]
-pub struct Target {
-    config: Config,
-    ssl: Ssl,
-    options: PostgresOptions,
-    name: String,
+/// Runs a future on the runtime of its connection.
+fn block_on<F>(runtime: &Runtime, work: F) -> F::Output
+where
+    F: Future<Output: Send> + Send,
+{
+    if Handle::try_current().is_err() {
+        return runtime.block_on(work);
+    }
+    // The caller is inside another runtime, and a thread cannot enter two.
+    std::thread::scope(|scope| {
+        scope.spawn(|| runtime.block_on(work)).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
 }
 
-impl Target {
-    /// From a connection string.
-    pub fn parse(dsn: &str, options: PostgresOptions) -> Result<Self, String> {
-        let (rest, ssl) = dsn::split(dsn)?;
-        let mut config: Config = rest.parse().map_err(|e| chain(&e))?;
-        if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
-            return Err("it names no host".to_owned());
-        }
-        config.ssl_mode(match ssl.mode {
-            SslMode::Disable => ClientSsl::Disable,
-            SslMode::Prefer => ClientSsl::Prefer,
-            SslMode::Require | SslMode::VerifyCa | SslMode::VerifyFull => ClientSsl::Require,
-        });
-        // A standby lags behind what was acknowledged, so it is good for nothing here, not even for reading.
-        config.target_session_attrs(TargetSessionAttrs::ReadWrite);
-        if config.get_connect_timeout().is_none() {
-            config.connect_timeout(options.connect);
-        }
-        if config.get_tcp_user_timeout().is_none() {
-            config.tcp_user_timeout(options.answer);
-        }
-        config.keepalives_idle(options.answer).keepalives_interval(Duration::from_secs(1)).keepalives_retries(3);
-        if config.get_application_name().is_none() {
-            config.application_name("warren");
-        }
-        let name = name(&config);
-        Ok(Self { config, ssl, options, name })
-    }
-
-    /// The same place, with other times.
-    pub fn with(&self, options: PostgresOptions) -> Self {
-        Self { options, ..self.clone() }
-    }
-
-    /// For errors: never with a password.
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    fn session(&self, writes: bool) -> Result<Session, PgError> {
-        let runtime = Builder::new_current_thread().enable_all().build().map_err(|e| PgError::Lost(e.to_string()))?;
-        let mut last = format!("no connection after {} s", self.options.connect.as_secs_f32());
-        let wire = drive(&runtime, self.options.connect, self.connect(writes, &mut last));
-        // It was tried for long enough: nobody should try once more.
-        let wire = wire.unwrap_or(Err(PgError::Refused(last)))?;
-        Ok(Session { runtime: Some(runtime), wire })
-    }
-
-    /// Tries until it succeeds or there is no sense in it, so that the restart of a server is a pause and no error.
-    async fn connect(&self, writes: bool, last: &mut String) -> Result<Wire, PgError> {
-        loop {
-            match open(self, writes).await {
-                Err(PgError::Lost(why)) => *last = why,
-                answer => return answer,
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
-}
-
-fn name(config: &Config) -> String {
-    use tokio_postgres::config::Host;
-    let ports = config.get_ports();
-    let port = |n: usize| ports.get(n).or(ports.first()).copied().unwrap_or(5432);
-    let hosts: Vec<String> = match config.get_hosts() {
-        [] => config.get_hostaddrs().iter().enumerate().map(|(n, at)| format!("{at}:{}", port(n))).collect(),
-        hosts => hosts
-            .iter()
-            .enumerate()
-            .map(|(n, host)| match host {
-                Host::Tcp(host) => format!("{host}:{}", port(n)),
-                Host::Unix(path) => path.display().to_string(),
-            })
-            .collect(),
-    };
-    let database = config.get_dbname().or(config.get_user()).unwrap_or_default();
-    format!("postgresql://{}/{database}", hosts.join(","))
-}
-
-/// Runs a future on the runtime of its connection. `None`: it took too long.
+/// Like [`block_on`], but returns `None` after `limit`.
 fn drive<F>(runtime: &Runtime, limit: Duration, work: F) -> Option<F::Output>
 where
     F: Future<Output: Send> + Send,
 {
-    // The timer wants the runtime, hence inside of it.
-    let limited = async { tokio::time::timeout(limit, work).await.ok() };
-    if Handle::try_current().is_err() {
-        return runtime.block_on(limited);
-    }
-    // Somebody opens or takes over a store inside a runtime of its own, which must not be entered twice by a thread.
-    std::thread::scope(|scope| {
-        scope.spawn(|| runtime.block_on(limited)).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
+    // The timer must be created inside the runtime.
+    block_on(runtime, async { tokio::time::timeout(limit, work).await.ok() })
 }
 
 /// A connection that is there.
@@ -166,6 +83,18 @@ pub struct Session {
 }
 
 impl Session {
+    fn open(target: &Target, writes: bool) -> Result<Self, PgError> {
+        let runtime = Builder::new_current_thread().enable_all().build().map_err(|e| PgError::Lost(e.to_string()))?;
+        match block_on(&runtime, target.connect(writes)) {
+            Ok(wire) => Ok(Self { runtime: Some(runtime), wire }),
+            Err(error) => {
+                // Dropping the runtime would wait for a DNS lookup that has timed out.
+                runtime.shutdown_background();
+                Err(error)
+            }
+        }
+    }
+
     fn drive<F>(&self, limit: Duration, work: F) -> Option<F::Output>
     where
         F: Future<Output: Send> + Send,
@@ -206,61 +135,6 @@ pub struct Wire {
     warning: Arc<Mutex<Option<String>>>,
 }
 
-async fn open(target: &Target, writes: bool) -> Result<Wire, PgError> {
-    let warning = Arc::new(Mutex::new(None));
-    let client = if target.ssl.mode == SslMode::Disable {
-        let (client, connection) = target.config.connect(NoTls).await?;
-        tokio::spawn(attend(connection, Arc::clone(&warning)));
-        client
-    } else {
-        let tls = tls::connector(&target.ssl).map_err(PgError::Refused)?;
-        let (client, connection) = target.config.connect(tls).await?;
-        tokio::spawn(attend(connection, Arc::clone(&warning)));
-        client
-    };
-    let millis = |time: Duration| time.as_millis().clamp(1, 1 << 30);
-    let (answer, idle) = (target.options.answer, target.options.idle);
-    // The server must let go of what a client that is gone had locked: whoever takes over waits for it.
-    let settings = format!(
-        "SET default_transaction_isolation = 'read committed'; SET client_min_messages = warning; \
-         SET statement_timeout = {answer}; SET idle_in_transaction_session_timeout = {idle}",
-        answer = millis(answer),
-        idle = millis(idle),
-    );
-    client.batch_execute(&settings).await?;
-    // Not every server of this protocol knows these; without them, it notices by its own settings.
-    for setting in [
-        // Those above do not see a client whose host vanishes after a statement and before the Sync that ends it: no
-        // statement runs, and the session is not idle yet. Only TCP tells. With a timeout of the user the number of
-        // probes means nothing: the first timer of a keepalive that goes off after it ends the connection.
-        format!("SET tcp_keepalives_idle = {}", idle.as_secs().max(1)),
-        "SET tcp_keepalives_interval = 1".to_owned(),
-        format!("SET tcp_user_timeout = {}", millis(idle * 2)),
-        format!("SET client_connection_check_interval = {}", millis(idle)),
-        // Everything here is found by a key and wanted in its order. Left to its guesses about a table that has just
-        // been made, the server prepares to fetch a whole room's log and to sort it for a page of ten.
-        "SET enable_bitmapscan = off".to_owned(),
-        "SET enable_seqscan = off".to_owned(),
-        // It would judge by the costs that those two pretend.
-        "SET jit = off".to_owned(),
-    ] {
-        match client.batch_execute(&setting).await.map_err(PgError::from) {
-            Ok(()) | Err(PgError::Rule(_) | PgError::Refused(_)) => {}
-            Err(lost) => return Err(lost),
-        }
-    }
-    let mut wire = Wire { client, statements: HashMap::new(), warning };
-    if writes && wire.synchronous_commit().await? == "off" {
-        wire.client.batch_execute("SET synchronous_commit = on").await?;
-        if wire.synchronous_commit().await? == "off" {
-            let why = "PostgreSQL is at synchronous_commit=off and does not change to on";
-            return Err(PgError::Refused(why.to_owned()));
-        }
-    }
-    wire.warned();
-    Ok(wire)
-}
-
 /// Reads and writes the socket, as long as there is a client. Warnings are kept: a commit that was not replicated as
 /// it should have been is reported as a success *with a warning*.
 async fn attend<S, T>(mut connection: tokio_postgres::Connection<S, T>, warning: Arc<Mutex<Option<String>>>)
@@ -278,6 +152,61 @@ where
 }
 
 impl Wire {
+    /// Takes over a new connection. Must be called inside the session's runtime.
+    pub fn new<S, T>((client, connection): (Client, tokio_postgres::Connection<S, T>)) -> Self
+    where
+        S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin + Send + 'static,
+        T: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin + Send + 'static,
+    {
+        let warning = Arc::default();
+        tokio::spawn(attend(connection, Arc::clone(&warning)));
+        Self { client, statements: HashMap::new(), warning }
+    }
+
+    /// Applies the session settings that the store relies on.
+    pub async fn configure(&mut self, options: PostgresOptions, writes: bool) -> Result<(), PgError> {
+        let millis = |time: Duration| time.as_millis().clamp(1, 1 << 30);
+        let (answer, idle) = (options.answer, options.idle);
+        // The server must let go of what a client that is gone had locked: whoever takes over waits for it.
+        let settings = format!(
+            "SET default_transaction_isolation = 'read committed'; SET client_min_messages = warning; \
+         SET statement_timeout = {answer}; SET idle_in_transaction_session_timeout = {idle}",
+            answer = millis(answer),
+            idle = millis(idle),
+        );
+        self.client.batch_execute(&settings).await?;
+        // Not every server of this protocol knows these; without them, it notices by its own settings.
+        for setting in [
+            // Those above do not see a client whose host vanishes after a statement and before the Sync that ends it: no
+            // statement runs, and the session is not idle yet. Only TCP tells. With a timeout of the user the number of
+            // probes means nothing: the first timer of a keepalive that goes off after it ends the connection.
+            format!("SET tcp_keepalives_idle = {}", idle.as_secs().max(1)),
+            "SET tcp_keepalives_interval = 1".to_owned(),
+            format!("SET tcp_user_timeout = {}", millis(idle * 2)),
+            format!("SET client_connection_check_interval = {}", millis(idle)),
+            // Everything here is found by a key and wanted in its order. Left to its guesses about a table that has just
+            // been made, the server prepares to fetch a whole room's log and to sort it for a page of ten.
+            "SET enable_bitmapscan = off".to_owned(),
+            "SET enable_seqscan = off".to_owned(),
+            // It would judge by the costs that those two pretend.
+            "SET jit = off".to_owned(),
+        ] {
+            match self.client.batch_execute(&setting).await.map_err(PgError::from) {
+                Ok(()) | Err(PgError::Rule(_) | PgError::Refused(_)) => {}
+                Err(lost) => return Err(lost),
+            }
+        }
+        if writes && self.synchronous_commit().await? == "off" {
+            self.client.batch_execute("SET synchronous_commit = on").await?;
+            if self.synchronous_commit().await? == "off" {
+                let why = "PostgreSQL is at synchronous_commit=off and does not change to on";
+                return Err(PgError::Refused(why.to_owned()));
+            }
+        }
+        self.warned();
+        Ok(())
+    }
+
     /// Its `synchronous_commit`.
     pub async fn synchronous_commit(&mut self) -> Result<String, PgError> {
         let row = self.call(Call::plain("SHOW synchronous_commit")).await?;
@@ -371,12 +300,12 @@ impl Connection {
     pub fn take(&mut self) -> Result<Session, PgError> {
         if let Some(session) = self.session.take() {
             // Nobody has looked at the socket since the last call: has the server hung up?
-            let looked = session.drive(self.target.options.answer, tokio::task::yield_now());
+            let looked = session.drive(self.target.options().answer, tokio::task::yield_now());
             if looked.is_some() && !session.wire.client.is_closed() {
                 return Ok(session);
             }
         }
-        self.target.session(self.writes)
+        Session::open(&self.target, self.writes)
     }
 
     /// Ends a use of the session: keeps it if it is of use.
@@ -389,7 +318,7 @@ impl Connection {
 
     /// The longest that a use may take. Statements end by themselves before that, unless nobody answers.
     pub fn limit(&self) -> Duration {
-        self.target.options.answer + Duration::from_secs(1)
+        self.target.options().answer + Duration::from_secs(1)
     }
 }
 

@@ -212,14 +212,14 @@ fn what_is_not_a_store_is_refused_and_left_alone() {
 #[test]
 fn who_cannot_connect_is_told_why_and_no_password_is_shown() {
     let (_, text) = refused("host=127.0.0.1 port=1 user=warren password=s3cret sslmode=disable");
-    assert!(text.contains("onnection refused") && text.contains("127.0.0.1:1/warren"), "{text}");
-    assert!(!text.contains("s3cret"), "{text}");
+    assert!(text.contains("onnection refused") && text.contains("127.0.0.1:1/"), "{text}");
+    assert!(!text.contains("s3cret") && !text.contains("warren"), "{text}");
     let (error, text) = refused(&Server::shared().dsn("nowhere"));
     assert!(matches!(error, StoreError::Unreachable { .. }), "{text}");
     assert!(text.contains("database \"nowhere\" does not exist"), "{text}");
     assert!(refused("password=s3cret").1.contains("names no host"));
-    assert!(refused("host=h sslmode=verify-full").1.contains("add sslrootcert=FILE"));
-    let (_, text) = refused("host=h sslmode=verify-full sslrootcert=/nowhere.pem");
+    assert!(refused("host=127.0.0.1 port=1 sslmode=verify-ca").1.contains("add sslrootcert=FILE"));
+    let (_, text) = refused("host=127.0.0.1 port=1 sslmode=verify-full sslrootcert=/nowhere.pem");
     assert!(text.contains("/nowhere.pem"), "{text}");
 }
 
