@@ -6,8 +6,8 @@ use warren_xmpp::{Condition, El, ErrorType, IqType, Kind, Stanza, error_reply, n
 use xmpp_parsers::version::VersionResult;
 
 use crate::commands::{self, Command};
-use crate::feature::conference_info;
 use crate::feature::create::may_make;
+use crate::feature::{conference_info, disco_node};
 use crate::form::{DataForm, FieldType, field, result_form};
 use crate::io::Site;
 use crate::rsm::page;
@@ -60,7 +60,7 @@ pub fn answer(stanza: &Stanza, site: &Site) -> Answer {
         return answer;
     }
     let get = |name: &str, ns: &str| head.type_ == IqType::Get && stanza.content.find(name, ns).is_some();
-    let node = stanza.content.iter().next().and_then(|child| child.attr("node"));
+    let node = stanza.content.iter().next().and_then(|child| disco_node(&child));
     if node.is_some() && (get("query", ns::DISCO_INFO) || get("query", ns::DISCO_ITEMS)) {
         return Answer::Now(error_reply(
             head,

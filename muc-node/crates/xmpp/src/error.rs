@@ -8,8 +8,9 @@ pub use xmpp_parsers::stanza_error::DefinedCondition as Condition;
 
 use crate::limits::Limits;
 use crate::ns;
-use crate::stanza::{ChildRef, Content, Head, Kind};
+use crate::stanza::{ChildRef, Content, Head, Kind, Stanza};
 use crate::stanza_type::{IqType, StanzaType};
+use crate::walk::elements;
 use crate::writer::{El, StanzaWriter};
 
 /// What the sender of a stanza that failed should do (RFC 6120 section 8.3.2).
@@ -148,6 +149,26 @@ pub fn result_reply(head: &Head, payload: Option<El>) -> Option<Bytes> {
         return error_reply(head, None, ErrorType::Cancel, Condition::ResourceConstraint, Some(text));
     }
     Some(bytes)
+}
+
+/// Removes the stanzas that exceed the recipient's limit of `max_bytes`. An IQ result is replaced by an error, so that
+/// the requester does not wait for it.
+pub fn drop_oversized(stanzas: &[u8], max_bytes: usize) -> Vec<u8> {
+    let error_for = |result: &[u8]| {
+        let Head { from, to, id, .. } = Stanza::parse(result).ok().filter(|iq| iq.head.type_ == IqType::Result)?.head;
+        let request = Head { from: to, to: from, id, ..Head::new(IqType::Get) };
+        let text = "the response exceeds the stanza size limit of your server: request long lists in pages (XEP-0059)";
+        error_reply(&request, None, ErrorType::Cancel, Condition::ResourceConstraint, Some(text))
+    };
+    let mut kept = Vec::new();
+    for stanza in elements(stanzas) {
+        if stanza.len() <= max_bytes {
+            kept.extend_from_slice(stanza);
+        } else if stanza.starts_with(b"<iq ") {
+            kept.extend(error_for(stanza).filter(|error| error.len() <= max_bytes).unwrap_or_default());
+        }
+    }
+    kept
 }
 
 /// Conditions of stream errors (RFC 6120 section 4.9.3).
@@ -323,6 +344,20 @@ mod tests {
         assert!(reply(Kind::Iq, Some("get")));
         assert!(reply(Kind::Presence, None));
         assert!(error_reply(&Head::new(IqType::Get), None, ErrorType::Wait, Condition::Conflict, None).is_none());
+    }
+
+    #[test]
+    fn an_oversized_result_becomes_an_error_and_other_oversized_stanzas_are_dropped() {
+        let (addresses, long) = ("from='rooms.lit' to='romeo@montague.lit/garden'", "x".repeat(1000));
+        let small = format!("<presence {addresses}/>");
+        let dropped =
+            format!("<message {addresses}><body>{long}</body></message><iq {addresses} type='set' id='{long}'/>");
+        let result = format!("<iq {addresses} type='result' id='1'><query xmlns='q'>{long}</query></iq>");
+        let kept = drop_oversized([&*dropped, &result, &small].concat().as_bytes(), 1000);
+        let kept: Vec<_> = elements(&kept).map(|stanza| std::str::from_utf8(stanza).unwrap()).collect();
+        assert_eq!(kept[1..], [small]);
+        let error = format!("<iq {addresses} type='error' id='1'><error type='cancel'><resource-constraint ");
+        assert!(kept[0].starts_with(&error), "{}", kept[0]);
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! What a room says of itself (XEP-0045 6.4, 6.5; XEP-0030).
 
+use std::borrow::Cow;
+
 use warren_model::Anonymity;
-use warren_xmpp::{Condition, El, ErrorType, IqType, ns};
+use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, ns};
 use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity};
 
 use super::settings::{By, Kind, Setting, flag};
@@ -85,7 +87,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return false;
     }
     let name = if info { ns::DISCO_INFO } else { ns::DISCO_ITEMS };
-    let node = incoming.stanza.content.find("query", name).and_then(|query| query.attr("node"));
+    let node = incoming.stanza.content.find("query", name).and_then(|query| disco_node(&query));
     if let Some(node) = node {
         // The nick one has reserved (7.12).
         if info && node == "x-roomuser-item" {
@@ -105,6 +107,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         room.result(head, Some(El::typed(DiscoItemsResult { node: None, items: Vec::new(), rsm: None })));
     }
     true
+}
+
+/// The node that a query addresses. Prosody and ejabberd treat an empty attribute as no node.
+pub(crate) fn disco_node<'a>(query: &ChildRef<'a>) -> Option<Cow<'a, str>> {
+    query.attr("node").filter(|node| !node.is_empty())
 }
 
 fn conference(name: &str) -> Identity {

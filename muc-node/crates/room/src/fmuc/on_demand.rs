@@ -17,7 +17,7 @@ use warren_xmpp::{IqType, Stanza, ns, result_reply};
 
 use super::peering::Peering;
 use super::shared::shared_with;
-use crate::feature::conference_info;
+use crate::feature::{conference_info, disco_node};
 use crate::form::result_form;
 use crate::io::{Effect, Site};
 use crate::log::Logged;
@@ -105,7 +105,7 @@ fn title(there: &BareJid) -> String {
 /// The answer to a client that looks at such a room before it joins, when there is none yet.
 pub fn described(stanza: &Stanza, site: &Site) -> Option<Bytes> {
     let head = &stanza.head;
-    let query = stanza.content.find("query", ns::DISCO_INFO).filter(|query| query.attr("node").is_none());
+    let query = stanza.content.find("query", ns::DISCO_INFO).filter(|query| disco_node(query).is_none());
     let asked = head.type_ == IqType::Get && query.is_some();
     let room = head.to.as_ref().filter(|to| asked && to.is_bare())?;
     let there = stands_for(&room.to_bare(), site)?;
