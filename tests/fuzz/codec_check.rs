@@ -53,7 +53,9 @@ pub fn check(data: &[u8]) {
         match event {
             Event::Stanza(stanza) => {
                 content(&stanza.content);
-                let again = Stanza::parse(&stanza.to_bytes()).expect("what we send can be read");
+                let mut again = Stanza::parse(&stanza.to_bytes()).expect("what we send can be read");
+                // The address is written in its prepared form.
+                again.head.resource_modified = stanza.head.resource_modified;
                 assert_eq!(again, *stanza);
             }
             Event::Nonza(nonza) => {

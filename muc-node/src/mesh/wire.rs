@@ -126,7 +126,7 @@ fn owner(bytes: Option<Bytes>) -> Result<Option<Incarnation>, Malformed> {
 
 fn stanza_message(stanza: &Stanza) -> proto::Stanza {
     use proto::stanza::Kind as K;
-    let Stanza { head: Head { from, to, id, type_, lang }, content, .. } = stanza;
+    let Stanza { head: Head { from, to, resource_modified, id, type_, lang }, content, .. } = stanza;
     let jid = |jid: &Option<Jid>| jid.as_ref().map(|jid| jid.as_str().to_owned());
     let text = |text: &Option<Box<str>>| text.as_deref().map(str::to_owned);
     let kind = match type_.kind() {
@@ -138,6 +138,7 @@ fn stanza_message(stanza: &Stanza) -> proto::Stanza {
         kind: kind.into(),
         from: jid(from),
         to: jid(to),
+        resource_modified: *resource_modified,
         id: text(id),
         r#type: type_.attribute().map(str::to_owned),
         lang: text(lang),
@@ -158,6 +159,7 @@ fn stanza(message: proto::Stanza) -> Result<Stanza, Malformed> {
     let head = Head {
         from: jid(message.from)?,
         to: jid(message.to)?,
+        resource_modified: message.resource_modified,
         id: message.id.map(Into::into),
         type_: StanzaType::parse(kind, message.r#type.as_deref()),
         lang: message.lang.map(Into::into),

@@ -103,6 +103,7 @@ impl<'a> Draw<'a> {
         let head = Head {
             from: self.maybe(Self::jid),
             to: self.maybe(Self::jid),
+            resource_modified: self.u64().is_multiple_of(2),
             id: self.maybe(Self::text).map(Into::into),
             type_: StanzaType::parse(kind, self.maybe(Self::text).as_deref()),
             lang: self.maybe(Self::text).map(Into::into),

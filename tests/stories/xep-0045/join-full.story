@@ -15,4 +15,5 @@ alice receives nothing
 
 dormouse joins rabbithole@rooms.wonderland.lit as Dormouse
 alice leaves rabbithole@rooms.wonderland.lit
+dormouse leaves rabbithole@rooms.wonderland.lit
 hatter joins rabbithole@rooms.wonderland.lit as Hatter

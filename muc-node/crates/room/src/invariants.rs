@@ -15,6 +15,7 @@ pub(crate) fn check(room: &Room, before: UnixMs, effects: &[Effect]) {
     for (name, holds) in [
         ("every occupant has a session", every_occupant_has_a_session(room)),
         ("no full JID has two nicks here", one_nick_per_session(room)),
+        ("the occupant indexes match the occupants", indexes_match(room)),
         ("the effects append to the log without a gap, up to its head", log_is_dense(room, effects)),
         ("nothing is shown before it is in the log", nothing_ahead_of_the_log(room, effects)),
         ("times go back only when the clock was set", times_rise(before, effects)),
@@ -36,6 +37,13 @@ fn one_nick_per_session(room: &Room) -> bool {
         .local()
         .flat_map(|occupant| &occupant.sessions)
         .all(|session| seen.insert(session.jid.clone()) && room.occupants.by_jid(&session.jid).is_some())
+}
+
+fn indexes_match(room: &Room) -> bool {
+    let occupants = &room.occupants;
+    occupants.visible().map(|o| &o.nick).eq(occupants.iter().filter(|o| !o.hidden).map(|o| &o.nick))
+        && occupants.local_len() == occupants.local().count()
+        && occupants.iter().all(|o| occupants.of_account(&o.bare()).any(|found| found.nick == o.nick))
 }
 
 fn log_is_dense(room: &Room, effects: &[Effect]) -> bool {

@@ -127,6 +127,21 @@ pub struct Leave {
     /// Canonical bytes of `<destroy/>`, when the room was destroyed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destroy: Option<ByteBuf>,
+    /// The `id` of the client's unavailable presence, which its self-presence reflects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<Box<str>>,
+    /// Set if the client continues under another nick of its account. The client sees a nick change, the others a leave.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved: Option<Moved>,
+}
+
+/// The nick that a client moves to, and its role before the move.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Moved {
+    /// The new nick.
+    pub nick: Box<str>,
+    /// The role under the old nick.
+    pub role: Role,
 }
 
 /// A change of nick; the row's nick is the old one.

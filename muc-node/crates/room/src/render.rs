@@ -9,7 +9,7 @@ use jid::Jid;
 use smallvec::SmallVec;
 use warren_model::{Affiliation, Anonymity, LogKind, Role, Seq, UnixMs};
 use warren_xmpp::broadcast::{Audience, SessionId, Variants};
-use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, Template, ns};
+use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, Template, ns};
 
 use crate::feature::fast_reconnect::Start;
 use crate::feature::join::HistoryLimits;
@@ -66,6 +66,21 @@ pub(crate) struct Presence<'a> {
     pub statuses: SmallVec<[u16; 4]>,
     /// Canonical bytes of one more element in `<x/>`.
     pub more: Option<&'a [u8]>,
+}
+
+/// What a self-presence reports about the request that caused it.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Reflection<'a> {
+    /// Client libraries match the response to their request by this id.
+    id: Option<&'a str>,
+    /// The nick differs from the requested one (status 210).
+    nick_modified: bool,
+}
+
+impl<'a> Reflection<'a> {
+    pub(crate) fn of(request: &'a Head) -> Self {
+        Self { id: request.id.as_deref(), nick_modified: request.resource_modified }
+    }
 }
 
 /// Whole stanzas for one session, in parts, so that others get their turn in between.
@@ -126,14 +141,30 @@ impl Room {
         writer.el(x).finish()
     }
 
-    /// All texts of a presence.
+    /// A presence as its own sessions see it: with status 110 and the `extra` status codes.
+    pub(crate) fn self_presence_text(&self, p: &Presence<'_>, extra: &[u16], reflection: Reflection<'_>) -> Template {
+        let codes = [110].iter().chain(extra).copied().chain(reflection.nick_modified.then_some(210));
+        self.presence_text(p, true, &codes.collect::<SmallVec<[u16; 5]>>(), reflection.id)
+    }
+
+    /// All variants of a presence. The sessions in `own` receive the self-presence.
     pub(crate) fn presence_variants(&self, p: &Presence<'_>, own: SmallVec<[SessionId; 2]>) -> Variants {
+        self.reflected_variants(p, own, Reflection::default())
+    }
+
+    /// Like [`Self::presence_variants`], for a presence that one of the sessions in `own` has requested.
+    pub(crate) fn reflected_variants(
+        &self,
+        p: &Presence<'_>,
+        own: SmallVec<[SessionId; 2]>,
+        reflection: Reflection<'_>,
+    ) -> Variants {
         let full = self.presence_text(p, true, &[], None);
         let everybody = self.config.anonymity == Anonymity::NonAnonymous;
         Variants {
             plain: if everybody { full.clone() } else { self.presence_text(p, false, &[], None) },
             full: (!everybody).then_some(full),
-            own: (!own.is_empty()).then(|| (own, self.presence_text(p, true, &[110], None))),
+            own: (!own.is_empty()).then(|| (own, self.self_presence_text(p, &[], reflection))),
             who: if p.hidden { Audience::Own } else { Audience::All },
         }
     }
@@ -208,7 +239,7 @@ impl Room {
         jid: &Jid,
         join_seq: Seq,
         limits: &HistoryLimits,
-        id: Option<&str>,
+        request: Option<&Head>,
         start: &Start,
     ) -> Vec<Bytes> {
         let mut parts = Parts::to(jid);
@@ -226,11 +257,11 @@ impl Room {
             }
         }
         let full = self.sees_real(occupant.role);
-        let news = |other: &&Occupant| other.nick != occupant.nick && !other.hidden && other.seq >= start.since();
-        for other in self.occupants.iter().filter(news) {
+        let news = |other: &&Occupant| other.nick != occupant.nick && other.seq >= start.since();
+        for other in self.occupants.visible().filter(news) {
             parts.push_with(&self.presence_text(&self.current_presence(other), full, &[], None), before);
         }
-        let mut own: SmallVec<[u16; 4]> = SmallVec::from_slice(&[110]);
+        let mut own: SmallVec<[u16; 4]> = SmallVec::new();
         if self.config.anonymity == Anonymity::NonAnonymous {
             own.push(100);
         }
@@ -247,7 +278,10 @@ impl Room {
         let version = self.version_element(occupant, jid).map(|version| version.to_bytes());
         myself.more = version.as_deref();
         let history = self.history_for(start.since(), join_seq, limits);
-        parts.push_with(&self.presence_text(&myself, true, &own, id), if history.is_empty() { after } else { before });
+        parts.push_with(
+            &self.self_presence_text(&myself, &own, request.map(Reflection::of).unwrap_or_default()),
+            if history.is_empty() { after } else { before },
+        );
         if matches!(start, Start::Since(missed) if missed.messages > history.len()) {
             let truncated = El::ns("presence-session", ns::PRESENCE_SESSION).attr("type", "truncated");
             let message = StanzaWriter::new(MessageType::Groupchat).from(self.jid.as_str());
@@ -368,7 +402,7 @@ impl Room {
         StanzaWriter::new(MessageType::Groupchat).from(self.jid.as_str()).el(x).finish()
     }
 
-    /// What a leaver itself is told.
+    /// The self-presence of a session that leaves its nick.
     pub(crate) fn self_unavailable(&self, logged: &Logged) -> Option<Template> {
         let (Payload::Leave(leave), Some(jid)) = (&logged.payload, &logged.row.jid) else { return None };
         if logged.row.kind != LogKind::Leave {
@@ -376,8 +410,12 @@ impl Room {
         }
         let occupant_id = self.row_occupant_id(logged);
         let content = status_bytes(leave.status.as_deref());
-        let p = leave_presence(&logged.row.nick, jid, &occupant_id, leave, &content);
-        Some(self.presence_text(&p, true, &[110], None))
+        let mut p = leave_presence(&logged.row.nick, jid, &occupant_id, leave, &content);
+        if let Some(moved) = &leave.moved {
+            p.item = Item { nick: Some(&moved.nick), role: moved.role, ..p.item };
+            p.statuses.push(303);
+        }
+        Some(self.presence_text(&p, true, &[110], leave.id.as_deref()))
     }
 }
 

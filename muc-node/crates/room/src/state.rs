@@ -1,6 +1,6 @@
 //! Who is in the room.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
@@ -63,7 +63,7 @@ pub struct Occupant {
     pub occupant_id: Box<str>,
     /// What it last said of itself, cleaned.
     pub presence: Content,
-    /// The others are not told of it.
+    /// Its presence is not broadcast. Change it only with [`Occupants::set_hidden`], which maintains an index.
     pub hidden: bool,
     /// Position of its last change. One that is in no log has that of the row before it.
     pub seq: Seq,
@@ -119,14 +119,20 @@ pub struct Occupants {
     by_nick: BTreeMap<Nick, Occupant>,
     /// Nicks in the order in which they came.
     order: BTreeMap<Seq, Nick>,
+    /// The keys of `order` whose occupants are not hidden.
+    visible: BTreeSet<Seq>,
+    /// The nicks of each account, local and remote, keyed by bare JID.
+    by_account: NickIndex,
+    /// The number of occupants who joined here.
+    local_len: usize,
     // Never iterated: its order is not reproducible.
     local: HashMap<Jid, Nick>,
-    /// How many of them each domain has.
-    domains: HashMap<Box<str>, usize>,
+    /// The number of local sessions of each domain.
+    domains: BTreeMap<Box<str>, usize>,
     /// The same for those whom each peer has brought.
     remote: HashMap<BareJid, HashMap<Jid, Nick>>,
-    /// Nicks by what they look like.
-    looks: HashMap<Box<str>, SmallVec<[Nick; 1]>>,
+    /// Nicks by their UTS 39 skeletons.
+    looks: NickIndex,
     next_session: u32,
     /// How many sessions want positions.
     annotated: usize,
@@ -158,6 +164,48 @@ impl Occupants {
         self.iter().filter(|occupant| occupant.is_local())
     }
 
+    /// The number of occupants who joined here.
+    pub fn local_len(&self) -> usize {
+        self.local_len
+    }
+
+    /// The occupants whose presence is broadcast, in join order. Hidden occupants add nothing to the cost.
+    pub fn visible(&self) -> impl Iterator<Item = &Occupant> {
+        self.visible.iter().filter_map(|seq| self.by_nick.get(self.order.get(seq)?))
+    }
+
+    /// Changes whether the occupant's presence is broadcast.
+    pub fn set_hidden(&mut self, nick: &str, hidden: bool) {
+        let Some(occupant) = self.by_nick.get_mut(nick) else { return };
+        occupant.hidden = hidden;
+        if hidden {
+            self.visible.remove(&occupant.first_join_seq);
+        } else {
+            self.visible.insert(occupant.first_join_seq);
+        }
+    }
+
+    /// The local and remote occupants that belong to an account.
+    pub fn of_account(&self, account: &BareJid) -> impl Iterator<Item = &Occupant> {
+        self.by_account.get(account.as_str()).iter().filter_map(|nick| self.get(nick))
+    }
+
+    /// The clients of an account that joined here.
+    pub fn local_clients_of(&self, account: &BareJid) -> impl Iterator<Item = &Jid> {
+        let local = self.of_account(account).filter(|occupant| occupant.is_local());
+        local.flat_map(|occupant| &occupant.sessions).map(|session| &session.jid)
+    }
+
+    /// The domains of the clients that joined here.
+    pub fn local_domains(&self) -> impl Iterator<Item = &str> {
+        self.domains.keys().map(|domain| &**domain)
+    }
+
+    /// Whether a peer that matches `predicate` has occupants here.
+    pub fn any_peer(&self, predicate: impl FnMut(&BareJid) -> bool) -> bool {
+        self.remote.keys().any(predicate)
+    }
+
     /// Whether anybody joined here.
     pub fn any_local(&self) -> bool {
         !self.local.is_empty()
@@ -166,11 +214,6 @@ impl Occupants {
     /// Whether anybody of that domain joined here.
     pub fn any_from(&self, domain: &str) -> bool {
         self.domains.contains_key(domain)
-    }
-
-    /// Full JIDs of those who joined here, in no order.
-    pub fn local_clients(&self) -> impl Iterator<Item = &Jid> {
-        self.local.keys()
     }
 
     /// Those whom this peer room vouches for.
@@ -190,7 +233,7 @@ impl Occupants {
 
     /// Those whose nick is that one, or is taken for it.
     pub fn like(&self, nick: &str) -> impl Iterator<Item = &Occupant> {
-        looks(nick).into_iter().filter_map(|look| self.looks.get(&look)).flatten().filter_map(|nick| self.get(nick))
+        looks(nick).into_iter().flat_map(|look| self.looks.get(&look)).filter_map(|nick| self.get(nick))
     }
 
     /// The same as `get`, to change what is not indexed.
@@ -231,7 +274,12 @@ impl Occupants {
         if occupant.sessions.is_empty() {
             occupant.first_join_seq = join_seq;
             self.order.insert(join_seq, nick.clone());
-            index(&mut self.looks, nick);
+            self.looks.insert(looks(nick), nick);
+            self.by_account.insert([account_key(jid)], nick);
+            self.local_len += usize::from(occupant.is_local());
+            if !occupant.hidden {
+                self.visible.insert(join_seq);
+            }
         }
         let presence = occupant.presence.clone();
         occupant.sessions.push(Session {
@@ -298,8 +346,11 @@ impl Occupants {
         }
         if occupant.sessions.is_empty() {
             self.order.remove(&occupant.first_join_seq);
+            self.visible.remove(&occupant.first_join_seq);
+            self.local_len -= usize::from(occupant.is_local());
             self.by_nick.remove(nick);
-            unindex(&mut self.looks, nick);
+            self.looks.remove(looks(nick), nick);
+            self.by_account.remove([account_key(jid)], nick);
         }
         Some(session)
     }
@@ -321,8 +372,11 @@ impl Occupants {
         let Some(mut occupant) = self.by_nick.remove(old) else { return };
         occupant.nick = new.clone();
         self.order.insert(occupant.first_join_seq, new.clone());
-        unindex(&mut self.looks, old);
-        index(&mut self.looks, new);
+        self.looks.remove(looks(old), old);
+        self.looks.insert(looks(new), new);
+        let account = account_key(&occupant.sessions[0].jid);
+        self.by_account.remove([account.clone()], old);
+        self.by_account.insert([account], new);
         for session in &occupant.sessions {
             match &occupant.home {
                 Home::Here => self.local.insert(session.jid.clone(), new.clone()),
@@ -344,21 +398,35 @@ fn forget(remote: &mut HashMap<BareJid, HashMap<Jid, Nick>>, peer: &BareJid, jid
     }
 }
 
-fn index(all: &mut HashMap<Box<str>, SmallVec<[Nick; 1]>>, nick: &Nick) {
-    for look in looks(nick) {
-        let alike = all.entry(look).or_default();
-        if !alike.contains(nick) {
-            alike.push(nick.clone());
-        }
-    }
+fn account_key(client: &Jid) -> Box<str> {
+    client.to_bare().into_inner().into()
 }
 
-fn unindex(all: &mut HashMap<Box<str>, SmallVec<[Nick; 1]>>, nick: &str) {
-    for look in looks(nick) {
-        if let Some(alike) = all.get_mut(&look) {
-            alike.retain(|other| **other != *nick);
-            if alike.is_empty() {
-                all.remove(&look);
+/// A multimap from a string to a few nicks.
+#[derive(Clone, Debug, Default)]
+struct NickIndex(HashMap<Box<str>, SmallVec<[Nick; 1]>>);
+
+impl NickIndex {
+    fn get(&self, key: &str) -> &[Nick] {
+        self.0.get(key).map_or(&[], SmallVec::as_slice)
+    }
+
+    fn insert(&mut self, keys: impl IntoIterator<Item = Box<str>>, nick: &Nick) {
+        for key in keys {
+            let nicks = self.0.entry(key).or_default();
+            if !nicks.contains(nick) {
+                nicks.push(nick.clone());
+            }
+        }
+    }
+
+    fn remove(&mut self, keys: impl IntoIterator<Item = Box<str>>, nick: &str) {
+        for key in keys {
+            if let Some(nicks) = self.0.get_mut(&key) {
+                nicks.retain(|other| **other != *nick);
+                if nicks.is_empty() {
+                    self.0.remove(&key);
+                }
             }
         }
     }

@@ -64,6 +64,8 @@ pub struct Head {
     pub from: Option<Jid>,
     /// The recipient.
     pub to: Option<Jid>,
+    /// Whether resourceprep changed the resource of `to`. A room reports this as a modified nick (XEP-0045 status 210).
+    pub resource_modified: bool,
     /// The sender's id, any string.
     pub id: Option<Box<str>>,
     /// `xml:lang` of the stanza itself; a stream's default is not copied here.
@@ -73,7 +75,7 @@ pub struct Head {
 impl Head {
     /// A head without addresses, id or language.
     pub fn new(type_: impl Into<StanzaType>) -> Self {
-        Self { type_: type_.into(), from: None, to: None, id: None, lang: None }
+        Self { type_: type_.into(), from: None, to: None, resource_modified: false, id: None, lang: None }
     }
 
     /// Message, presence or IQ.

@@ -1,6 +1,6 @@
-//! Errors that come back: who is gone, and who only cannot be reached now (XEP-0045 11.1 and 17.4).
+//! Error stanzas from occupants: those that mean the client is gone remove it, outages do not (XEP-0045 11.1, 17.4).
 
-use warren_xmpp::{Condition, Kind, MessageType, StanzaError, StanzaWriter};
+use warren_xmpp::{Condition, ErrorType, Kind, MessageType, StanzaError, StanzaWriter};
 
 use super::{Feature, Incoming};
 use crate::payload::{Cause, Leave};
@@ -8,8 +8,8 @@ use crate::room::Room;
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
-/// Conditions by which an occupant's own server says that this session is no more.
-/// Not `recipient-unavailable`: Prosody makes it itself for live users when a stream dies.
+/// The conditions with which an occupant's server reports that the session no longer exists.
+/// `recipient-unavailable` is not among them, because Prosody generates it for connected users when a stream fails.
 const GONE: &[Condition] = &[
     Condition::ServiceUnavailable,
     Condition::Gone { new_address: None },
@@ -28,14 +28,18 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return true;
     }
     let Some(nick) = &incoming.sender else { return true };
-    let by_us = error.by.as_ref().is_some_and(|by| by.domain().as_str() == &*room.site.domain);
-    // Only an answer to a groupchat message proves anything: presence is never bounced by a server
-    // that lives, and private messages and IQs bounce for other reasons.
-    if incoming.kind() == Kind::Message && !by_us && GONE.contains(&error.condition) {
+    if means_gone(&error, &room.site.domain) {
         let why = Leave { cause: Cause::Technical, ..Leave::default() };
         room.remove_session(nick, &incoming.from, &why);
     }
     true
+}
+
+/// Whether the bounce of a groupchat message or a presence shows that its sender's session has ended. A temporary error
+/// (for example from a server whose component is disconnected) and one generated on our own behalf indicate an outage.
+fn means_gone(error: &StanzaError, own_domain: &str) -> bool {
+    let by_us = error.by.as_ref().is_some_and(|by| by.domain().as_str() == own_domain);
+    !by_us && error.type_ != Some(ErrorType::Wait) && GONE.contains(&error.condition)
 }
 
 impl Room {

@@ -22,7 +22,7 @@ const LOCK: Duration = Duration::from_mins(10);
 pub fn maker(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'static, str>> {
     let head = &stanza.head;
     let joins = head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC);
-    let from = head.from.as_ref().filter(|from| joins && from.is_full() && !stanza.content.has_ns(ns::FMUC));
+    let from = head.from.as_ref().filter(|_| joins && !stanza.content.has_ns(ns::FMUC));
     let (Some(from), Some(to)) = (from, head.to.as_ref().filter(|to| to.is_full())) else {
         return Err("there is no such room".into());
     };

@@ -193,7 +193,7 @@ impl Room {
         let was_here = about_them(&last_read)
             || match new.iter().find(about_them) {
                 Some(first) => !matches!(&first.payload, Payload::Join(join) if !join.again),
-                None => self.occupants.local_clients().any(|client| client.to_bare() == *user),
+                None => self.occupants.local_clients_of(user).next().is_some(),
             };
         if !was_here {
             // Who has come and gone meanwhile is not for strangers to know.
@@ -227,7 +227,7 @@ impl Room {
         }
         let own = join.head.to.as_ref().and_then(|to| to.resource());
         missed.gone.retain(|nick| !self.is_shown(nick) && own.is_none_or(|own| own.as_str() != &**nick));
-        let changed = self.occupants.iter().filter(|occupant| occupant.seq >= position.seq).count();
+        let changed = self.occupants.visible().filter(|occupant| occupant.seq >= position.seq).count();
         (missed.gone.len() + changed <= self.occupants.len()).then_some(missed)
     }
 }

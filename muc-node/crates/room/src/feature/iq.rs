@@ -115,8 +115,8 @@ impl Room {
     /// Who answers: a client, its account, or the room of another site for its occupant.
     fn answerer(&self, incoming: &Incoming<'_>) -> Option<Nick> {
         let of_account = || {
-            let account = incoming.from.to_bare();
-            self.occupants.local().find(|occupant| incoming.from.is_bare() && occupant.bare() == account)
+            let account = incoming.from.try_as_full().err()?;
+            self.occupants.of_account(account).find(|occupant| occupant.is_local())
         };
         let occupant = || self.sent_by_peer(&incoming.from).or_else(of_account).map(|occupant| occupant.nick.clone());
         incoming.sender.clone().or_else(occupant)

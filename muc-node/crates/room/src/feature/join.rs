@@ -1,5 +1,7 @@
 //! Entering (XEP-0045 7.2).
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use jid::Jid;
 use smallvec::smallvec;
@@ -7,15 +9,15 @@ use warren_model::{Affiliation, Anonymity, LogKind, Role, UnixMs};
 use warren_xmpp::broadcast::Variants;
 use warren_xmpp::{Condition, Content, El, ErrorType, PresenceType, Stanza, StanzaWriter, ns};
 
-use super::fast_reconnect::{presence_to_store, wants_annotation};
+use super::fast_reconnect::wants_annotation;
 use super::settings::{By, Kind as Values, Setting, flag};
 use super::{Feature, Incoming, cleaned_presence};
 use crate::form::yes;
-use crate::io::Effect;
-use crate::log::Entry;
-use crate::payload::{Join, Leave, Payload};
+use crate::log::{Entry, Logged};
+use crate::payload::{Join, Payload};
+use crate::render::Reflection;
 use crate::room::Room;
-use crate::state::{Home, Nick, Occupant, Session};
+use crate::state::{Home, Nick, Occupant};
 
 pub(super) const FEATURE: Feature =
     Feature { vars: &[ns::MUC, ns::PRESENCE_SESSION, ns::MUC_AFFILIATIONS_VERSIONING], handle };
@@ -84,7 +86,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
     Setting {
         var: "muc#roomconfig_maxusers",
-        label: "Occupants at most, admins and owners not counted",
+        label: "Maximum number of occupants (admins and owners may exceed it)",
         kind: Values::Number(&[("none", "As many as the service takes"), ("10", "10"), ("50", "50"), ("200", "200")]),
         by: By::Declaration,
         get: |config| config.max_occupants.map_or_else(|| "none".to_owned(), |max| max.to_string()),
@@ -163,10 +165,7 @@ impl Room {
     fn enter(&mut self, incoming: &Incoming<'_>, x: &Content) {
         let head = &incoming.stanza.head;
         let user = incoming.from.to_bare();
-        if incoming.from.is_bare() {
-            return self.refuse(head, ErrorType::Modify, Condition::JidMalformed, "join from a full JID");
-        }
-        let Some(nick) = incoming.nick.clone() else {
+        let Some(nick) = incoming.nick.clone().or_else(|| incoming.sender.clone()) else {
             return self.refuse(
                 head,
                 ErrorType::Modify,
@@ -175,7 +174,6 @@ impl Room {
             );
         };
         let affiliation = self.affiliation(&user);
-        let privileged = affiliation >= Affiliation::Admin;
         if affiliation == Affiliation::Outcast {
             return self.refuse(head, ErrorType::Auth, Condition::Forbidden, "you are banned from this room");
         }
@@ -190,7 +188,8 @@ impl Room {
                 "this room is for members only: ask somebody who is in it to invite you",
             );
         }
-        if let Some(password) = &self.config.password {
+        // A client that is in the room has already been admitted, and may omit the password when it rejoins.
+        if let Some(password) = self.config.password.as_ref().filter(|_| incoming.sender.is_none()) {
             let given = x.find("password", ns::MUC).map(|child| child.text());
             // Compared in full length, so that the time taken says nothing about how much was right.
             if !given.is_some_and(|given| same(given.as_bytes(), password.as_bytes())) {
@@ -201,18 +200,10 @@ impl Room {
         if let Err((kind, condition, text)) = self.may_be_called(&user, &nick) {
             return self.refuse(head, kind, condition, text);
         }
-        // Admins and owners always find a seat, and take none (7.2.9).
-        let seated = |occupant: &&Occupant| self.affiliation(&occupant.bare()) < Affiliation::Admin;
-        let locals = self.occupants.local().filter(seated).count();
-        let limit = self.site.limits.max_occupants;
-        // Only a declaration may allow more than the service does.
-        let most =
-            self.config.max_occupants.map_or(limit, |most| if self.is_declared() { most } else { most.min(limit) });
-        if already.is_none()
-            && !privileged
-            && self.occupants.get(&nick).is_none()
-            && locals >= usize::try_from(most).unwrap_or(usize::MAX)
-        {
+        let alone = already.as_ref().and_then(|old| self.occupants.get(old)).is_some_and(|old| old.sessions.len() == 1);
+        let adds_occupant = !alone && self.occupants.get(&nick).is_none();
+        // Admins and owners count as occupants, but may exceed the limit (7.2.9).
+        if adds_occupant && affiliation < Affiliation::Admin && self.is_full() {
             let text = "this room is full";
             return self.refuse_by("maxOccupants", head, ErrorType::Wait, Condition::ServiceUnavailable, text);
         }
@@ -224,7 +215,6 @@ impl Room {
         if let Some(old) = &already {
             // What it reads before its answer does not say how much it knows.
             self.annotate_client(&incoming.from, false);
-            let alone = self.occupants.get(old).is_some_and(|occupant| occupant.sessions.len() == 1);
             if *old == nick {
                 return self.rejoin(incoming, &nick);
             }
@@ -242,23 +232,44 @@ impl Room {
             return;
         }
         if let Some(old) = &already {
-            // It moves from one nick of this user to another; other clients of the user stay where they are.
-            self.remove_session(old, &incoming.from, &Leave::default());
+            if !self.count_rename(incoming) {
+                return;
+            }
+            // Only this client moves. The account's other clients keep their nicks.
+            self.remove_moving_session(old, &incoming.from, &nick);
         }
-        self.admit(incoming, &nick, affiliation, &HistoryLimits::read(x));
+        self.admit(incoming, &nick, &HistoryLimits::read(x));
     }
 
-    /// How many other clients of the same user are here, under whatever nicks, or are about to be.
+    /// Whether the local occupants have reached the room's limit.
+    fn is_full(&self) -> bool {
+        let default = self.site.limits.max_occupants;
+        // Only a declared room may exceed the service's limit.
+        let max =
+            self.config.max_occupants.map_or(default, |max| if self.is_declared() { max } else { max.min(default) });
+        self.occupants.local_len() >= usize::try_from(max).unwrap_or(usize::MAX)
+    }
+
+    /// The number of the account's other clients that are in the room, under any nick, or whose joins are pending.
     fn other_clients(&self, from: &Jid) -> usize {
-        let other = |client: &&Jid| *client != from && client.node() == from.node() && client.domain() == from.domain();
-        let waiting = self.join_rate.clients().filter(|client| self.occupants.nick_of(client).is_none());
-        self.occupants.local_clients().chain(waiting).filter(other).count()
+        let account = from.to_bare();
+        let pending = self
+            .join_rate
+            .clients()
+            .filter(|client| client.to_bare() == account)
+            .filter(|client| self.occupants.nick_of(client).is_none());
+        self.occupants.local_clients_of(&account).chain(pending).filter(|client| *client != from).count()
     }
 
     /// XEP-0045 7.2.1: a client that has lost its state joins again and gets everything again; the
     /// others see a change only if there is one.
     fn rejoin(&mut self, incoming: &Incoming<'_>, nick: &Nick) {
-        self.says_of_itself(nick, &incoming.from, cleaned_presence(&incoming.stanza.content));
+        self.set_client_presence(
+            nick,
+            &incoming.from,
+            cleaned_presence(&incoming.stanza.content),
+            Reflection::default(),
+        );
         if !self.hold_join_if_busy(&incoming.from, incoming.stanza) {
             self.answer_rejoin(&incoming.from, nick, incoming.stanza);
         }
@@ -274,20 +285,22 @@ impl Room {
         let start = self.start(join);
         let Some(occupant) = self.occupants.get(nick) else { return };
         let limits = join.content.find("x", ns::MUC).map(|x| HistoryLimits::read(&x.children())).unwrap_or_default();
-        let parts = self.join_sequence(occupant, from, self.head.next(), &limits, join.head.id.as_deref(), &start);
+        let parts = self.join_sequence(occupant, from, self.head.next(), &limits, Some(&join.head), &start);
         self.reading.sent(from, lists + parts.iter().map(Bytes::len).sum::<usize>(), self.now.mono);
         for part in parts {
             self.send(from, part);
         }
     }
 
-    fn admit(&mut self, incoming: &Incoming<'_>, nick: &Nick, affiliation: Affiliation, limits: &HistoryLimits) {
-        let presence = cleaned_presence(&incoming.stanza.content);
+    /// Logs a join and adds the session, creating the occupant if the nick is unused. The caller stores and announces it.
+    pub(super) fn add_session(&mut self, nick: &Nick, client: &Jid, presence: Content) -> Arc<Logged> {
+        let account = client.to_bare();
+        let affiliation = self.affiliation(&account);
         let again = self.occupants.get(nick).is_some();
         let role = self.occupants.get(nick).map_or_else(|| self.first_role(affiliation), |holder| holder.role);
         let hidden = self.occupants.get(nick).map_or_else(|| self.hides(role), |holder| holder.hidden);
         let logged = self.append(Entry {
-            jid: Some(&incoming.from),
+            jid: Some(client),
             nick,
             ..Entry::new(
                 LogKind::Join,
@@ -295,8 +308,8 @@ impl Room {
             )
         });
         let seq = logged.row.seq;
-        let occupant_id = self.keys.occupant_id(&incoming.from.to_bare(), false);
-        self.occupants.add(nick, &incoming.from, seq, || Occupant {
+        let occupant_id = self.keys.occupant_id(&account, false);
+        self.occupants.add(nick, client, seq, || Occupant {
             nick: nick.clone(),
             role,
             sessions: smallvec![],
@@ -311,18 +324,24 @@ impl Room {
         if let Some(occupant) = self.occupants.get_mut(nick) {
             occupant.seq = seq;
         }
-        self.says_of_itself(nick, &incoming.from, presence);
+        self.set_client_presence(nick, client, presence, Reflection::default());
+        logged
+    }
+
+    fn admit(&mut self, incoming: &Incoming<'_>, nick: &Nick, limits: &HistoryLimits) {
+        let again = self.occupants.get(nick).is_some();
+        let logged = self.add_session(nick, &incoming.from, cleaned_presence(&incoming.stanza.content));
+        let seq = logged.row.seq;
         self.occupants.annotate(&incoming.from, wants_annotation(incoming.stanza));
         let lists = self.tell_lists(&incoming.from, nick, incoming.stanza);
         self.persist_session(nick, &incoming.from);
         let start = self.start(incoming.stanza);
         let Some(occupant) = self.occupants.get(nick) else { return };
-        let id = incoming.stanza.head.id.as_deref();
-        let sequence = self.join_sequence(occupant, &incoming.from, seq, limits, id, &start);
+        let sequence = self.join_sequence(occupant, &incoming.from, seq, limits, Some(&incoming.stanza.head), &start);
         let others: smallvec::SmallVec<[_; 2]> =
             occupant.sessions.iter().filter(|s| s.join_seq != seq).map(|s| s.id).collect();
         let shown = self.current_presence(occupant);
-        let variants: Option<Variants> = (!again).then(|| self.presence_variants(&shown, others));
+        let variants: Option<Variants> = (!again && !shown.hidden).then(|| self.presence_variants(&shown, others));
         self.reading.sent(&incoming.from, lists + sequence.iter().map(Bytes::len).sum::<usize>(), self.now.mono);
         for part in sequence {
             self.send_logged(&incoming.from, part, seq);
@@ -358,49 +377,6 @@ impl Room {
             .finish()
             .to(&incoming.from);
         self.send(&incoming.from, bytes);
-    }
-
-    /// One client of an occupant says something of its user: that is what the others see now.
-    pub(super) fn says_of_itself(&mut self, nick: &Nick, client: &Jid, presence: Content) {
-        let Some(occupant) = self.occupants.get_mut(nick) else { return };
-        if occupant.set_presence(client, &presence) && occupant.presence == presence {
-            // The others see it already, from another client.
-            self.presence_changed(nick);
-        }
-        self.update_presence(nick, presence);
-    }
-
-    /// Shows and remembers what an occupant looks like. Not logged: written within a second.
-    pub(crate) fn update_presence(&mut self, nick: &Nick, presence: Content) {
-        let Some(occupant) = self.occupants.get_mut(nick) else { return };
-        if occupant.presence.bytes() == presence.bytes() {
-            return;
-        }
-        occupant.presence = presence;
-        let role = occupant.role;
-        if !self.hides(role)
-            && let Some(occupant) = self.occupants.get_mut(nick)
-        {
-            occupant.hidden = false;
-        }
-        self.presence_changed(nick);
-        let Some(occupant) = self.occupants.get(nick) else { return };
-        let variants = self.presence_variants(&self.current_presence(occupant), occupant.session_ids());
-        self.broadcast(None, variants);
-        self.fmuc_presence(nick);
-    }
-
-    /// Somebody looks different, which is in no log.
-    pub(super) fn presence_changed(&mut self, nick: &str) {
-        let Some(occupant) = self.occupants.get_mut(nick) else { return };
-        occupant.seq = self.head;
-        occupant.status_changed = true;
-        let row = |session: &Session| warren_model::Row::Presence {
-            jid: session.jid.clone(),
-            nick: Box::from(nick),
-            presence: presence_to_store(occupant, session),
-        };
-        self.fx.extend(occupant.sessions.iter().map(row).map(Effect::Lazy));
     }
 }
 

@@ -6,8 +6,8 @@ use warren_xmpp::{PresenceType, ns};
 
 use super::{Feature, Incoming};
 use crate::log::Entry;
-use crate::payload::{Cause, Leave, Payload};
-use crate::render::{leave_presence, status_bytes};
+use crate::payload::{Cause, Leave, Moved, Payload};
+use crate::render::{Reflection, leave_presence, status_bytes};
 use crate::room::Room;
 use crate::state::Nick;
 
@@ -25,7 +25,8 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     // is addressed to does not matter: a client that goes offline goes.
     if let Some(nick) = &incoming.sender {
         let status = incoming.stanza.content.find("status", ns::CLIENT).map(|child| child.text());
-        room.remove_session(nick, &incoming.from, &Leave { status, ..Leave::default() });
+        let id = incoming.stanza.head.id.clone();
+        room.remove_session(nick, &incoming.from, &Leave { status, id, ..Leave::default() });
     }
     true
 }
@@ -72,10 +73,16 @@ impl Room {
             && newest.bytes().len() <= MAX_OLD
         {
             // What the client that has gone said of its user goes with it.
-            self.update_presence(nick, newest);
+            self.update_presence(nick, newest, Reflection::default());
         }
         self.fmuc_left(ingress.as_ref());
         self.may_end = true;
+    }
+
+    /// Removes a session that is about to be added under the nick `new`.
+    pub(super) fn remove_moving_session(&mut self, old: &Nick, client: &Jid, new: &str) {
+        let moved = self.occupants.get(old).map(|occupant| Moved { nick: new.into(), role: occupant.role });
+        self.remove_session(old, client, &Leave { moved, ..Leave::default() });
     }
 
     /// Removes an occupant with all its sessions.

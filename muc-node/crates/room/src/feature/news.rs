@@ -29,10 +29,7 @@ impl Room {
     /// Somebody's affiliation changes. The presence of who is here says it as well, unless another site says who he is.
     pub(super) fn note_change(&mut self, user: &BareJid, old: Affiliation) {
         let says = |occupant: &Occupant| !occupant.hidden && (occupant.is_local() || !self.trusts_peers());
-        if self.news.affiliations.len() <= MOST
-            && user.node().is_some()
-            && !self.occupants.iter().any(|occupant| occupant.bare() == *user && says(occupant))
-        {
+        if self.news.affiliations.len() <= MOST && user.node().is_some() && !self.occupants.of_account(user).any(says) {
             self.news.affiliations.entry(user.clone()).or_insert(old);
         }
     }
@@ -81,7 +78,7 @@ impl Room {
             return;
         };
         let clients: Vec<_> = occupant.sessions.iter().map(|session| session.jid.clone()).collect();
-        let others = self.occupants.iter().filter(|other| other.nick != *nick && !other.hidden);
+        let others = self.occupants.visible().filter(|other| other.nick != *nick);
         let texts: Vec<_> =
             others.map(|other| self.presence_text(&self.current_presence(other), true, &[], None)).collect();
         for client in clients {

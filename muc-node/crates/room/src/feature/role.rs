@@ -75,9 +75,9 @@ impl Room {
         let learns = self.sees_real(role) && !self.sees_real(old);
         if let Some(occupant) = self.occupants.get_mut(nick) {
             occupant.role = role;
-            occupant.hidden = hidden;
             occupant.seq = seq;
         }
+        self.occupants.set_hidden(nick, hidden);
         self.persist_occupant(nick);
         for variants in self.row_variants(&logged) {
             self.broadcast(Some(seq), variants);

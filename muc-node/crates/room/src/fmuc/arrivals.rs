@@ -10,6 +10,7 @@ use super::wire::{Fmuc, Shown, Standing};
 use crate::feature::cleaned_presence;
 use crate::log::Entry;
 use crate::payload::{Cause, Join, Leave, Payload};
+use crate::render::Reflection;
 use crate::room::Room;
 use crate::state::{Home, Nick, Occupant};
 
@@ -94,7 +95,7 @@ impl Room {
         if *nick != *there.as_str() {
             shown = self.rename_from(peer, user, &known, there);
         }
-        self.update_presence(&shown, presence);
+        self.update_presence(&shown, presence, Reflection::default());
         if changed {
             if let Some(occupant) = self.occupants.get_mut(&shown)
                 && let Home::Peer { affiliation, .. } = &mut occupant.home
@@ -116,8 +117,10 @@ impl Room {
         presence: &Content,
         standing: Standing,
     ) {
-        // Another client of one who is here.
-        let same = self.occupants.by_peer_nick(peer, there.as_str()).filter(|known| known.bare() == user.to_bare());
+        // Openfire announces each client of an occupant separately.
+        let account = user.to_bare();
+        let is_same = |known: &&Occupant| known.peer() == Some(peer) && **known.nick_there() == *there.as_str();
+        let same = self.occupants.of_account(&account).find(is_same);
         let same = same.filter(|_| self.is_openfire(peer)).map(|known| known.nick.clone());
         let again = same.is_some();
         let nick = same.unwrap_or_else(|| self.nick_for(peer, Some(user), there));

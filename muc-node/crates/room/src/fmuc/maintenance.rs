@@ -6,6 +6,7 @@ use warren_model::UnixMs;
 use warren_xmpp::{Content, El, ns};
 
 use super::wire;
+use crate::render::Reflection;
 use crate::room::Room;
 
 impl Room {
@@ -46,7 +47,7 @@ impl Room {
         let status = format!("Maintenance until {} UTC", until.get(..16).unwrap_or(&until).replace('T', " "));
         let away = Content::empty().with(El::new("show").text("xa")).with(El::new("status").text(&status));
         for nick in self.nicks_of(peer) {
-            self.update_presence(&nick, away.clone());
+            self.update_presence(&nick, away.clone(), Reflection::default());
         }
     }
 }

@@ -63,7 +63,10 @@ impl Room {
     /// Whether a peer may introduce that user: the domains it may vouch for are listed, and our own
     /// users are never among them.
     pub(super) fn may_vouch(&self, peer: &BareJid, user: &Jid) -> bool {
-        !user.is_bare() && self.may_vouch_in(peer, user.domain().as_str())
+        let domain = user.domain().as_str();
+        // A component may join from a bare JID, but a bare JID on a peer's own domain is a room.
+        let is_room = user.is_bare() && self.site.peers.contains_key(domain);
+        !is_room && self.may_vouch_in(peer, domain)
     }
 
     fn may_vouch_in(&self, peer: &BareJid, domain: &str) -> bool {

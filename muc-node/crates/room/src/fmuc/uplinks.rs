@@ -8,7 +8,6 @@ use warren_model::{Direction, PeeringState, Seq, Uplink};
 
 use super::peering::{Event, Peering};
 use crate::room::Room;
-use crate::state::Occupant;
 
 impl Room {
     /// The rooms that this one may join, the best first.
@@ -47,8 +46,7 @@ impl Room {
 
     /// Whether anybody is here who has not come by a room that we join.
     pub(super) fn is_occupied(&self) -> bool {
-        let from_above = |occupant: &Occupant| occupant.peer().is_some_and(|peer| self.joins(peer));
-        self.occupants.any_local() || self.occupants.iter().any(|occupant| !from_above(occupant))
+        self.occupants.any_local() || self.occupants.any_peer(|peer| !self.joins(peer))
     }
 
     /// Whether that room is joined also while nobody is here. Only Warren nodes know of that.

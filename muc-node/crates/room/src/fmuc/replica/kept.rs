@@ -100,8 +100,7 @@ impl Room {
             return self.stop_waiting(Some(row));
         }
         let (from, to) = (Some(user.clone()), Some(Jid::from(self.jid.clone())));
-        let type_ = MessageType::Groupchat.into();
-        let head = Head { from, to, id: message.id, type_, lang: message.lang };
+        let head = Head { from, to, id: message.id, lang: message.lang, ..Head::new(MessageType::Groupchat) };
         let stanza = Stanza::new(head, Content::parse(&message.content).unwrap_or_default());
         let mut said = Said {
             kind: if subject_only(&stanza.content) { LogKind::Subject } else { LogKind::Message },
