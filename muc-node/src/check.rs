@@ -7,6 +7,7 @@ use clap::Args;
 use warren_control::Registry;
 use warren_crds::manifests::Severity;
 use warren_model::ObjectKind;
+use warren_terminal::{Escaped, Indented};
 
 use crate::apply::{DepthArgs, Review, Wanted, plan};
 use crate::store::StoreUrl;
@@ -32,7 +33,7 @@ pub struct CheckArgs {
 pub fn run(args: &CheckArgs, out: &mut impl Write) -> anyhow::Result<bool> {
     let manifests = args.depth.read(&args.manifests);
     for diagnostic in &manifests.diagnostics {
-        writeln!(out, "{diagnostic}")?;
+        writeln!(out, "{}", Indented(diagnostic))?;
     }
     let count = |severity| manifests.diagnostics.iter().filter(|d| d.severity == severity).count();
     let (mut errors, mut warnings) = (count(Severity::Error), count(Severity::Warning));
@@ -71,7 +72,7 @@ fn preview(wanted: Wanted, store: &StoreUrl, out: &mut impl Write) -> anyhow::Re
     let mut review = match plan(&stored, Some(wanted), false) {
         Ok(plan) => {
             for step in &plan.steps {
-                writeln!(out, "would {step}")?;
+                writeln!(out, "would {}", Escaped(step))?;
             }
             if plan.steps.is_empty() {
                 writeln!(out, "no changes: the store already matches the manifests")?;
@@ -85,7 +86,7 @@ fn preview(wanted: Wanted, store: &StoreUrl, out: &mut impl Write) -> anyhow::Re
     }
     for (severity, findings) in [("error", &review.errors), ("warning", &review.warnings)] {
         for finding in findings {
-            writeln!(out, "{severity}: {finding}")?;
+            writeln!(out, "{severity}: {}", Indented(finding))?;
         }
     }
     Ok(review)

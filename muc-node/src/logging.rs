@@ -1,13 +1,14 @@
-//! Logs: text for people, JSON for collectors, both on standard error.
+//! Logs on standard error, as text or JSON. Untrusted text is escaped in both.
 //!
-//! Levels: `error` needs somebody, `warn` somebody should know, `info` is what an operator wants to read of a normal
-//! day (starts, links, paths), `debug` and `trace` are for developers. What people write is never logged at `info`.
+//! `error` needs intervention, `warn` needs attention, and `info` covers normal operation (starts, connections, paths). `debug`
+//! and `trace` are for developers. The content of messages is never logged at `info`.
 
 use std::io::IsTerminal;
 
 use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
 use tracing_subscriber::EnvFilter;
+use warren_terminal::{EscapedFields, SafeWriter};
 
 /// How logs look.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -63,11 +64,20 @@ pub fn start(args: &LogArgs) -> anyhow::Result<()> {
         Format::Text => true,
         Format::Json => false,
     };
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    let builder = tracing_subscriber::fmt().with_env_filter(filter);
     let started = if text {
-        builder.with_ansi(std::io::stderr().is_terminal()).try_init()
+        builder
+            .fmt_fields(EscapedFields)
+            .with_writer(std::io::stderr)
+            .with_ansi(std::io::stderr().is_terminal())
+            .try_init()
     } else {
-        builder.json().flatten_event(true).with_current_span(false).try_init()
+        builder
+            .json()
+            .flatten_event(true)
+            .with_current_span(false)
+            .with_writer(|| SafeWriter(std::io::stderr()))
+            .try_init()
     };
     started.map_err(|e| anyhow!("logging has been started before: {e}"))
 }

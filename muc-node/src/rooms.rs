@@ -6,6 +6,7 @@ use std::io::Write;
 use clap::Args;
 use warren_model::{Made, RoomSummary};
 use warren_room::stored_config;
+use warren_terminal::Escaped;
 
 use crate::store::StoreUrl;
 use crate::stored::{declared, domain, rooms};
@@ -29,8 +30,9 @@ pub fn run(args: &RoomsArgs, out: &mut impl Write) -> anyhow::Result<()> {
     let made = |room: &RoomSummary| stored_config(&room.config).and_then(|config| config.owners.made);
     all.extend(rooms(&mut *store, &domain)?.into_iter().map(|room| (room.jid.clone(), made(&room))));
     for (room, made) in all {
+        let room = Escaped(room);
         match made {
-            Some(Made { by: Some(user), .. }) => writeln!(out, "{room}\tmade by {user}")?,
+            Some(Made { by: Some(user), .. }) => writeln!(out, "{room}\tmade by {}", Escaped(user))?,
             Some(Made { by: None, .. }) => writeln!(out, "{room}\tnot declared any more")?,
             None => writeln!(out, "{room}\tdeclared")?,
         }

@@ -13,6 +13,7 @@ use kube::{Client, Config};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::timeout;
 use tracing_subscriber::EnvFilter;
+use warren_terminal::{Escaped, EscapedFields};
 
 use crate::admin::{self, Ready};
 use crate::api::Writer;
@@ -86,7 +87,7 @@ pub fn run(args: &Args) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             // If nobody reads it, the code still says it.
-            let _ = writeln!(io::stderr(), "warren-operator: {error:#}");
+            let _ = writeln!(io::stderr(), "warren-operator: {}", Escaped(format_args!("{error:#}")));
             ExitCode::FAILURE
         }
     }
@@ -107,7 +108,12 @@ async fn client(args: &Args) -> anyhow::Result<Client> {
 
 async fn operate(args: &Args) -> anyhow::Result<()> {
     let filter = EnvFilter::try_new(&args.log).context("--log")?;
-    tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr).with_ansi(false).init();
+    tracing_subscriber::fmt()
+        .fmt_fields(EscapedFields)
+        .with_env_filter(filter)
+        .with_writer(io::stderr)
+        .with_ansi(false)
+        .init();
     if args.pod.is_some() {
         tracing::warn!("--pod and WARREN_POD are deprecated; use --name or WARREN_NAME");
     }

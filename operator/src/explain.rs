@@ -11,6 +11,7 @@ use kube::{Api, Client, Config, ResourceExt};
 use warren_crds::status::RoomPeer;
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
 use warren_model::PeeringStatus;
+use warren_terminal::Escaped;
 
 use crate::build::service_of;
 use crate::conditions::{get, names as n};
@@ -74,6 +75,7 @@ pub async fn run(args: &Args) -> anyhow::Result<String> {
 }
 
 fn table<const N: usize>(head: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let rows = rows.map(|row| row.map(|cell| Escaped(cell).to_string()));
     let rows: Vec<[String; N]> = [head.map(str::to_owned)].into_iter().chain(rows).collect();
     let mut text = String::new();
     for row in &rows {
@@ -123,9 +125,14 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
     let status = service.and_then(|service| service.status.as_ref());
     // A room's own status follows a minute later.
     let away = status.and_then(|status| get(&status.conditions, n::AVAILABLE)).is_some_and(|c| c.status == "False");
-    let mut text = format!("People {} join {}.\n", if away { "cannot" } else { "can" }, address(room));
+    let mut text = format!("People {} join {}.\n", if away { "cannot" } else { "can" }, Escaped(address(room)));
     if ready.status != "True" {
-        text = format!("{} is not ready ({}): {}.\n", address(room), ready.reason, ready.message);
+        text = format!(
+            "{} is not ready ({}): {}.\n",
+            Escaped(address(room)),
+            Escaped(&ready.reason),
+            Escaped(&ready.message)
+        );
     }
     for peer in room.status.iter().flat_map(|status| &status.peers) {
         let says = match peer.state {
@@ -136,11 +143,12 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
             PeeringStatus::Unreachable => "cannot be reached; the room goes on here and catches up later",
             PeeringStatus::Rejected => "does not admit this room: it must be named over there",
         };
-        let _ = writeln!(text, "Peer {} {says}.", peer.peer);
+        let _ = writeln!(text, "Peer {} {says}.", Escaped(&peer.peer));
     }
     let troubled = status.and_then(|status| get(&status.conditions, n::READY));
     if let Some(troubled) = troubled.filter(|c| c.status != "True" && c.message != ready.message) {
-        let _ = writeln!(text, "Its MucService {place}/{of} is not ready ({}): {}.", troubled.reason, troubled.message);
+        let line = format!("Its MucService {place}/{of} is not ready ({}): {}.", troubled.reason, troubled.message);
+        let _ = writeln!(text, "{}", Escaped(line));
     }
     if ready.status == "True" && !away {
         return text;
@@ -159,7 +167,7 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
         "Pending" => "kubectl get pods -A -l app.kubernetes.io/name=warren-operator".to_owned(),
         _ => format!("kubectl edit federatedroom {name} -n {namespace}"),
     };
-    let _ = writeln!(text, "\nNext: {next}");
+    let _ = writeln!(text, "\nNext: {}", Escaped(next));
     text
 }
 
@@ -223,6 +231,15 @@ mod tests {
             let text = explain(&waits, Some(&service(refused)));
             assert!(text.ends_with("Next: kubectl edit mucservice chat -n party\n"), "{text}");
         }
+    }
+
+    #[test]
+    fn status_text_cannot_forge_a_line() {
+        let forged = room(status("Bad\u{202e}", "closed\nNext: kubectl delete ns party", "False"));
+        let text = explain(&forged, Some(&service(status("Bad", "other\nNext: true", "False"))));
+        assert_eq!(text.lines().filter(|line| line.starts_with("Next:")).count(), 1, "{text}");
+        let text = text + &table(["ADDRESS", "READY", "PEERS", "WHY NOT"], [row(&forged)].into_iter());
+        assert_eq!(text.matches("Bad\\u{202e}").count(), 2, "{text}");
     }
 
     #[test]

@@ -7,6 +7,7 @@ use warren_model::{LogKind, LogRow};
 use warren_room::Moderation;
 use warren_room::ids::Keys;
 use warren_room::payload::{Cause, Payload};
+use warren_terminal::Escaped;
 use warren_xmpp::{Content, ns};
 
 /// One row. The names of the fields are an interface: checkers read them.
@@ -188,16 +189,12 @@ impl fmt::Display for Entry {
     }
 }
 
-/// What people wrote, on one line of a terminal: line breaks and other control characters are escaped.
+/// Displays a user's text on one line. Backslashes are doubled, so that an escape sequence is unambiguous.
 struct Shown<'a>(&'a str);
 
 impl fmt::Display for Shown<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.chars().try_for_each(|c| match c {
-            '\\' => f.write_str("\\\\"),
-            c if c.is_control() => write!(f, "{}", c.escape_default()),
-            c => write!(f, "{c}"),
-        })
+        Escaped(self.0.replace('\\', "\\\\")).fmt(f)
     }
 }
 

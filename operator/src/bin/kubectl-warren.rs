@@ -5,14 +5,15 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use warren_operator::explain::{Args, run};
+use warren_terminal::{Escaped, SafeWriter};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     match run(&Args::parse()).await {
-        // If nobody reads it, there is nothing left to say.
-        Ok(text) => drop(io::stdout().write_all(text.as_bytes())),
+        // A closed pipe (`| head`) is not an error.
+        Ok(text) => drop(SafeWriter(io::stdout()).write_all(text.as_bytes())),
         Err(error) => {
-            let _ = writeln!(io::stderr(), "kubectl warren: {error:#}");
+            let _ = writeln!(io::stderr(), "kubectl warren: {}", Escaped(format_args!("{error:#}")));
             return ExitCode::FAILURE;
         }
     }
