@@ -17,7 +17,7 @@ pub use self::review::Review;
 use self::step::{Action, Step};
 use crate::control::Control;
 
-/// The flag that `serve` and `check` share.
+/// The flag of every command that reads manifests.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct DepthArgs {
     /// Also read the manifests in subdirectories, like kubectl apply --recursive

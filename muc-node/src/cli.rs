@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use warren_terminal::{Indented, SafeWriter};
 
 use crate::check::CheckArgs;
 use crate::erase::EraseArgs;
@@ -46,17 +47,17 @@ enum Command {
     Serve(Box<ServeArgs>),
     /// Say what is wrong with a directory of manifests, without serving it
     Check(CheckArgs),
-    /// List all rooms, with who has made them
+    /// List all rooms and who created them
     Rooms(RoomsArgs),
     /// Print the log of a room
     Log(LogRoomArgs),
-    /// Bring the rooms of Prosody's own MUC, with their members, settings and archives
+    /// Import the rooms of a Prosody MUC component, with their settings, affiliations and archives
     Import(ImportArgs),
-    /// Print all that is kept of a room, or of a person in all rooms
+    /// Print the stored data of a room, or of a user in all rooms, as JSON
     Export(ExportArgs),
-    /// Bring back a room whose store is lost, from what another site has exported
+    /// Restore the archive of a lost room from another site's export
     Restore(RestoreArgs),
-    /// Take away all that a person has said, and who it was
+    /// Erase a user's messages and identity from all rooms
     Erase(EraseArgs),
 }
 
@@ -66,8 +67,8 @@ pub fn run(cli: &Cli) -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            // With its causes, on as few lines as they have. If nobody reads it, the code still says it.
-            let _ = writeln!(io::stderr(), "muc-node: {error:#}");
+            // If standard error is closed, the exit code still reports the failure.
+            let _ = writeln!(io::stderr(), "muc-node: {}", Indented(format_args!("{error:#}")));
             ExitCode::FAILURE
         }
     }
@@ -75,21 +76,24 @@ pub fn run(cli: &Cli) -> ExitCode {
 
 fn dispatch(cli: &Cli) -> anyhow::Result<bool> {
     logging::start(&cli.log)?;
+    let out = &mut SafeWriter(io::stdout());
     match &cli.command {
         Command::Serve(args) => serve::run(args).map(|()| true),
-        Command::Check(args) => check::run(args, &mut io::stdout().lock()),
-        Command::Import(args) => import::run(args, &mut io::stdout().lock()),
-        Command::Restore(args) => restore::run(args, &mut io::stdout().lock()),
-        Command::Erase(args) => erase::run(args, &mut io::stdout().lock()).map(|()| true),
+        Command::Check(args) => check::run(args, out),
+        Command::Import(args) => import::run(args, out),
+        Command::Restore(args) => restore::run(args, out).map(|()| true),
+        Command::Erase(args) => erase::run(args, out).map(|()| true),
         Command::Rooms(args) => print(|out| rooms::run(args, out)),
         Command::Log(args) => print(|out| log::run(args, out)),
         Command::Export(args) => print(|out| export::run(args, out)),
     }
 }
 
-/// Prints much. A reader that goes away early (`| head`) is no error.
-fn print(write: impl FnOnce(&mut io::BufWriter<io::StdoutLock<'_>>) -> anyhow::Result<()>) -> anyhow::Result<bool> {
-    let mut out = io::BufWriter::new(io::stdout().lock());
+/// Buffers long output. A closed pipe (`| head`) is not an error.
+fn print(
+    write: impl FnOnce(&mut SafeWriter<io::BufWriter<io::StdoutLock<'_>>>) -> anyhow::Result<()>,
+) -> anyhow::Result<bool> {
+    let mut out = SafeWriter(io::BufWriter::new(io::stdout().lock()));
     let printed = write(&mut out).and_then(|()| Ok(out.flush()?));
     match printed {
         Err(error) if !is_closed(&error) => Err(error),

@@ -1,48 +1,55 @@
-//! `muc-node erase JID`: nothing is left of what a person has said, nor who it was. Positions, ids and times stay, so that
-//! clients and other sites find everything else where it was.
+//! `muc-node erase JID`: removes a user's messages and identity from all rooms.
+//!
+//! Positions, ids and times are kept, so that the archive queries of clients and peers continue to work.
 
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use clap::Args;
 use jid::{BareJid, Jid};
 use warren_model::{Affiliation, LogKind, LogRow, RoomRows, Row, Seq, UnixMs};
 use warren_room::payload::{Message, Payload};
 use warren_room::{Moderation, moderation, past, stored_config};
+use warren_terminal::Escaped;
 use warren_xmpp::{Content, El, ns};
 
-use crate::clock;
 use crate::offline::{Offline, Target};
 use crate::store::StoreUrl;
-use crate::stored::{all_rooms, domain, is_of, load, page};
+use crate::stored::{Author, all_rooms, domain, load, page};
+use crate::{address, clock};
 
-/// What `erase` needs to know.
+/// The arguments of `erase`.
 #[derive(Clone, Debug, Args)]
 pub struct EraseArgs {
-    /// The person, such as alice@example.org
-    #[arg(value_name = "JID")]
+    /// The user, such as alice@example.org
+    #[arg(value_name = "JID", value_parser = address::bare_jid)]
     jid: BareJid,
-    /// The store: sqlite:FILE or postgres://… as the node has it
+    /// The node's store: sqlite:FILE or postgres://…
     #[arg(long, env = "WARREN_STORE", hide_env_values = true, value_name = "URL")]
     store: StoreUrl,
-    /// Do it. Without this flag it is only said what would go. No node may be running on the store
+    /// Erase the data instead of only reporting it. No node may be running on the store
     #[arg(long)]
     yes: bool,
 }
 
-/// Erases, and reports to `out`.
+/// Erases the user's data and writes a report to `out`.
 ///
 /// # Errors
-/// One sentence.
+/// The address is not that of a user, or the store fails.
 pub fn run(args: &EraseArgs, out: &mut impl Write) -> anyhow::Result<()> {
-    let mut store =
-        if args.yes { Target::Ours(Offline::open(&args.store, false)?) } else { Target::Read(args.store.reader()?) };
+    let user = &args.jid;
+    let mut store = if args.yes {
+        Target::Exclusive(Offline::open(&args.store, false)?)
+    } else {
+        Target::ReadOnly(args.store.reader()?)
+    };
     let domain = domain(store.reader())?;
-    let (mut entries, mut peers) = (0, BTreeSet::new());
+    let (mut entries, mut peers, mut is_known) = (0, BTreeSet::new(), false);
     for jid in all_rooms(store.reader(), &domain)? {
         let Some(rows) = load(store.reader(), &jid)? else { continue };
-        let mut erasure = Erasure { user: &args.jid, room: &jid, nicks: BTreeSet::new(), at: clock::wall() };
+        let author = Author::new(user, stored_config(&rows.room.config).as_ref());
+        let mut erasure = Erasure { user, author, room: &jid, nicks: BTreeSet::new(), at: clock::wall() };
         let (messages, others) = erasure.log(&mut store, &rows)?;
         let mut notes = erasure.lists(&mut store, &rows)?;
         if messages + others > 0 {
@@ -51,29 +58,38 @@ pub fn run(args: &EraseArgs, out: &mut impl Write) -> anyhow::Result<()> {
             notes.insert(0, format!("{messages} messages, {others} other entries"));
         }
         if !notes.is_empty() {
-            writeln!(out, "{jid}: {}", notes.join("; "))?;
+            is_known = true;
+            writeln!(out, "{}: {}", Escaped(&jid), Escaped(notes.join("; ")))?;
             out.flush()?;
         }
     }
-    let gone = if args.yes { "are erased" } else { "would be erased" };
-    writeln!(out, "{entries} entries of {} {gone}. Out of reach are:", args.jid)?;
+    if !is_known {
+        address::ensure_single_user(user)?;
+        ensure!(
+            user.domain().as_str() != &*domain,
+            "{user} is the address of a room; erase takes the address of a user"
+        );
+    }
+    let outcome = if args.yes { "are erased" } else { "would be erased" };
+    writeln!(out, "{entries} entries of {user} {outcome}. This does not cover:")?;
     if !peers.is_empty() {
         let peers: Vec<String> = peers.into_iter().collect();
-        writeln!(out, "- the copies of other sites: ask those who run {}", peers.join(", "))?;
+        writeln!(out, "- the copies at other sites: contact the operators of {}", Escaped(peers.join(", ")))?;
     }
-    writeln!(out, "- what others have written about this person, or quoted, and what their clients keep")?;
-    writeln!(out, "- backups, and what the database has not written over yet: run VACUUM on it")?;
+    writeln!(out, "- mentions and quotations in other users' messages, and the copies in their clients")?;
+    writeln!(out, "- backups, and free pages of the database: run VACUUM on it")?;
     if !args.yes {
-        writeln!(out, "Nothing has changed. To do it, stop the node and add --yes")?;
+        writeln!(out, "Nothing was changed. To erase, stop the node and add --yes")?;
     }
     Ok(())
 }
 
-/// What is taken out of one room.
+/// The erasure of a user from one room.
 struct Erasure<'a> {
     user: &'a BareJid,
+    author: Author<'a>,
     room: &'a BareJid,
-    /// All that the person was called there.
+    /// Every nickname that the user has had in the room.
     nicks: BTreeSet<Box<str>>,
     at: UnixMs,
 }
@@ -84,7 +100,7 @@ impl Erasure<'_> {
         let id = rows.room.id;
         let mut after = Seq(0);
         while let Some(rows) = page(store.reader(), id, &mut after)? {
-            for row in rows.into_iter().filter(|row| is_of(row, self.user)) {
+            for row in rows.into_iter().filter(|row| self.author.wrote(row)) {
                 if let Some(Payload::Nick(change)) = Payload::decode(&row.payload) {
                     self.nicks.insert(change.new);
                 }
@@ -110,7 +126,7 @@ impl Erasure<'_> {
 
     /// What is left of a row; `None`: it has nothing of the person.
     fn left_of(&self, mut row: LogRow) -> anyhow::Result<Option<LogRow>> {
-        let theirs = is_of(&row, self.user);
+        let theirs = self.author.wrote(&row);
         let payload = Payload::decode(&row.payload).with_context(|| {
             format!("entry {} of {} was written by a later version: use that one", row.seq, self.room)
         });
@@ -231,7 +247,8 @@ mod tests {
     #[test]
     fn nothing_says_who_took_a_message_down() {
         let (user, room) = (BareJid::new("hatter@wonderland.lit").unwrap(), BareJid::new("r@rooms.lit").unwrap());
-        let erasure = Erasure { user: &user, room: &room, nicks: ["Hatter".into()].into(), at: UnixMs(0) };
+        let author = Author::new(&user, None);
+        let erasure = Erasure { user: &user, author, room: &room, nicks: ["Hatter".into()].into(), at: UnixMs(0) };
         let by = |nick: &str| moderation(&room, "one", Some((nick, Some("id"))), Some("rude"));
         let stone = |nick: &str| {
             let retract = by(nick).find("retract", ns::RETRACT).unwrap().children();

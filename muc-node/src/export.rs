@@ -1,4 +1,4 @@
-//! `muc-node export JID`: all that is kept of a room, or of a person in all rooms, as JSON.
+//! `muc-node export JID`: prints the stored data of a room, or of a user in all rooms, as JSON.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
@@ -12,15 +12,16 @@ use warren_room::ids::Keys;
 use warren_room::payload::Payload;
 use warren_room::stored_config;
 
+use crate::address;
 use crate::log::entry::Entry;
 use crate::store::StoreUrl;
-use crate::stored::{all_rooms, domain, is_of, load, page};
+use crate::stored::{Author, all_rooms, domain, imported_occupant_id, load, page};
 
 /// What `export` needs to know.
 #[derive(Clone, Debug, Args)]
 pub struct ExportArgs {
-    /// A room, such as lobby@rooms.example.org, or a person, such as alice@example.org
-    #[arg(value_name = "JID")]
+    /// A room, such as lobby@rooms.example.org, or a user, such as alice@example.org
+    #[arg(value_name = "JID", value_parser = address::bare_jid)]
     jid: BareJid,
     /// The store: sqlite:FILE or postgres://… as the node has it. It is only read; a node may be running on it
     #[arg(long, env = "WARREN_STORE", hide_env_values = true, value_name = "URL")]
@@ -89,7 +90,7 @@ pub fn run(args: &ExportArgs, out: &mut impl Write) -> anyhow::Result<()> {
         Some(_) => all_rooms(&mut *store, &domain)?,
         None => [args.jid.clone()].into(),
     };
-    let mut unknown = 0;
+    let (mut unknown, mut records) = (0, Records { out, count: 0 });
     for jid in rooms {
         let Some(rows) = load(&mut *store, &jid)? else {
             if person.is_some() {
@@ -99,41 +100,45 @@ pub fn run(args: &ExportArgs, out: &mut impl Write) -> anyhow::Result<()> {
             bail!("there is no room {jid} in the store {}", args.store);
         };
         let config = stored_config(&rows.room.config).unwrap_or_default();
+        let author = person.map(|user| Author::new(user, Some(&config)));
         let hats = config.owners.hats.into_values();
         if person.is_none() {
             let by = config.owners.made.and_then(|made| made.by);
-            print(out, &jid, About { kind: "room", title: config.title, description: config.description, by })?;
+            records.print(&jid, About { kind: "room", title: config.title, description: config.description, by })?;
         }
         let keys = Keys::of(&rows);
         for row in rows.affiliations.into_iter().filter(|row| person.is_none_or(|person| row.jid == *person)) {
             let AffiliationRow { jid: user, value, reason, nick, .. } = row;
             let affiliation = value.as_str();
-            print(out, &jid, Listed { kind: "affiliation", jid: user, affiliation, nick, reason })?;
+            records.print(&jid, Listed { kind: "affiliation", jid: user, affiliation, nick, reason })?;
         }
         for (title, given_to) in hats.map(|hat| (hat.title, hat.given_to)) {
             for user in given_to.into_iter().filter(|user| person.is_none_or(|person| user == person)) {
-                print(out, &jid, Wears { kind: "hat", jid: user, title: title.clone() })?;
+                records.print(&jid, Wears { kind: "hat", jid: user, title: title.clone() })?;
             }
         }
         let (mut after, mut nicks, mut nobodys) = (Seq(0), BTreeSet::new(), BTreeMap::<Box<str>, usize>::new());
         while let Some(rows) = page(&mut *store, rows.room.id, &mut after)? {
             for row in rows {
-                if person.is_none_or(|person| is_of(&row, person)) {
-                    print(out, &jid, said(&row, &keys))?;
+                if author.as_ref().is_none_or(|author| author.wrote(&row)) {
+                    records.print(&jid, said(&row, &keys))?;
                     nicks.insert(row.nick);
-                } else if row.jid.is_none() {
+                } else if row.jid.is_none() && imported_occupant_id(&row).is_none() {
                     *nobodys.entry(row.nick).or_default() += 1;
                 }
             }
         }
         unknown += nicks.iter().filter_map(|nick| nobodys.get(nick)).sum::<usize>();
     }
+    if records.count == 0 {
+        address::ensure_single_user(&args.jid)?;
+        let _ = writeln!(io::stderr(), "muc-node: nothing is stored for {} in the rooms of {domain}", args.jid);
+    }
     if unknown > 0 && person.is_some() {
-        // Beside what programs read.
         let _ = writeln!(
             io::stderr(),
-            "muc-node: {unknown} messages more were said under a nick of this person; they were imported, and nobody \
-             knows by whom they are"
+            "muc-node: {unknown} more messages have one of this user's nicknames, but were imported without an author and \
+             are not included"
         );
     }
     Ok(())
@@ -154,7 +159,16 @@ fn said(row: &LogRow, keys: &Keys) -> Said {
     }
 }
 
-fn print(out: &mut impl Write, room: &BareJid, what: impl Serialize) -> io::Result<()> {
-    serde_json::to_writer(&mut *out, &Line { room, what })?;
-    writeln!(out)
+/// Writes one JSON object per line and counts them.
+struct Records<W> {
+    out: W,
+    count: usize,
+}
+
+impl<W: Write> Records<W> {
+    fn print(&mut self, room: &BareJid, what: impl Serialize) -> io::Result<()> {
+        self.count += 1;
+        serde_json::to_writer(&mut self.out, &Line { room, what })?;
+        writeln!(self.out)
+    }
 }

@@ -12,6 +12,7 @@
 //! - [`cluster`]: the other nodes of the same store: [`member`] (who lives and who owns what), [`mesh`] (sessions).
 //! - [`admin`] shows [`health`] and [`metrics`] from a thread of its own.
 
+mod address;
 pub mod admin;
 pub mod apply;
 pub mod check;
@@ -34,12 +35,14 @@ pub mod member;
 pub mod mesh;
 mod metrics;
 mod offline;
+mod plural;
 pub mod reload;
 pub mod restore;
+mod retention;
 pub mod rooms;
 mod s2s;
 pub mod serve;
+mod staging;
 pub mod stop;
 pub mod store;
 mod stored;
-mod underway;

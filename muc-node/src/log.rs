@@ -28,7 +28,7 @@ pub enum Format {
 #[derive(Clone, Debug, Args)]
 pub struct LogRoomArgs {
     /// Address of the room, such as lobby@rooms.example.org
-    #[arg(value_name = "ROOM")]
+    #[arg(value_name = "ROOM", value_parser = crate::address::room_jid)]
     room: BareJid,
     /// The store: sqlite:FILE or postgres://… as the node has it. It is only read; a node may be running on it
     #[arg(long, env = "WARREN_STORE", hide_env_values = true, value_name = "URL")]

@@ -1,6 +1,7 @@
 //! What is counted. Never a label with a room or a user: their number has no bound.
 
 use std::borrow::Cow;
+use std::sync::atomic::Ordering;
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
@@ -30,6 +31,8 @@ pub struct Metrics {
     overflows: Counter,
     too_large: Counter,
     connects: Counter,
+    deleted_messages: Counter,
+    deleted_bytes: Counter,
     online: Gauge,
     output: Gauge,
     uncommitted: Gauge,
@@ -61,6 +64,9 @@ impl Metrics {
         to.register("path_overflows", "Times that too much waited to be written", self.overflows.clone());
         to.register("too_large", "Stanzas dropped since a server would end the link for them", self.too_large.clone());
         to.register("link_connects", "Streams that the XMPP server has accepted", self.connects.clone());
+        to.register("retention_deleted_messages", "Messages deleted by retention", self.deleted_messages.clone());
+        let help = "Size of the room log entries deleted by retention";
+        to.register_with_unit("retention_deleted", help, Unit::Bytes, self.deleted_bytes.clone());
         to.register("link_online", "1 while there is a stream to the XMPP server", self.online.clone());
         let bytes = |to: &mut Registry, name, help, gauge: &Gauge| {
             to.register_with_unit(name, help, Unit::Bytes, gauge.clone());
@@ -101,6 +107,8 @@ impl Metrics {
         raise(&self.overflows, stats.overflows);
         raise(&self.too_large, stats.too_large);
         raise(&self.connects, link.map_or(0, Link::connects));
+        raise(&self.deleted_messages, store.deletions().messages.load(Ordering::Relaxed));
+        raise(&self.deleted_bytes, store.deletions().bytes.load(Ordering::Relaxed));
         for (&limit, &refused) in node.refused() {
             raise(&self.refused.get_or_create(&Limit { limit: limit.into() }), refused);
         }

@@ -1,4 +1,4 @@
-//! The store while no node runs on it, for commands that change what is kept.
+//! Exclusive access to a store, for the commands that modify it while no node is running.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -7,46 +7,50 @@ use anyhow::{anyhow, bail};
 use jid::BareJid;
 use warren_model::{Epoch, Incarnation, Lane, RoomId, RoomWrite, Row, Shard, WriteId};
 use warren_store::{
-    Backend, Cluster, CommitError, NodeState, Options, Ownership, Postgres, PostgresOptions, Reader, Sqlite,
+    Backend, Cluster, CommitError, Memory, NodeState, Options, Ownership, Postgres, PostgresOptions, Reader, Sqlite,
     StoreError, Work,
 };
 
 use crate::store::StoreUrl;
 use crate::{clock, entropy};
 
-/// A node that has sent no heartbeat for so long does not run: they send one in two seconds by default.
-const SILENCE: Duration = Duration::from_secs(6);
+/// A node without a heartbeat for this long is not running. The default heartbeat interval is two seconds.
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// The store of a command that changes something, or only says what it would change.
+/// The store of a command that has a dry-run mode.
 pub enum Target {
-    /// It is changed.
-    Ours(Offline),
-    /// It is only read; a node may be running on it.
-    Read(Box<dyn Reader>),
+    Exclusive(Offline),
+    /// For a dry run, during which a node may be running.
+    ReadOnly(Box<dyn Reader>),
 }
 
 impl Target {
-    /// Reads.
+    /// Opens a store that need not exist yet. A dry run does not create it, and sees an empty store instead.
+    pub fn create(url: &StoreUrl, dry_run: bool) -> anyhow::Result<Self> {
+        Ok(if dry_run {
+            Self::ReadOnly(url.reader_if_any()?.unwrap_or_else(|| Box::new(Memory::new())))
+        } else {
+            Self::Exclusive(Offline::open(url, true)?)
+        })
+    }
+
     pub fn reader(&mut self) -> &mut dyn Reader {
         match self {
-            Self::Ours(store) => &mut *store.store,
-            Self::Read(reader) => &mut **reader,
+            Self::Exclusive(store) => &mut *store.store,
+            Self::ReadOnly(reader) => &mut **reader,
         }
     }
 
-    /// Writes rows of a room, if anything is to be written. See [`Offline::write`].
-    ///
-    /// # Errors
-    /// One sentence.
+    /// Calls [`Offline::write`], except in a dry run.
     pub fn write(&mut self, room: RoomId, jid: &BareJid, rows: Vec<Row>) -> anyhow::Result<()> {
         match self {
-            Self::Ours(store) if !rows.is_empty() => store.write(room, jid, rows),
+            Self::Exclusive(store) if !rows.is_empty() => store.write(room, jid, rows),
             _ => Ok(()),
         }
     }
 }
 
-/// A store that is ours alone for a while.
+/// A store that this process has taken over.
 pub struct Offline {
     store: Box<dyn Backend>,
     lane: Lane,
@@ -54,12 +58,9 @@ pub struct Offline {
 }
 
 impl Offline {
-    /// Takes the store over. `make`: there may be none yet.
-    ///
-    /// # Errors
-    /// One sentence: a node runs on it, or it cannot be opened.
-    pub fn open(url: &StoreUrl, make: bool) -> anyhow::Result<Self> {
-        if !make {
+    /// Takes over the store, which must exist unless `create` is set. Fails if a node is running on it.
+    pub fn open(url: &StoreUrl, create: bool) -> anyhow::Result<Self> {
+        if !create {
             url.must_exist()?;
         }
         let mut store: Box<dyn Backend> = match url {
@@ -75,7 +76,7 @@ impl Offline {
             }
             StoreUrl::Postgres(dsn) => {
                 let postgres = Postgres::open(dsn, PostgresOptions::default())?;
-                nobody_runs(&mut postgres.cluster(PostgresOptions::default()))?;
+                ensure_no_node_runs(&mut postgres.cluster(PostgresOptions::default()))?;
                 Box::new(postgres)
             }
         };
@@ -84,19 +85,26 @@ impl Offline {
         Ok(Self { store, lane, epoch })
     }
 
-    /// Under which ownership rows are written.
+    /// The epoch of the rows that this command writes.
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
-    /// Writes rows of a room: all of them, or none. `jid`: where it lives, or will.
-    ///
-    /// # Errors
-    /// One sentence.
+    /// Writes rows of a room in one transaction. `jid` is the room's final address, which determines its shard.
     pub fn write(&mut self, room: RoomId, jid: &BareJid, rows: Vec<Row>) -> anyhow::Result<()> {
+        self.write_rooms(jid, [(room, rows)])
+    }
+
+    /// Writes the rows of several rooms that have the address `jid` one after the other, in one transaction.
+    pub fn write_rooms(
+        &mut self,
+        jid: &BareJid,
+        rooms: impl IntoIterator<Item = (RoomId, Vec<Row>)>,
+    ) -> anyhow::Result<()> {
         let (write_id, shard, epoch) = (WriteId(0), Shard::of(jid), self.epoch);
-        let work = Work::Room(RoomWrite { write_id, room, shard, epoch, fresh: true, routed: None, rows });
-        match self.store.commit(self.lane, &[work]) {
+        let work =
+            |(room, rows)| Work::Room(RoomWrite { write_id, room, shard, epoch, fresh: true, routed: None, rows });
+        match self.store.commit(self.lane, &rooms.into_iter().map(work).collect::<Vec<_>>()) {
             Ok(_) => Ok(()),
             Err(CommitError::Fenced) => bail!("a node was started on this store meanwhile: stop it and do this again"),
             Err(error) => Err(error.into()),
@@ -104,13 +112,13 @@ impl Offline {
     }
 }
 
-/// Waits until it is sure that no node works on a database. One that was killed is still in the list.
-fn nobody_runs(cluster: &mut dyn Cluster) -> anyhow::Result<()> {
+/// Fails if a node is running on the database. A killed node is still listed, so this waits for heartbeats.
+fn ensure_no_node_runs(cluster: &mut dyn Cluster) -> anyhow::Result<()> {
     let mut open = || -> Result<Vec<_>, StoreError> {
         Ok(cluster.nodes()?.into_iter().filter(|node| node.state == NodeState::Open).collect())
     };
     let before = open()?;
-    let until = Instant::now() + SILENCE;
+    let until = Instant::now() + HEARTBEAT_TIMEOUT;
     while !before.is_empty() && Instant::now() < until {
         sleep(Duration::from_millis(200));
         let now = open()?;

@@ -1,149 +1,181 @@
-//! `muc-node restore ROOM FILE`: a room whose store is lost gets back what was said, from a site that shares it.
+//! `muc-node restore ROOM FILE`: rebuilds the archive of a lost room from another site's export.
+//!
+//! The whole file is validated before the store is opened, and the room is written atomically.
 
+mod archive;
+mod input;
+
+use std::collections::HashSet;
 use std::fs::File;
-use std::io::{BufRead, BufReader, Write};
+use std::io::Write;
 use std::path::PathBuf;
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
-use jid::{BareJid, Jid};
-use serde::Deserialize;
-use warren_model::{Epoch, FmucKeyRow, LogKind, LogRow, RoomConfig, RoomId, Row, Seq, UnixMs};
-use warren_room::past;
-use warren_room::payload::{Message, Payload};
-use warren_xmpp::Content;
+use jid::BareJid;
+use warren_model::{FmucKeyRow, LogKind, Retention, RoomConfig, RoomId, Row, Seq};
+use warren_room::stored_config;
+use warren_store::Reader;
 
+use crate::apply::DepthArgs;
 use crate::offline::{Offline, Target};
+use crate::plural::counted;
+use crate::retention::{self, Declarations, Forecast};
+use crate::staging::{self, StagedRoom};
 use crate::store::StoreUrl;
-use crate::stored::{load, service};
-use crate::underway::{Underway, clean};
+use crate::stored::{load, page};
+use crate::{address, clock};
+use archive::Archive;
 
-/// What `restore` needs to know.
+/// The arguments of `restore`.
 #[derive(Clone, Debug, Args)]
 pub struct RestoreArgs {
-    /// The room that is lost, such as elsinore@talk.denmark.lit
-    #[arg(value_name = "ROOM")]
+    /// The room to restore, such as elsinore@talk.denmark.lit
+    #[arg(value_name = "ROOM", value_parser = address::room_jid)]
     room: BareJid,
-    /// What `muc-node export` has printed about the same room at another site
+    /// The output of `muc-node export ROOM` at another site that shares the room
     #[arg(value_name = "FILE")]
     from: PathBuf,
-    /// The store: sqlite:FILE or postgres://… as the node will have it. No node may be running on it
+    /// The node's store: sqlite:FILE or postgres://…. No node may be running on it
     #[arg(long, env = "WARREN_STORE", hide_env_values = true, value_name = "URL")]
     store: StoreUrl,
+    /// The manifests that the node will run with. They are only read, to find out the room's retention
+    #[arg(long, value_name = "DIR")]
+    manifests: Option<PathBuf>,
+    #[command(flatten)]
+    depth: DepthArgs,
+    /// Restore only the records of this room, if FILE contains several rooms or is a user's export
+    #[arg(long, value_name = "ROOM", value_parser = address::room_jid)]
+    source_room: Option<BareJid>,
+    /// Validate FILE and print the report without writing anything. A node may be running
+    #[arg(long)]
+    dry_run: bool,
 }
 
-/// What a line of an export says of a message. Lines about other things have the first two.
-#[derive(Deserialize)]
-struct Line {
-    room: BareJid,
-    kind: String,
-    #[serde(default)]
-    at: String,
-    #[serde(default)]
-    origin: String,
-    #[serde(default)]
-    nick: Option<Box<str>>,
-    #[serde(default)]
-    id: Box<str>,
-    #[serde(default)]
-    by: Option<BareJid>,
-    #[serde(default)]
-    jid: Option<Jid>,
-    #[serde(default)]
-    client_id: Option<Box<str>>,
-    #[serde(default)]
-    lang: Option<Box<str>>,
-    #[serde(default)]
-    moderated: Option<String>,
-    #[serde(default)]
-    xml: Option<String>,
-    #[serde(default)]
-    tombstone: Option<String>,
+/// What the store already holds at the room's address.
+enum Existing {
+    Nothing,
+    /// An unused room from an earlier restore of a part of this export.
+    Partial(RoomId),
+    /// A room with every message of this export, apart from those that retention has deleted.
+    Complete,
 }
 
-/// Restores, and reports to `out`. Returns whether everything could be read.
+/// Restores the room and writes a report to `out`.
 ///
 /// # Errors
-/// One sentence: nothing has come.
-pub fn run(args: &RestoreArgs, out: &mut impl Write) -> anyhow::Result<bool> {
-    let file = File::open(&args.from).with_context(|| format!("{} cannot be read", args.from.display()))?;
-    let mut target = Target::Ours(Offline::open(&args.store, true)?);
-    if let Some(service) = service(target.reader())? {
-        let ours = &service.domain;
-        ensure!(args.room.domain().as_str() == &**ours, "this store belongs to {ours}: {} is not there", args.room);
+/// The file is invalid, the room is in use, or the store fails. The room is unchanged in all of these cases.
+pub fn run(args: &RestoreArgs, out: &mut impl Write) -> anyhow::Result<()> {
+    let (room, path) = (&args.room, args.from.display());
+    let file = File::open(&args.from).with_context(|| format!("cannot open {path}"))?;
+    let archive = Archive::read(input::records(file), room, args.source_room.as_ref())
+        .with_context(|| format!("nothing was restored from {path}"))?;
+
+    let mut store = Target::create(&args.store, args.dry_run)?;
+    let declarations = Declarations::load(store.reader(), args.manifests.as_deref(), args.depth)?;
+    if let Some(service) = &declarations.service {
+        let domain = &*service.domain;
+        ensure!(room.domain().as_str() == domain, "this store belongs to {domain}, so it cannot hold {room}");
     }
-    // What its declaration says is no room yet.
-    if load(target.reader(), &args.room)?.is_some_and(|rows| rows.room.id != RoomId(0)) {
-        bail!(
-            "somebody has entered {} since, so it has a log already: delete the store, and do this before the node starts",
-            args.room
-        );
+    let replaced = match existing(store.reader(), room, &archive)? {
+        Existing::Nothing => None,
+        Existing::Partial(id) => Some(id),
+        Existing::Complete => return Ok(writeln!(out, "{room}: already restored from this export; nothing to do")?),
+    };
+
+    let retention = declarations.retention(store.reader(), room)?;
+    writeln!(out, "{room}: {} from {}", archive.summary(), archive.source)?;
+    let replacement = replaced.map(|_| "this replaces an earlier, incomplete restore".to_owned());
+    let warning = retention_warning(&archive, &retention, declarations.service.is_some());
+    for note in archive.notes().into_iter().chain(replacement).chain(warning) {
+        writeln!(out, "  - {note}")?;
     }
-    clean(&mut target)?;
-    let Target::Ours(mut store) = target else { return Ok(false) };
-    // Strangers must not read it before its declaration comes, which may close it to them.
-    let closed = RoomConfig { members_only: true, ..RoomConfig::default() };
-    let mut room = Underway::begin(&mut store, &args.room, &closed)?;
-    let (mut messages, mut unread, mut subject) = (0, 0, Seq(0));
-    for line in BufReader::new(file).lines() {
-        let line = line.with_context(|| format!("{} cannot be read to its end", args.from.display()))?;
-        let said =
-            serde_json::from_str::<Line>(&line).map_err(anyhow::Error::from).and_then(|line| said(line, &args.room));
-        match said {
-            Ok(Some((row, key))) => {
-                let kind = row.kind;
-                let seq = room.append(&mut store, row)?;
-                if kind == LogKind::Subject {
-                    subject = seq;
-                }
-                if let Some(key) = key {
-                    room.add(&mut store, Row::FmucKey(FmucKeyRow { seq, ..key }))?;
-                }
-                messages += 1;
-            }
-            Ok(None) => {}
-            Err(_) => unread += 1,
+    out.flush()?;
+
+    staging::remove_abandoned(&mut store)?;
+    match &mut store {
+        Target::Exclusive(store) => {
+            write(store, room, archive, retention, replaced)?;
+            writeln!(out, "Restored {room}.")?;
         }
+        Target::ReadOnly(_) => writeln!(out, "Dry run: nothing was written.")?,
     }
-    ensure!(messages > 0, "{} has no messages: have the other site run muc-node export ROOM", args.from.display());
-    room.end(&mut store, subject)?;
-    writeln!(out, "{}: {messages} messages came, {unread} lines could not be read", args.room)?;
-    Ok(unread == 0)
+    Ok(())
 }
 
-/// A message as our log has it. One that another room gave its id to is known by that when a site brings it again.
-fn said(line: Line, room: &BareJid) -> anyhow::Result<Option<(LogRow, Option<FmucKeyRow>)>> {
-    let kind = match &*line.kind {
-        "message" if line.moderated.is_none() => LogKind::Message,
-        "subject" => LogKind::Subject,
-        // Who came and went there, and who took something down.
-        _ => return Ok(None),
-    };
-    let (at, sent_at) = (line.at.parse::<UnixMs>()?, line.origin.parse::<UnixMs>()?);
-    let content = Content::parse(line.xml.unwrap_or_default().as_bytes())?;
-    let by = Some(line.by.unwrap_or_else(|| line.room.clone())).filter(|by| by != room);
-    let key = by.clone().map(|origin| {
-        let digest = past::digest(line.client_id.as_deref(), &content);
-        FmucKeyRow { origin, id: line.id.clone(), digest, seq: Seq(0), at }
-    });
-    let payload = Payload::Message(Message {
-        id: line.client_id,
-        lang: line.lang,
-        content: content.bytes().to_vec().into(),
-        retracted: line.tombstone.map(|tombstone| tombstone.into_bytes().into()),
-        origin: by.clone(),
-    });
-    let row = LogRow {
-        seq: Seq(0),
-        epoch: Epoch(0),
-        kind,
-        at,
-        sent_at,
-        jid: line.jid,
-        nick: line.nick.unwrap_or_default(),
-        ingress: by.map(|_| line.room),
-        id: Some(line.id),
-        payload: payload.encode(),
-    };
-    Ok(Some((row, key)))
+fn existing(store: &mut dyn Reader, room: &BareJid, archive: &Archive) -> anyhow::Result<Existing> {
+    // A declared room that has never been used has no rows, and the id 0.
+    let Some(rows) = load(store, room)?.filter(|rows| rows.room.id != RoomId(0)) else { return Ok(Existing::Nothing) };
+    let mut missing: HashSet<&str> = archive.ids().collect();
+    let (mut after, mut has_other_entries) = (Seq(0), false);
+    while let Some(log) = page(store, rows.room.id, &mut after)? {
+        for row in log {
+            has_other_entries |= !row.id.is_some_and(|id| missing.remove(&*id));
+        }
+    }
+    let was_trimmed = rows.room.low > Seq(1);
+    let messages = archive.entries.iter().filter(|entry| entry.row.kind == LogKind::Message);
+    let mut retained =
+        messages.map(|entry| missing.contains(entry.id())).skip_while(|is_missing| *is_missing).peekable();
+    if missing.is_empty() || was_trimmed && retained.peek().is_some() && retained.all(|is_missing| !is_missing) {
+        return Ok(Existing::Complete);
+    }
+    let is_unused = rows.room.object_uid.is_empty()
+        && rows.affiliations.is_empty()
+        && stored_config(&rows.room.config).is_some_and(|config| config.owners.made.is_none());
+    if is_unused && !has_other_entries {
+        return Ok(Existing::Partial(rows.room.id));
+    }
+    bail!(
+        "{room} already exists and lacks {} of this export, but restore cannot merge two archives. Nothing was \
+         changed. Restore to another address, or save the room with `muc-node export {room}` and destroy it first",
+        counted(missing.len(), "message")
+    )
+}
+
+fn retention_warning(archive: &Archive, retention: &Retention, service_is_known: bool) -> Option<String> {
+    let subject = archive.entries.iter().rposition(|entry| entry.row.kind == LogKind::Subject);
+    let mut forecast = Forecast::default();
+    for (_, entry) in archive.entries.iter().enumerate().filter(|(index, _)| Some(*index) != subject) {
+        forecast.push(&entry.row);
+    }
+    let expired = forecast.expired(retention, clock::wall()).messages;
+    let (limits, messages) = (retention::describe(retention), counted(expired, "message"));
+    match (expired, service_is_known) {
+        (0, true) => None,
+        (0, false) => Some(format!(
+            "the default retention ({limits}) keeps all messages; pass --manifests DIR to check your own spec.archive"
+        )),
+        (_, true) => Some(format!(
+            "warning: retention ({limits}) will delete the oldest {messages} when the node starts. To keep \
+             them, first raise spec.archive in the room's FederatedRoom"
+        )),
+        (_, false) => Some(format!(
+            "warning: the default retention ({limits}) will delete the oldest {messages} when the node \
+             starts, unless spec.archive in the room's FederatedRoom allows more; pass --manifests DIR to check"
+        )),
+    }
+}
+
+fn write(
+    store: &mut Offline,
+    jid: &BareJid,
+    archive: Archive,
+    retention: Retention,
+    replaced: Option<RoomId>,
+) -> anyhow::Result<()> {
+    // The export does not say who may read the archive, so the room stays closed until its declaration is applied.
+    let config = RoomConfig { members_only: true, retention, ..RoomConfig::default() };
+    let mut room = StagedRoom::begin(store, jid, &config)?;
+    for entry in archive.entries {
+        let kind = entry.row.kind;
+        let seq = room.append(entry.row)?;
+        if kind == LogKind::Subject {
+            room.set_subject(seq);
+        }
+        if let Some(key) = entry.dedup_key {
+            room.add(Row::FmucKey(FmucKeyRow { seq, ..key }))?;
+        }
+    }
+    room.commit(replaced)
 }

@@ -23,6 +23,7 @@ use warren_store::{
 };
 
 use crate::clock;
+use crate::retention::{DeletionLog, DeletionTotals};
 
 use warren_node::{Input, Stored};
 use warren_shard::Epochs;
@@ -212,6 +213,7 @@ pub fn begin(mut store: Postgres, lane: Lane) -> anyhow::Result<Opened> {
 pub struct Store {
     lane: Lane,
     trimmer: Trimmer,
+    deletions: Arc<DeletionTotals>,
     /// The shards whose logs are trimmed.
     owned: Arc<Mutex<Epochs>>,
     writer: Writer,
@@ -271,10 +273,16 @@ impl Store {
             let keep = room.declared.or_else(|| Some(stored_config(&room.config)?.retention))?;
             Some((shard, epoch, keep))
         };
-        let trimmer = Trimmer::start(reader, submitter.clone(), domain.to_owned(), (TRIM, clock::wall), Box::new(rule))
-            .context("no thread to trim the store with")?;
+        let deletions = Arc::new(DeletionTotals::default());
+        let observer = Box::new(DeletionLog::new(deletions.clone()));
+        let trimmer =
+            Trimmer::start(reader, submitter.clone(), domain.to_owned(), (TRIM, clock::wall), Box::new(rule), observer)
+                .context("no thread to trim the store with")?;
         let held = VecDeque::new();
-        Ok((Self { lane, trimmer, owned, writer, submitter, readers, answers, held, full: false, fenced }, inbox))
+        Ok((
+            Self { lane, trimmer, deletions, owned, writer, submitter, readers, answers, held, full: false, fenced },
+            inbox,
+        ))
     }
 
     /// These shards are ours: nobody else trims their logs.
@@ -331,6 +339,11 @@ impl Store {
         };
         drop(self.submitter.run(Box::new(task)));
         Ok(())
+    }
+
+    /// What retention has deleted since the start.
+    pub(crate) fn deletions(&self) -> &DeletionTotals {
+        &self.deletions
     }
 
     /// Bytes of works that are not durable yet.

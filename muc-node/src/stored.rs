@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use anyhow::Context;
 use jid::BareJid;
 use warren_model::{
-    Address, AffiliationRow, Answer, Body, BodySummary, LogRow, Notify, Object, Query, RoomId, RoomInstance, RoomRow,
-    RoomRows, RoomSummary, Secret, Seq, ServiceConfig, Window,
+    Address, AffiliationRow, Answer, Body, BodySummary, LogRow, Notify, Object, Query, RoomConfig, RoomId,
+    RoomInstance, RoomRow, RoomRows, RoomSummary, Secret, Seq, ServiceConfig, Window,
 };
-use warren_room::past::config_to_store;
+use warren_room::past::{self, config_to_store};
+use warren_room::payload::Payload;
 use warren_store::{Reader, StoreError};
 
 /// A room without its messages.
@@ -123,7 +124,33 @@ pub fn page(store: &mut dyn Reader, room: RoomId, after: &mut Seq) -> Result<Opt
     Ok(Some(rows))
 }
 
-/// Whether a row is about something that this user has said or done.
-pub fn is_of(row: &LogRow, user: &BareJid) -> bool {
-    row.jid.as_ref().is_some_and(|jid| jid.to_bare() == *user)
+/// Recognises the entries of one user in the log of one room.
+pub struct Author<'a> {
+    user: &'a BareJid,
+    /// In an imported room, messages without a JID are attributed by their occupant id.
+    imported_occupant_id: Option<Box<str>>,
+}
+
+impl<'a> Author<'a> {
+    pub fn new(user: &'a BareJid, config: Option<&RoomConfig>) -> Self {
+        let salt = config.and_then(|config| config.owners.occupant_id_salt.as_ref());
+        Self { user, imported_occupant_id: salt.map(|salt| past::prosody_occupant_id(salt, user)) }
+    }
+
+    /// Whether the entry records a message or an action of this user.
+    pub fn wrote(&self, row: &LogRow) -> bool {
+        match (&row.jid, &self.imported_occupant_id) {
+            (Some(jid), _) => jid.to_bare() == *self.user,
+            (None, Some(id)) => imported_occupant_id(row).as_deref() == Some(id),
+            (None, None) => false,
+        }
+    }
+}
+
+/// The occupant id of an imported message whose author's JID is unknown.
+pub fn imported_occupant_id(row: &LogRow) -> Option<String> {
+    match Payload::decode(&row.payload)? {
+        Payload::Message(message) => past::imported_occupant_id(&message),
+        _ => None,
+    }
 }

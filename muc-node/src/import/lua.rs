@@ -75,12 +75,22 @@ pub struct Reader<R> {
     line: u64,
     /// Bytes that the value may still have.
     left: usize,
+    /// [`Self::skip_to_next_item`] has already consumed the `item(` of the next value.
+    is_inside_item: bool,
+    is_at_line_start: bool,
 }
 
 impl<R: BufRead> Reader<R> {
     /// A file from its beginning.
     pub fn new(file: R) -> Result<Self> {
-        let mut reader = Self { bytes: file.bytes(), next: None, line: 1, left: SIZE };
+        let mut reader = Self {
+            bytes: file.bytes(),
+            next: None,
+            line: 1,
+            left: SIZE,
+            is_inside_item: false,
+            is_at_line_start: false,
+        };
         reader.next = reader.bytes.next().transpose()?;
         Ok(reader)
     }
@@ -106,12 +116,28 @@ impl<R: BufRead> Reader<R> {
             return Ok(None);
         }
         self.left = SIZE;
-        self.word("item")?;
-        self.expect(b'(')?;
+        if !std::mem::take(&mut self.is_inside_item) {
+            self.word("item")?;
+            self.expect(b'(')?;
+        }
         let value = self.value(0)?;
         self.expect(b')')?;
         self.expect(b';')?;
         Ok(Some(value))
+    }
+
+    /// Recovers from a syntax error. Prosody escapes line breaks in strings, so `item(` at the start of a line begins an item.
+    pub fn skip_to_next_item(&mut self) -> Result<()> {
+        const START: &[u8] = b"\nitem(";
+        // The error may have been found on the line break itself or just after it.
+        let mut matched = usize::from(self.is_at_line_start);
+        self.left = usize::MAX;
+        while matched < START.len() {
+            let Some(byte) = self.advance()? else { return Ok(()) };
+            matched = if byte == START[matched] { matched + 1 } else { usize::from(byte == b'\n') };
+        }
+        self.is_inside_item = true;
+        Ok(())
     }
 
     fn wrong(&self, what: impl fmt::Display) -> Error {
@@ -121,7 +147,8 @@ impl<R: BufRead> Reader<R> {
     fn advance(&mut self) -> Result<Option<u8>> {
         let byte = self.next;
         self.left = self.left.checked_sub(1).ok_or_else(|| self.wrong(format!("a value of more than {SIZE} bytes")))?;
-        self.line += u64::from(byte == Some(b'\n'));
+        self.is_at_line_start = byte == Some(b'\n');
+        self.line += u64::from(self.is_at_line_start);
         self.next = self.bytes.next().transpose()?;
         Ok(byte)
     }
@@ -163,7 +190,7 @@ impl<R: BufRead> Reader<R> {
     fn value(&mut self, depth: usize) -> Result<Value> {
         match self.skip()? {
             Some(b'{') => self.table(depth + 1).map(Value::Table),
-            Some(b'"' | b'\'') => self.string().map(Value::Text),
+            Some(b'"' | b'\'') => self.xml_string().map(Value::Text),
             Some(b'-' | b'0'..=b'9') => self.digits().map(Value::Number),
             // Infinity and what is no number: (1/0), (-1/0), (0/0).
             Some(b'(') => {
@@ -208,7 +235,9 @@ impl<R: BufRead> Reader<R> {
                 Some(b'}') => break,
                 Some(b'[') => {
                     self.advance()?;
-                    let key = self.value(depth)?;
+                    // The name of a namespaced attribute contains U+0001, so keys need not be valid in XML.
+                    let is_string = matches!(self.skip()?, Some(b'"' | b'\''));
+                    let key = if is_string { Value::Text(self.string()?) } else { self.value(depth)? };
                     self.expect(b']')?;
                     self.expect(b'=')?;
                     (key, self.value(depth)?)
@@ -256,7 +285,11 @@ impl<R: BufRead> Reader<R> {
                 _ => return Err(self.wrong("a string without end")),
             }
         }
-        let text = String::from_utf8(text).map_err(|_| self.wrong("a string that is not UTF-8"))?;
+        String::from_utf8(text).map_err(|_| self.wrong("a string that is not UTF-8"))
+    }
+
+    fn xml_string(&mut self) -> Result<String> {
+        let text = self.string()?;
         let in_xml = |c| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
         if text.chars().all(in_xml) { Ok(text) } else { Err(self.wrong("a character that XML does not have")) }
     }
@@ -343,6 +376,20 @@ mod tests {
             assert!(error.contains(says), "{text:.40}: {error}");
         }
         assert!(items("item({});\nitem({\n\t\"cut").unwrap_err().to_string().contains("line 3"));
+    }
+
+    #[test]
+    fn reading_resumes_at_the_item_after_a_damaged_one() {
+        for damaged in ["item({\n\t\"cut\n", "item({ 1 2 });\n", "\0\0\0\n", "item({\n\t\"a\" \n"] {
+            let text = format!("item(1);\n{damaged}item(2);\nitem({{");
+            let mut reader = Reader::new(text.as_bytes()).unwrap();
+            for number in [1.0, 2.0] {
+                assert_eq!(reader.item().unwrap(), Some(Value::Number(number)), "{damaged:?}");
+                assert!(reader.item().is_err());
+                reader.skip_to_next_item().unwrap();
+            }
+            assert_eq!(reader.item().unwrap(), None);
+        }
     }
 
     proptest! {

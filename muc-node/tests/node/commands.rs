@@ -1,5 +1,7 @@
 //! What the commands print. `WARREN_GOLDEN=1 cargo test -p warren-muc-node` writes the golden files anew.
 
+pub mod restore;
+
 use std::fmt::Write as _;
 use std::path::Path;
 use std::time::{Duration, Instant};

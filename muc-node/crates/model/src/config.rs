@@ -182,6 +182,19 @@ pub struct OwnersConfig {
     /// Titles that admins give to people (XEP-0317), by URI.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub hats: BTreeMap<Box<str>, Hat>,
+    /// Set in rooms imported from Prosody, so that their occupant ids (XEP-0421) stay the same.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub occupant_id_salt: Option<OccupantIdSalt>,
+}
+
+/// The secret from which Prosody derives a room's occupant ids. With it, an id can be linked to a JID.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OccupantIdSalt(pub Box<str>);
+
+impl fmt::Debug for OccupantIdSalt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Hidden.fmt(f)
+    }
 }
 
 /// A title that is shown beside the nick of whoever has it.

@@ -15,6 +15,7 @@ use data_encoding::{Encoding, Specification};
 use hmac::{Hmac, Mac};
 use jid::BareJid;
 use sha2::{Digest, Sha256};
+use warren_model::config::OccupantIdSalt;
 use warren_model::{Affiliation, Epoch, LogRow, RoomRows, Secret, Seq};
 
 /// Says "one of ours" after decryption; a foreign id of the right length passes once in 2^32.
@@ -45,6 +46,7 @@ pub struct Keys {
     legacy_head: Seq,
     occupant: [u8; 32],
     iq: [u8; 32],
+    imported_salt: Option<OccupantIdSalt>,
 }
 
 impl std::fmt::Debug for Keys {
@@ -106,6 +108,7 @@ impl Keys {
             legacy_head: Seq(0),
             occupant: mac(&secret.0, &[b"occupant"]),
             iq: mac(&secret.0, &[b"iq"]),
+            imported_salt: None,
         }
     }
 
@@ -159,10 +162,21 @@ impl Keys {
         (word(0) == tag).then(|| (Epoch(word(4)), Seq(u64::from(word(8)) << 32 | u64::from(word(12)))))
     }
 
-    /// XEP-0421: stable per user and room. A user that a peer vouches for never has the id of a user of
-    /// the same address who joined here. By which peer he comes does not matter: that may change.
-    pub fn occupant_id(&self, user: &BareJid, from_afar: bool) -> Box<str> {
-        let origin: &[u8] = if from_afar { b"peer" } else { b"" };
+    /// Derives the occupant ids of local users as Prosody does, if the room was imported from there.
+    #[must_use]
+    pub(crate) fn with_imported_salt(self, imported_salt: Option<OccupantIdSalt>) -> Self {
+        Self { imported_salt, ..self }
+    }
+
+    /// The occupant id (XEP-0421), which is stable for each user and room.
+    ///
+    /// A remote user, whom a peer vouches for, never has the id of a local user with the same address. The id does not depend
+    /// on the peer, because that can change.
+    pub fn occupant_id(&self, user: &BareJid, is_remote: bool) -> Box<str> {
+        if let Some(salt) = self.imported_salt.as_ref().filter(|_| !is_remote) {
+            return crate::past::prosody_occupant_id(salt, user);
+        }
+        let origin: &[u8] = if is_remote { b"peer" } else { b"" };
         BASE32.encode(&mac(&self.occupant, &[origin, user.as_str().as_bytes()])[..20]).into()
     }
 

@@ -86,7 +86,7 @@ impl Room {
     /// nobody is sent anything merely because the room was loaded.
     pub fn load(rows: RoomRows, epoch: Epoch, site: Arc<Site>, now: Now, fx: &mut Vec<Effect>) -> Self {
         let config = stored_config(&rows.room.config).unwrap_or_default();
-        let keys = Keys::of(&rows);
+        let keys = Keys::of(&rows).with_imported_salt(config.owners.occupant_id_salt.clone());
         let mut room = Self::bare(rows.room, keys, config, epoch, site, now);
         room.affiliations = rows.affiliations.into_iter().map(|row| (row.jid.clone(), row)).collect();
         let nicks = room.affiliations.values().filter_map(|row| Some((row.nick.as_deref()?, &row.jid)));

@@ -1,23 +1,45 @@
-//! Rooms and logs that were not made here, one input after the other: for whoever brings them from another service, or
-//! changes what is stored while no node runs.
+//! Support for the commands that write rooms directly to the store: import, restore and erase.
 
+use data_encoding::BASE64;
+use hmac::{Hmac, KeyInit, Mac};
+use jid::BareJid;
+use sha2::Sha256;
 use warren_model::RoomConfig;
-use warren_xmpp::Content;
+use warren_model::config::OccupantIdSalt;
+use warren_xmpp::{Content, ns};
 
 use crate::feature::message::cleaned_message;
 use crate::feature::passing::is_passing;
+use crate::payload::Message;
 
 pub use crate::feature::settings::set as set_field;
-/// What says, beside the id, that a message is the one that another site brings again.
+/// Identifies a message, together with its id, when a peer sends it again.
 pub use crate::fmuc::digest;
 
-/// What a log keeps of a message that was said elsewhere; `None`: nobody would look for it later.
-pub fn kept(content: &Content) -> Option<Content> {
-    let content = cleaned_message(content);
-    (!is_passing(&content)).then_some(content)
+/// Removes the elements that only a room may add to a message.
+pub fn sanitized(content: &Content) -> Content {
+    cleaned_message(content)
 }
 
-/// A configuration as a room's row has it: [`crate::stored_config`] reads it.
+/// Whether a room would deliver a message with this content without archiving it.
+pub fn is_transient(content: &Content) -> bool {
+    is_passing(content)
+}
+
+/// The occupant id (XEP-0421) of a user in a room imported from Prosody, which uses the JID as the HMAC key.
+pub fn prosody_occupant_id(salt: &OccupantIdSalt, user: &BareJid) -> Box<str> {
+    // HMAC accepts keys of any length.
+    let Ok(mac) = <Hmac<Sha256> as KeyInit>::new_from_slice(user.as_str().as_bytes()) else { return Box::default() };
+    BASE64.encode(&mac.chain_update(salt.0.as_bytes()).finalize().into_bytes()).into()
+}
+
+/// The occupant id that an imported message carries because its author's JID is unknown.
+pub fn imported_occupant_id(message: &Message) -> Option<String> {
+    let content = Content::parse(message.retracted.as_ref().unwrap_or(&message.content)).ok()?;
+    content.find("occupant-id", ns::OCCUPANT_ID)?.attr("id").map(Into::into)
+}
+
+/// Serialises a configuration for the room's row. [`crate::stored_config`] is the inverse.
 pub fn config_to_store(config: &RoomConfig) -> Vec<u8> {
     let mut row = Vec::new();
     // Writing plain data to memory has no way to fail.

@@ -71,7 +71,7 @@ pub use queue::{LaneQueue, Limits, Step};
 pub use reader::{ReadRequest, Readers};
 
 pub use sqlite::{Options, Sqlite, SqliteReader};
-pub use trimmer::{Rule, Trimmer};
+pub use trimmer::{Deleted, Rule, TrimObserver, Trimmer};
 pub use types::{Ownership, ROW_BYTES, Resolved, Span};
 pub use work::Work;
 pub use writer::{OnCompletion, Refused, Submitter, Task, Writer};

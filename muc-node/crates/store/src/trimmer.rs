@@ -7,10 +7,12 @@
 
 use std::collections::HashMap;
 use std::io;
+use std::ops::AddAssign;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use jid::BareJid;
 use warren_model::query::FOREIGN_IDS;
 use warren_model::{Epoch, Retention, RoomId, Seq, Shard, UnixMs};
 
@@ -34,6 +36,34 @@ const ROOMS: usize = 100;
 /// Whether a room is ours, since when, and what is kept of it.
 pub type Rule = Box<dyn FnMut(&RoomSummary) -> Option<(Shard, Epoch, Retention)> + Send>;
 
+/// An amount of deleted room log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Deleted {
+    /// Entries of all kinds.
+    pub entries: u64,
+    /// The entries that are messages.
+    pub messages: u64,
+    /// Their size, as in [`Weight`].
+    pub bytes: u64,
+}
+
+impl AddAssign for Deleted {
+    fn add_assign(&mut self, other: Self) {
+        self.entries += other.entries;
+        self.messages += other.messages;
+        self.bytes += other.bytes;
+    }
+}
+
+/// Receives the trimmer's deletions, on the trimmer's thread.
+pub trait TrimObserver: Send {
+    /// A deletion has been submitted to the writer.
+    fn deleted(&mut self, room: &BareJid, retention: &Retention, deleted: Deleted);
+
+    /// The trimmer has finished a pass over the rooms.
+    fn pass_finished(&mut self, now: UnixMs);
+}
+
 /// The thread.
 pub struct Trimmer {
     stop: Sender<()>,
@@ -52,17 +82,19 @@ impl Trimmer {
         domain: String,
         (every, clock): (Duration, fn() -> UnixMs),
         rule: Rule,
+        observer: Box<dyn TrimObserver>,
     ) -> io::Result<Self> {
         let (stop, stopped) = mpsc::channel();
         let wait = move |time| match stopped.recv_timeout(time) {
             Err(RecvTimeoutError::Timeout) => Ok(()),
             _ => Err(End),
         };
-        let mut rounds = Rounds { reader, submitter, domain, clock, rule, wait, kept: HashMap::new() };
+        let mut rounds = Rounds { reader, submitter, domain, clock, rule, observer, wait, kept: HashMap::new() };
         let run = move || {
             // A store that was just opened has more urgent things to do.
             let mut wait = every / 5;
             while (rounds.wait)(wait).and_then(|()| rounds.round()).is_ok() {
+                rounds.observer.pass_finished(clock());
                 wait = every;
             }
         };
@@ -87,6 +119,7 @@ struct Rounds<W> {
     domain: String,
     clock: fn() -> UnixMs,
     rule: Rule,
+    observer: Box<dyn TrimObserver>,
     wait: W,
     /// Of each room of ours, with the ownership under which it was counted: others may have trimmed it before.
     kept: HashMap<RoomId, (Epoch, Kept)>,
@@ -106,7 +139,7 @@ impl<W: Fn(Duration) -> Result<(), End>> Rounds<W> {
                 let known = before.remove(&room.id).filter(|(counted, _)| *counted == epoch);
                 let mut kept = known.map(|(_, kept)| kept).unwrap_or_default();
                 kept.grow(growth, epoch);
-                self.trim((room.id, shard, epoch), &keep, &mut kept)?;
+                self.trim((&room, shard, epoch), &keep, &mut kept)?;
                 self.kept.insert(room.id, (epoch, kept));
             }
             (self.wait)(PAUSE)?;
@@ -121,19 +154,22 @@ impl<W: Fn(Duration) -> Result<(), End>> Rounds<W> {
 
     fn trim(
         &mut self,
-        (room, shard, epoch): (RoomId, Shard, Epoch),
+        (room, shard, epoch): (&RoomSummary, Shard, Epoch),
         keep: &Retention,
         kept: &mut Kept,
     ) -> Result<(), End> {
-        while let Ok(Old { log, keys, more }) = kept.next(&mut *self.reader, room, keep, (self.clock)()) {
+        while let Ok(Old { log, keys, deleted, more }) = kept.next(&mut *self.reader, room.id, keep, (self.clock)()) {
             if log > Seq(0) || keys > Seq(0) {
                 while self.submitter.backlog() > BUSY {
                     (self.wait)(PAUSE)?;
                 }
                 // A step that is lost is made good by the next one, which begins where the log does.
-                let work = Work::Trim { room, shard, epoch, log, keys };
+                let work = Work::Trim { room: room.id, shard, epoch, log, keys };
                 if self.submitter.submit(work) == Err(Refused::Stopped) {
                     return Err(End);
+                }
+                if deleted.entries > 0 {
+                    self.observer.deleted(&room.jid, keep, deleted);
                 }
             }
             if !more {
@@ -149,6 +185,7 @@ impl<W: Fn(Duration) -> Result<(), End>> Rounds<W> {
 struct Old {
     log: Seq,
     keys: Seq,
+    deleted: Deleted,
     /// There may be more, or something left to count.
     more: bool,
 }
@@ -209,13 +246,13 @@ impl Kept {
         }
         let since = keep.max_age.map(|age| now.0.saturating_sub(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)));
         let since = UnixMs(since.unwrap_or_default());
-        let mut old = Old { log: Seq(0), keys: Seq(0), more: self.unread };
+        let mut old = Old { log: Seq(0), keys: Seq(0), deleted: Deleted::default(), more: self.unread };
         if self.keys {
             old.keys = reader.old_keys(room, FOREIGN_IDS, STEP)?;
             self.keys = old.keys > Seq(0);
         }
         if self.exceeds(keep) || self.oldest < since {
-            old.log = self.cut(&reader.weigh(room, self.gone, STEP)?, keep, since);
+            (old.log, old.deleted) = self.cut(&reader.weigh(room, self.gone, STEP)?, keep, since);
         }
         old.more |= self.keys || old.log > Seq(0);
         Ok(old)
@@ -226,9 +263,9 @@ impl Kept {
             || keep.max_bytes.is_some_and(|most| self.bytes > most)
     }
 
-    /// Takes away what need not be kept of the first rows; the last position of that, or 0.
-    fn cut(&mut self, first: &[Weight], keep: &Retention, since: UnixMs) -> Seq {
-        let mut last = Seq(0);
+    /// Selects the rows at the start of `first` that exceed the retention. Returns their last position, or 0, and their total.
+    fn cut(&mut self, first: &[Weight], keep: &Retention, since: UnixMs) -> (Seq, Deleted) {
+        let (mut last, mut deleted) = (Seq(0), Deleted::default());
         for row in first.iter().take_while(|row| row.seq <= self.counted) {
             self.oldest = row.at;
             let owed = row.owed
@@ -242,8 +279,9 @@ impl Kept {
             self.messages -= u64::from(row.message);
             self.bytes -= row.bytes;
             last = row.seq;
+            deleted += Deleted { entries: 1, messages: row.message.into(), bytes: row.bytes };
         }
-        last
+        (last, deleted)
     }
 }
 

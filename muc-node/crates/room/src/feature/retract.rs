@@ -14,6 +14,7 @@ use super::moderate::Request;
 use crate::history::{WINDOW, size};
 use crate::io::ReadId;
 use crate::log::Logged;
+use crate::past::imported_occupant_id;
 use crate::payload::{Message, Payload};
 use crate::room::Room;
 
@@ -200,9 +201,18 @@ impl Room {
         self.subject.as_ref().is_some_and(|subject| subject.row.seq == logged.row.seq)
     }
 
-    /// Whether the same user has written both. One from afar may come by another peer than before.
+    /// Whether the same user wrote both messages. A remote user may have arrived through different peers.
     fn same_author(&self, one: &Logged, other: &Logged) -> bool {
         let author = |one: &Logged| Some((one.row.jid.as_ref()?.to_bare(), one.brought_by(&self.jid).is_some()));
+        if other.row.jid.is_none() && self.config.owners.occupant_id_salt.is_some() {
+            // An imported message may identify its author only by the occupant id.
+            let imported_id = |logged: &Logged| match &logged.payload {
+                Payload::Message(message) => imported_occupant_id(message),
+                _ => None,
+            };
+            let id = imported_id(one).unwrap_or_else(|| self.row_occupant_id(one).into_owned());
+            return !id.is_empty() && imported_id(other) == Some(id);
+        }
         author(one).is_some_and(|known| author(other) == Some(known))
     }
 

@@ -8,7 +8,8 @@ use tempfile::TempDir;
 use warren_model::{Completion, Epoch, LogKind, Retention, RoomId, Row, Seq, Shard, UnixMs};
 use warren_store::conformance::rows::{NOW, message, peering, room, work};
 use warren_store::{
-    Backend, Incarnation, Limits, Memory, Options, Ownership, Reader, Rule, Sqlite, Submitter, Trimmer, Writer,
+    Backend, Deleted, Incarnation, Limits, Memory, Options, Ownership, Reader, Rule, Sqlite, Submitter, TrimObserver,
+    Trimmer, Writer,
 };
 
 const EVERYTHING: Retention = Retention { max_age: None, max_messages: None, max_bytes: None };
@@ -19,6 +20,14 @@ fn messages(most: u32) -> Retention {
 
 fn rule(epoch: Epoch, keep: Retention) -> Rule {
     Box::new(move |_| Some((Shard(1), epoch, keep)))
+}
+
+struct Unobserved;
+
+impl TrimObserver for Unobserved {
+    fn deleted(&mut self, _: &jid::BareJid, _: &Retention, _: Deleted) {}
+
+    fn pass_finished(&mut self, _: UnixMs) {}
 }
 
 /// Rooms with a writer, and a clock that stands at a second after [`NOW`].
@@ -53,7 +62,15 @@ impl Store {
         let clock = || UnixMs(NOW.0 + 1000);
         let every = Duration::from_millis(20);
         let domain = "rooms.example".to_owned();
-        Trimmer::start(reader, self.submitter.clone(), domain, (every, clock), rule(self.own.epoch, keep)).unwrap()
+        Trimmer::start(
+            reader,
+            self.submitter.clone(),
+            domain,
+            (every, clock),
+            rule(self.own.epoch, keep),
+            Box::new(Unobserved),
+        )
+        .unwrap()
     }
 
     /// As a node does when every path has everything.
