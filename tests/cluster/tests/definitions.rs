@@ -204,6 +204,39 @@ fn the_schema_refuses_what_no_rule_speaks_of() {
     });
 }
 
+#[test]
+fn the_schema_accepts_kubernetes_units_and_deprecated_fields() {
+    shared(async |cluster| {
+        let namespace = cluster.namespace("units").await?;
+        let kubectl = cluster.kubectl();
+        let uplink = json!({"sync": "WhenOccupied", "profile": "Normal", "candidates": [{"peer": "denmark"}]});
+        for (kind, spec, accepted) in [
+            ("MucService", json!({"archive": {"maxAge": 0, "maxBytes": "10Mi"}}), true),
+            ("MucService", json!({"archive": {"maxAge": "1h30m", "maxBytes": 100_000}}), true),
+            ("MucService", json!({"timers": {"pingIdle": "1.5s"}, "limits": {"maxStanzaBytes": "256Ki"}}), true),
+            ("MucService", json!({"resources": {"limits": {"cpu": 2, "memory": "1e9"}}}), true),
+            ("MucService", json!({"statusDetail": "Transitions", "deletionPolicy": "Orphan"}), true),
+            ("FederationPeer", json!({"direction": "Both", "rooms": {"all": true, "onDemand": false}}), true),
+            (
+                "FederatedRoom",
+                json!({"federation": {"jidExposure": "Real", "collision": "Alias", "uplink": uplink}}),
+                true,
+            ),
+            ("FederatedRoom", json!({"config": {"history": {"maxMessages": 1000}}}), true),
+            ("MucService", json!({"archive": {"maxAge": 30}}), false),
+            ("MucService", json!({"archive": {"maxAge": "30 days"}}), false),
+            ("MucService", json!({"archive": {"maxBytes": "10MB"}}), false),
+            ("MucService", json!({"archive": {"maxBytes": true}}), false),
+            ("MucService", json!({"limits": {"maxStanzaBytes": 1}}), false),
+        ] {
+            let change = json!({"metadata": {"namespace": namespace.name(), "name": "one"}, "spec": spec});
+            let answer = kubectl.ask(&APPLY, &merged(&base(kind), &change).to_string()).await?;
+            ensure!(answer.ok == accepted, "{spec}: {answer:?}");
+        }
+        Ok(())
+    });
+}
+
 /// What `kubectl get` prints, cell by cell: a column reaches from where its head begins to where the next one does.
 fn table(text: &str) -> Vec<Vec<String>> {
     let head = text.lines().next().unwrap_or_default();

@@ -200,3 +200,51 @@ fn nothing_is_ready_that_users_cannot_get_to() {
         Ok(())
     });
 }
+
+#[test]
+fn objects_of_83d0614_are_accepted_with_a_warning_and_can_be_deleted() {
+    story(async |cluster| {
+        let world = World::new(cluster, "released").await?;
+        let with_finalizers = |mut object: Value, finalizers: Value| {
+            object["metadata"]["finalizers"] = finalizers;
+            object
+        };
+        let obsolete = || json!(["warren.chat/cleanup"]);
+        // Neither the dot nor the leading digit is allowed in the name of a Service.
+        let mut chat = service(&world.domain(), free()?);
+        chat["metadata"]["name"] = json!("1st.chat");
+        chat["spec"]["deletionPolicy"] = json!("Orphan");
+        chat["spec"]["archive"] = json!({"maxAge": 0, "maxBytes": "10Mi"});
+        world.apply(&secret("component", SECRET)).await?;
+        world.apply(&with_finalizers(chat, obsolete())).await?;
+        let spec = json!({"serviceRef": {"name": "1st.chat"}});
+        world.apply(&with_finalizers(room("stuck", &spec), obsolete())).await?;
+        world
+            .apply(&with_finalizers(room("held", &spec), json!(["warren.chat/cleanup", "example.org/backup"])))
+            .await?;
+        world.kubectl.run(&["delete", "froom", "stuck", "-n", world.name(), "--wait=false"]).await?;
+
+        let _operator = world.operator("operator", false)?;
+        let accepted = world.until("mucs", "1st.chat", "Accepted", "True").await?;
+        ensure!(accepted["message"].as_str().is_some_and(|text| text.contains("spec.deletionPolicy")), "{accepted}");
+        eventually("the finalizers are removed and the warning is published", async || {
+            let rooms = world.kubectl.run(&["get", "froom", "-n", world.name(), "-o", "name"]).await?;
+            ensure!(!rooms.contains("stuck"), "{rooms}");
+            let (held, chat) = (world.get("froom", "held").await?, world.get("mucs", "1st.chat").await?);
+            ensure!(held["metadata"]["finalizers"] == json!(["example.org/backup"]), "{held}");
+            ensure!(chat["metadata"]["finalizers"].is_null(), "{chat}");
+            let events = world.kubectl.run(&["get", "events", "-n", world.name()]).await?;
+            ensure!(events.contains("ValidationWarning"), "{events}");
+            let services = world.kubectl.run(&["get", "services", "-n", world.name(), "-o", "name"]).await?;
+            ensure!(services.contains("muc-1st-chat-"), "{services}");
+            Ok(())
+        })
+        .await?;
+        let release = r#"{"metadata": {"finalizers": null}}"#;
+        world
+            .kubectl
+            .run(&["patch", "froom", "held", "-n", world.name(), "--type=merge", "-p", release])
+            .await
+            .map(drop)
+    });
+}
