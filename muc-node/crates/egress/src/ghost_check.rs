@@ -13,6 +13,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use warren_model::gcra::{Expiring, Gcra, Rate};
+
 use crate::group::Group;
 use crate::link::Egress;
 use crate::path::Phase;
@@ -26,7 +28,7 @@ const LEN: usize = 128;
 pub(crate) struct GhostChecks {
     /// Places of paths in the table.
     ring: VecDeque<usize>,
-    next: Duration,
+    limiter: Gcra,
     /// Rooms loaded until then were there before the link came up.
     window: Duration,
 }
@@ -48,18 +50,16 @@ impl GhostChecks {
 
     /// The next path, if it is time.
     pub(crate) fn pop(&mut self, now: Duration) -> Option<usize> {
-        if now < self.next { None } else { self.ring.pop_front() }
+        if now < self.limiter.idle_at() { None } else { self.ring.pop_front() }
     }
 
-    /// So many stanzas were spent.
+    /// Charges the stanzas of one check. No burst is tolerated: the next check waits until they are paid off.
     pub(crate) fn spend(&mut self, stanzas: usize, per_second: u32, now: Duration) {
-        let stanzas = u32::try_from(stanzas).unwrap_or(u32::MAX);
-        let pause = Duration::from_secs(1).saturating_mul(stanzas) / per_second.max(1);
-        self.next = self.next.max(now).saturating_add(pause);
+        self.limiter.charge(stanzas, Rate::per_second(per_second.into()), now);
     }
 
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        (!self.ring.is_empty()).then_some(self.next)
+        (!self.ring.is_empty()).then_some(self.limiter.idle_at())
     }
 }
 

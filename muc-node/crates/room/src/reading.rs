@@ -1,38 +1,37 @@
-//! What the users of a room still have to read of what it has sent them. Long answers wait for that.
+//! Throttles long replies, such as join answers and archive pages, to the speed at which a user is assumed to read them.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::gcra::{Keyed, Rate};
 
-/// Bytes that a user is taken to read in a second.
-const READS: u64 = 512 << 10;
-/// The next long answer goes when what was sent before is read within this time.
-const AHEAD: Duration = Duration::from_millis(250);
-/// Who has more to read than in this time is behind.
-const BEHIND: Duration = Duration::from_secs(5);
-/// However much somebody was sent, he is taken to have read it after this time.
-const LONGEST: Duration = Duration::from_secs(20);
+/// Bytes per user, for all of the user's clients together.
+const REPLY_RATE: Rate = Rate::per_second(512 << 10).with_burst(Duration::from_millis(250));
+/// A user whose next reply is due later than this is behind.
+const MAX_WAIT: Duration = Duration::from_secs(5);
+/// A user is assumed to have read everything after this time, however much was sent.
+const MAX_DEBT: Duration = Duration::from_secs(20);
 
-/// When each user has read everything.
+/// The reply limiter of each user.
 #[derive(Debug, Default)]
-pub(crate) struct Reading(BTreeMap<BareJid, Duration>);
+pub(crate) struct Reading(Keyed<BareJid>);
 
 impl Reading {
-    /// That client was sent an answer of so many bytes.
+    /// Records a reply to a client.
     pub(crate) fn sent(&mut self, client: &Jid, bytes: usize, now: Duration) {
-        self.0.retain(|_, until| *until > now);
-        let until = self.0.entry(client.to_bare()).or_insert(now);
-        *until = (*until + Duration::from_micros(bytes as u64 * 1_000_000 / READS)).min(now + LONGEST);
+        self.0.update(&client.to_bare(), now, |limiter| {
+            limiter.charge(bytes, REPLY_RATE, now);
+            limiter.cap_debt(MAX_DEBT, now);
+        });
     }
 
-    /// When that client may be sent the next long answer.
+    /// When the client may be sent the next long reply.
     pub(crate) fn due(&self, client: &Jid) -> Duration {
-        self.0.get(&client.to_bare()).map_or(Duration::ZERO, |until| until.saturating_sub(AHEAD))
+        self.0.get(&client.to_bare()).ready_at(REPLY_RATE)
     }
 
-    /// Whether that client has so much to read that it is sent nothing long now.
+    /// Whether the client has so much to read that long replies are refused.
     pub(crate) fn is_behind(&self, client: &Jid, now: Duration) -> bool {
-        self.due(client) > now + BEHIND
+        self.due(client) > now + MAX_WAIT
     }
 }

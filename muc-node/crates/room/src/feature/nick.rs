@@ -1,10 +1,8 @@
 //! Changing one's nick (XEP-0045 7.6).
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
 use jid::BareJid;
 use serde_bytes::ByteBuf;
+use warren_model::gcra::{Keyed, Rate};
 use warren_model::{LogKind, Row};
 use warren_xmpp::{Condition, ErrorType, PresenceType, ns};
 
@@ -16,8 +14,6 @@ use crate::payload::{NickChange, Payload};
 use crate::render::nick_presences;
 use crate::room::Room;
 use crate::state::Nick;
-
-const MINUTE: Duration = Duration::from_mins(1);
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
@@ -44,9 +40,9 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 const TAKEN: Refusal =
     (ErrorType::Cancel, Condition::Conflict, "somebody has this nick, or one that looks like it: choose another");
 
-/// When the changes of nick of each user count no more.
+/// The `nicksPerMinute` limiter of each user.
 #[derive(Debug, Default)]
-pub(crate) struct NickRate(BTreeMap<BareJid, Duration>);
+pub(crate) struct NickRate(Keyed<BareJid>);
 
 impl Room {
     /// Whether a user may have that nick here.
@@ -63,19 +59,17 @@ impl Room {
         Ok(())
     }
 
-    /// Counts a change of nick. False: there were too many, and it is refused. The error is one that clients do not take for the end of their stay.
+    /// Charges a nick change, or refuses it and returns false. The error does not make clients believe that they have left.
     pub(super) fn count_rename(&mut self, incoming: &Incoming<'_>) -> bool {
-        let (now, most) = (self.now.mono, self.site.limits.nicks_per_minute.max(1));
-        self.nicks.0.retain(|_, until| *until > now);
-        let until = self.nicks.0.entry(incoming.from.to_bare()).or_insert(now);
-        let next = *until + MINUTE / most;
-        if next > now + MINUTE {
-            let text =
-                format!("too many changes of nick: try again in {} s", next.saturating_sub(now + MINUTE).as_secs() + 1);
+        let (now, user) = (self.now.mono, incoming.from.to_bare());
+        let rate = Rate::per_minute(self.site.limits.nicks_per_minute.into());
+        let wait = self.nicks.0.get(&user).fits_at(1, rate).saturating_sub(now);
+        if !wait.is_zero() {
+            let text = format!("too many changes of nick: try again in {} s", wait.as_secs() + 1);
             self.refuse_by("nicksPerMinute", &incoming.stanza.head, ErrorType::Cancel, Condition::Conflict, &text);
             return false;
         }
-        *until = next;
+        self.nicks.0.update(&user, now, |limiter| limiter.charge(1, rate, now));
         true
     }
 

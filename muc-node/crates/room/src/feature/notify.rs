@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::gcra::{Gcra, Keyed, Rate};
 use warren_model::{AffiliationRow, Notify};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, ns};
 
@@ -26,8 +27,8 @@ pub(super) const CHOICES: [(Notify, &str, &str); 3] = [
 const MAX_EVERYTHING: usize = 1000;
 /// People who are told of one message because it mentions them.
 const MAX_MENTIONED: usize = 20;
-/// Messages of one room that one of them is told of in a minute.
-const PER_PERSON: u32 = 60;
+/// Notifications from one room to one user.
+const USER_RATE: Rate = Rate::per_minute(60);
 /// Bytes of a message in which nicks are looked for, and which are passed on.
 const MAX_TEXT: usize = 4 << 10;
 /// A longer message is passed on as text only.
@@ -37,18 +38,14 @@ const MAX_WORDS: usize = 4;
 /// What another site brings later than this is history.
 const RECENT: Duration = Duration::from_mins(10);
 
-const MINUTE: Duration = Duration::from_mins(1);
-
 /// Who may have to be told, and who was told lately.
 #[derive(Debug, Default)]
 pub(crate) struct Notifications {
     /// Whose nicks these are, in lower case.
     nicks: BTreeMap<Box<str>, BareJid>,
     everything: BTreeSet<BareJid>,
-    /// When what each of them was told counts no more.
-    told: BTreeMap<BareJid, Duration>,
-    /// The same for the whole room.
-    all: Duration,
+    user_limiters: Keyed<BareJid>,
+    room_limiter: Gcra,
 }
 
 impl Notifications {
@@ -181,8 +178,6 @@ impl Room {
             text = text.el(El::ns("mentions", ns::MENTIONS).child(self.forwarded(&id, logged, message, false)));
         }
         let text = text.finish();
-        let now = self.now.mono;
-        self.notifications.told.retain(|_, until| *until > now);
         for user in people {
             if self.count_notification(user) {
                 let to = Jid::from(user.clone());
@@ -193,17 +188,16 @@ impl Room {
         }
     }
 
-    /// Counts a notification. False: there were too many in the last minute.
+    /// Charges a notification. Returns false if it exceeds the user's or the room's rate limit.
     fn count_notification(&mut self, user: &BareJid) -> bool {
-        let (now, most) = (self.now.mono, self.site.limits.notifications_per_minute.max(1));
-        let Notifications { told, all, .. } = &mut self.notifications;
-        let until = told.entry(user.clone()).or_insert(now);
-        let next = ((*until).max(now) + MINUTE / PER_PERSON, (*all).max(now) + MINUTE / most);
-        let may_go = next.0.max(next.1) <= now + MINUTE;
-        if may_go {
-            (*until, *all) = next;
+        let (now, room_rate) = (self.now.mono, Rate::per_minute(self.site.limits.notifications_per_minute.into()));
+        let Notifications { user_limiters, room_limiter, .. } = &mut self.notifications;
+        let fits = user_limiters.get(user).fits_at(1, USER_RATE).max(room_limiter.fits_at(1, room_rate)) <= now;
+        if fits {
+            user_limiters.update(user, now, |limiter| limiter.charge(1, USER_RATE, now));
+            room_limiter.charge(1, room_rate, now);
         }
-        may_go
+        fits
     }
 }
 

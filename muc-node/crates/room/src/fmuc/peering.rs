@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
+use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, RoomInstance, Seq, UnixMs};
 
 pub(super) use chain::Place;
@@ -29,7 +30,7 @@ use crate::state::Nick;
 const CROSSED: Duration = Duration::from_secs(1);
 
 /// Bytes a second of a slow link, if others use it as well.
-const SLOW_LINK: u32 = 600;
+const SLOW_LINK: Rate = Rate::per_second(600);
 
 /// One peer room.
 #[expect(clippy::struct_excessive_bools, reason = "each is something else that one side has said")]
@@ -62,8 +63,8 @@ pub(crate) struct Peering {
     unacked: VecDeque<(Seq, Duration)>,
     /// When something was acknowledged last: who reads slowly still reads.
     acked_at: Duration,
-    /// Until when a slow link is busy with what was said at length.
-    reads_until: Duration,
+    /// Estimates when the peer finishes reading the bulk transfers over a slow link.
+    bulk_transfer: Gcra,
     /// The last position that it has, as far as we know: a resync begins behind it.
     resync_after: Seq,
     /// A plain node may still show these users, who left here while it could not be told, or whom it has removed itself.
@@ -141,7 +142,7 @@ impl Peering {
             tx_prev: None,
             unacked: VecDeque::new(),
             acked_at: Duration::ZERO,
-            reads_until: Duration::ZERO,
+            bulk_transfer: Gcra::default(),
             resync_after: row.tx_acked,
             lingering: BTreeMap::new(),
             occupants_asked_at: None,
@@ -432,7 +433,7 @@ impl Peering {
         self.unacked.clear();
         self.stale.clear();
         self.ack_at = None;
-        self.reads_until = Duration::ZERO;
+        self.bulk_transfer = Gcra::default();
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use warren_model::gcra::Expiring;
+
 use warren_model::{Direction, PeerTimers, PeeringState};
 
 use super::{Peering, SLOW_LINK};
@@ -31,7 +33,7 @@ impl Peering {
 
     /// Since when the peer owes us an acknowledgement.
     pub(super) fn silent_since(&self) -> Option<Duration> {
-        self.unacked.front().map(|(_, sent)| self.acked_at.max(*sent).max(self.reads_until))
+        self.unacked.front().map(|(_, sent)| self.acked_at.max(*sent).max(self.bulk_transfer.idle_at()))
     }
 
     /// Since when the rest of what it has begun to tell us, or its good-bye, has been awaited.
@@ -41,7 +43,7 @@ impl Peering {
             // A plain node numbers nothing: what comes after a loss would hide it.
             PeeringState::Syncing if !self.is_warren() => Some(self.since),
             PeeringState::Syncing => Some(self.heard_at.max(self.since)),
-            _ => self.awaits_roster().then(|| self.heard_at.max(self.since).max(self.reads_until)),
+            _ => self.awaits_roster().then(|| self.heard_at.max(self.since).max(self.bulk_transfer.idle_at())),
         }
     }
 
@@ -63,9 +65,9 @@ impl Peering {
         self.later.take().map(|(_, what)| what)
     }
 
-    /// So many bytes were said at once over a slow link, and an answer comes behind them.
+    /// Records a bulk transfer over a slow link. Timeouts start only after the peer can have read it.
     pub(in crate::fmuc) fn reads(&mut self, bytes: usize, now: Duration) {
-        self.reads_until = self.reads_until.max(now) + Duration::from_secs(bytes as u64) / SLOW_LINK;
+        self.bulk_transfer.charge(bytes, SLOW_LINK, now);
     }
 
     /// Anything has come from the peer.
