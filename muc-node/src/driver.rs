@@ -20,13 +20,12 @@ use warren_model::{Now, ServiceConfig};
 use crate::clock;
 use crate::cluster::{Cluster, ClusterEvent};
 use crate::control::{Call, Calls};
-use crate::flow::Flow;
 use crate::health::Health;
 use crate::link::{Link, Links};
 use crate::metrics::Metrics;
 use crate::store::{Died, Store};
 
-use warren_node::{Frame, Input, Node, Outcome, Request};
+use warren_node::{Input, Node, Outcome, Request};
 
 /// Metrics are brought up to date so often.
 const METRICS: Duration = Duration::from_secs(1);
@@ -73,7 +72,6 @@ pub struct Driver {
     links: Option<Links>,
     /// Of what the link was made.
     linked: Option<ServiceConfig>,
-    flow: Flow,
     /// The other nodes, where there are any.
     cluster: Option<Cluster>,
     /// The link is not read while the node comes to rest.
@@ -114,7 +112,6 @@ impl Driver {
             link: None,
             links: None,
             linked: None,
-            flow: Flow::default(),
             cluster: None,
             resting: false,
             answer: None,
@@ -215,7 +212,7 @@ impl Driver {
         self.node.uncommitted_bytes() == 0
     }
 
-    /// Has the store told of what would wait for a better moment: there will be none.
+    /// Handles all delayed stanzas and flushes deferred writes to the store before shutdown.
     pub(crate) fn write_down(&mut self) -> Result<(), Fatal> {
         self.handle(Input::Flush, clock::now())
     }
@@ -280,9 +277,6 @@ impl Driver {
         while let Some(event) = self.event.take().or_else(|| self.cluster.as_mut()?.poll()) {
             if let Some(input) = self.cluster.as_mut().and_then(|cluster| cluster.input(event)) {
                 let table = matches!(input, Input::View(_) | Input::Moved(_));
-                if let Input::Frame(_, Frame::Stanza { stanza, .. }) = &input {
-                    self.flow.read(stanza.weight());
-                }
                 self.handle(input, now)?;
                 if table {
                     self.health.owns(self.node.shards());
@@ -310,14 +304,11 @@ impl Driver {
         }
         // Who may have been taken over would say again what the next owner says: nobody ends its streams to other servers.
         let acts = self.cluster.as_ref().is_none_or(|cluster| cluster.is_ending() || cluster.acts(now.mono));
-        let queued = self.queued();
         if let Some(link) = &mut self.link
             && (acts || !link.is_ours_alone())
         {
             link.flush(&mut self.node, now);
-            self.flow.written(queued.saturating_sub(self.queued()));
         }
-        self.flow.sample(self.load(now.mono));
         if self.metrics_at <= now.mono {
             self.metrics_at = now.mono + METRICS;
             self.metrics.update(&self.node, self.link.as_ref(), &self.store);

@@ -1,85 +1,42 @@
-//! How much may be read from the link: what comes in must not make more output than the link takes.
+//! Read back-pressure: the node reads input only as fast as the store commits it and the link takes the resulting output.
 //!
-//! One stanza can make a thousand, so the bound on what is read follows how much output a byte of input has made
-//! lately. What is not read stays with the server, which feels it as TCP's back-pressure.
+//! Rooms handle a stanza as soon as it is read, so its output is known before the next read. The node therefore reads in small
+//! chunks and compares measured totals with fixed bounds. Unread input stays with the server, which TCP slows down. Joins to large
+//! rooms have a smaller window in `warren-shard`, so that a crowd does not stop the reading of other rooms' messages.
 
-/// Bytes that were read and are not durable yet, at most, for the rooms of one node; several commits' worth at full speed.
-pub const UNCOMMITTED: usize = 512 << 10;
-/// Bytes of output that may wait for the link, for what is read to be read. One message to a crowd does not reach it: others pass
-/// that in the queue, so theirs must be read meanwhile.
-pub const OUTPUT: usize = warren_node::LARGEST_MESSAGE;
-/// So much may be read at any time: a few stanzas, which may be the answers that output waits for.
-const LEAST: usize = 1 << 10;
-/// A new estimate is made after so much input.
-const SAMPLE: u64 = 512;
-/// Output that a byte of input makes, as long as nothing is known: that of a room of some hundred.
-const FIRST: u64 = 1024;
+/// Bytes of input that may wait for a commit on one node; several commits' worth at full speed.
+pub const MAX_UNCOMMITTED_BYTES: usize = 512 << 10;
+/// Reading stops while this much output is pending. The fan-out of one message normally stays below it.
+pub const MAX_OUTPUT_BYTES: usize = warren_node::MAX_FANOUT_BYTES;
+/// The size of one read. The output of one chunk is the most by which [`MAX_OUTPUT_BYTES`] is exceeded.
+pub const CHUNK_BYTES: usize = 4 << 10;
+/// Input that may be uncommitted while the output is stuck. It may contain the ping response that the output waits for.
+const TRICKLE_BYTES: usize = 1 << 10;
 
-/// What the loop knows when it decides.
+/// The pending work of a node.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Load {
-    /// Bytes that were read and are not durable yet.
+    /// Bytes of input that are not durable yet.
     pub uncommitted: usize,
-    /// The most of them that wait for one node.
+    /// The largest share of `uncommitted` that waits for one node.
     pub busiest_node: usize,
-    /// Bytes that were read and wait for their turn.
-    pub waiting: usize,
-    /// Bytes of output that wait.
-    pub queued: usize,
-    /// Whether output flows: there is some that may be written, and the socket takes it.
+    /// Bytes of output that wait for a commit or for the link.
+    pub output: usize,
+    /// Whether there is output that may be written, and the socket takes it.
     pub flowing: bool,
 }
 
-/// Counts input and output.
-#[derive(Clone, Copy, Debug)]
-pub struct Flow {
-    read: u64,
-    written: u64,
-    /// Input that was durable, and output that had been made, when the estimate was last made.
-    sampled: (u64, u64),
-    /// Bytes of output that a byte of input makes.
-    gain: u64,
-}
-
-impl Default for Flow {
-    fn default() -> Self {
-        Self { read: 0, written: 0, sampled: (0, 0), gain: FIRST }
-    }
-}
-
-impl Flow {
-    /// Bytes that may be read now; 0: the link is not to be read.
-    pub fn allowance(&self, load: Load) -> usize {
-        let left = OUTPUT.saturating_sub(load.queued);
-        if left == 0 && load.flowing {
-            return 0;
-        }
-        let gain = usize::try_from(self.gain).unwrap_or(usize::MAX).max(1);
-        (left / gain).max(LEAST).saturating_sub(load.uncommitted).min(UNCOMMITTED.saturating_sub(load.busiest_node))
-    }
-
-    /// So many bytes were read.
-    pub fn read(&mut self, bytes: usize) {
-        self.read += bytes as u64;
-    }
-
-    /// So many bytes of output left the queues.
-    pub fn written(&mut self, bytes: usize) {
-        self.written += bytes as u64;
-    }
-
-    /// Makes a new estimate, when there is enough to make it of.
-    pub fn sample(&mut self, load: Load) {
-        let durable = self.read.saturating_sub((load.uncommitted + load.waiting) as u64);
-        let made = self.written + load.queued as u64;
-        let input = durable.saturating_sub(self.sampled.0);
-        if input < SAMPLE {
-            return;
-        }
-        let gain = made.saturating_sub(self.sampled.1) / input;
-        self.sampled = (durable, made);
-        // Up at once, since that is dangerous; down slowly.
-        self.gain = if gain > self.gain { gain } else { self.gain - (self.gain - gain) / 8 };
+impl Load {
+    /// The number of bytes that may be read now.
+    pub fn allowance(self) -> usize {
+        let by_output = if self.output < MAX_OUTPUT_BYTES {
+            CHUNK_BYTES
+        } else if self.flowing {
+            0
+        } else {
+            TRICKLE_BYTES.saturating_sub(self.uncommitted)
+        };
+        by_output.min(MAX_UNCOMMITTED_BYTES.saturating_sub(self.busiest_node))
     }
 }
 
@@ -88,38 +45,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_room_is_read_in_small_pieces() {
-        let mut flow = Flow::default();
-        let idle = Load::default();
-        assert_eq!(flow.allowance(idle), OUTPUT / 1024);
-        flow.read(1000);
-        flow.written(2_000_000);
-        flow.sample(idle);
-        assert_eq!(flow.allowance(idle), OUTPUT / 2000, "up at once");
-        for _ in 0..100 {
-            flow.read(1000);
-            flow.written(1000);
-            flow.sample(idle);
-        }
-        assert_eq!(flow.allowance(idle), UNCOMMITTED, "down in the end");
-        assert_eq!(flow.allowance(Load { uncommitted: UNCOMMITTED, busiest_node: UNCOMMITTED, ..idle }), 0);
-        let shared = Load { uncommitted: UNCOMMITTED, busiest_node: UNCOMMITTED / 4, ..idle };
-        assert_eq!(flow.allowance(shared), UNCOMMITTED / 4 * 3, "each node may have as much to do");
+    fn reading_stops_when_one_node_has_too_much_uncommitted_input() {
+        let full = Load { uncommitted: MAX_UNCOMMITTED_BYTES, busiest_node: MAX_UNCOMMITTED_BYTES, ..Load::default() };
+        assert_eq!(full.allowance(), 0);
+        assert_eq!(Load { busiest_node: MAX_UNCOMMITTED_BYTES / 3, ..full }.allowance(), CHUNK_BYTES);
     }
 
     #[test]
-    fn output_that_waits_for_an_answer_does_not_keep_the_answer_out() {
-        let full = Load { queued: OUTPUT + 1, flowing: true, ..Load::default() };
-        let flow = Flow::default();
-        assert_eq!(flow.allowance(full), 0);
-        assert_eq!(flow.allowance(Load { flowing: false, ..full }), LEAST);
-    }
-
-    #[test]
-    fn what_is_not_durable_has_made_nothing_yet() {
-        let mut flow = Flow::default();
-        flow.read(100_000);
-        flow.sample(Load { uncommitted: 100_000, ..Load::default() });
-        assert_eq!(flow.gain, FIRST);
+    fn pending_output_stops_reading_unless_it_may_be_waiting_for_input() {
+        let full = Load { output: MAX_OUTPUT_BYTES, flowing: true, ..Load::default() };
+        assert_eq!(full.allowance(), 0);
+        let stuck = Load { flowing: false, ..full };
+        assert_eq!(stuck.allowance(), TRICKLE_BYTES);
+        assert_eq!(Load { uncommitted: TRICKLE_BYTES, ..stuck }.allowance(), 0);
     }
 }

@@ -25,6 +25,8 @@ struct Limit {
 pub struct Metrics {
     stanzas_in: Counter,
     refused: Family<Limit, Counter>,
+    delayed: Family<Limit, Counter>,
+    waiting: Gauge,
     deliveries: Counter,
     pings: Counter,
     breaks: Counter,
@@ -51,9 +53,11 @@ impl Metrics {
         let limits = serde_json::to_value(ServiceLimits::default()).unwrap_or_default();
         for limit in limits.as_object().into_iter().flat_map(|limits| limits.keys()) {
             drop(self.refused.get_or_create(&Limit { limit: limit.clone().into() }));
+            drop(self.delayed.get_or_create(&Limit { limit: limit.clone().into() }));
         }
         to.register("stanzas_in", "Stanzas that came over the link", self.stanzas_in.clone());
         to.register("stanzas_refused", "Stanzas that were refused, by the limit they broke", self.refused.clone());
+        to.register("stanzas_delayed", "Stanzas that a rate limit delayed, by limit", self.delayed.clone());
         to.register("deliveries", "Stanzas written for occupants and peers", self.deliveries.clone());
         to.register("path_pings", "Pings written to find out what has arrived", self.pings.clone());
         to.register(
@@ -73,6 +77,7 @@ impl Metrics {
         };
         bytes(to, "output", "Output that waits to be written to the link", &self.output);
         bytes(to, "uncommitted", "Stanzas that were read and are not durable yet", &self.uncommitted);
+        bytes(to, "waiting", "Stanzas that wait for a rate limit or for output to drain", &self.waiting);
         bytes(to, "store_backlog", "Writes that the store has not done yet", &self.backlog);
         to.register("shards_owned", "Shards whose rooms this node decides for, of 4096", self.shards.clone());
         to.register("rooms_loaded", "Rooms in memory", self.rooms.clone());
@@ -112,12 +117,16 @@ impl Metrics {
         for (&limit, &refused) in node.refused() {
             raise(&self.refused.get_or_create(&Limit { limit: limit.into() }), refused);
         }
+        for (&limit, &delayed) in node.delayed() {
+            raise(&self.delayed.get_or_create(&Limit { limit: limit.into() }), delayed);
+        }
         let set = |gauge: &Gauge, to: usize| {
             gauge.set(i64::try_from(to).unwrap_or(i64::MAX));
         };
         set(&self.online, usize::from(link.is_some_and(Link::is_online)));
         set(&self.output, node.egress().queued_bytes());
         set(&self.uncommitted, node.uncommitted_bytes());
+        set(&self.waiting, node.delayed_bytes() + node.deferred_bytes());
         set(&self.backlog, store.backlog());
         set(&self.shards, node.shards().count());
         set(&self.rooms, node.rooms().count());

@@ -50,7 +50,11 @@ impl Signals {
 /// When the store is lost meanwhile.
 pub async fn stop(driver: &mut Driver) -> Result<(), Fatal> {
     driver.rest(true);
-    driver.run_while(DRAIN, |driver| !(driver.is_durable() && driver.is_flushed())).await?;
+    let is_idle = |driver: &Driver| driver.is_durable() && driver.is_flushed();
+    driver.run_while(DRAIN, |driver| !is_idle(driver) || driver.node().deferred_bytes() > 0).await?;
+    // Stanzas that still wait are handled or refused now, while their results can be written.
+    driver.write_down()?;
+    driver.run_while(DRAIN, |driver| !is_idle(driver)).await?;
     // What is known to have arrived is not sent again by whoever comes next. Answers come while the link is read.
     driver.rest(false);
     let until = clock::boot() + EVIDENCE;
@@ -58,7 +62,8 @@ pub async fn stop(driver: &mut Driver) -> Result<(), Fatal> {
         driver.run_while(LOOK, |_| true).await?;
     }
     driver.rest(true);
-    driver.run_while(DRAIN, |driver| !(driver.is_durable() && driver.is_flushed())).await?;
+    driver.write_down()?;
+    driver.run_while(DRAIN, |driver| !is_idle(driver)).await?;
     driver.end_link();
     // Streams end when everything that was read on them is handled, also what waits for its turn.
     driver.write_down()?;

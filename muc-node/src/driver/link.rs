@@ -6,15 +6,14 @@ use warren_model::{Now, ServiceConfig};
 use warren_node::Input;
 
 use super::{Driver, Fatal};
-use crate::flow::Load;
+use crate::flow::{CHUNK_BYTES, Load, MAX_UNCOMMITTED_BYTES};
 use crate::link::{Link, LinkEvent, Links};
 
 /// Output that the socket did not take for so long does not flow any more, and does not keep us from reading: a
 /// server may read only after it has written (ejabberd's component stream does), and two who wait for one another
 /// would wait for ever.
 const STALLED: Duration = Duration::from_millis(250);
-/// Reads of one turn.
-const READS: usize = 4;
+const MAX_READS_PER_TURN: usize = MAX_UNCOMMITTED_BYTES / CHUNK_BYTES / 2;
 
 impl Driver {
     /// From now on there is a link to the server of the service, as soon as a service is applied.
@@ -68,28 +67,27 @@ impl Driver {
         Ok(())
     }
 
-    pub(super) fn load(&self, now: Duration) -> Load {
+    fn load(&self, now: Duration) -> Load {
         let stalled = self.stalled_at().is_some_and(|at| now >= at);
         let filled = self.link.as_ref().is_some_and(|link| link.is_filled(&self.node));
         Load {
             uncommitted: self.node.uncommitted_bytes(),
             busiest_node: self.node.busiest_node_bytes(),
-            waiting: self.node.waiting_bytes(),
-            queued: self.queued(),
+            output: self.node.unreleased_bytes() + self.queued(),
             flowing: filled && !stalled,
         }
     }
 
     /// Bytes of output that wait. With streams of our own a message to a crowd counts once: copies for one server are no reason to
     /// read less from others.
-    pub(super) fn queued(&self) -> usize {
+    fn queued(&self) -> usize {
         let egress = self.node.egress();
         if self.link.as_ref().is_some_and(Link::is_ours_alone) { egress.held_bytes() } else { egress.queued_bytes() }
     }
 
     /// Bytes that may be read from the link; 0: none.
     pub(super) fn allowance(&self, now: Duration) -> usize {
-        if self.resting || self.store.is_full() { 0 } else { self.flow.allowance(self.load(now)) }
+        if self.resting || self.store.is_full() { 0 } else { self.load(now).allowance() }
     }
 
     /// When a link that takes no output counts as stalled.
@@ -99,11 +97,11 @@ impl Driver {
 
     /// Reads the link and does what is due on it.
     pub(super) fn drive_link(&mut self, now: Now) -> Result<(), Fatal> {
-        for _ in 0..READS {
+        for _ in 0..MAX_READS_PER_TURN {
             let most = self.allowance(now.mono);
-            let read = self.link.as_mut().filter(|_| most > 0).and_then(|link| link.read(most, now));
-            let Some(read) = read else { break };
-            self.flow.read(read);
+            if most == 0 || self.link.as_mut().and_then(|link| link.read(most, now)).is_none() {
+                break;
+            }
             self.poll_link(now)?;
         }
         let reading = self.allowance(now.mono) > 0;

@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used)] // helpers of tests
 
+#[path = "crowds/flow.rs"]
+mod flow;
+
 use std::time::Duration;
 
 use jid::BareJid;
@@ -45,7 +48,7 @@ impl World {
                 return heard;
             }
             for Stanza { head, .. } in said {
-                let to = head.to.unwrap();
+                let to = head.to.clone().unwrap();
                 if to.node().is_some() {
                     heard += usize::from(head.kind() != Kind::Iq);
                 } else {

@@ -251,6 +251,13 @@ impl Egress {
         self.table.size.held
     }
 
+    /// The domains with so much queued output that rooms should produce no more for them, each with whether its queue can be
+    /// written. It cannot while the path waits for the answer to its opening ping.
+    pub fn congested_domains(&self) -> impl Iterator<Item = (&str, bool)> + Clone {
+        let routes = self.table.congested.iter().filter_map(|place| self.table.routes.get(*place)?.as_ref());
+        routes.map(|route| (&*route.path.remote, route.in_ring))
+    }
+
     /// What has happened so far.
     pub fn stats(&self) -> Stats {
         self.table.cx.stats

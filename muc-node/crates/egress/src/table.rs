@@ -13,6 +13,9 @@ use crate::path::Route;
 use crate::queue::{Item, Size};
 use crate::settings::Settings;
 
+/// A path is congested while its queue takes at least this much memory.
+const CONGESTED_BYTES: usize = 2 << 20;
+
 /// All paths, by place.
 #[derive(Debug)]
 pub(crate) struct Table {
@@ -32,6 +35,8 @@ pub(crate) struct Table {
     pub to_check: Vec<usize>,
     /// Sum of all queues.
     pub size: Size,
+    /// The places of the congested paths.
+    pub congested: BTreeSet<usize>,
 }
 
 impl Table {
@@ -46,6 +51,7 @@ impl Table {
             timers: BTreeSet::new(),
             to_check: Vec::new(),
             size: Size::default(),
+            congested: BTreeSet::new(),
         }
     }
 
@@ -116,6 +122,11 @@ impl Table {
         self.size.remove(route.counted);
         route.counted = route.queue.size();
         self.size.add(route.counted);
+        if route.counted.held >= CONGESTED_BYTES {
+            self.congested.insert(place);
+        } else {
+            self.congested.remove(&place);
+        }
         if !route.in_ring && route.ready(&self.cx) {
             route.in_ring = true;
             self.ring.push_back(place);

@@ -4,18 +4,18 @@
 //! The caller hands inputs to [`Node::handle`], carries out the [`Request`]s that come back, in order, and
 //! writes to the link what [`Node::write`] gives.
 
+mod admission;
 mod apply;
 mod commands;
 mod frame;
+mod inbound;
 mod ingress;
 mod io;
 mod outgoing;
 mod own;
 mod owners;
-mod pace;
 mod partners;
 mod peer_limits;
-mod rates;
 mod remove;
 mod report;
 mod rooms;
@@ -38,12 +38,12 @@ use warren_shard::{Epochs, In, Out, RoomHost};
 use warren_store::Work;
 use warren_xmpp::Stanza;
 
+pub use admission::MAX_FANOUT_BYTES;
 pub use apply::Outcome;
 pub use frame::{Entry, Frame};
 pub use io::{Input, Request, Settings};
 pub use outgoing::home;
 pub use owners::change_owners;
-pub use pace::LARGEST_MESSAGE;
 pub use sizes::RoomSizes;
 pub use start::{Stored, registry};
 
@@ -85,8 +85,7 @@ pub struct Node {
     sessions: BTreeSet<Incarnation>,
     /// Nodes whose addresses refuse, and that nobody has taken over yet.
     not_listening: BTreeSet<Incarnation>,
-    rates: rates::Rates,
-    pace: pace::Pace,
+    admission: admission::Admission,
     sizes: sizes::Sizes,
     ingress: ingress::Ingress,
     ahead: Vec<ingress::Ahead>,
@@ -151,13 +150,14 @@ impl Node {
             Input::Thaw(shards) => self.thaw(shards, now),
             Input::Drain => self.drain(now),
             Input::Flush => {
-                self.let_pass(true, now);
+                self.flush_delayed(now);
                 self.host(In::Flush, now);
                 self.checkpoint(now);
             }
             Input::Tick => self.tick(now),
         }
         self.flush(now);
+        self.report_backlog(0);
         self.acknowledge();
         self.at_rest(now);
         std::mem::swap(&mut self.requests, requests);
@@ -166,18 +166,23 @@ impl Node {
     /// When [`Input::Tick`] is due.
     pub fn next_deadline(&self) -> Option<Duration> {
         let shell = [self.host.next_deadline(), self.egress.next_deadline(), Some(self.checkpoint_at)];
-        let mesh = [self.next_turn(), self.ingress.deadline(), self.leaving.deadline(), self.questions.deadline()];
+        let mesh =
+            [self.admission_deadline(), self.ingress.deadline(), self.leaving.deadline(), self.questions.deadline()];
         shell.into_iter().chain(mesh).flatten().min()
     }
 
     /// Appends what the link is to write next, about `max` bytes; returns how many.
     pub fn write(&mut self, out: &mut Vec<u8>, max: usize, now: Now) -> usize {
-        self.egress.write(out, max, now)
+        let written = self.egress.write(out, max, now);
+        self.report_backlog(written);
+        written
     }
 
     /// Appends what is to be written next to one domain: whole stanzas, about `max` bytes; returns how many.
     pub fn write_to(&mut self, remote: &str, out: &mut Vec<u8>, max: usize, now: Now) -> usize {
-        self.egress.write_to(remote, out, max, now)
+        let written = self.egress.write_to(remote, out, max, now);
+        self.report_backlog(written);
+        written
     }
 
     /// Takes a stanza that no room says.
@@ -210,9 +215,19 @@ impl Node {
         self.egress.prove(|_| true, now)
     }
 
-    /// Bytes of stanzas that were read and wait since their senders have said much.
-    pub fn waiting_bytes(&self) -> usize {
-        self.pace.bytes()
+    /// Bytes of stanzas that wait for a rate limit.
+    pub fn delayed_bytes(&self) -> usize {
+        self.admission.delayed_bytes()
+    }
+
+    /// Bytes of stanzas that wait for output to drain, or for an earlier join of their client.
+    pub fn deferred_bytes(&self) -> usize {
+        self.host.deferred_bytes()
+    }
+
+    /// Bytes of output that wait for a commit, counted once for each recipient.
+    pub fn unreleased_bytes(&self) -> usize {
+        self.host.unreleased_bytes()
     }
 
     /// The shards that are ours.
@@ -252,7 +267,12 @@ impl Node {
 
     /// How many stanzas were refused since the start, by the limit that they broke.
     pub fn refused(&self) -> &BTreeMap<&'static str, u64> {
-        self.rates.refused()
+        self.admission.refused()
+    }
+
+    /// How many stanzas were delayed since the start, by rate limit.
+    pub fn delayed(&self) -> &BTreeMap<&'static str, u64> {
+        self.admission.delayed()
     }
 
     /// The domain that is served.
@@ -267,16 +287,15 @@ impl Node {
         if self.egress.stanza(&stanza, now) == Consumed::Yes {
             return;
         }
-        let Some(to) = stanza.head.to.as_ref().filter(|to| to.domain().as_str() == &*self.site.domain) else {
-            tracing::debug!(to = ?stanza.head.to, "a stanza for a domain that is not served here");
-            return;
-        };
-        if let Err(rates::Refused(answer)) = self.rates.take(&stanza, &self.site, now.mono) {
-            return self.send_answer(answer);
+        if stanza.head.to.as_ref().is_some_and(|to| to.domain().as_str() == &*self.site.domain) {
+            self.admit(stanza, now);
+        } else {
+            tracing::debug!(to = ?stanza.head.to, "ignoring a stanza for a domain that this node does not serve");
         }
-        if to.node().is_some() {
-            return self.in_turn(stanza, now);
-        }
+    }
+
+    /// Handles an admitted stanza that is addressed to the service instead of a room.
+    fn service_stanza(&mut self, stanza: Stanza, now: Now) {
         if self.hears_partner(&stanza, now) || self.watches(&stanza) {
             return;
         }
@@ -356,7 +375,7 @@ impl Node {
         if self.egress.next_deadline().is_some_and(|at| at <= now.mono) {
             self.egress.tick(now);
         }
-        self.let_pass(false, now);
+        self.release_delayed(now);
         self.give_up(now);
         self.answer_questions(now);
         if self.checkpoint_at <= now.mono {

@@ -1,7 +1,7 @@
 //! `FederationPeer.spec.limits`: how much all rooms of one peer may send together, and how many of ours they may join.
 //!
-//! What is not heard of a peering is missed, and comes by a resync. Whoever has sent too much is not heard at all until half
-//! of what may come at once is free again: heard now and then, every stanza would begin a resync.
+//! A stanza that is dropped here is recovered by a resync of its peering. A peer that exceeds a limit is muted until half of its
+//! burst is available again. Without this hysteresis, each stanza that slips through would start another resync.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,89 +9,83 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_model::{Direction, Now, PeerConfig, PeeringStatus, Routed};
+use warren_model::gcra::{Gcra, Rate};
+use warren_model::{Direction, Now, PeerConfig, PeerLimits, PeeringStatus, Routed};
 use warren_room::{Room, rejection};
 use warren_shard::{In, Out};
 use warren_xmpp::error::error_element;
-use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaWriter, ns};
+use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaWriter, error_reply, ns};
 
 use crate::Node;
-use crate::rates::{BURST, TELL, TOLD};
+use crate::admission::BURST;
 
-/// What the peers have sent lately that have limits.
+/// The rate limiters of the peers that have limits.
 #[derive(Debug, Default)]
 pub(crate) struct PeerRates(BTreeMap<Box<str>, Peer>);
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// When stanzas, and bytes, are as if nothing had ever been sent.
-    full: [Duration; 2],
-    /// It has sent too much.
-    unheard: bool,
-    /// When it is as if no author of a private message had ever been told.
-    told: Duration,
+    stanzas: Gcra,
+    bytes: Gcra,
+    muted: bool,
 }
 
 impl PeerRates {
-    /// Counts a stanza, or says which limit it breaks and what is to be answered.
-    pub(crate) fn take(
+    /// Charges a stanza, or returns the name of the limit that it exceeds and the error for its sender.
+    pub(crate) fn admit(
         &mut self,
         stanza: &Stanza,
         config: &PeerConfig,
         now: Duration,
     ) -> Result<(), (&'static str, Option<Bytes>)> {
-        let bytes = u32::try_from(stanza.content.bytes().len()).unwrap_or(u32::MAX);
-        let rates = [(config.limits.stanzas_per_second, 1), (config.limits.bytes_per_second, bytes)];
-        if rates.iter().all(|(most, _)| most.is_none()) {
+        let PeerLimits { stanzas_per_second, bytes_per_second, .. } = config.limits;
+        if stanzas_per_second.is_none() && bytes_per_second.is_none() {
             return Ok(());
         }
-        let peer = self.0.entry(config.domain.clone()).or_default();
-        let [stanzas, bytes] = peer.full.map(|full| full.saturating_sub(now));
-        let (limit, ahead) =
-            if stanzas >= bytes { ("peer.stanzasPerSecond", stanzas) } else { ("peer.bytesPerSecond", bytes) };
-        // Requests between occupants are no part of what rooms say to each other: they do not silence a peer.
-        if stanza.head.kind() == Kind::Iq && ahead > BURST / 2 {
-            return Err((limit, None));
+        let Peer { stanzas, bytes, muted } = self.0.entry(config.domain.clone()).or_default();
+        // IQs between occupants may use only half of the burst, so that they never mute a peer.
+        let is_iq = stanza.head.kind() == Kind::Iq;
+        let burst = if is_iq || *muted { BURST / 2 } else { BURST };
+        let rate = |per_second: Option<u32>| per_second.map(|units| Rate::per_second(units.into()).with_burst(burst));
+        let limiters = [
+            ("peer.bytesPerSecond", bytes, rate(bytes_per_second), stanza.content.bytes().len()),
+            ("peer.stanzasPerSecond", stanzas, rate(stanzas_per_second), 1),
+        ];
+        let ready = limiters.iter().filter_map(|(name, limiter, rate, _)| Some((*name, limiter.ready_at((*rate)?))));
+        if let Some((limit, ready_at)) = ready.max_by_key(|(_, at)| *at).filter(|(_, at)| *at > now) {
+            if !is_iq && !std::mem::replace(muted, true) {
+                let duration = ready_at.saturating_sub(now) + BURST / 2;
+                tracing::warn!(peer = %config.domain, limit, ?duration, "muting a peer that exceeds its rate limit");
+            }
+            return Err((limit, refusal(stanza)));
         }
-        if ahead > if peer.unheard { BURST / 2 } else { BURST } {
-            if !peer.unheard {
-                let silence = ahead.saturating_sub(BURST / 2);
-                tracing::warn!(peer = %config.domain, limit, ?silence, "a peer sends too much: it is not heard for a while");
-            }
-            peer.unheard = true;
-            if peer.told > now + TELL * (TOLD - 1) {
-                return Err((limit, None));
-            }
-            let answer = answer(stanza);
-            if answer.is_some() {
-                peer.told = peer.told.max(now) + TELL;
-            }
-            return Err((limit, answer));
-        }
-        peer.unheard = false;
-        for (full, (most, count)) in peer.full.iter_mut().zip(rates) {
-            if let Some(most) = most {
-                *full = (*full).max(now) + Duration::from_nanos(1_000_000_000 / u64::from(most.max(1))) * count;
+        *muted = false;
+        for (_, limiter, rate, units) in limiters {
+            if let Some(rate) = rate {
+                limiter.charge(units, rate, now);
             }
         }
         Ok(())
     }
 }
 
-/// Nothing repeats a private message: its author is told, by way of the peer.
-fn answer(stanza: &Stanza) -> Option<Bytes> {
+/// The error for a private message or a request to an occupant, which no resync recovers. The peer relays it to the author.
+fn refusal(stanza: &Stanza) -> Option<Bytes> {
     let head = &stanza.head;
+    let text = Some("your site exceeds its rate limit: try again later");
+    if head.type_.is_iq_request() && head.to.as_ref()?.resource().is_some() {
+        return error_reply(head, None, ErrorType::Wait, Condition::ResourceConstraint, text);
+    }
     if head.kind() != Kind::Message || head.type_ == MessageType::Groupchat || head.type_.is_error() {
         return None;
     }
     let author = stanza.content.find("fmuc", ns::FMUC)?.attr("from")?.into_owned();
-    let text = "too much comes from your site: try again later";
-    let answer = StanzaWriter::new(MessageType::Error)
+    let error = StanzaWriter::new(MessageType::Error)
         .from(head.to.as_ref()?.as_str())
         .id(head.id.as_deref())
         .el(El::ns("fmuc", ns::FMUC).attr("from", author))
-        .el(error_element(None, ErrorType::Wait, Condition::ResourceConstraint, Some(text)));
-    Some(answer.finish().to(head.from.as_ref()?))
+        .el(error_element(None, ErrorType::Wait, Condition::ResourceConstraint, text));
+    Some(error.finish().to(head.from.as_ref()?))
 }
 
 impl Node {
@@ -100,7 +94,7 @@ impl Node {
         let Some(answer) = self.is_one_too_many(&room, &stanza) else {
             return self.host(In::Stanza { room, stanza, routed }, now);
         };
-        self.rates.count("peer.maxRooms");
+        self.admission.count_refusal("peer.maxRooms");
         let out = match routed {
             Some(routed) => Out::Answered(routed, answer),
             None => Out::Reply(answer),
@@ -131,7 +125,7 @@ impl Node {
 
 #[cfg(test)]
 mod tests {
-    use warren_model::{FlavourHint, PeerLimits, PeerRooms, Vouch};
+    use warren_model::{FlavourHint, PeerRooms, Vouch};
 
     use super::*;
 
@@ -159,7 +153,7 @@ mod tests {
 
     /// So many of these are heard at once.
     fn heard(rates: &mut PeerRates, peer: &PeerConfig, now: Duration) -> usize {
-        (0..1000).filter(|_| rates.take(&message("groupchat"), peer, now).is_ok()).count()
+        (0..1000).filter(|_| rates.admit(&message("groupchat"), peer, now).is_ok()).count()
     }
 
     #[test]
@@ -180,17 +174,19 @@ mod tests {
     }
 
     #[test]
-    fn authors_of_private_messages_are_told() {
+    fn every_refused_private_message_and_request_gets_an_error() {
         let peer = peer(PeerLimits { stanzas_per_second: Some(1), ..PeerLimits::default() });
         let mut rates = PeerRates::default();
         heard(&mut rates, &peer, NOW);
         let answers = |rates: &mut PeerRates, type_: &str| {
-            let refused = (0..100).filter_map(|_| rates.take(&message(type_), &peer, NOW).err());
+            let refused = (0..100).filter_map(|_| rates.admit(&message(type_), &peer, NOW).err());
             refused.filter_map(|(_, answer)| answer).collect::<Vec<_>>()
         };
         assert_eq!(answers(&mut rates, "groupchat").len(), 0);
+        let request = b"<iq type='get' from='elsinore@talk.denmark.lit/Hamlet' to='r@rooms/Alice' id='q'><a/></iq>";
+        assert!(rates.admit(&Stanza::parse(request).unwrap(), &peer, NOW).is_err_and(|(_, error)| error.is_some()));
         let told = answers(&mut rates, "chat");
-        assert_eq!(told.len(), 5);
+        assert_eq!(told.len(), 100);
         let text = String::from_utf8_lossy(&told[0]);
         assert!(
             text.contains("to='elsinore@talk.denmark.lit/Hamlet'") && text.contains("hamlet@denmark.lit/x"),

@@ -139,7 +139,7 @@ impl Node {
                     self.rooms.set(room, None);
                     self.watchers.closed(room);
                 }
-                Effect::Refused(limit) => self.rates.count(limit),
+                Effect::Refused(limit) => self.admission.count_refusal(limit),
                 _ => {}
             }
         }

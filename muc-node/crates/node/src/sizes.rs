@@ -1,4 +1,4 @@
-//! How many people are in the rooms of other nodes. A user is paced where his stanzas come in (`pace.rs`), by what they become in
+//! How many people are in the rooms of other nodes. A user is paced where his stanzas come in (`admission`), by what they become in
 //! the room, so each node tells the others the sizes of its large rooms.
 
 use std::collections::BTreeMap;

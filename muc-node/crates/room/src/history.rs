@@ -22,6 +22,10 @@ pub(crate) struct History {
 }
 
 impl History {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(crate) fn iter(&self) -> vec_deque::Iter<'_, Arc<Logged>> {
         self.messages.iter()
     }

@@ -9,7 +9,7 @@ use warren_model::{
     Affiliation, AffiliationRow, Answer, Direction, Epoch, Generation, Now, PeeringStatus, Role, RoomConfig, RoomId,
     RoomInstance, RoomRow, Seq, UnixMs,
 };
-use warren_xmpp::broadcast::{Output, PathState};
+use warren_xmpp::broadcast::{Audience, Output, PathState};
 use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::catchup::{Catchups, Target};
@@ -165,7 +165,11 @@ impl Room {
         }
         std::mem::swap(&mut self.fx, fx);
         let sent = fx[from..].iter().map(|effect| match effect {
-            Effect::Out(Output::Broadcast(broadcast)) => broadcast.variants.plain.len() * self.sessions(),
+            Effect::Out(Output::Broadcast(broadcast)) => {
+                // A restricted audience is small, however large the room is.
+                let recipients = if broadcast.variants.who == Audience::All { self.sessions() } else { 1 };
+                broadcast.variants.plain.len() * recipients
+            }
             Effect::Out(Output::Send { bytes, .. }) => bytes.len(),
             _ => 0,
         });

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use warren_model::{RoomWrite, Routed, Row, WriteId};
 use warren_room::{Declared, Effect, Input, Room, Site};
+use warren_xmpp::Kind;
 use warren_xmpp::broadcast::{Output, PathState, ReplayMark};
 
 use crate::barrier::Entry;
@@ -12,6 +13,7 @@ use crate::hosted::{Asked, Cx, HostedRoom, State};
 use crate::io::Out;
 use crate::item::{InputKind, QueuedInput};
 use crate::refuse;
+use crate::window::OutputSize;
 
 impl HostedRoom {
     /// Handles an input. The room must be live.
@@ -21,14 +23,7 @@ impl HostedRoom {
             InputKind::Stanza(_) if item.routed.is_some_and(|routed| self.numbers.is_stored(routed)) => {
                 self.repeat(&item, cx);
             }
-            InputKind::Stanza(stanza) => {
-                if !cx.shared.paths.is_empty()
-                    && let Some(from) = &stanza.head.from
-                {
-                    self.tell_newcomer(from.domain().as_str(), cx);
-                }
-                self.act(Input::Stanza(stanza.clone()), Some(item), cx);
-            }
+            InputKind::Stanza(_) => self.run_or_defer(item, cx),
             InputKind::Declare(declared) => {
                 let declared = declared.clone();
                 self.declare(declared, item, cx);
@@ -50,8 +45,19 @@ impl HostedRoom {
         }
     }
 
-    /// Whoever routed it is told when nothing of the first one waits any more.
-    fn repeat(&mut self, item: &QueuedInput, cx: &mut Cx<'_>) {
+    /// Passes a stanza to the room, which must be live.
+    pub(crate) fn run_stanza(&mut self, item: QueuedInput, cx: &mut Cx<'_>) {
+        let InputKind::Stanza(stanza) = &item.kind else { return };
+        if !cx.shared.paths.is_empty()
+            && let Some(from) = &stanza.head.from
+        {
+            self.tell_newcomer(from.domain().as_str(), cx);
+        }
+        self.act(Input::Stanza(stanza.clone()), Some(item), cx);
+    }
+
+    /// Acknowledges a routed stanza without handling it, after all earlier writes of the room are durable.
+    pub(crate) fn repeat(&mut self, item: &QueuedInput, cx: &mut Cx<'_>) {
         let item = QueuedInput::routed(InputKind::Repeat, item.routed, item.arrived);
         self.queue_effects(Vec::new(), Entry { item: Some(item), ..Entry::default() }, cx);
     }
@@ -112,11 +118,14 @@ impl HostedRoom {
     pub(crate) fn act(&mut self, input: Input, item: Option<QueuedInput>, cx: &mut Cx<'_>) {
         let State::Live(room) = &mut self.state else { return };
         let mut effects = std::mem::take(&mut cx.shared.effects);
-        let sent = room.sent_bytes();
+        let is_message = matches!(&input, Input::Stanza(stanza) if stanza.head.kind() == Kind::Message);
+        let sent_before = room.sent_bytes();
         room.handle(input, cx.now, &mut effects);
-        cx.shared.sent_bytes = cx.shared.sent_bytes.wrapping_add(room.sent_bytes() - sent);
+        let total = room.sent_bytes() - sent_before;
+        let output = OutputSize { total, windowed: if is_message { 0 } else { total } };
+        cx.shared.sent_bytes = cx.shared.sent_bytes.wrapping_add(total);
         self.room_due = room.next_deadline();
-        self.queue_effects(effects.drain(..), Entry { item, ..Entry::default() }, cx);
+        self.queue_effects(effects.drain(..), Entry { item, output, ..Entry::default() }, cx);
         cx.shared.effects = effects;
     }
 
@@ -208,7 +217,8 @@ impl HostedRoom {
 
     fn finish(&mut self, entry: Entry, cx: &mut Cx<'_>) {
         let Some(room) = self.room().map(Room::id) else { return };
-        let Entry { at, item, effects, reads, handled, ended, .. } = entry;
+        let Entry { at, item, effects, output, reads, handled, ended, .. } = entry;
+        cx.shared.window.released(output);
         if !effects.is_empty() {
             cx.out.push(Out::Release { room, jid: self.jid.clone(), at, effects });
         }

@@ -6,6 +6,7 @@ use warren_model::{Batch, Query, Routed, WriteId};
 use warren_room::{Effect, ReadId};
 
 use crate::item::QueuedInput;
+use crate::window::OutputSize;
 
 /// What came of one input.
 #[derive(Debug, Default)]
@@ -18,6 +19,8 @@ pub(crate) struct Entry {
     pub item: Option<QueuedInput>,
     /// Output effects.
     pub effects: Vec<Effect>,
+    /// The size of the output in `effects`.
+    pub output: OutputSize,
     /// What the room asks the store, each with the room's own number of it.
     pub reads: Vec<(ReadId, Query)>,
     /// Tells a source that its stanza is handled.
@@ -38,6 +41,7 @@ pub(crate) struct Barrier {
     entries: VecDeque<Entry>,
     bytes: usize,
     stanzas: usize,
+    output: OutputSize,
 }
 
 impl Barrier {
@@ -55,6 +59,11 @@ impl Barrier {
         self.stanzas
     }
 
+    /// The output that waits for a commit.
+    pub(crate) fn output(&self) -> OutputSize {
+        self.output
+    }
+
     /// Effects from now on wait for this write, the latest so far.
     pub(crate) fn open(&mut self, write_id: WriteId) {
         debug_assert!(self.open.back().is_none_or(|last| *last < write_id), "ids of writes rise");
@@ -70,6 +79,7 @@ impl Barrier {
     /// Puts an entry behind all others and all open writes.
     pub(crate) fn push(&mut self, mut entry: Entry) {
         entry.after = self.open.back().copied();
+        self.output += entry.output;
         if let Some(item) = &entry.item {
             self.bytes += item.weight();
             self.stanzas += usize::from(item.is_stanza());
@@ -106,6 +116,7 @@ impl Barrier {
         }
         let entry = self.entries.pop_front()?;
         self.forget(entry.item.as_ref());
+        self.output -= entry.output;
         Some(entry)
     }
 
@@ -113,6 +124,7 @@ impl Barrier {
     pub(crate) fn abandon(&mut self) -> VecDeque<Entry> {
         self.bytes = 0;
         self.stanzas = 0;
+        self.output = OutputSize::default();
         std::mem::take(&mut self.entries)
     }
 

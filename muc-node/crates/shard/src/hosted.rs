@@ -12,6 +12,7 @@ use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::PathState;
 
 use crate::barrier::Barrier;
+use crate::deferred::Deferred;
 use crate::io::{Out, Settings};
 use crate::item::{InputKind, QueuedInput};
 use crate::lazy::{Lazy, LazyRow};
@@ -94,6 +95,7 @@ pub(crate) struct HostedRoom {
     pub state: State,
     pub barrier: Barrier,
     pub parked: Parked,
+    pub deferred: Deferred,
     pub numbers: Numbers,
     pub lazy: Lazy,
     /// Every write that is not answered, in order, with the lazy rows that it carries.
@@ -133,6 +135,7 @@ impl HostedRoom {
             state: State::Waiting,
             barrier: Barrier::default(),
             parked: Parked::default(),
+            deferred: Deferred::default(),
             numbers: Numbers::default(),
             lazy: Lazy::default(),
             sent: VecDeque::new(),
@@ -393,6 +396,7 @@ impl HostedRoom {
         let State::Live(room) = &self.state else { return false };
         !self.frozen
             && self.barrier.is_empty()
+            && self.deferred.is_empty()
             && self.sent.is_empty()
             && self.lazy.is_empty()
             && self.reads.is_empty()

@@ -169,7 +169,7 @@ pub enum In {
     Completed(Completion),
     /// [`crate::RoomHost::next_deadline`] has passed.
     Tick,
-    /// The node is about to end: rows that may wait do not any more.
+    /// The node is about to stop: deferred stanzas are handled or refused, and lazy rows are written.
     Flush,
     /// These are ours from now on. A shard that is ours under a lower epoch is taken away first; one that is ours under this or a
     /// higher one stays as it is. Whatever comes for a room of a shard that is not ours is ignored, but a stanza without a source

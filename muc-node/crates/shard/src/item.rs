@@ -53,6 +53,10 @@ impl QueuedInput {
         }
     }
 
+    pub(crate) fn stanza(&self) -> Option<&Stanza> {
+        if let InputKind::Stanza(stanza) = &self.kind { Some(stanza) } else { None }
+    }
+
     pub(crate) fn is_stanza(&self) -> bool {
         matches!(self.kind, InputKind::Stanza(_))
     }

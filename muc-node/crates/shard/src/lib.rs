@@ -10,6 +10,8 @@
 //!   what they have decided is released. One that is taken away goes with all that waits.
 //! - **A room that is not in memory is loaded at the first input.** Inputs are parked meanwhile; a request that waits
 //!   for too long is answered `remote-server-timeout`, never anything that makes a client leave.
+//! - **Output is bounded by back-pressure.** Presences and queries for large rooms are deferred while the output window is full,
+//!   and each client's stanzas keep their order. The caller reports progress with [`RoomHost::output_drained`].
 //!
 //! How it is driven: [`RoomHost::handle`] with everything that happens, in order, and [`In::Tick`] at
 //! [`RoomHost::next_deadline`]. Answers to [`Out::Write`] keep the order of `warren_store::LaneQueue`: writes of a room
@@ -21,6 +23,7 @@
 mod act;
 mod barrier;
 mod deadlines;
+mod deferred;
 mod hosted;
 mod io;
 mod item;
@@ -33,6 +36,7 @@ mod refuse;
 mod shared;
 #[cfg(test)]
 mod tests;
+mod window;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -48,6 +52,7 @@ use deadlines::Deadlines;
 use hosted::{Cx, HostedRoom, RoomKey, State};
 use item::{InputKind, QueuedInput};
 use shared::Shared;
+use window::{OutputSize, WaitingRooms};
 
 /// All rooms that one lane serves.
 #[derive(Debug)]
@@ -59,6 +64,7 @@ pub struct RoomHost {
     rooms: BTreeMap<RoomKey, Box<HostedRoom>>,
     last_key: u64,
     deadlines: Deadlines,
+    waiting: WaitingRooms,
     bytes: usize,
     dead: bool,
 }
@@ -72,6 +78,7 @@ impl RoomHost {
             rooms: BTreeMap::new(),
             last_key: 0,
             deadlines: Deadlines::default(),
+            waiting: WaitingRooms::default(),
             bytes: 0,
             dead: false,
         }
@@ -153,25 +160,65 @@ impl RoomHost {
             In::Lost(shards) => self.lost(&shards.into_iter().collect(), false, out),
             In::Freeze(shards) => self.freeze(shards, now, out),
             In::Thaw(shards) => self.thaw(shards, now, out),
-            In::Flush => self.each(now, out, HostedRoom::flush),
+            In::Flush => self.each(now, out, |hosted, cx| {
+                hosted.flush_deferred(cx);
+                hosted.flush(cx);
+            }),
             In::Completed(Completion::Fenced) => {
                 self.die();
                 out.push(Out::Dead);
             }
-            In::Tick => {
-                for key in self.deadlines.due(now.mono) {
-                    self.visit(key, now, out, |hosted, cx| {
-                        hosted.tick(cx);
-                        hosted.ticked(cx.now.mono);
-                    });
-                }
-            }
+            In::Tick => self.tick(now, out),
         }
+    }
+
+    fn tick(&mut self, now: Now, out: &mut Vec<Out>) {
+        for key in self.deadlines.due(now.mono) {
+            self.visit(key, now, out, |hosted, cx| {
+                hosted.tick(cx);
+                hosted.ticked(cx.now.mono);
+            });
+        }
+        while self.can_resume()
+            && let Some(key) = self.waiting.pop_ready()
+        {
+            self.on(key, now, out, HostedRoom::resume_next);
+        }
+    }
+
+    fn can_resume(&self) -> bool {
+        self.waiting.any_ready() && self.shared.window.is_open(OutputSize::default())
     }
 
     /// When [`In::Tick`] is due, in monotonic time.
     pub fn next_deadline(&self) -> Option<Duration> {
-        self.deadlines.first()
+        if self.can_resume() { Some(Duration::ZERO) } else { self.deadlines.first() }
+    }
+
+    /// Reports the state of the transport, after it has written or has been given released output.
+    ///
+    /// `written` is the number of bytes written since the last call. `queued` is the number that wait for a link that all domains
+    /// share. `congested` lists the domains with too much waiting for them alone. This may change [`Self::next_deadline`].
+    pub fn output_drained<'a>(
+        &mut self,
+        written: usize,
+        queued: usize,
+        congested: impl Iterator<Item = &'a str> + Clone,
+    ) {
+        self.shared.window.drained(written, queued);
+        if self.shared.window.set_congested(congested) {
+            self.waiting.wake_all();
+        }
+    }
+
+    /// Bytes of output that wait for a commit, counted once for each recipient.
+    pub fn unreleased_bytes(&self) -> usize {
+        self.shared.window.unreleased.total
+    }
+
+    /// Bytes of stanzas that wait for the output window or for an earlier join of their client.
+    pub fn deferred_bytes(&self) -> usize {
+        self.shared.deferred_bytes
     }
 
     /// Bytes of inputs that are not committed, roughly: streams are not read while this is too much.
@@ -209,6 +256,7 @@ impl RoomHost {
         self.names.clear();
         self.rooms.clear();
         self.deadlines.clear();
+        self.waiting = WaitingRooms::default();
         self.bytes = 0;
     }
 
@@ -250,13 +298,25 @@ impl RoomHost {
     fn visit(&mut self, key: RoomKey, now: Now, out: &mut Vec<Out>, f: impl FnOnce(&mut HostedRoom, &mut Cx<'_>)) {
         let Some(hosted) = self.rooms.get_mut(&key) else { return };
         let (bytes, resting) = (hosted.bytes(), hosted.is_resting());
+        self.shared.deferred_bytes -= hosted.deferred.bytes();
+        self.shared.window.unreleased -= hosted.barrier.output();
         let cx = &mut Cx { shared: &mut self.shared, now, out };
         f(hosted, cx);
+        if !hosted.deferred.is_empty() {
+            hosted.resume_after_joins(cx);
+        }
         if hosted.frozen {
             hosted.flush(cx);
             hosted.say_if_frozen(cx);
         }
         self.bytes = self.bytes - bytes + hosted.bytes();
+        self.shared.deferred_bytes += hosted.deferred.bytes();
+        self.shared.window.unreleased += hosted.barrier.output();
+        if hosted.deferred.is_empty() {
+            self.waiting.remove(key);
+        } else {
+            self.waiting.insert(key, hosted.can_resume(&self.shared));
+        }
         let gone = matches!(hosted.state, State::Gone);
         self.shared.idle = self.shared.idle - usize::from(resting) + usize::from(hosted.is_resting() && !gone);
         let due = if gone { None } else { hosted.deadline(&self.shared) };

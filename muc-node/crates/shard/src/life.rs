@@ -228,6 +228,7 @@ impl HostedRoom {
         }
         let items = kept.into_iter().filter_map(|entry| entry.item);
         let again: Vec<_> = items.filter(|item| item.attempts < item.max_attempts()).collect();
+        self.park_deferred(cx);
         self.parked.put_back(again.into_iter());
         if self.frozen && self.lazy.is_empty() {
             self.state = State::Waiting;
@@ -253,6 +254,7 @@ impl HostedRoom {
         for read in std::mem::take(&mut self.reads).into_keys() {
             cx.shared.reads.remove(&read);
         }
+        self.park_deferred(cx);
         if self.parked.is_empty() {
             self.state = State::Gone;
         } else if self.frozen {

@@ -64,6 +64,9 @@ impl RoomHost {
             self.names.remove(&hosted.jid);
             self.deadlines.set(key, hosted.timer, None);
             self.bytes -= hosted.bytes();
+            self.shared.deferred_bytes -= hosted.deferred.bytes();
+            self.shared.window.unreleased -= hosted.barrier.output();
+            self.waiting.remove(key);
             self.shared.idle -= usize::from(hosted.is_resting());
             for (write_id, _) in &hosted.sent {
                 self.shared.writes.remove(write_id);
@@ -75,7 +78,7 @@ impl RoomHost {
                 self.shared.reads.remove(&read);
             }
             let taken = if undone { hosted.barrier.abandon() } else { VecDeque::new() };
-            let waiting = std::iter::from_fn(|| hosted.parked.pop());
+            let waiting = hosted.deferred.take_all().chain(std::iter::from_fn(|| hosted.parked.pop()));
             for item in taken.into_iter().filter_map(|entry| entry.item).chain(waiting) {
                 // A source keeps its own.
                 if let (InputKind::Stanza(stanza), None) = (item.kind, item.routed) {

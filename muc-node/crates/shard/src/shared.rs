@@ -11,6 +11,7 @@ use warren_xmpp::broadcast::PathState;
 use crate::hosted::RoomKey;
 use crate::io::{Epochs, Settings};
 use crate::owned::Freeze;
+use crate::window::Window;
 
 /// More rooms than this stay in memory only [`BRIEFLY`] when nobody is in them: anybody may ask all rooms for their names.
 const IDLE: usize = 1000;
@@ -34,6 +35,9 @@ pub(crate) struct Shared {
     pub effects: Vec<Effect>,
     /// See [`crate::RoomHost::sent_bytes`].
     pub sent_bytes: usize,
+    pub window: Window,
+    /// Bytes of deferred stanzas. While the host visits a room, that room's share is not included.
+    pub deferred_bytes: usize,
     last_write_id: u64,
     last_read: u64,
 }
@@ -51,6 +55,8 @@ impl Shared {
             frozen: BTreeMap::new(),
             effects: Vec::new(),
             sent_bytes: 0,
+            window: Window::default(),
+            deferred_bytes: 0,
             last_write_id: 0,
             last_read: 0,
         }

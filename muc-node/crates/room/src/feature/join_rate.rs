@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jid::Jid;
+use jid::{BareJid, Jid};
 use warren_xmpp::Stanza;
 
 use crate::io::ReadId;
@@ -67,6 +67,23 @@ impl JoinRate {
 }
 
 impl Room {
+    /// Whether the room has accepted a join of this client and not answered it yet. The caller must hold back the client's later
+    /// stanzas, except joins and leaves, until it has.
+    pub fn has_pending_join(&self, client: &Jid) -> bool {
+        self.join_rate.has(client)
+    }
+
+    /// Whether any client of this user has a pending join.
+    pub fn has_pending_join_of_user(&self, user: &BareJid) -> bool {
+        self.join_rate.clients().any(|client| client.node() == user.node() && client.domain() == user.domain())
+    }
+
+    /// Roughly how many bytes the room sends to a client that joins now.
+    pub fn estimated_join_bytes(&self) -> usize {
+        const TYPICAL_PRESENCE_BYTES: usize = 512;
+        self.sessions() * TYPICAL_PRESENCE_BYTES + self.history.bytes()
+    }
+
     /// Whether a join has to wait until its user has read what he was sent before.
     pub(super) fn hold_join_if_busy(&mut self, from: &Jid, join: &Stanza) -> bool {
         let waits = self.reading.due(from) > self.now.mono;

@@ -1,0 +1,162 @@
+//! The rate limits of `MucService.spec.limits`, and what a stanza costs under each of them.
+
+use std::time::Duration;
+
+use warren_model::ServiceLimits;
+use warren_model::gcra::{Gcra, Keyed, Rate};
+use warren_xmpp::{IqType, Kind, MessageType, PresenceType, Stanza, ns};
+
+/// The burst tolerance of the limits that are given per second.
+pub(crate) const BURST: Duration = Duration::from_secs(15);
+
+/// The limit on fan-out. Its value also limits IQ responses, separately.
+pub(crate) const SENT_BYTES: &str = "sentBytesPerSecond";
+
+/// One rate limit.
+#[derive(Debug)]
+pub(super) struct Limit {
+    /// The name of the manifest field, which is also the label in metrics.
+    pub name: &'static str,
+    /// What the limit counts, for error messages.
+    pub unit: &'static str,
+    value: fn(&ServiceLimits) -> u32,
+    rate: fn(u64) -> Rate,
+    cost: fn(&Stanza) -> usize,
+}
+
+fn per_second(units: u64) -> Rate {
+    Rate::per_second(units).with_burst(BURST)
+}
+
+const LIMIT_COUNT: usize = 8;
+/// The index of the limit on IQ responses. They count only there, so a user who receives many requests can still talk.
+const RESPONSES: usize = LIMIT_COUNT - 1;
+
+static LIMITS: [Limit; LIMIT_COUNT] = [
+    Limit {
+        name: "stanzasPerSecond",
+        unit: "stanzas",
+        value: |limits| limits.stanzas_per_second,
+        rate: per_second,
+        cost: |_| 1,
+    },
+    Limit {
+        name: "bytesPerSecond",
+        unit: "bytes",
+        value: |limits| limits.bytes_per_second,
+        rate: per_second,
+        cost: |stanza| stanza.content.bytes().len(),
+    },
+    Limit {
+        name: "messagesPerSecond",
+        unit: "messages",
+        value: |limits| limits.messages_per_second,
+        rate: per_second,
+        cost: |stanza| usize::from(stanza.head.kind() == Kind::Message),
+    },
+    Limit {
+        name: "presencesPerMinute",
+        unit: "joins, presence updates and registrations",
+        value: |limits| limits.presences_per_minute,
+        rate: Rate::per_minute,
+        cost: |Stanza { head, content, .. }| {
+            let registers = head.type_ == IqType::Set && content.has("query", ns::REGISTER);
+            usize::from(registers || head.type_ == PresenceType::Available)
+        },
+    },
+    Limit {
+        name: "subjectsPerMinute",
+        unit: "subject changes",
+        value: |limits| limits.subjects_per_minute,
+        rate: Rate::per_minute,
+        cost: |Stanza { head, content, .. }| {
+            let has = |name| content.has(name, ns::CLIENT);
+            usize::from(head.type_ == MessageType::Groupchat && has("subject") && !has("body"))
+        },
+    },
+    Limit {
+        name: "invitationsPerMinute",
+        unit: "invitations",
+        value: |limits| limits.invitations_per_minute,
+        rate: Rate::per_minute,
+        cost: |stanza| {
+            let x = stanza.content.find("x", ns::MUC_USER).filter(|_| stanza.head.kind() == Kind::Message);
+            x.map_or(0, |x| x.children().iter().filter(|child| child.is("invite", ns::MUC_USER)).count())
+        },
+    },
+    Limit {
+        name: "archiveQueriesPerMinute",
+        unit: "archive queries",
+        value: |limits| limits.archive_queries_per_minute,
+        rate: Rate::per_minute,
+        cost: |stanza| usize::from(stanza.head.kind() == Kind::Iq && stanza.content.has_ns(ns::MAM)),
+    },
+    Limit {
+        name: SENT_BYTES,
+        unit: "bytes in responses",
+        value: |limits| limits.sent_bytes_per_second,
+        rate: per_second,
+        cost: Stanza::weight,
+    },
+];
+
+/// What one stanza costs under each limit.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Cost([usize; LIMIT_COUNT]);
+
+impl Cost {
+    /// Leaves, message errors and presence errors are free, because losing one would keep a ghost in a room.
+    pub(super) fn of(stanza: &Stanza) -> Self {
+        let type_ = &stanza.head.type_;
+        let response = type_.is_iq_response();
+        let exempt = *type_ == PresenceType::Unavailable || type_.is_error() && !response;
+        Self(std::array::from_fn(|index| {
+            if exempt || response != (index == RESPONSES) { 0 } else { (LIMITS[index].cost)(stanza) }
+        }))
+    }
+
+    /// The limits that apply, each with its index and its rate for a sender that counts as `users` users.
+    fn rates(self, limits: &ServiceLimits, users: u32) -> impl Iterator<Item = (usize, Rate)> {
+        let applying = LIMITS.iter().enumerate().filter(move |(index, _)| self.0[*index] > 0);
+        applying.map(move |(index, limit)| {
+            (index, (limit.rate)(u64::from((limit.value)(limits).max(1)) * u64::from(users.max(1))))
+        })
+    }
+}
+
+/// The limit that delays a stanza longest.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Exceeded {
+    pub limit: &'static Limit,
+    pub until: Duration,
+}
+
+/// The limiters of all users, or of all foreign domains.
+#[derive(Debug, Default)]
+pub(super) struct Senders(Keyed<String, [Gcra; LIMIT_COUNT]>);
+
+impl Senders {
+    /// Checks a stanza of a sender that counts as `users` users. Returns `None` if the stanza conforms now.
+    pub(super) fn check(
+        &self,
+        (sender, users): (&str, u32),
+        cost: Cost,
+        limits: &ServiceLimits,
+        now: Duration,
+    ) -> Option<Exceeded> {
+        let limiters = self.0.get(sender);
+        cost.rates(limits, users)
+            .map(|(index, rate)| Exceeded { limit: &LIMITS[index], until: limiters[index].ready_at(rate) })
+            .filter(|exceeded| exceeded.until > now)
+            .max_by_key(|exceeded| exceeded.until)
+    }
+
+    /// Charges a stanza. Charging a delayed stanza reserves its turn.
+    pub(super) fn charge(&mut self, (sender, users): (&str, u32), cost: Cost, limits: &ServiceLimits, now: Duration) {
+        self.0.update(sender, now, |limiters| {
+            for (index, rate) in cost.rates(limits, users) {
+                limiters[index].charge(cost.0[index], rate, now);
+            }
+        });
+    }
+}

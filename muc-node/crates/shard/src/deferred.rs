@@ -1,0 +1,269 @@
+//! Stanzas that a live room cannot handle yet.
+//!
+//! A stanza is deferred if the output window is full (see [`crate::window`]), or if the room has not answered an earlier join of
+//! the same client. Every later stanza of that client waits behind it (RFC 6120 section 10.1). Other clients are not affected.
+//!
+//! Deferred stanzas do not count as uncommitted input, so the node keeps reading stanzas for other rooms. For the same reason a
+//! stanza that another node has routed here is acknowledged when it is deferred.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound::{Excluded, Unbounded};
+
+use jid::{BareJid, Jid};
+use warren_room::Room;
+use warren_xmpp::{IqType, Kind, PresenceType, Stanza, ns};
+
+use crate::hosted::{Cx, HostedRoom};
+use crate::item::{InputKind, QueuedInput};
+use crate::refuse;
+use crate::shared::Shared;
+
+/// The deferred stanzas of all rooms. One room may use as much as is still free, so it cannot exclude the others.
+const MAX_DEFERRED_BYTES: usize = 64 << 20;
+/// A room whose answer to a join is smaller than this ignores the window.
+const MIN_WINDOWED_JOIN_BYTES: usize = 16 << 10;
+/// From this many sessions on, joins wait until their domain is reachable. Otherwise a crowd could enter during an outage at no
+/// cost, and the replay would produce all of its occupant lists at once.
+const MIN_SESSIONS_TO_AWAIT_PATH: usize = 256;
+
+/// The domain that receives most of a stanza's output, or `None` if the output goes to all occupants alike.
+type Destination = Option<Box<str>>;
+
+/// What the first deferred stanza of a client waits for.
+#[derive(Debug)]
+enum Wait {
+    /// The room's answer to a join of the same user.
+    Join,
+    /// Space in the output window. Queries go first, because clients time them out.
+    Window { destination: Destination, query: bool },
+}
+
+/// The deferred stanzas of one room. Each client in `queues` is listed once, in `for_join` or in `for_window`.
+#[derive(Debug, Default)]
+pub(crate) struct Deferred {
+    queues: BTreeMap<Jid, VecDeque<QueuedInput>>,
+    for_join: BTreeMap<BareJid, Vec<Jid>>,
+    for_window: BTreeMap<Destination, VecDeque<Jid>>,
+    last_served: Destination,
+    bytes: usize,
+}
+
+impl Deferred {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.queues.is_empty()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Removes all stanzas: clients in order of arrival, and each client's stanzas in order.
+    pub(crate) fn take_all(&mut self) -> impl DoubleEndedIterator<Item = QueuedInput> + use<> {
+        let mut queues: Vec<_> = std::mem::take(self).queues.into_values().collect();
+        queues.sort_by_key(|queue| queue.front().map(|item| item.arrived));
+        queues.into_iter().flatten()
+    }
+
+    fn push(&mut self, client: Jid, item: QueuedInput) {
+        self.bytes += item.weight();
+        self.queues.entry(client).or_default().push_back(item);
+    }
+
+    fn front(&self, client: &Jid) -> Option<&Stanza> {
+        self.queues.get(client)?.front()?.stanza()
+    }
+
+    fn ends_with_leave(&self, client: &Jid) -> bool {
+        self.queues.get(client).and_then(VecDeque::back).is_some_and(QueuedInput::is_leave)
+    }
+
+    fn pop(&mut self, client: &Jid) -> Option<QueuedInput> {
+        let queue = self.queues.get_mut(client)?;
+        let item = queue.pop_front()?;
+        if queue.is_empty() {
+            self.queues.remove(client);
+        }
+        self.bytes -= item.weight();
+        Some(item)
+    }
+
+    fn enlist(&mut self, client: Jid, wait: Wait) {
+        match wait {
+            Wait::Join => self.for_join.entry(client.to_bare()).or_default().push(client),
+            Wait::Window { destination, query: true } => {
+                self.for_window.entry(destination).or_default().push_front(client);
+            }
+            Wait::Window { destination, query: false } => {
+                self.for_window.entry(destination).or_default().push_back(client);
+            }
+        }
+    }
+
+    /// The next destination, round-robin, that has a waiting client and accepts output.
+    fn next_destination(&self, accepts: impl Fn(Option<&str>) -> bool) -> Option<&Destination> {
+        let later = self.for_window.range::<Destination, _>((Excluded(&self.last_served), Unbounded));
+        let earlier = self.for_window.range::<Destination, _>(..=&self.last_served);
+        later.chain(earlier).map(|(destination, _)| destination).find(|destination| accepts(destination.as_deref()))
+    }
+
+    fn next_client(&mut self, destination: Destination) -> Option<Jid> {
+        let clients = self.for_window.get_mut(&destination)?;
+        let client = clients.pop_front();
+        if clients.is_empty() {
+            self.for_window.remove(&destination);
+        }
+        self.last_served = destination;
+        client
+    }
+}
+
+fn is_join(stanza: &Stanza) -> bool {
+    stanza.head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC)
+}
+
+/// Whether this is a read-only request to the room itself. The response may be a long list or a page of the archive.
+fn is_query(stanza: &Stanza) -> bool {
+    let head = &stanza.head;
+    let reads = head.type_ == IqType::Get || head.type_ == IqType::Set && stanza.content.has_ns(ns::MAM);
+    reads && head.to.as_ref().is_some_and(Jid::is_bare)
+}
+
+impl HostedRoom {
+    /// Handles a stanza now, or defers it. The room must be live.
+    pub(crate) fn run_or_defer(&mut self, item: QueuedInput, cx: &mut Cx<'_>) {
+        let Some((stanza, client)) = item.stanza().and_then(|stanza| Some((stanza, stanza.head.from.as_ref()?))) else {
+            return self.run_stanza(item, cx);
+        };
+        let has_queue = self.deferred.queues.contains_key(client);
+        let wait = if has_queue { None } else { self.wait_for(stanza, cx.shared) };
+        if !has_queue && wait.is_none() {
+            return self.run_stanza(item, cx);
+        }
+        let client = client.clone();
+        let free = MAX_DEFERRED_BYTES.saturating_sub(cx.shared.deferred_bytes + self.deferred.bytes());
+        if self.deferred.bytes() >= free {
+            // A lost leave would keep a ghost in the room.
+            if !item.is_leave() || self.deferred.ends_with_leave(&client) {
+                return refuse::refuse(&self.jid, &item, refuse::queue_full, cx.out);
+            } else if !has_queue {
+                return self.run_stanza(item, cx);
+            }
+        }
+        if let Some(wait) = wait {
+            self.deferred.enlist(client.clone(), wait);
+        }
+        let routed = item.routed.map(|routed| QueuedInput::routed(InputKind::Repeat, Some(routed), item.arrived));
+        self.deferred.push(client, QueuedInput { routed: None, ..item });
+        if let Some(routed) = routed {
+            self.repeat(&routed, cx);
+        }
+    }
+
+    /// What a stanza has to wait for when no earlier stanza of its client is deferred.
+    fn wait_for(&self, stanza: &Stanza, shared: &Shared) -> Option<Wait> {
+        let (room, head) = (self.room()?, &stanza.head);
+        let client = head.from.as_ref()?;
+        let (join, leave) = (is_join(stanza), head.type_ == PresenceType::Unavailable);
+        let behind_join = if room.has_pending_join(client) {
+            // The room replaces a pending join with a newer one, and cancels it on a leave.
+            !join && !leave
+        } else {
+            // Pending joins count towards `maxSessionsPerUser`. Short-lived clients of one account stay below that limit if they
+            // enter one after another.
+            join && room.has_pending_join_of_user(&client.to_bare())
+        };
+        if behind_join {
+            return Some(Wait::Join);
+        }
+        let query = head.kind() == Kind::Iq && is_query(stanza);
+        let domain = client.domain().as_str();
+        // The stanzas of a peer room form one sequence, although they come from many occupant addresses.
+        if !(query || leave || head.type_ == PresenceType::Available)
+            || room.estimated_join_bytes() < MIN_WINDOWED_JOIN_BYTES
+            || shared.site.peers.contains_key(domain)
+        {
+            return None;
+        }
+        let destination = (join || query).then_some(domain);
+        let may_run = shared.window.is_open(self.barrier.output())
+            && self.accepts(destination, shared)
+            && (query || !self.deferred.for_window.contains_key(&destination.map(Into::into)));
+        (!may_run).then(|| Wait::Window { destination: destination.map(Into::into), query })
+    }
+
+    /// Whether the room may produce more windowed output for a destination, provided that the window has space.
+    fn accepts(&self, destination: Option<&str>, shared: &Shared) -> bool {
+        let awaits_path = |domain: &str| {
+            (shared.paths.contains_key(domain) || self.replays.contains_key(domain))
+                && self.room().map_or(0, Room::sessions) >= MIN_SESSIONS_TO_AWAIT_PATH
+        };
+        self.barrier.stanzas() <= shared.settings.room_queue / 2
+            && destination.is_none_or(|domain| !shared.window.is_congested(domain) && !awaits_path(domain))
+    }
+
+    /// Whether [`Self::resume_next`] would make progress if the window had space.
+    pub(crate) fn can_resume(&self, shared: &Shared) -> bool {
+        self.takes_inputs() && self.deferred.next_destination(|to| self.accepts(to, shared)).is_some()
+    }
+
+    /// Resumes one client that waits for the window.
+    pub(crate) fn resume_next(&mut self, cx: &mut Cx<'_>) {
+        let destination = self.deferred.next_destination(|to| self.accepts(to, cx.shared)).cloned();
+        let destination = destination.filter(|_| self.takes_inputs());
+        let Some(client) = destination.and_then(|destination| self.deferred.next_client(destination)) else { return };
+        // It is this client's turn, although others still wait for the window.
+        let wait = self.deferred.front(&client).and_then(|stanza| self.wait_for(stanza, cx.shared));
+        if !matches!(wait, Some(Wait::Join))
+            && let Some(item) = self.deferred.pop(&client)
+        {
+            self.run_stanza(item, cx);
+        }
+        self.resume(client, cx);
+    }
+
+    /// Resumes the clients of users whose joins have been answered.
+    pub(crate) fn resume_after_joins(&mut self, cx: &mut Cx<'_>) {
+        let Some(room) = self.room().filter(|_| self.takes_inputs()) else { return };
+        let users = self.deferred.for_join.keys().filter(|user| !room.has_pending_join_of_user(user));
+        for user in users.cloned().collect::<Vec<_>>() {
+            for client in self.deferred.for_join.remove(&user).unwrap_or_default() {
+                self.resume(client, cx);
+            }
+        }
+    }
+
+    /// Handles the deferred stanzas of a client up to the next one that has to wait.
+    fn resume(&mut self, client: Jid, cx: &mut Cx<'_>) {
+        while let Some(stanza) = self.deferred.front(&client) {
+            let wait = if self.takes_inputs() { self.wait_for(stanza, cx.shared) } else { Some(Wait::Join) };
+            if let Some(wait) = wait {
+                return self.deferred.enlist(client, wait);
+            }
+            if let Some(item) = self.deferred.pop(&client) {
+                self.run_stanza(item, cx);
+            }
+        }
+    }
+
+    /// Empties the queue before a shutdown. Joins and queries get a temporary error, and the room handles everything else.
+    pub(crate) fn flush_deferred(&mut self, cx: &mut Cx<'_>) {
+        if !self.takes_inputs() {
+            return;
+        }
+        for item in self.deferred.take_all() {
+            if item.stanza().is_some_and(|stanza| is_join(stanza) || is_query(stanza)) {
+                refuse::refuse(&self.jid, &item, refuse::parked_too_long, cx.out);
+            } else if self.takes_inputs() {
+                self.run_stanza(item, cx);
+            } else {
+                self.parked.push(item);
+            }
+        }
+    }
+
+    /// Moves the deferred stanzas to the front of the parked inputs, because the room is about to be loaded again.
+    pub(crate) fn park_deferred(&mut self, cx: &Cx<'_>) {
+        let arrived = cx.now.mono;
+        self.parked.put_back(self.deferred.take_all().map(|item| QueuedInput { arrived, ..item }));
+    }
+}
