@@ -3,6 +3,7 @@
 
 mod cluster;
 mod codec;
+mod crowd;
 mod host;
 mod node;
 mod room;
@@ -80,7 +81,7 @@ fn main() -> ExitCode {
 /// All, or those parts that the command line names: codec, room, splice, node, cluster, streams, host.
 fn measure() -> Result<Vec<Bound>> {
     let parts: Vec<String> = std::env::args().skip(1).collect();
-    let known = ["codec", "room", "splice", "node", "cluster", "streams", "host"];
+    let known = ["codec", "room", "splice", "node", "cluster", "streams", "host", "crowd", "large-crowd"];
     if let Some(unknown) = parts.iter().find(|part| !known.contains(&part.as_str())) {
         bail!("there is no part {unknown}: name some of {}, or none for all", known.join(", "));
     }
@@ -106,6 +107,11 @@ fn measure() -> Result<Vec<Bound>> {
     }
     if wanted("host") {
         bounds.extend(host::bounds()?);
+    }
+    for (part, size) in [("crowd", crowd::SMALL), ("large-crowd", crowd::LARGE)] {
+        if wanted(part) {
+            bounds.extend(crowd::bounds(size)?);
+        }
     }
     Ok(bounds)
 }

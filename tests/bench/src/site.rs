@@ -21,6 +21,8 @@ use crate::server::{HOME, Link, Tls};
 
 /// Where the rooms are.
 pub const DOMAIN: &str = "rooms.wonderland.lit";
+/// A declared room that starts without occupants, so the node has not loaded it.
+pub const EMPTY_ROOM: &str = "hall";
 /// For everything that waits for a node.
 pub const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -227,6 +229,19 @@ impl Site {
         Ok(before.until(&self.cpu()?).as_secs_f64() * 1e9 / u32::try_from(messages).map(f64::from)?)
     }
 
+    /// Whether all nodes pass their liveness probe.
+    pub fn is_live(&self) -> bool {
+        self.nodes.iter().all(|node| answer(&self.runtime, node, "/live").is_some())
+    }
+
+    /// The highest resident set size that the first node has had.
+    pub fn peak_memory_kib(&self) -> Result<u32> {
+        let pid = self.nodes.first().and_then(|node| node.process.as_ref()?.pid()).context("the node does not run")?;
+        let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
+        let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
+        Ok(kib.context("the process status has no VmHWM")?.trim().parse()?)
+    }
+
     /// CPU time of all nodes so far.
     pub fn cpu(&self) -> Result<Cpu> {
         let mut threads = BTreeMap::new();
@@ -325,10 +340,10 @@ fn manifests(dir: &Path, rooms: u32, port: Option<u16>) -> Result<PathBuf> {
          domain: {DOMAIN}\n  homeDomains: [{HOME}]\n  transport:\n    {transport}\n---\napiVersion: v1\nkind: Secret\n\
          metadata: {{name: component}}\nstringData: {{secret: {SECRET}}}\n"
     );
-    for room in 0..rooms {
+    for room in (0..rooms).map(|n| format!("r{n}")).chain([EMPTY_ROOM.to_owned()]) {
         write!(
             text,
-            "---\napiVersion: warren.chat/v1alpha1\nkind: FederatedRoom\nmetadata: {{name: r{room}}}\nspec:\n  \
+            "---\napiVersion: warren.chat/v1alpha1\nkind: FederatedRoom\nmetadata: {{name: {room}}}\nspec:\n  \
              serviceRef: {{name: rooms}}\n"
         )?;
     }
