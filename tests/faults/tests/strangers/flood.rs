@@ -7,7 +7,7 @@ use tokio::time::interval;
 use warren_faults::{Calm, SOON, calm::run};
 
 #[test]
-fn who_floods_a_room_is_refused_and_the_others_read_on() {
+fn a_flood_is_delayed_and_then_refused_without_affecting_others() {
     run(async {
         // Those who talk in peace say eight a second each.
         let limits = "  limits: {messagesPerSecond: 10}\n  transport:\n";
@@ -19,13 +19,12 @@ fn who_floods_a_room_is_refused_and_the_others_read_on() {
             .await?;
         mallory.until("<subject", SOON).await?;
         let message = |n: usize| format!("<message type='groupchat' to='{room}' id='m{n}'><body>!</body></message>");
-        // 150 in a row are allowed.
-        mallory.send(&(0..200).map(message).collect::<String>()).await?;
-        mallory.until("too many messages of mallory@wonderland.lit: try again in ", SOON).await?;
-        mallory.until("'m149'", SOON).await?;
+        // 151 pass at once, and 1,200 more fit into the two minutes that a stanza may be delayed.
+        mallory.send(&(0..1400).map(message).collect::<String>()).await?;
+        mallory.until("too many messages from mallory@wonderland.lit: try again in ", SOON).await?;
         calm.bears(async {
             let mut due = interval(Duration::from_millis(10));
-            for n in 200..600 {
+            for n in 1400..1800 {
                 due.tick().await;
                 mallory.send(&message(n)).await?;
             }
@@ -33,7 +32,7 @@ fn who_floods_a_room_is_refused_and_the_others_read_on() {
         })
         .await?;
         let refused = calm.metric("warren_stanzas_refused_total{limit=\"messagesPerSecond\"}").await?;
-        ensure!((200..450).contains(&refused), "{refused} of 600 were refused");
+        ensure!((200..450).contains(&refused), "{refused} of 1,800 were refused");
         Ok(())
     });
 }
