@@ -5,6 +5,10 @@ use warren_model::{Object, ObjectName, RoomId, RoomRow, Seq, Shard};
 
 use super::{Field, Statement, Value};
 
+/// Maximum number of log rows that one trim deletes. The trimmer asks for far fewer, but after a write outage a trim also
+/// covers all the failed ones, and a statement that times out would only grow. Later trims delete the rest.
+const MAX_TRIMMED_ROWS: usize = 10_000;
+
 /// A room at the bare domain has the empty one.
 pub(super) fn localpart(room: &BareJid) -> &str {
     room.node().map_or("", |node| node.as_str())
@@ -46,8 +50,9 @@ pub fn trim(room: RoomId, log: Seq, keys: Seq) -> Vec<Statement<'static>> {
     let mut statements = Vec::new();
     if log > Seq(0) {
         statements.push(Statement::new(
-            "DELETE FROM log WHERE room = ?1 AND seq <= ?2 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1)",
-            [room.0.into(), log.0.into()],
+            "DELETE FROM log WHERE room = ?1 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1) AND seq <= (SELECT \
+             max(seq) FROM (SELECT seq FROM log WHERE room = ?1 AND seq <= ?2 ORDER BY seq LIMIT ?3) AS oldest)",
+            [room.0.into(), log.0.into(), MAX_TRIMMED_ROWS.into()],
         ));
         // With an empty log only `head` says how far positions have been given out.
         statements.push(Statement::new(

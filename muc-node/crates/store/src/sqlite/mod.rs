@@ -54,6 +54,7 @@ impl Home {
             .map_err(|e| StoreError::Unreadable { path: self.path.clone(), why: e.to_string() })?;
         conn.busy_timeout(self.options.busy)?;
         conn.set_prepared_statement_cache_capacity(64);
+        avoid_temporary_files(&conn)?;
         Ok(conn)
     }
 
@@ -81,6 +82,12 @@ impl Home {
         conn.pragma_update(None, "query_only", true)?;
         Ok(SqliteReader { conn, shims: Vec::new(), _home: Some(self.clone()) })
     }
+}
+
+/// Keeps sorts, temporary indexes and statement journals in memory. A container with a read-only root file system has
+/// no writable temporary directory.
+fn avoid_temporary_files(conn: &Connection) -> rusqlite::Result<()> {
+    conn.pragma_update(None, "temp_store", "MEMORY")
 }
 
 fn synchronous(conn: &Connection) -> rusqlite::Result<i64> {
@@ -115,6 +122,7 @@ impl SqliteReader {
         let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let conn = Connection::open_with_flags(path, flags)
             .map_err(|e| StoreError::Unreadable { path: path.to_owned(), why: e.to_string() })?;
+        avoid_temporary_files(&conn)?;
         let shims = schema::check(&conn, path)?;
         Ok(Self { conn, shims, _home: None })
     }
@@ -239,5 +247,21 @@ impl Reader for SqliteReader {
 impl Reader for Sqlite {
     fn read(&mut self, query: &Query) -> Result<Answer, StoreError> {
         self.reads.read(query)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_connection_uses_temporary_files() {
+        const MEMORY: i64 = 2;
+        let dir = tempfile::tempdir().unwrap();
+        let store = Sqlite::open(dir.path().join("warren.db"), Options::default()).unwrap();
+        let read_only = SqliteReader::beside(store.path()).unwrap();
+        for conn in [store.writer.as_ref().unwrap(), &store.reads.conn, &read_only.conn] {
+            assert_eq!(conn.query_row("PRAGMA temp_store", [], |row| row.get(0)), Ok(MEMORY));
+        }
     }
 }
