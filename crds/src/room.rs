@@ -129,6 +129,10 @@ pub struct RoomSettings {
     /// The password that is needed to enter. Default: none is needed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_secret_ref: Option<SecretKeyRef>,
+    /// Set to false to confirm that an existing room loses its password. True requires passwordSecretRef.
+    /// Default: true if passwordSecretRef is set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub password_protected: Option<bool>,
     /// What newcomers are shown of what was said.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<HistorySpec>,

@@ -194,6 +194,12 @@ spec:
                     description: Newcomers are visitors without a voice until they are given one. Default false.
                     nullable: true
                     type: boolean
+                  passwordProtected:
+                    description: |-
+                      Set to false to confirm that an existing room loses its password. True requires passwordSecretRef.
+                      Default: true if passwordSecretRef is set.
+                    nullable: true
+                    type: boolean
                   passwordSecretRef:
                     description: "The password that is needed to enter. Default: none is needed."
                     nullable: true

@@ -69,7 +69,7 @@ pub(super) fn unset(archives: &[Option<&ArchiveSpec>]) -> warren_model::Unset {
         archive_enabled: all().all(|archive| archive.enabled.is_none()),
         max_messages: all().all(|archive| archive.max_messages.is_none()),
         max_bytes: all().all(|archive| archive.max_bytes.is_none()),
-        room_creation: false,
+        ..warren_model::Unset::default()
     }
 }
 

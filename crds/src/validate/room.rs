@@ -30,6 +30,11 @@ pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Fin
     let password = settings.password_secret_ref.as_ref().and_then(|reference| {
         world.secrets.resolve(namespace(&object.metadata), "spec.config.passwordSecretRef", reference, finding)
     });
+    if settings.password_protected.is_some_and(|protected| protected != settings.password_secret_ref.is_some()) {
+        let message = "passwordProtected contradicts passwordSecretRef";
+        let remedy = "set true together with passwordSecretRef, or false without it";
+        finding.refuse("spec.config.passwordProtected", Reason::InvalidObject, message, remedy);
+    }
     let anonymity = match settings.anonymity.unwrap_or_default() {
         AnonymitySpec::SemiAnonymous => Anonymity::SemiAnonymous,
         AnonymitySpec::NonAnonymous => Anonymity::NonAnonymous,
@@ -60,7 +65,8 @@ pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Fin
         history: history(settings.history.as_ref(), &retention, finding),
         retention,
         archive_disabled: archives.iter().flatten().find_map(|archive| archive.enabled) == Some(false),
-        unset: unset(&archives),
+        unset: unset_fields(spec, unset(&archives)),
+        resource: None,
         affiliations: affiliations(entries, &domains, finding),
         affiliations_authoritative: policy == AffiliationPolicy::Authoritative,
         federation,
@@ -68,6 +74,24 @@ pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Fin
     };
     let jid = BareJid::new(&format!("{}@{}", local?, host?.spec.domain)).ok()?;
     Some(AcceptedRoom { jid, config, destroy_on_delete: spec.deletion_policy == DeletionPolicy::Destroy })
+}
+
+/// Adds the access settings that the manifest omits to its unset `archive` fields.
+fn unset_fields(spec: &crate::room::FederatedRoomSpec, archive: warren_model::Unset) -> warren_model::Unset {
+    let config = spec.config.clone().unwrap_or_default();
+    let history = config.history.unwrap_or_default();
+    warren_model::Unset {
+        recorded: true,
+        members_only: config.members_only.is_none(),
+        password: config.password_secret_ref.is_none() && config.password_protected.is_none(),
+        moderated: config.moderated.is_none(),
+        max_occupants: config.max_occupants.is_none(),
+        history_max_messages: history.max_messages.is_none(),
+        history_max_age: history.max_age.is_none(),
+        affiliations: spec.affiliations.is_none(),
+        federation: spec.federation.is_none(),
+        ..archive
+    }
 }
 
 /// The address that the object claims, refused or not.

@@ -145,6 +145,9 @@ pub struct RoomConfig {
     /// What owners set in their clients, also when an object declares the rest.
     #[serde(default)]
     pub owners: OwnersConfig,
+    /// `namespace/name` of the declaring resource, for messages to users. The node fills it in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resource: Option<Box<str>>,
 }
 
 impl RoomConfig {
@@ -260,6 +263,7 @@ impl fmt::Debug for RoomConfig {
             .field("affiliations_authoritative", &self.affiliations_authoritative)
             .field("federation", &self.federation)
             .field("owners", &self.owners)
+            .field("resource", &self.resource)
             .finish()
     }
 }

@@ -4,10 +4,13 @@
 //! because a default has changed. The operator and the manifest reader do not know the store. They fill in the current defaults
 //! and mark those fields as [`Unset`]; the node then substitutes the recorded values before it persists the object.
 
+mod safeguards;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::safeguards::UnstatedChange;
 use crate::{Body, RemoteModeration, RemotePolicy, Retention, RoomCreation};
 
 /// The values of the fields that a manifest leaves unset.
@@ -102,7 +105,8 @@ impl fmt::Display for Defaults {
     }
 }
 
-/// The fields of a service or room that no manifest sets, and that therefore follow the store's [`Defaults`].
+/// The fields of a service or room that no manifest sets. The archive fields and `roomCreation` then follow the store's
+/// [`Defaults`]. No unset field may open an existing room (see [`crate::RoomConfig::unstated_changes`]).
 #[expect(clippy::struct_excessive_bools, reason = "one independent flag for each manifest field")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -115,6 +119,24 @@ pub struct Unset {
     pub max_bytes: bool,
     /// `roomCreation`; always false for a room.
     pub room_creation: bool,
+    /// Whether the following room fields are recorded. False for user-created rooms and for earlier releases.
+    pub recorded: bool,
+    /// `config.membersOnly`
+    pub members_only: bool,
+    /// Both `config.passwordSecretRef` and `config.passwordProtected`
+    pub password: bool,
+    /// `config.moderated`
+    pub moderated: bool,
+    /// `config.maxOccupants`
+    pub max_occupants: bool,
+    /// `config.history.maxMessages`
+    pub history_max_messages: bool,
+    /// `config.history.maxAge`
+    pub history_max_age: bool,
+    /// `affiliations`
+    pub affiliations: bool,
+    /// `federation`
+    pub federation: bool,
 }
 
 /// Serde defaults for stored configurations.

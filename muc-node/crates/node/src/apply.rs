@@ -433,7 +433,8 @@ impl Node {
 /// What a room is made of, should there be none yet.
 fn declared(object: &Object, entropy: [u8; 48]) -> Option<Declared> {
     let Body::Room { jid, config, .. } = &object.body else { return None };
-    Some(new_room(jid, &object.uid, object.generation, Arc::new(config.clone()), entropy))
+    let resource = Some(format!("{}/{}", object.name.namespace, object.name.name).into());
+    Some(new_room(jid, &object.uid, object.generation, Arc::new(RoomConfig { resource, ..config.clone() }), entropy))
 }
 
 pub(crate) fn new_room(

@@ -51,9 +51,9 @@ impl Node {
 
     /// Ends a room, if no object declares it.
     pub(super) fn destroy_room(&mut self, asked: &Stanza, room: &BareJid, reason: &str, known: bool, now: Now) {
-        let declared = self.registry.room(room).map(|object| object.uid.clone());
+        let declared = self.registry.room(room).map(|object| object.name.clone());
         let (type_, text) = match (declared, Jid::new(&self.site.domain)) {
-            (Some(uid), _) => ("error", format!("{room} is declared by the FederatedRoom resource {uid}: delete that")),
+            (Some(name), _) => ("error", format!("{room} is declared by {name}: delete that resource instead")),
             (None, Ok(service)) if known => {
                 self.route(commands::destroy(&service, room, reason), now);
                 ("info", format!("{room} is destroyed"))

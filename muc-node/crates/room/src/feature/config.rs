@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use warren_model::{Affiliation, Anonymity, Generation, LogKind, Made, OwnersConfig, RoomConfig};
+use warren_model::{Affiliation, Anonymity, Generation, LogKind, Made, RoomConfig};
 
 use crate::io::Effect;
 use crate::log::Entry;
@@ -10,15 +10,18 @@ use crate::payload::{Cause, ConfigChange, Leave, Payload};
 use crate::room::Room;
 
 impl Room {
-    /// Takes over a declaration.
+    /// Applies a declaration. An empty `uid` means that the declaration was removed and the room is retained.
     pub(crate) fn configure(&mut self, uid: String, generation: Generation, config: &Arc<RoomConfig>) {
-        let mut config = RoomConfig::clone(config);
-        if uid.is_empty() {
-            // It goes on without an object.
-            config.owners.made.get_or_insert_default();
+        let config = if uid.is_empty() {
+            let mut retained = RoomConfig { resource: None, ..RoomConfig::clone(config) };
+            retained.owners.made.get_or_insert_default();
+            retained
+        } else if self.row.config.is_empty() {
+            // A new room has nothing to protect.
+            RoomConfig { owners: self.config.owners.clone(), ..RoomConfig::clone(config) }
         } else {
-            config.owners = OwnersConfig { made: None, ..self.config.owners.clone() };
-        }
+            self.config.with_declaration(config)
+        };
         if self.row.object_uid == uid && self.row.generation == generation.0 && *self.config == config {
             // Applied again at every start.
             return;

@@ -205,6 +205,11 @@ impl Room {
         self.config.owners.made.is_none()
     }
 
+    /// The declaring resource as its administrator knows it.
+    fn resource_name(&self) -> &str {
+        self.config.resource.as_deref().unwrap_or(&self.row.object_uid)
+    }
+
     fn is_fixed(&self, setting: &Setting) -> bool {
         setting.by == By::Declaration && self.is_declared()
     }
@@ -216,7 +221,7 @@ impl Room {
             let text = format!(
                 "This room is declared by the FederatedRoom resource {}: whoever manages that decides about the settings \
                  that cannot be changed here.",
-                self.row.object_uid
+                self.resource_name()
             );
             fields.push(fixed(&text));
         }
@@ -267,8 +272,8 @@ impl Room {
             }
             setting.set(&mut config, &given).map_err(|text| (ErrorType::Modify, Condition::NotAcceptable, text))?;
             if self.is_fixed(setting) && (setting.get)(&config) != (setting.get)(&self.config) {
-                let (label, uid) = (setting.label, &self.row.object_uid);
-                let text = format!("{label} is set by the FederatedRoom resource {uid}: ask whoever manages it");
+                let (label, name) = (setting.label, self.resource_name());
+                let text = format!("{label} is set by the FederatedRoom resource {name}: ask whoever manages it");
                 return Err((ErrorType::Cancel, Condition::NotAllowed, text));
             }
         }

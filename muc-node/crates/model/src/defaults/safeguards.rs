@@ -1,0 +1,288 @@
+//! Keeps the defaults of a declaration from opening an existing room or deleting its messages.
+//!
+//! There are two lines of defence. [`RoomConfig::unstated_changes`] refuses a declaration before it is stored.
+//! [`RoomConfig::with_declaration`] keeps a room's restrictions if an unchecked declaration reaches it: one that an
+//! earlier release stored, or one that raced with an owner's configuration form.
+//!
+//! Settings whose default is the restrictive value (`anonymity`, `changeSubject`, `remoteMembers`) need no safeguard,
+//! and neither do the settings in [`OwnersConfig`], which a declaration preserves.
+
+use std::fmt;
+
+use crate::{Affiliation, History, OwnersConfig, Retention, RoomConfig, Unset};
+
+/// A harmful change that a declaration would cause only because it omits a field.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UnstatedChange {
+    /// The omitted field.
+    pub field: &'static str,
+    /// What would happen to the room.
+    pub effect: &'static str,
+    /// What to write instead.
+    pub remedy: String,
+}
+
+impl fmt::Display for UnstatedChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} is not set, so {}; {}", self.field, self.effect, self.remedy)
+    }
+}
+
+struct Safeguard {
+    field: &'static str,
+    is_unset: fn(&Unset) -> bool,
+    effect: &'static str,
+    /// Whether going from the first configuration to the second has that effect.
+    applies: fn(&RoomConfig, &RoomConfig) -> bool,
+    /// Advice, given the current configuration.
+    remedy: fn(&RoomConfig) -> String,
+    /// Copies the current value into the new configuration. `None` for retention, which the trimmer reads from the
+    /// stored declaration and not from the room.
+    keep: Option<fn(&RoomConfig, &mut RoomConfig)>,
+}
+
+const SAFEGUARDS: &[Safeguard] = &[
+    Safeguard {
+        field: "spec.config.membersOnly",
+        is_unset: |unset| unset.members_only,
+        effect: "the room would admit non-members",
+        applies: |old, new| old.members_only && !new.members_only,
+        remedy: |_| keep_or_confirm("true", "false"),
+        keep: Some(|old, new| new.members_only = old.members_only),
+    },
+    Safeguard {
+        field: "spec.config.passwordSecretRef",
+        is_unset: |unset| unset.password,
+        effect: "the room would lose its password",
+        applies: |old, new| old.password.is_some() && new.password.is_none(),
+        remedy: |_| "refer to a Secret with the password, or set spec.config.passwordProtected to false".to_owned(),
+        keep: Some(|old, new| new.password.clone_from(&old.password)),
+    },
+    Safeguard {
+        field: "spec.config.moderated",
+        is_unset: |unset| unset.moderated,
+        effect: "every newcomer would get voice",
+        applies: |old, new| old.moderated && !new.moderated,
+        remedy: |_| keep_or_confirm("true", "false"),
+        keep: Some(|old, new| new.moderated = old.moderated),
+    },
+    Safeguard {
+        field: "spec.config.maxOccupants",
+        is_unset: |unset| unset.max_occupants,
+        effect: "the room would lose its occupant limit",
+        applies: |old, new| old.max_occupants.is_some() && new.max_occupants.is_none(),
+        remedy: |old| keep_or_confirm(old.max_occupants.unwrap_or_default(), "another limit"),
+        keep: Some(|old, new| new.max_occupants = old.max_occupants),
+    },
+    Safeguard {
+        field: "spec.archive.enabled",
+        is_unset: |unset| unset.archive_enabled,
+        effect: "the archive would become readable",
+        applies: |old, new| old.archive_disabled && !new.archive_disabled,
+        remedy: |_| keep_or_confirm("false", "true"),
+        keep: Some(|old, new| new.archive_disabled = old.archive_disabled),
+    },
+    Safeguard {
+        field: "spec.config.history.maxMessages",
+        is_unset: |unset| unset.history_max_messages,
+        effect: "newcomers would receive more history",
+        // A limit that equals the retention limit was derived from it, and follows it.
+        applies: |old, new| {
+            let limit = old.history.max_messages;
+            history_hides_messages(old) && limit < new.history.max_messages && Some(limit) != old.retention.max_messages
+        },
+        remedy: |old| keep_or_confirm(old.history.max_messages, "a higher number"),
+        keep: Some(|old, new| new.history.max_messages = old.history.max_messages),
+    },
+    Safeguard {
+        field: "spec.config.history.maxAge",
+        is_unset: |unset| unset.history_max_age,
+        effect: "newcomers would receive older history",
+        applies: |old, new| {
+            let limit = old.history.max_age;
+            old.archive_disabled && is_lower(limit, new.history.max_age) && limit != old.retention.max_age
+        },
+        remedy: |old| {
+            keep_or_confirm(format!("{}s", old.history.max_age.unwrap_or_default().as_secs()), "a longer time")
+        },
+        keep: Some(|old, new| new.history.max_age = old.history.max_age),
+    },
+    Safeguard {
+        field: "spec.affiliations",
+        is_unset: |unset| unset.affiliations,
+        effect: "the bans of the previous declaration would be lifted",
+        applies: |old, new| bans(old).any(|(jid, _)| !new.affiliations.contains_key(jid)),
+        remedy: |_| "list the bans under entries, or set entries to [] to lift them".to_owned(),
+        keep: Some(|old, new| new.affiliations.extend(bans(old).map(|(jid, value)| (jid.clone(), *value)))),
+    },
+    Safeguard {
+        field: "spec.archive.maxMessages",
+        is_unset: |unset| unset.max_messages,
+        effect: "the default retention limit would delete older messages",
+        applies: |old, new| is_lower(new.retention.max_messages, old.retention.max_messages),
+        remedy: |old| keep_or_confirm(old.retention.max_messages.unwrap_or(0), "a lower limit"),
+        keep: None,
+    },
+    Safeguard {
+        field: "spec.archive.maxBytes",
+        is_unset: |unset| unset.max_bytes,
+        effect: "the default size limit would delete older messages",
+        applies: |old, new| is_lower(new.retention.max_bytes, old.retention.max_bytes),
+        remedy: |old| keep_or_confirm(old.retention.max_bytes.unwrap_or(0), "a lower limit"),
+        keep: None,
+    },
+];
+
+fn keep_or_confirm(current: impl fmt::Display, other: &str) -> String {
+    format!("set it to {current} to keep the current setting, or to {other} to confirm the change")
+}
+
+/// Compares two limits, where `None` is unlimited.
+fn is_lower<T: Ord>(limit: Option<T>, other: Option<T>) -> bool {
+    limit.is_some_and(|limit| other.is_none_or(|other| limit < other))
+}
+
+/// With a readable archive, a shorter history is a convenience and hides nothing, unless it is switched off entirely.
+fn history_hides_messages(config: &RoomConfig) -> bool {
+    config.archive_disabled || config.history.max_messages == 0
+}
+
+fn bans(config: &RoomConfig) -> impl Iterator<Item = (&jid::BareJid, &Affiliation)> {
+    config.affiliations.iter().filter(|(_, value)| **value == Affiliation::Outcast)
+}
+
+impl RoomConfig {
+    /// The harmful changes that `declared` would cause in this room by omitting fields.
+    pub fn unstated_changes(&self, declared: &Self) -> Vec<UnstatedChange> {
+        let describe = |guard: &Safeguard| UnstatedChange {
+            field: guard.field,
+            effect: guard.effect,
+            remedy: (guard.remedy)(self),
+        };
+        self.triggered(declared).map(describe).collect()
+    }
+
+    /// The configuration of this room once `declared` is in force.
+    #[must_use]
+    pub fn with_declaration(&self, declared: &Self) -> Self {
+        let mut next = Self { owners: OwnersConfig { made: None, ..self.owners.clone() }, ..declared.clone() };
+        for keep in self.triggered(declared).filter_map(|guard| guard.keep) {
+            keep(self, &mut next);
+            // Makes the safeguards apply again when the room is next loaded with the same declaration.
+            next.unset = declared.unset_or_inferred();
+        }
+        next
+    }
+
+    /// Whether `declared` lifts a restriction of this room, explicitly or not.
+    pub fn is_relaxed_by(&self, declared: &Self) -> bool {
+        SAFEGUARDS.iter().any(|guard| guard.keep.is_some() && (guard.applies)(self, declared))
+    }
+
+    fn triggered<'a>(&'a self, declared: &'a Self) -> impl Iterator<Item = &'static Safeguard> + 'a {
+        // If both declarations come from an earlier release, a deleted line was the way to restore a default.
+        let exempt = !declared.unset.recorded && !self.unset.recorded && self.owners.made.is_none();
+        let unset = declared.unset_or_inferred();
+        SAFEGUARDS.iter().filter(move |guard| !exempt && (guard.is_unset)(&unset) && (guard.applies)(self, declared))
+    }
+
+    /// Earlier releases did not record unset fields. Their fields count as unset if they have the default value.
+    fn unset_or_inferred(&self) -> Unset {
+        if self.unset.recorded {
+            return self.unset;
+        }
+        Unset {
+            recorded: true,
+            members_only: !self.members_only,
+            password: self.password.is_none(),
+            moderated: !self.moderated,
+            max_occupants: self.max_occupants.is_none(),
+            history_max_messages: self.history.max_messages == History::default().max_messages,
+            history_max_age: self.history.max_age == self.retention.max_age,
+            affiliations: self.affiliations.is_empty(),
+            federation: self.federation.is_none(),
+            archive_enabled: !self.archive_disabled,
+            max_messages: self.retention.max_messages == Retention::default().max_messages,
+            max_bytes: self.retention.max_bytes == Retention::default().max_bytes,
+            ..self.unset
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::Made;
+
+    /// A user-created room that triggers every safeguard.
+    fn private_room() -> RoomConfig {
+        RoomConfig {
+            members_only: true,
+            moderated: true,
+            password: Some("sesame".into()),
+            max_occupants: Some(5),
+            archive_disabled: true,
+            history: History { max_messages: 3, max_age: Some(Duration::from_secs(60)) },
+            retention: Retention { max_age: None, max_messages: None, max_bytes: None },
+            affiliations: [("mallory@example.net".parse().unwrap(), Affiliation::Outcast)].into(),
+            owners: OwnersConfig { made: Some(Made::default()), hidden: true, ..OwnersConfig::default() },
+            ..RoomConfig::default()
+        }
+    }
+
+    /// A declaration that leaves every field unset.
+    fn minimal() -> RoomConfig {
+        RoomConfig { unset: RoomConfig::default().unset_or_inferred(), ..RoomConfig::default() }
+    }
+
+    /// A declaration that explicitly sets every field to its default.
+    fn explicit() -> RoomConfig {
+        RoomConfig { unset: Unset { recorded: true, ..Unset::default() }, ..RoomConfig::default() }
+    }
+
+    fn reported(room: &RoomConfig, declared: &RoomConfig) -> Vec<&'static str> {
+        room.unstated_changes(declared).iter().map(|change| change.field).collect()
+    }
+
+    #[test]
+    fn each_omitted_field_is_reported_until_it_is_stated() {
+        let all: Vec<_> = SAFEGUARDS.iter().map(|guard| guard.field).collect();
+        assert_eq!(reported(&private_room(), &minimal()), all);
+        assert_eq!(reported(&private_room(), &explicit()), [""; 0]);
+        let mut declared = explicit();
+        declared.unset.password = true;
+        assert_eq!(reported(&private_room(), &declared), ["spec.config.passwordSecretRef"]);
+    }
+
+    #[test]
+    fn declaration_from_an_earlier_release_does_not_open_an_adopted_room() {
+        let (room, legacy) = (private_room(), RoomConfig::default());
+        let adopted = room.with_declaration(&legacy);
+        let expected = RoomConfig {
+            retention: legacy.retention,
+            unset: minimal().unset,
+            owners: OwnersConfig { made: None, ..room.owners.clone() },
+            ..room
+        };
+        assert_eq!(adopted, expected);
+        assert_eq!(adopted.with_declaration(&legacy), expected, "the next load changes nothing");
+        assert!(!adopted.with_declaration(&explicit()).members_only);
+    }
+
+    #[test]
+    fn earlier_release_can_still_open_a_room_that_it_declared() {
+        let declared = RoomConfig { members_only: true, ..RoomConfig::default() };
+        assert_eq!(declared.with_declaration(&RoomConfig::default()), RoomConfig::default());
+    }
+
+    #[test]
+    fn history_limits_that_hide_nothing_may_return_to_their_defaults() {
+        let short = RoomConfig { history: History { max_messages: 20, max_age: None }, ..minimal() };
+        assert_eq!(reported(&short, &minimal()), [""; 0]);
+        let retention = Retention { max_messages: Some(20), ..Retention::default() };
+        let derived = RoomConfig { archive_disabled: true, retention, ..short };
+        assert_eq!(reported(&derived, &minimal()), ["spec.archive.enabled"]);
+    }
+}
