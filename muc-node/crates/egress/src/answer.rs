@@ -15,8 +15,13 @@ use crate::path::{DOUBT_INTERVAL, Phase, Route};
 impl Route {
     /// Our ping was answered by the other end.
     pub(crate) fn answered(&mut self, cx: &mut Context, id: u64, now: Duration) {
+        self.note_response();
+        if let Some(sent) = self.chain.sent_at(id) {
+            self.check_lag(cx, now.saturating_sub(sent), now);
+        }
         let Some(answer) = self.chain.answer(id, cx.settings.breakage.chain_ignored) else {
-            // Forgotten with its interval. Still a sign of life.
+            // The ping was forgotten with its interval, but the response still shows that the domain is reachable.
+            self.ask(cx);
             return self.hint(cx, now);
         };
         self.last_answer = now;
@@ -29,16 +34,33 @@ impl Route {
             cx.stats.breaks += 1;
             self.lose(answer.lost);
         }
+        self.mark_open(cx);
+        self.ask(cx);
+    }
+
+    /// Lets rows flow, and reports the path as Up.
+    pub(crate) fn mark_open(&mut self, cx: &mut Context) {
         if self.phase != Phase::Open {
             self.set_phase(cx, Phase::Open);
             self.ping_due = false;
             if self.reported == PathState::Down {
-                // As after the loss of the link: leaves may have got lost on the way here.
+                // Leaves may have been lost during the outage.
                 self.check_for_ghosts();
             }
             self.report(cx, PathState::Up);
         }
-        self.ask(cx);
+    }
+
+    fn check_lag(&mut self, cx: &mut Context, delay: Duration, now: Duration) {
+        if self.lag.record(delay, now) {
+            cx.stats.lag_warnings += 1;
+            tracing::warn!(
+                domain = %self.path.remote,
+                delay_seconds = delay.as_secs(),
+                "the domain keeps falling behind; if its server rate-limits S2S traffic, exempt this service \
+                 (Prosody: unlimited_jids, ejabberd: s2s_shaper)"
+            );
+        }
     }
 
     /// Rows from this one on may be missing, as whoever had the room before knew.
@@ -65,16 +87,19 @@ impl Route {
         cx.events.push_back(Event::Replay { path: self.path.clone(), rooms });
     }
 
-    /// A transport condition came back in answer to our ping `id`.
+    /// The ping `id` came back with a routing error.
     pub(crate) fn refused(&mut self, cx: &mut Context, id: u64, now: Duration) {
-        // Else it is of an old ping: nothing new.
-        if self.chain.waits_for(id) {
+        // The bounce of a forgotten ping is no news.
+        if let Some(sent) = self.chain.sent_at(id) {
+            self.silence.note_bounce(now.saturating_sub(sent));
+            self.bounce_silence(id);
             self.unreachable(cx, now);
         }
     }
 
-    /// There is no way to the other end at the moment.
+    /// There is no route to the domain at the moment.
     pub(crate) fn unreachable(&mut self, cx: &mut Context, now: Duration) {
+        self.interrupt_silence();
         match self.phase {
             Phase::Down => {}
             Phase::Suspect { .. } => self.down(cx),

@@ -63,7 +63,7 @@ impl Interval {
         self.rows.is_empty() && self.ended.is_empty() && self.checked.is_empty()
     }
 
-    fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         for (room, rows) in other.rows {
             self.rows.entry(room).and_modify(|known| known.merge(&rows)).or_insert(rows);
         }
@@ -71,7 +71,7 @@ impl Interval {
         self.checked.extend(other.checked);
     }
 
-    fn forget(&mut self, room: RoomId) {
+    pub(crate) fn forget(&mut self, room: RoomId) {
         self.rows.remove(&room);
         self.ended.remove(&room);
         self.checked.remove(&room);
@@ -186,8 +186,9 @@ impl Chain {
         self.pings.front().map(|ping| ping.sent)
     }
 
-    pub(crate) fn waits_for(&self, id: u64) -> bool {
-        self.pings.iter().any(|ping| ping.id == id)
+    /// When the ping `id` was written, if it is still unanswered.
+    pub(crate) fn sent_at(&self, id: u64) -> Option<Duration> {
+        self.pings.iter().find(|ping| ping.id == id).map(|ping| ping.sent)
     }
 
     /// A ping was written. Returns what is lost by forgetting the oldest one.
@@ -203,7 +204,7 @@ impl Chain {
 
     /// A ping was answered; `None` if it is not one of those that count.
     ///
-    /// With `any_covers_all` (a deliberate breakage) the chain is ignored.
+    /// With `any_covers_all`, everything up to this ping counts as proven even if earlier pings went unanswered.
     pub(crate) fn answer(&mut self, id: u64, any_covers_all: bool) -> Option<Answer> {
         let at = self.pings.iter().position(|ping| ping.id == id)?;
         let intact = any_covers_all || (at == 0 && self.anchored);
@@ -231,6 +232,13 @@ impl Chain {
         }
         lost.merge(all.open);
         lost
+    }
+
+    /// Forgets everything that was written, but not the pings.
+    pub(crate) fn clear_intervals(&mut self) {
+        self.open = Interval::default();
+        self.pings.iter_mut().for_each(|ping| ping.covers = Interval::default());
+        self.unacknowledged.clear();
     }
 
     /// The room has ended: nobody wants proof of its rows.

@@ -170,6 +170,11 @@ impl Gaps {
         rooms
     }
 
+    /// The rooms whose replay has been written and awaits confirmation.
+    pub(crate) fn unconfirmed(&self) -> Vec<RoomId> {
+        self.iter().filter(|(_, gap)| gap.stage == Stage::Unconfirmed).map(|(room, _)| room).collect()
+    }
+
     /// Whether there is something to ask for.
     pub(crate) fn any_due(&self) -> bool {
         self.0.values().any(Gap::is_due)

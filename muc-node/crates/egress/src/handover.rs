@@ -7,7 +7,7 @@ use jid::BareJid;
 use warren_model::{Now, RoomId, Seq, Undelivered};
 
 use crate::context::Context;
-use crate::evidence::Unproven;
+use crate::evidence::{Interval, Unproven};
 use crate::link::Egress;
 use crate::path::{Phase, Route};
 
@@ -23,7 +23,8 @@ impl Egress {
 
     /// Whether some server that counts as healthy reads nothing, as far as we know: evidence has been awaited for longer than this.
     pub fn reads_nothing(&self, longer: Duration, now: Now) -> bool {
-        let healthy = self.table.routes.iter().flatten().filter(|route| !route.phase.in_trouble());
+        let routes = self.table.routes.iter().flatten();
+        let healthy = routes.filter(|route| !route.phase.in_trouble() && !route.silence.is_active());
         let since = |route: &Route| route.chain.oldest().or(route.chain.wants_ping().then_some(route.wanted.0));
         healthy.filter_map(since).any(|since| now.mono > since + longer)
     }
@@ -72,7 +73,7 @@ impl Egress {
         self.begin(now);
         self.ghost_checks.open_window(now.mono, self.table.cx.settings.ghost_check_window);
         self.table.each(now.mono, |route, cx| {
-            if route.chain.oldest().is_some() {
+            if route.chain.oldest().is_some() && !route.silence.is_active() {
                 route.answers_lost(cx);
             }
             route.check_for_ghosts();
@@ -82,11 +83,16 @@ impl Egress {
 }
 
 impl Route {
+    /// The written intervals that do not count as delivered yet.
+    pub(crate) fn awaited_intervals(&self) -> impl Iterator<Item = &Interval> {
+        self.chain.intervals().filter(|_| !self.silence.delivers_on_write()).chain(self.silence.unconfirmed())
+    }
+
     /// Rooms with the first of their rows that may not have arrived, each several times.
     fn unproven<'a>(&'a self, of: &'a impl Fn(&BareJid) -> bool) -> impl Iterator<Item = (RoomId, Seq)> + 'a {
         let gaps = self.gaps.iter().map(|(room, gap)| (room, &gap.rows));
         let written =
-            self.chain.intervals().flat_map(|interval| interval.rows.iter().map(|(room, rows)| (*room, rows)));
+            self.awaited_intervals().flat_map(|interval| interval.rows.iter().map(|(room, rows)| (*room, rows)));
         let known = gaps.chain(written).filter(|(_, rows): &(RoomId, &Unproven)| of(&rows.jid));
         let queued = self.queue.iter().filter_map(|item| item.row()).filter(|row| of(&row.jid));
         known.map(|(room, rows)| (room, rows.low)).chain(queued.map(|row| (row.room, row.seq)))
@@ -96,7 +102,9 @@ impl Route {
         if !cx.link || self.phase.in_trouble() {
             return false;
         }
-        let written = self.chain.intervals().flat_map(|interval| interval.rows.values()).any(|rows| of(&rows.jid));
+        // There is no point in waiting for a silent domain's confirmation.
+        let written = !self.silence.is_active()
+            && self.chain.intervals().flat_map(|interval| interval.rows.values()).any(|rows| of(&rows.jid));
         let queued = self.queue.iter().filter_map(|item| item.row()).any(|row| of(&row.jid));
         self.ping_due |= written && !queued && self.phase == Phase::Open && self.chain.wants_ping();
         written || queued
@@ -109,6 +117,7 @@ impl Route {
             self.ghost_checks.remove(room);
             self.gaps.remove(*room);
             self.chain.forget(*room);
+            self.silence.forget(*room);
         }
     }
 }

@@ -1,15 +1,20 @@
-//! What comes back. Only an answer to one of our pings is evidence of a path: nobody but the other server can send it.
-//! Anybody can write any other error, so one that seems to tell of the way has the path pinged, and no more.
+//! Inbound stanzas. Only the response to a ping confirms a path, because only the remote server knows the ping's id.
+//! Any user can send other errors, so one that suggests an outage only triggers a ping.
 
 use jid::Jid;
 use warren_model::Now;
-use warren_xmpp::{Condition, IqType, Stanza, StanzaError, ns};
+use warren_xmpp::{Condition, ErrorType, IqType, Stanza, StanzaError, ns};
 
 use crate::Consumed;
 use crate::link::Egress;
 
+/// The texts with which Prosody and ejabberd refuse to route a stanza. ejabberd also uses its text for a disconnected
+/// component. They set no `by`, so only the text distinguishes these errors from a gateway's own.
+const ROUTING_REFUSALS: [&str; 2] =
+    ["Communication with remote domains is not enabled", "Access denied by service policy"];
+
 impl Egress {
-    /// Looks at an inbound stanza. Constant time for all but the answers to our pings.
+    /// Updates the path of the stanza's sender.
     pub fn stanza(&mut self, stanza: &Stanza, now: Now) -> Consumed {
         let head = &stanza.head;
         let (Some(from), Some(to)) = (&head.from, &head.to) else { return Consumed::No };
@@ -23,41 +28,57 @@ impl Egress {
         } else {
             None
         };
-        if ping.is_none() && !error && self.table.cx.troubled == 0 {
-            return Consumed::No;
-        }
-        self.begin(now);
         let consumed = if ping.is_some() { Consumed::Yes } else { Consumed::No };
         let Some(place) = self.table.find(from.domain().as_str()) else { return consumed };
-        let transport = error && self.is_transport(stanza, ping.is_some());
+        let ordinary = ping.is_none() && !error;
+        if ordinary && self.table.route(place).is_none_or(|route| !route.phase.in_trouble() && !route.awaits_stanza()) {
+            return consumed;
+        }
+        self.begin(now);
+        let routing = error && self.is_routing_error(stanza, from, ping.is_some());
         self.table.on(place, now.mono, |route, cx| match ping {
-            Some(id) if transport => route.refused(cx, id, now.mono),
+            Some(id) if routing => route.refused(cx, id, now.mono),
             Some(id) => {
                 route.set_multicast(cx, multicast_started(stanza).filter(|_| result));
                 route.answered(cx, id, now.mono);
             }
-            None if transport => route.doubt(cx, now.mono),
-            // Perhaps its multicast module is gone.
+            None if routing => route.doubt(cx, now.mono),
+            // The server's multicast module may have been unloaded.
             None if error && route.multicast.is_some() && is_domain(from) => route.doubt(cx, now.mono),
-            None => route.hint(cx, now.mono),
+            None => {
+                if ordinary && route.awaits_stanza() {
+                    route.silence.note_stanza();
+                }
+                route.hint(cx, now.mono);
+            }
         });
         self.after();
         consumed
     }
 
-    /// Whether an error tells of the way and not of the other end: as one does that our own domain has made.
-    fn is_transport(&self, stanza: &Stanza, pong: bool) -> bool {
-        let Some(error) = StanzaError::read(&stanza.content) else { return pong };
-        if error.by.as_ref().is_some_and(|by| by.domain().as_str() == &*self.table.domain) {
+    /// Whether a server on the way produced the error, rather than the domain that it is `from`.
+    fn is_routing_error(&self, stanza: &Stanza, from: &Jid, answers_ping: bool) -> bool {
+        let Some(error) = StanzaError::read(&stanza.content) else { return false };
+        let by = error.by.as_ref().map(|by| by.domain());
+        let unreachable = matches!(
+            error.condition,
+            Condition::RemoteServerTimeout | Condition::RemoteServerNotFound | Condition::RecipientUnavailable
+        );
+        if unreachable || by.is_some_and(|by| by.as_str() == &*self.table.domain) {
             return true;
         }
-        match error.condition {
-            Condition::RemoteServerTimeout | Condition::RemoteServerNotFound | Condition::RecipientUnavailable => true,
-            // A server that does not know pings has answered all the same.
-            Condition::ServiceUnavailable | Condition::FeatureNotImplemented => false,
-            _ => pong,
-        }
+        answers_ping
+            && (error.type_ == Some(ErrorType::Wait)
+                || by.is_some_and(|by| by != from.domain())
+                || is_routing_refusal(stanza))
     }
+}
+
+/// Checks every text, because ejabberd may add a translation.
+fn is_routing_refusal(stanza: &Stanza) -> bool {
+    stanza.content.find("error", ns::CLIENT).is_some_and(|error| {
+        error.children().iter().any(|child| child.name == "text" && ROUTING_REFUSALS.contains(&&*child.text()))
+    })
 }
 
 /// When the server's multicast module was started; 0 from versions of it that do not say.

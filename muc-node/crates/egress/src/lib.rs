@@ -8,6 +8,7 @@
 //!   proves the rows since the ping before it, if that one was answered too (`tests/peers` has the
 //!   measurements). What is not proven when a chain breaks is asked for again, room by room, with
 //!   [`Event::Replay`].
+//! - **A domain that ignores pings** but sends stanzas is served at most once (`silence.rs`).
 //! - **Nobody is removed here.** Paths are [`PathState::Up`], `Suspect` or `Down`; rooms draw the
 //!   conclusions.
 //!
@@ -37,6 +38,7 @@ mod group;
 mod handover;
 mod inbound;
 pub mod invariants;
+mod lag;
 mod link;
 mod output;
 mod path;
@@ -44,6 +46,7 @@ mod queue;
 mod release;
 mod replies;
 mod settings;
+mod silence;
 mod splice;
 mod streams;
 mod table;

@@ -184,6 +184,8 @@ impl Egress {
             self.table.cx.link_lost = true;
             self.table.each(now.mono, Route::link_lost);
         }
+        // A path that has just opened may have ghost checks due.
+        self.after();
         self.ghost_check(now.mono);
         self.after();
     }

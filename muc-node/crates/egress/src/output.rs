@@ -1,5 +1,6 @@
 //! What a path writes: its items in order, and pings between them.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -7,6 +8,7 @@ use warren_model::RoomId;
 use warren_xmpp::broadcast::GroupChange;
 
 use crate::context::Context;
+use crate::evidence::Row;
 use crate::path::{Phase, Route};
 use crate::queue::Item;
 use crate::splice;
@@ -41,6 +43,7 @@ impl Route {
     fn write_item(&mut self, cx: &mut Context, out: &mut Vec<u8>, stop: usize, now: Duration) -> Option<Bytes> {
         let mut cursor = self.queue.cursor();
         let (mut rest, mut proof) = (None, false);
+        let silent = self.silence.delivers_on_write();
         let done = match self.queue.front()? {
             Item::Broadcast { room, broadcast, row } => match self.groups.get(room) {
                 Some(group) => {
@@ -52,7 +55,7 @@ impl Route {
                     cx.stats.deliveries += served as u64;
                     if let Some(row) = row.as_ref().filter(|_| served > 0) {
                         proof = !self.chain.wants_ping();
-                        self.chain.wrote(row);
+                        self.chain.wrote(&tracked(row, silent));
                         self.wanted.1 = now;
                     }
                     cursor >= group.recipients().len()
@@ -64,7 +67,7 @@ impl Route {
                 rest = fill(bytes, out, stop);
                 if let Some(row) = row {
                     proof = !self.chain.wants_ping();
-                    self.chain.wrote(row);
+                    self.chain.wrote(&tracked(row, silent));
                     self.wanted.1 = now;
                 }
                 true
@@ -75,9 +78,13 @@ impl Route {
                 true
             }
             Item::ReplayEnd(room) => {
-                if self.gaps.ended(*room) {
+                let room = *room;
+                let ended = self.gaps.ended(room);
+                if ended && silent {
+                    self.complete_replay(cx, room);
+                } else if ended {
                     proof = !self.chain.wants_ping();
-                    self.chain.replay_ended(*room);
+                    self.chain.replay_ended(room);
                     self.wanted.1 = now;
                 }
                 true
@@ -118,6 +125,7 @@ impl Route {
         // Under load the next ping does not wait for silence.
         let interval = cx.settings.timers.ping_interval;
         if self.phase == Phase::Open
+            && !self.silence.is_active()
             && self.chain.wants_ping()
             && now >= self.wanted.0 + interval
             && self.last_ping.is_none_or(|last| now >= last + interval)
@@ -134,8 +142,11 @@ impl Route {
         self.ping_due = false;
         self.doubted = None;
         self.last_ping = Some(now);
-        if let Some(lost) = self.chain.ping(n, now) {
-            self.lose(lost);
+        self.silence.note_ping(now);
+        match self.chain.ping(n, now) {
+            Some(oldest) if self.silence.is_active() => self.silence.write_off(oldest),
+            Some(oldest) => self.lose(oldest),
+            None => {}
         }
         if let Phase::Suspect { probed } = &mut self.phase {
             probed.get_or_insert(now);
@@ -168,6 +179,7 @@ impl Route {
                 // Its log is gone with it: there is nothing that could be sent again.
                 self.gaps.remove(room);
                 self.chain.forget(room);
+                self.silence.forget(room);
             }
             _ => {}
         }
@@ -184,8 +196,16 @@ impl Route {
 
     /// Whether anything of this room is here.
     pub(crate) fn knows(&self, room: RoomId) -> bool {
-        self.groups.contains_key(&room) || self.gaps.contains(room) || self.chain.knows(room)
+        self.groups.contains_key(&room)
+            || self.gaps.contains(room)
+            || self.chain.knows(room)
+            || self.silence.unconfirmed().is_some_and(|kept| kept.rows.contains_key(&room))
     }
+}
+
+/// The row as the chain records it. A row for a silent domain holds back no watermark, so a restart does not repeat it.
+fn tracked(row: &Row, silent: bool) -> Cow<'_, Row> {
+    if silent { Cow::Owned(Row { at: None, ..row.clone() }) } else { Cow::Borrowed(row) }
 }
 
 /// Appends what fits; returns the rest.

@@ -13,7 +13,8 @@
 //! ```
 //!
 //! *Late*: no answer for `suspect_after`. *Refused*: a transport condition in answer to a ping. Rows are written only
-//! while the path is Open; Cold and Opening queue them, Suspect and Down drop and remember them.
+//! while the path is Open; Cold and Opening queue them, Suspect and Down drop and remember them. The path to
+//! a domain that ignores pings opens without an answer: see [`crate::silence`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +27,9 @@ use crate::context::Context;
 use crate::evidence::{Chain, Interval, Row};
 use crate::gaps::{Gaps, Stage};
 use crate::group::Group;
+use crate::lag::LagMonitor;
 use crate::queue::{Item, Queue, Size};
+use crate::silence::Silence;
 use crate::watermark::Mark;
 
 /// Pings that errors of anybody cause are at least so far apart.
@@ -79,6 +82,8 @@ pub(crate) struct Route {
     pub groups: BTreeMap<RoomId, Group>,
     pub chain: Chain,
     pub gaps: Gaps,
+    pub silence: Silence,
+    pub lag: LagMonitor,
     /// Rooms with members that are still to be checked.
     pub ghost_checks: BTreeSet<RoomId>,
     /// `None`: nobody needs it.
@@ -116,6 +121,8 @@ impl Route {
             groups: BTreeMap::new(),
             chain: Chain::default(),
             gaps: Gaps::default(),
+            silence: Silence::default(),
+            lag: LagMonitor::default(),
             ghost_checks: BTreeSet::new(),
             mark: None,
             ping_due: false,
@@ -192,6 +199,7 @@ impl Route {
             return;
         }
         if self.phase == Phase::Open
+            && !self.silence.is_active()
             && self.chain.is_idle()
             && self.queue.is_empty()
             && now.saturating_sub(self.last_used) > cx.settings.cold_after
@@ -245,6 +253,7 @@ impl Route {
     // ---- time ----
 
     pub(crate) fn tick(&mut self, cx: &mut Context, now: Duration) {
+        self.tick_silence(cx, now);
         let timers = &cx.settings.timers;
         match self.phase {
             Phase::Opening { since } if now >= since + timers.suspect_after => self.suspect(cx, now),
@@ -274,21 +283,33 @@ impl Route {
             Phase::Suspect { probed } => [probed.map(|probed| probed + timers.suspect_after), ping(self.next_probe)],
             Phase::Down => [ping(self.next_probe), None],
         };
-        first.into_iter().chain([self.end(cx)]).flatten().min()
+        first.into_iter().chain([self.end(cx), self.silence.deadline(cx)]).flatten().min()
     }
 
     /// When an open path is pinged if nothing more is written: after some silence, or because somebody says that it is
     /// broken. The latter one ping at a time, so that errors cannot push those out that rows wait for.
     pub(crate) fn next_ping(&self, cx: &Context) -> Option<Duration> {
-        let silence = self.chain.wants_ping().then_some(self.wanted.1 + cx.settings.timers.ping_idle);
+        if self.silence.is_active() {
+            // During probation, pings detect the end of an outage. Afterwards they can only bounce, so they are rare.
+            let after = |interval| self.last_ping.unwrap_or_default() + interval;
+            let routine = if self.silence.delivers_on_write() {
+                self.chain.wants_ping().then(|| after(cx.settings.probe_max))
+            } else {
+                Some(after(cx.settings.probe_interval))
+            };
+            let doubt = self.doubted.map(|_| after(cx.settings.timers.ping_interval));
+            return routine.into_iter().chain(doubt).min();
+        }
+        let idle = self.chain.wants_ping().then_some(self.wanted.1 + cx.settings.timers.ping_idle);
         let doubt = self.doubted.filter(|_| self.chain.oldest().is_none());
-        silence.into_iter().chain(doubt).min()
+        idle.into_iter().chain(doubt).min()
     }
 
     /// When the oldest unanswered ping becomes late. Answers that come one after the other, each late,
     /// are a slow path, not a dead one: Debian's Prosody reads 30 kB/s.
     fn late(&self, cx: &Context) -> Option<Duration> {
-        self.chain.oldest().map(|sent| sent.max(self.last_answer) + cx.settings.timers.suspect_after)
+        let oldest = self.chain.oldest().filter(|_| !self.silence.is_active());
+        oldest.map(|sent| sent.max(self.last_answer) + cx.settings.timers.suspect_after)
     }
 
     /// When the path is forgotten, if nothing here would be missed.
@@ -296,7 +317,7 @@ impl Route {
         let is_unused = self.groups.is_empty()
             && (self.gaps.is_empty() || self.phase == Phase::Down)
             && self.queue.is_empty()
-            && (self.phase.in_trouble() || self.chain.is_idle());
+            && (self.phase.in_trouble() || self.silence.is_active() || self.chain.is_idle());
         let kept = if self.gaps.is_empty() { cx.settings.cold_after } else { REMOVALS_KEPT };
         is_unused.then_some(self.last_used + kept)
     }
@@ -319,6 +340,9 @@ impl Route {
     }
 
     pub(crate) fn suspect(&mut self, cx: &mut Context, now: Duration) {
+        if self.silence.is_active() {
+            self.interrupt_silence();
+        }
         self.set_phase(cx, Phase::Suspect { probed: None });
         self.report(cx, PathState::Suspect);
         self.probe_wait = cx.settings.probe_interval;
@@ -337,6 +361,7 @@ impl Route {
     /// The link is away, or came back: whatever was under way or queued is missing, nothing is known.
     /// `reported` stays: a short reconnect is no event.
     pub(crate) fn reset(&mut self, cx: &mut Context) {
+        self.interrupt_silence();
         self.clear(cx);
         self.cut(cx);
         self.gaps.interrupt();

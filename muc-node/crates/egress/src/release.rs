@@ -130,6 +130,8 @@ impl Egress {
             GroupChange::Put(member) => {
                 if let Err(at) = sessions.binary_search(&member.session) {
                     sessions.insert(at, member.session);
+                    // The join presence arrived before this path existed.
+                    self.table.on(place, now, |route, _| route.silence.note_stanza());
                 }
                 member.jid.as_str().len()
             }

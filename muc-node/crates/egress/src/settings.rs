@@ -88,4 +88,6 @@ pub struct Stats {
     pub too_large: u64,
     /// Budgets exceeded.
     pub overflows: u64,
+    /// Warnings that a domain keeps falling behind.
+    pub lag_warnings: u64,
 }

@@ -24,14 +24,16 @@ impl Route {
     pub(crate) fn lowest_batch(&self, on_write: bool) -> Option<Batch> {
         let queued = self.queue.iter().filter_map(|item| item.row()?.at);
         let missing = self.gaps.iter().filter_map(|(_, gap)| gap.rows.lowest_batch);
-        let written = self.chain.intervals().filter(|_| !on_write).flat_map(|interval| interval.rows.values());
+        let written = self.awaited_intervals().filter(|_| !on_write).flat_map(|interval| interval.rows.values());
         queued.chain(missing).chain(written.filter_map(|rows| rows.lowest_batch)).min()
     }
 
     /// The watermark, if it rose. Everything up to the batch `current` was released before.
     pub(crate) fn watermark(&mut self, current: Batch, on_write: bool) -> Option<(Path, Batch)> {
         if self.phase == Phase::Down && self.queue.is_empty() {
-            self.gaps.let_go(|room| !self.groups.contains_key(&room));
+            let is_deserted = |room| !self.groups.contains_key(&room);
+            self.gaps.let_go(is_deserted);
+            self.silence.let_go(is_deserted);
         }
         let lowest_batch = self.lowest_batch(on_write);
         let mark = self.mark.get_or_insert_default();

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod delivery;
+mod gateways;
 mod multicast;
 mod replays;
 mod states;

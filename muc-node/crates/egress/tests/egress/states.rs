@@ -122,7 +122,6 @@ fn evidence_and_transport_conditions_are_told_apart() {
         ("service-unavailable", Some(OURS), false),
         ("recipient-unavailable", None, false),
         ("remote-server-timeout", None, false),
-        ("internal-server-error", None, false),
     ] {
         let mut world = World::open(settings(), &["x.lit"]);
         world.broadcast(1, Some(10));
