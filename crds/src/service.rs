@@ -335,6 +335,12 @@ pub struct S2sSpec {
     #[schemars(length(max = 1000), inner(length(min = 1, max = 253), regex(pattern = DOMAIN)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub blocked: Vec<String>,
+    /// Networks, in CIDR notation, that the service never connects to when another server's DNS records point there. The
+    /// endpoints of a FederationPeer are exempt. A list replaces the default, and an empty list denies nothing. Default: the
+    /// link-local networks 169.254.0.0/16 and fe80::/10.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256), inner(length(min = 1, max = 64)))]
+    pub denied_networks: Option<Vec<String>>,
     /// The certificate that other servers are shown. Needed with store, unless requireTls is false; nodes that you run yourself
     /// are told by --s2s-cert.
     #[serde(skip_serializing_if = "Option::is_none")]

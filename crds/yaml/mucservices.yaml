@@ -828,6 +828,18 @@ spec:
                         maxItems: 1000
                         type: array
                         x-kubernetes-list-type: set
+                      deniedNetworks:
+                        description: |-
+                          Networks, in CIDR notation, that the service never connects to when another server's DNS records point there. The
+                          endpoints of a FederationPeer are exempt. A list replaces the default, and an empty list denies nothing. Default: the
+                          link-local networks 169.254.0.0/16 and fe80::/10.
+                        items:
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        maxItems: 256
+                        nullable: true
+                        type: array
                       mechanisms:
                         default: []
                         description: "How servers may prove who they are. Default: both."

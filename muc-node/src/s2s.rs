@@ -6,7 +6,9 @@
 
 mod accept;
 mod certificates;
+mod deny;
 mod dial;
+mod handshake;
 mod identity;
 mod outgoing;
 mod peers;

@@ -50,7 +50,7 @@ pub const OUTGOING: [&str; 15] = [
 ];
 
 fn policy(require_tls: bool) -> S2sConfig {
-    S2sConfig { require_tls, external: true, dialback: true, blocked: [].into() }
+    S2sConfig { require_tls, external: true, dialback: true, blocked: [].into(), denied_networks: None }
 }
 
 /// What comes at a time.

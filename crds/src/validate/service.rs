@@ -1,7 +1,9 @@
 //! Checks of `MucService`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
+use warren_model::{
+    ComponentConfig, Contacts, IpNetwork, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset,
+};
 
 use super::common::{GRACE, PING, SUSPECT, WAIT, domain, domains, duration, host_mistake, limits, retention, unset};
 use super::{Declared, World, deprecated, namespace, users};
@@ -114,13 +116,24 @@ pub fn database(service: &MucService, declared: &Declared) -> Option<String> {
     place(std::str::from_utf8(dsn).ok()?)
 }
 
+/// The server and database of a connection string. The result appears in a status, so it must contain no credentials.
 fn place(dsn: &str) -> Option<String> {
-    let Some((_, rest)) = dsn.split_once("://") else {
+    let Some(rest) = dsn.strip_prefix("postgresql://").or_else(|| dsn.strip_prefix("postgres://")) else {
         let word = |key: &str| dsn.split_whitespace().find_map(|word| word.strip_prefix(key)?.strip_prefix('='));
         return Some(format!("{}:{}/{}", word("host")?, word("port").unwrap_or("5432"), word("dbname")?));
     };
-    let (servers, database) = rest.split('?').next()?.rsplit_once('/')?;
-    let servers = servers.rsplit_once('@').map_or(servers, |(_, servers)| servers).to_ascii_lowercase();
+    // A password may contain an unescaped `?` or `/`, and a query value may contain `@`.
+    let starts_query = |at: &usize| {
+        let name = rest[at + 1..].split_once('=').map(|(name, _)| name);
+        let after_credentials = rest[..*at].rsplit('@').next().unwrap_or_default();
+        let has_path = after_credentials.split_once('/').is_some_and(|(servers, _)| {
+            servers.rsplit_once(':').is_none_or(|(_, port)| port.ends_with(']') || port.parse::<u16>().is_ok())
+        });
+        has_path && name.is_some_and(|name| name.bytes().all(|b| b.is_ascii_lowercase() || b == b'_'))
+    };
+    let end = rest.match_indices('?').map(|(at, _)| at).find(starts_query).unwrap_or(rest.len());
+    let (servers, database) = rest[..end].rsplit('@').next()?.split('?').next()?.split_once('/')?;
+    let servers = servers.to_ascii_lowercase();
     let port = if servers.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok()) { "" } else { ":5432" };
     Some(format!("{servers}{port}/{database}"))
 }
@@ -146,7 +159,25 @@ fn s2s(spec: &S2sSpec, finding: &mut Finding) -> S2sConfig {
         external: allows(Mechanism::External),
         dialback: allows(Mechanism::Dialback),
         blocked: domains("spec.transport.s2s.blocked", &spec.blocked, finding),
+        denied_networks: spec.denied_networks.as_deref().map(|networks| denied_networks(networks, finding)),
     }
+}
+
+fn denied_networks(values: &[String], finding: &mut Finding) -> Vec<IpNetwork> {
+    let mut networks = Vec::new();
+    for (i, value) in values.iter().enumerate() {
+        if let Ok(network) = value.parse() {
+            networks.push(network);
+        } else {
+            finding.refuse(
+                format!("spec.transport.s2s.deniedNetworks[{i}]"),
+                Reason::InvalidObject,
+                format!("{value:?} is not an IP network"),
+                "write it in CIDR notation, such as 10.0.0.0/8 or fc00::/7",
+            );
+        }
+    }
+    networks
 }
 
 /// What pods are made of. The values themselves matter to Kubernetes only.
@@ -269,6 +300,10 @@ mod tests {
         let same = [
             "postgres://warren:pass/w@rd@DB.chat:5432/rooms?sslmode=require",
             "postgresql://other@db.chat/rooms",
+            "postgres://warren:Ab?tail@db.chat/rooms",
+            "postgres://warren:a/b?c=d@db.chat/rooms",
+            "postgres://db.chat/rooms?user=warren@server&password=a/b",
+            "host=db.chat password=a://b/c dbname=rooms",
             "host=db.chat user=warren password=x dbname=rooms",
         ];
         for dsn in same {

@@ -17,6 +17,11 @@ impl Peers {
         (changes, Self(peers))
     }
 
+    /// Whether a `FederationPeer` declares the domain.
+    pub fn contains(&self, domain: &str) -> bool {
+        self.0.borrow().peers.contains_key(domain)
+    }
+
     /// Of one domain; the default for those that are no peers.
     pub fn get(&self, domain: &str) -> PeerStreams {
         self.0.borrow().peers.get(domain).map(|peer| peer.streams.clone()).unwrap_or_default()

@@ -12,8 +12,8 @@ use warren_model::Endpoint;
 
 use super::PORT;
 
-/// Servers of one domain that are tried.
-const SERVERS: usize = 8;
+/// The most hosts of one domain that are resolved, and the most addresses that are tried.
+pub(super) const MAX_SERVERS: usize = 8;
 
 /// One address to try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Resolver {
 
     /// The addresses of a domain's servers, best first.
     pub async fn targets(&self, domain: &str) -> anyhow::Result<Vec<Target>> {
-        if let Ok(ip) = domain.trim_matches(['[', ']']).parse::<IpAddr>() {
+        if let Some(ip) = ip_literal(domain) {
             return Ok(vec![Target { addr: (ip, PORT).into(), direct_tls: false }]);
         }
         let (plain, direct) = tokio::join!(self.srv("_xmpp-server", domain), self.srv("_xmpps-server", domain));
@@ -73,11 +73,10 @@ impl Resolver {
 
     async fn addresses(&self, servers: impl Iterator<Item = (String, u16, bool)>) -> Option<Vec<Target>> {
         let mut targets = Vec::new();
-        for (host, port, direct_tls) in servers.take(SERVERS) {
+        for (host, port, direct_tls) in servers.take(MAX_SERVERS) {
             let Ok(addresses) = self.0.lookup_ip(host).await else { continue };
             targets.extend(addresses.iter().map(|ip| Target { addr: (ip, port).into(), direct_tls }));
         }
-        targets.truncate(SERVERS);
         (!targets.is_empty()).then_some(targets)
     }
 
@@ -89,6 +88,11 @@ impl Resolver {
         });
         records.collect()
     }
+}
+
+/// The address, if the domain is an IP literal (RFC 7622 section 3.2).
+pub(super) fn ip_literal(domain: &str) -> Option<IpAddr> {
+    domain.trim_end_matches('.').trim_matches(['[', ']']).parse().ok()
 }
 
 /// Sorts by priority, and within one puts a record first as often as its share of the weights says (RFC 2782): each draws a

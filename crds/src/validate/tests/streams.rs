@@ -38,6 +38,23 @@ fn a_peer_may_be_reached_and_prove_itself_in_its_own_way() {
 }
 
 #[test]
+fn denied_networks_must_be_addresses_or_cidr_ranges() {
+    let mut declared = site(plain());
+    let mut with = |s2s: Value| {
+        declared.services[0].spec.transport = serde_json::from_value(json!({"s2s": s2s})).unwrap();
+        let validated = validate(&declared);
+        let service = validated.services.first().ok_or_else(|| validated.problems[0].field.clone())?;
+        Ok(serde_json::to_value(&service.body.transport).unwrap().get("denied_networks").cloned())
+    };
+    assert_eq!(with(json!({})), Ok(None), "the digest of an existing service stays the same");
+    assert_eq!(with(json!({"deniedNetworks": []})), Ok(Some(json!([]))));
+    assert_eq!(with(json!({"deniedNetworks": ["10.0.0.0/8", "::1"]})), Ok(Some(json!(["10.0.0.0/8", "::1/128"]))));
+    for wrong in ["10.0.0.0/33", "example.org"] {
+        assert_eq!(with(json!({"deniedNetworks": [wrong]})), Err("spec.transport.s2s.deniedNetworks[0]".to_owned()));
+    }
+}
+
+#[test]
 fn other_servers_need_a_certificate_and_a_way() {
     let mut declared = site(plain());
     let secret = json!({"metadata": {"name": "rooms-tls"}, "stringData": {"tls.crt": "c", "tls.key": "k"}});

@@ -8,7 +8,7 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::defaults::legacy;
-use crate::{RemotePolicy, Role, ServiceLimits, UnixMs, Unset};
+use crate::{IpNetwork, RemotePolicy, Role, ServiceLimits, UnixMs, Unset};
 
 /// Long-lived relation of a user to a room (XEP-0045 5.2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -451,6 +451,9 @@ pub struct S2sConfig {
     pub dialback: bool,
     /// Domains that nothing is taken from and nothing is sent to.
     pub blocked: BTreeSet<Box<str>>,
+    /// Networks that DNS records may not direct the node to. `None` means the link-local networks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub denied_networks: Option<Vec<IpNetwork>>,
 }
 
 /// How the service attaches to its server (XEP-0114).

@@ -9,6 +9,7 @@ pub mod defaults;
 pub mod gcra;
 pub mod ids;
 pub mod limits;
+pub mod network;
 pub mod object;
 pub mod peer;
 pub mod query;
@@ -25,6 +26,7 @@ pub use config::{
 pub use defaults::{Defaults, Unset};
 pub use ids::{Batch, Epoch, Generation, Incarnation, Lane, Path, RoomId, RoomInstance, Secret, Seq, Shard, WriteId};
 pub use limits::{PeerLimits, ServiceLimits};
+pub use network::IpNetwork;
 pub use object::{Address, Body, BodySummary, Kind as ObjectKind, Object, ObjectName, ObjectSummary};
 pub use peer::{
     Endpoint, FlavourHint, PeerConfig, PeerRooms, PeerStreams, PeerTimers, Proof, RemoteKick, RemoteModeration,

@@ -320,16 +320,13 @@ impl Outgoing {
             return self.refuse(format!("{instead_of}, and mechanisms does not list Dialback"));
         }
         self.state = State::Dialback;
-        self.prove();
+        let key = self.secrets.key(&self.remote, &self.local, &self.id);
+        self.events.push_back(Event::Send(element("result", &self.local, &self.remote, &[], key.as_bytes())));
     }
 
-    /// Sends the key of dialback, again if it was sent and nothing has come since. The server's question to us may be lost: Prosody
-    /// writes it to the connection that it had before, also if the host at its end has vanished.
-    pub fn prove(&mut self) {
-        if self.state == State::Dialback {
-            let key = self.secrets.key(&self.remote, &self.local, &self.id);
-            self.events.push_back(Event::Send(element("result", &self.local, &self.remote, &[], key.as_bytes())));
-        }
+    /// Whether the dialback key has been sent and the server has not responded yet.
+    pub fn awaits_dialback(&self) -> bool {
+        self.state == State::Dialback
     }
 
     fn online(&mut self) {

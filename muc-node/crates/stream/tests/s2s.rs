@@ -17,6 +17,7 @@ fn policy() -> S2sConfig {
         external: true,
         dialback: true,
         blocked: ["evil.lit".into(), "münchen.lit".into()].into(),
+        denied_networks: None,
     }
 }
 
@@ -113,22 +114,18 @@ fn dialback_proves_a_domain_without_a_good_certificate() {
 }
 
 #[test]
-fn a_server_that_does_not_answer_is_given_the_key_again() {
+fn the_dialback_key_is_sent_once_and_awaited_until_the_response() {
     let mut from = outgoing(S2sConfig { require_tls: false, ..policy() }, false);
-    from.prove();
-    assert_eq!(from.poll(), None, "there is no stream yet");
+    assert!(!from.awaits_dialback());
     from.feed(HEADER);
     from.feed(b"<stream:features/>");
     let Some(outgoing::Event::Send(key)) = from.poll() else { panic!() };
     assert!(key.starts_with(b"<db:result"), "{key:?}");
     assert_eq!(from.poll(), None);
-    from.prove();
-    assert_eq!(from.poll(), Some(outgoing::Event::Send(key)));
-    // It may answer both.
+    assert!(from.awaits_dialback());
     from.feed(&b"<db:result from='rooms.lit' to='a.lit' type='valid'/>".repeat(2));
     assert_eq!((from.poll(), from.poll()), (Some(outgoing::Event::Online), None));
-    from.prove();
-    assert_eq!(from.poll(), None);
+    assert!(!from.awaits_dialback());
 }
 
 #[test]

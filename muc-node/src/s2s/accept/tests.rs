@@ -30,9 +30,16 @@ impl World {
         let (news_in, news) = mpsc::unbounded_channel();
         let (stanzas_in, stanzas) = mpsc::channel(1);
         let (ending, end) = watch::channel(false);
+        let policy = S2sConfig {
+            require_tls: false,
+            external: false,
+            dialback: true,
+            blocked: [].into(),
+            denied_networks: None,
+        };
         let shared = Arc::new(Shared {
             domain: "rooms.lit".into(),
-            policy: S2sConfig { require_tls: false, external: false, dialback: true, blocked: [].into() },
+            policy,
             limits: Limits::default(),
             secrets: watch::channel(DialbackSecrets::new(["secret"])).1,
             certificates: Certificates::none(&Ca::new(dir.path()).unwrap().path()).unwrap(),

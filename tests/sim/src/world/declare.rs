@@ -28,7 +28,8 @@ impl World {
     /// Puts the declarations of a site into its store, as an earlier process would have.
     pub(super) fn declare(&mut self, site: usize) {
         let peer = Domain::rooms(1 - site);
-        let streams = S2sConfig { require_tls: true, external: true, dialback: true, blocked: [].into() };
+        let streams =
+            S2sConfig { require_tls: true, external: true, dialback: true, blocked: [].into(), denied_networks: None };
         let component = ComponentConfig { host: String::new(), port: 0, secret: String::new() };
         let streams = self.has_streams(site).then_some(Transport::S2s(streams));
         let service = ServiceConfig {

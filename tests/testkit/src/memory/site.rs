@@ -187,7 +187,8 @@ impl MemorySite {
     ) -> Result<()> {
         if self.size > 1 {
             let (external, dialback) = (true, true);
-            let streams = S2sConfig { require_tls: true, external, dialback, blocked: BTreeSet::new() };
+            let streams =
+                S2sConfig { require_tls: true, external, dialback, blocked: BTreeSet::new(), denied_networks: None };
             service.transport = Transport::S2s(streams);
         }
         self.apply_one(ObjectKind::MucService, "service", Body::Service(service), now)?;

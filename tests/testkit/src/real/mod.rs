@@ -168,7 +168,10 @@ async fn transport(servers: &Servers, decl: &SiteDecl) -> Result<(Transport, Vec
     };
     let nodes = ports.into_iter().map(args).collect::<Result<_>>()?;
     let (require_tls, blocked) = (world.ca().is_some(), [].into());
-    Ok((Transport::S2s(S2sConfig { require_tls, external: true, dialback: true, blocked }), nodes))
+    Ok((
+        Transport::S2s(S2sConfig { require_tls, external: true, dialback: true, blocked, denied_networks: None }),
+        nodes,
+    ))
 }
 
 /// Makes a site's store, filled with what it declares; the options of those who work on it, `n` their number.

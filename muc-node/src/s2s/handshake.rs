@@ -1,0 +1,283 @@
+//! Opening an authenticated stream to another server: choosing an address, TLS, and dialback retries.
+
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, bail};
+use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout, timeout_at};
+use warren_model::{Endpoint, PeerStreams, Proof};
+use warren_stream::outgoing::{Event, Outgoing, Purpose};
+use warren_tls::Boxed;
+
+use super::Shared;
+use super::accept::ended;
+use super::deny::is_denied;
+use super::dial::{prepare, send};
+use super::resolve::{MAX_SERVERS, Resolver, Target, ip_literal};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time for stream negotiation, in addition to [`NEGOTIATION_ROUND_TRIPS`].
+const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(30);
+/// Three stream headers, STARTTLS, up to two for TLS, and SASL.
+const NEGOTIATION_ROUND_TRIPS: u32 = 7;
+/// Caps the measured round trip, so that a server cannot extend its timeouts at will.
+const MAX_ROUND_TRIP: Duration = Duration::from_secs(5);
+/// Before Prosody responds to a key, it opens a stream to this node and waits until this node has verified that one
+/// over a third stream. With TLS this takes about 16 round trips.
+const DIALBACK_ROUND_TRIPS: u32 = 20;
+const MIN_DIALBACK_TIMEOUT: Duration = Duration::from_secs(2);
+/// The factor by which the dialback timeout grows with each new stream.
+const DIALBACK_BACKOFF: u32 = 4;
+/// After a dialback timeout of this length, the next address is tried.
+const LAST_DIALBACK_TIMEOUT: Duration = Duration::from_secs(30);
+/// No further address of a domain is tried after this time.
+const DOMAIN_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// DNS and TCP. Tests substitute a network that opens no socket.
+pub(super) trait Network: Sync {
+    /// The addresses of `endpoints`, or of the domain's servers if there are none, best first.
+    fn resolve(&self, domain: &str, endpoints: &[Endpoint])
+    -> impl Future<Output = anyhow::Result<Vec<Target>>> + Send;
+
+    fn connect(&self, address: SocketAddr) -> impl Future<Output = io::Result<Boxed>> + Send;
+}
+
+/// The real network.
+pub(super) struct Internet<'a>(pub &'a Resolver);
+
+impl Network for Internet<'_> {
+    async fn resolve(&self, domain: &str, endpoints: &[Endpoint]) -> anyhow::Result<Vec<Target>> {
+        if endpoints.is_empty() { self.0.targets(domain).await } else { self.0.endpoints(endpoints).await }
+    }
+
+    async fn connect(&self, address: SocketAddr) -> io::Result<Boxed> {
+        let socket = TcpStream::connect(address).await?;
+        prepare(&socket)?;
+        Ok(Box::pin(socket))
+    }
+}
+
+/// A stream that is ready for its purpose.
+pub(super) struct Opened {
+    pub io: Boxed,
+    pub stream: Outgoing,
+    /// The response to [`Purpose::Verify`].
+    pub key_is_valid: bool,
+}
+
+/// Tries the servers of a domain until one accepts the stream.
+pub(super) async fn open(
+    shared: &Shared,
+    network: &impl Network,
+    domain: &str,
+    purpose: Purpose,
+) -> anyhow::Result<Opened> {
+    if shared.policy.blocked.contains(domain) {
+        bail!("spec.transport.s2s.blocked lists it");
+    }
+    // The domain of a verification request comes from an unauthenticated stream.
+    if matches!(purpose, Purpose::Verify { .. }) && ip_literal(domain).is_some() && !shared.peers.contains(domain) {
+        bail!("dialback is refused for an IP address that no FederationPeer declares");
+    }
+    let handshake = Handshake { shared, network, domain, peer: shared.peers.get(domain), purpose };
+    tokio::select! {
+        opened = handshake.try_each_address() => opened,
+        () = ended(&shared.ending, Duration::ZERO) => bail!("all streams are shutting down"),
+    }
+}
+
+struct Handshake<'a, N> {
+    shared: &'a Shared,
+    network: &'a N,
+    domain: &'a str,
+    peer: PeerStreams,
+    purpose: Purpose,
+}
+
+impl<N: Network> Handshake<'_, N> {
+    async fn try_each_address(&self) -> anyhow::Result<Opened> {
+        let deadline = Instant::now() + DOMAIN_TIMEOUT;
+        let resolving = self.network.resolve(self.domain, &self.peer.endpoints);
+        let mut targets = timeout_at(deadline, resolving).await.context("the DNS lookup timed out")??;
+        // The administrator chose a peer's endpoints, whereas anyone can publish DNS records.
+        if self.peer.endpoints.is_empty() {
+            targets.retain(|target| !is_denied(&self.shared.policy, target.addr.ip()));
+        }
+        let mut last = anyhow!(
+            "spec.transport.s2s.deniedNetworks (link-local by default) covers all of its addresses: change that list, \
+             or name the server in spec.endpoints of a FederationPeer"
+        );
+        for target in targets.into_iter().take(MAX_SERVERS) {
+            match self.try_address(target).await {
+                Ok(opened) => return Ok(opened),
+                Err(error) => last = error.context(target.addr),
+            }
+            if Instant::now() >= deadline {
+                break;
+            }
+        }
+        Err(last)
+    }
+
+    /// Retries an unanswered dialback key on a new stream.
+    ///
+    /// Prosody sends its verification request over its existing connection to this domain. If the host at the other
+    /// end has vanished, the request is lost, and only a second key makes Prosody ask again. That key needs its own
+    /// stream: on the same one it would reset Prosody's record of the first key.
+    async fn try_address(&self, target: Target) -> anyhow::Result<Opened> {
+        let mut factor = 1;
+        loop {
+            let mut timer = Timer::new(factor);
+            if let Some(opened) = self.try_stream(target, &mut timer).await? {
+                return Ok(opened);
+            }
+            let waited = timer.dialback_timeout();
+            if waited >= LAST_DIALBACK_TIMEOUT {
+                bail!("no response to the dialback key in {} s: can it connect to this service?", waited.as_secs());
+            }
+            tracing::debug!(domain = self.domain, ?waited, "no response to the dialback key; retrying on a new stream");
+            factor *= DIALBACK_BACKOFF;
+        }
+    }
+
+    /// Returns `None` if the dialback key gets no response in time.
+    async fn try_stream(&self, target: Target, timer: &mut Timer) -> anyhow::Result<Option<Opened>> {
+        let mut stream = self.new_stream();
+        let connecting = timeout(CONNECT_TIMEOUT, self.network.connect(target.addr));
+        let mut io = connecting.await.context("the TCP connection timed out")??;
+        timer.connected();
+        let header = if target.direct_tls {
+            io = timer.limit(self.secure(io, true)).await??;
+            timer.responded();
+            stream.secured()
+        } else {
+            stream.start()
+        };
+        timer.send(&mut io, &header).await?;
+        let mut buffer = vec![0; 4 << 10];
+        loop {
+            while let Some(event) = stream.poll() {
+                match event {
+                    Event::Send(bytes) => timer.send(&mut io, &bytes).await?,
+                    Event::StartTls => {
+                        io = timer.limit(self.secure(io, false)).await??;
+                        timer.responded();
+                        timer.send(&mut io, &stream.secured()).await?;
+                    }
+                    Event::Online => return Ok(Some(Opened { io, stream, key_is_valid: false })),
+                    Event::Verified(key_is_valid) => return Ok(Some(Opened { io, stream, key_is_valid })),
+                    Event::Acknowledged(_) => {}
+                    Event::Closed(reason) => bail!("{reason}"),
+                }
+            }
+            if stream.awaits_dialback() {
+                timer.key_sent();
+            }
+            match timer.limit(io.read(&mut buffer)).await {
+                Ok(Ok(0)) => stream.eof(),
+                Ok(read) => stream.feed(&buffer[..read?]),
+                Err(_) if stream.awaits_dialback() => return Ok(None),
+                Err(error) => return Err(error),
+            }
+            timer.received();
+        }
+    }
+
+    fn new_stream(&self) -> Outgoing {
+        let shared = self.shared;
+        let mut policy = shared.policy.clone();
+        policy.require_tls |= self.peer.require_tls;
+        let secrets = shared.secrets.borrow().clone();
+        Outgoing::new(
+            (&shared.domain, self.domain),
+            self.purpose.clone(),
+            policy,
+            secrets,
+            shared.certificates.has_own(),
+        )
+    }
+
+    /// Runs the TLS handshake. Without dialback only the certificate identifies the server, so then it must be valid.
+    async fn secure(&self, io: Boxed, direct: bool) -> anyhow::Result<Boxed> {
+        let Self { shared, domain, peer, .. } = self;
+        let (io, is_valid) = shared.certificates.connect((domain, peer), io, direct).await.context("TLS")?;
+        if !is_valid && peer.proof == Proof::Certificate {
+            bail!("its certificate is not one that spec.auth of its FederationPeer takes");
+        }
+        if !is_valid && !shared.policy.dialback {
+            bail!("its certificate is not good for {domain}, and mechanisms does not list Dialback");
+        }
+        Ok(io)
+    }
+}
+
+/// The deadlines of one stream, which follow the round trip measured during its negotiation.
+///
+/// The TCP handshake is not measured, because a proxy or load balancer may complete it on the server's behalf.
+struct Timer {
+    /// Multiplies the dialback timeout.
+    factor: u32,
+    connected_at: Instant,
+    round_trips: u32,
+    mean_round_trip: Duration,
+    awaits_response: bool,
+    dialback_deadline: Option<Instant>,
+}
+
+impl Timer {
+    fn new(factor: u32) -> Self {
+        Self {
+            factor,
+            connected_at: Instant::now(),
+            round_trips: 0,
+            mean_round_trip: Duration::ZERO,
+            awaits_response: false,
+            dialback_deadline: None,
+        }
+    }
+
+    fn connected(&mut self) {
+        self.connected_at = Instant::now();
+    }
+
+    async fn send(&mut self, io: &mut Boxed, bytes: &[u8]) -> anyhow::Result<()> {
+        self.awaits_response = true;
+        Ok(self.limit(send(io, bytes)).await??)
+    }
+
+    /// Only the first bytes after a request complete a round trip.
+    fn received(&mut self) {
+        if std::mem::take(&mut self.awaits_response) && self.dialback_deadline.is_none() {
+            self.responded();
+        }
+    }
+
+    fn responded(&mut self) {
+        self.round_trips += 1;
+        self.mean_round_trip = (self.connected_at.elapsed() / self.round_trips).min(MAX_ROUND_TRIP);
+    }
+
+    fn key_sent(&mut self) {
+        let deadline = Instant::now() + self.dialback_timeout();
+        self.dialback_deadline.get_or_insert(deadline);
+    }
+
+    fn dialback_timeout(&self) -> Duration {
+        let first = (self.mean_round_trip * DIALBACK_ROUND_TRIPS).max(MIN_DIALBACK_TIMEOUT);
+        (first * self.factor).min(first.max(LAST_DIALBACK_TIMEOUT))
+    }
+
+    async fn limit<T>(&self, step: impl Future<Output = T>) -> anyhow::Result<T> {
+        let negotiation = self.connected_at + NEGOTIATION_TIMEOUT + self.mean_round_trip * NEGOTIATION_ROUND_TRIPS;
+        let deadline = self.dialback_deadline.unwrap_or(negotiation);
+        // `timeout_at` polls the step first, so a server that never stops sending would not time out.
+        anyhow::ensure!(Instant::now() <= deadline, "stream negotiation timed out");
+        timeout_at(deadline, step).await.ok().context("stream negotiation timed out")
+    }
+}
+
+#[cfg(test)]
+mod tests;
