@@ -174,6 +174,11 @@ impl Occupants {
         self.visible.iter().filter_map(|seq| self.by_nick.get(self.order.get(seq)?))
     }
 
+    /// The number of occupants whose presence is broadcast.
+    pub fn visible_len(&self) -> usize {
+        self.visible.len()
+    }
+
     /// Changes whether the occupant's presence is broadcast.
     pub fn set_hidden(&mut self, nick: &str, hidden: bool) {
         let Some(occupant) = self.by_nick.get_mut(nick) else { return };

@@ -253,11 +253,7 @@ impl Room {
     /// The number of the account's other clients that are in the room, under any nick, or whose joins are pending.
     fn other_clients(&self, from: &Jid) -> usize {
         let account = from.to_bare();
-        let pending = self
-            .join_rate
-            .clients()
-            .filter(|client| client.to_bare() == account)
-            .filter(|client| self.occupants.nick_of(client).is_none());
+        let pending = self.join_rate.clients_of(&account).filter(|client| self.occupants.nick_of(client).is_none());
         self.occupants.local_clients_of(&account).chain(pending).filter(|client| *client != from).count()
     }
 

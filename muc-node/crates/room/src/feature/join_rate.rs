@@ -60,6 +60,14 @@ impl JoinRate {
         self.0.remove(from);
     }
 
+    /// The clients of an account whose joins are pending.
+    pub(crate) fn clients_of(&self, account: &BareJid) -> impl Iterator<Item = &Jid> {
+        // JIDs are ordered as strings, so the account's clients are among the keys that start with its bare JID.
+        let candidates = self.0.range(Jid::from(account.clone())..).map(|(client, _)| client);
+        let suffixes = candidates.map_while(|client| Some((client, client.as_str().strip_prefix(account.as_str())?)));
+        suffixes.filter(|(_, suffix)| suffix.is_empty() || suffix.starts_with('/')).map(|(client, _)| client)
+    }
+
     /// Clients with a join that waits.
     pub(crate) fn clients(&self) -> impl Iterator<Item = &Jid> {
         self.0.keys()
@@ -75,13 +83,13 @@ impl Room {
 
     /// Whether any client of this user has a pending join.
     pub fn has_pending_join_of_user(&self, user: &BareJid) -> bool {
-        self.join_rate.clients().any(|client| client.node() == user.node() && client.domain() == user.domain())
+        self.join_rate.clients_of(user).next().is_some()
     }
 
     /// Roughly how many bytes the room sends to a client that joins now.
     pub fn estimated_join_bytes(&self) -> usize {
         const TYPICAL_PRESENCE_BYTES: usize = 512;
-        self.sessions() * TYPICAL_PRESENCE_BYTES + self.history.bytes()
+        self.occupants.visible_len() * TYPICAL_PRESENCE_BYTES + self.history.bytes()
     }
 
     /// Whether a join has to wait until its user has read what he was sent before.

@@ -6,12 +6,12 @@ use warren_model::gcra::{Keyed, Rate};
 use warren_model::{LogKind, Row};
 use warren_xmpp::{Condition, ErrorType, PresenceType, ns};
 
-use super::{Feature, Incoming};
+use super::{Feature, Incoming, cleaned_presence};
 use crate::log::Entry;
 use crate::look::is_visible;
 use crate::out::Refusal;
 use crate::payload::{NickChange, Payload};
-use crate::render::nick_presences;
+use crate::render::{Reflection, nick_presences};
 use crate::room::Room;
 use crate::state::Nick;
 
@@ -22,17 +22,19 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if !incoming.is(PresenceType::Available) || old == new || incoming.stanza.content.has("x", ns::MUC) {
         return false;
     }
-    // Nor may the same user be there under it with another client.
-    let own = if room.occupants.like(new).any(|holder| holder.nick != *old) { Err(TAKEN) } else { Ok(()) };
-    if let Err((kind, condition, text)) = room.may_be_called(&incoming.from.to_bare(), new).and(own) {
+    if let Err((kind, condition, text)) = room.may_be_called(&incoming.from.to_bare(), new) {
         room.refuse(&incoming.stanza.head, kind, condition, text);
     } else if room.count_rename(incoming) {
-        let presence = super::cleaned_presence(&incoming.stanza.content);
         if let Some(occupant) = room.occupants.get_mut(old) {
+            let presence = cleaned_presence(&incoming.stanza.content);
             occupant.set_presence(&incoming.from, &presence);
             occupant.presence = presence;
         }
-        room.change_nick(old, new);
+        if room.occupants.get(new).is_some() {
+            room.merge_occupant(old, new, incoming);
+        } else {
+            room.change_nick_reflected(old, new, Reflection::of(&incoming.stanza.head));
+        }
     }
     true
 }
@@ -73,8 +75,38 @@ impl Room {
         true
     }
 
-    /// Moves an occupant to a nick that is free.
+    /// Moves all sessions of `old` to the occupant `new`, which belongs to the same account.
+    ///
+    /// The room log records a leave and a join for each session, which earlier releases and peers understand.
+    fn merge_occupant(&mut self, old: &Nick, new: &Nick, request: &Incoming<'_>) {
+        let Some(mut sessions) = self.occupants.get(old).map(|occupant| occupant.sessions.clone()) else { return };
+        // The requester moves last, so that its presence becomes the occupant's.
+        sessions.sort_by_key(|session| session.jid == request.from);
+        for session in &sessions {
+            self.remove_moving_session(old, &session.jid, new);
+        }
+        for session in sessions {
+            let logged = self.add_session(new, &session.jid, session.presence);
+            self.occupants.annotate(&session.jid, session.annotated);
+            if let Some(added) = self.occupants.get_mut(new).and_then(|occupant| occupant.sessions.last_mut()) {
+                added.keeps_lists = session.keeps_lists;
+            }
+            self.persist_session(new, &session.jid);
+            if let Some(bytes) = self.self_presence(&session.jid, Reflection::of(&request.stanza.head)) {
+                self.send_logged(&session.jid, bytes, logged.row.seq);
+            }
+            self.put_in_group(new, logged.row.seq);
+            self.fmuc_out(&logged);
+        }
+    }
+
+    /// Moves an occupant with all its sessions to an unused nick.
     pub(crate) fn change_nick(&mut self, old: &Nick, new: &Nick) {
+        self.change_nick_reflected(old, new, Reflection::default());
+    }
+
+    /// Like [`Self::change_nick`], in response to a request of the occupant.
+    fn change_nick_reflected(&mut self, old: &Nick, new: &Nick, reflection: Reflection<'_>) {
         let Some(occupant) = self.occupants.get(old) else { return };
         let jid = occupant.sessions[0].jid.clone();
         let ingress = occupant.peer().cloned();
@@ -106,7 +138,7 @@ impl Room {
         let own = if occupant.is_local() { occupant.session_ids() } else { smallvec::SmallVec::new() };
         let [before, after] = nick_presences(old, &jid, &occupant.occupant_id, &change);
         let before = self.presence_variants(&before, own.clone());
-        let after = self.presence_variants(&after, own);
+        let after = self.reflected_variants(&after, own, reflection);
         self.broadcast(Some(seq), before);
         self.broadcast(Some(seq), after);
         self.put_in_group(new, seq);
