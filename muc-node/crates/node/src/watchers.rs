@@ -17,8 +17,8 @@ use crate::{Frame, Node};
 const PEOPLE: usize = 10_000;
 /// Clients of one of them.
 const CLIENTS: usize = 20;
-/// Rooms with news for one of them.
-const ROOMS: usize = 100;
+/// Rooms whose activity is reported to one user.
+const MAX_ACTIVE_ROOMS: usize = 500;
 
 /// Somebody who wants to know.
 #[derive(Debug, Default)]
@@ -134,7 +134,7 @@ impl Node {
             return;
         }
         let Some(known) = self.host.room(room) else { return };
-        let waits = |watcher: &Watcher| watcher.news.len() < ROOMS && !watcher.news.contains(room);
+        let waits = |watcher: &Watcher| watcher.news.len() < MAX_ACTIVE_ROOMS && !watcher.news.contains(room);
         for user in known.people_away(|user| watchers.get(user).is_some_and(waits)) {
             let Some(watcher) = self.watchers.0.get_mut(&user) else { continue };
             watcher.news.insert(room.clone());

@@ -12,8 +12,8 @@ use crate::payload::{Cause, Leave};
 use crate::room::Room;
 use crate::state::Nick;
 
-/// Bytes of a room's lists, which it keeps in memory.
-pub(super) const MAX_LISTS: usize = 1 << 20;
+/// Bytes of a room's lists, which it keeps in memory. This holds 10,000 members with reserved nicks in any script.
+pub(super) const MAX_LISTS: usize = 4 << 20;
 
 pub(super) const LISTS_ARE_FULL: Refusal = (
     ErrorType::Wait,

@@ -4,7 +4,7 @@ use jid::Jid;
 use warren_model::{LogKind, Row};
 use warren_xmpp::{PresenceType, ns};
 
-use super::{Feature, Incoming};
+use super::{Feature, Incoming, MAX_PRESENCE};
 use crate::log::Entry;
 use crate::payload::{Cause, Leave, Moved, Payload};
 use crate::render::{Reflection, leave_presence, status_bytes};
@@ -13,8 +13,8 @@ use crate::state::Nick;
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
-/// The status of a client that stays is shown again if it has no more bytes than this: leaves are not counted.
-const MAX_OLD: usize = 1 << 10;
+/// When one client of an occupant leaves, the presence of a remaining client is shown again if it is at most this large.
+const MAX_RESTORED_PRESENCE_BYTES: usize = 4 << 10;
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if !incoming.is(PresenceType::Unavailable) {
@@ -24,7 +24,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     // From somebody who is not here: nothing to do, and nobody to answer (XEP-0045 17.3). The nick it
     // is addressed to does not matter: a client that goes offline goes.
     if let Some(nick) = &incoming.sender {
-        let status = incoming.stanza.content.find("status", ns::CLIENT).map(|child| child.text());
+        let mut status = incoming.stanza.content.find("status", ns::CLIENT).map(|child| child.text());
+        // Leaves are exempt from rate limits, so the text that they broadcast needs a bound of its own.
+        if let Some(status) = &mut status {
+            status.truncate(status.floor_char_boundary(MAX_PRESENCE));
+        }
         let id = incoming.stanza.head.id.clone();
         room.remove_session(nick, &incoming.from, &Leave { status, id, ..Leave::default() });
     }
@@ -70,7 +74,7 @@ impl Room {
             && leave.cause == Cause::Left
             && let Some(occupant) = self.occupants.get(nick).filter(|occupant| occupant.presence == session.presence)
             && let Some(newest) = occupant.sessions.last().map(|session| session.presence.clone())
-            && newest.bytes().len() <= MAX_OLD
+            && newest.bytes().len() <= MAX_RESTORED_PRESENCE_BYTES
         {
             // What the client that has gone said of its user goes with it.
             self.update_presence(nick, newest, Reflection::default());

@@ -25,12 +25,12 @@ pub(super) const CHOICES: [(Notify, &str, &str); 3] = [
 
 /// People who are told of everything in one room.
 const MAX_EVERYTHING: usize = 1000;
-/// People who are told of one message because it mentions them.
-const MAX_MENTIONED: usize = 20;
+/// Users who are notified because one message mentions them.
+const MAX_MENTIONED: usize = 100;
 /// Notifications from one room to one user.
 const USER_RATE: Rate = Rate::per_minute(60);
-/// Bytes of a message in which nicks are looked for, and which are passed on.
-const MAX_TEXT: usize = 4 << 10;
+/// Characters of a message that are searched for nicks and included in a notification.
+const MAX_TEXT_CHARS: usize = 4096;
 /// A longer message is passed on as text only.
 const MAX_FORWARDED: usize = 16 << 10;
 /// Words of a nick that is recognised.
@@ -113,7 +113,7 @@ impl Room {
         let changes_another = [ns::CORRECT, ns::REACTIONS, ns::RETRACT].iter().any(|ns| content.has_ns(ns));
         let body = content.find("body", ns::CLIENT).map(|body| body.text()).filter(|body| !body.is_empty());
         let Some(body) = body.filter(|_| !history && !changes_another) else { return };
-        let body = &body[..body.floor_char_boundary(MAX_TEXT)];
+        let body = body.char_indices().nth(MAX_TEXT_CHARS).map_or(&body[..], |(end, _)| &body[..end]);
 
         let mentioned = self.mentioned(content, body);
         let told = &self.notifications.everything;

@@ -18,9 +18,10 @@ pub(super) const FEATURE: Feature = Feature { vars: &[ns::REGISTER], handle };
 const NICK: &str = "muc#register_roomnick";
 /// A field of our own (XEP-0068 3.4).
 const NOTIFY: &str = "{urn:warren:muc:0}notify";
-/// Nicks that are reserved in one room, and by users of one foreign domain who are not members.
+/// Reserved nicks in one room.
 const MAX_RESERVED: usize = 10_000;
-const MAX_OF_DOMAIN: usize = 100;
+/// Nicks that non-members from one foreign domain may reserve. Most users of a public room may share one large server.
+const MAX_RESERVED_PER_DOMAIN: usize = 1000;
 const TOO_MANY: Refusal = (ErrorType::Wait, Condition::ResourceConstraint, "too many nicks are reserved in this room");
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
@@ -80,7 +81,7 @@ impl Room {
             |row: &&AffiliationRow| row.value == Affiliation::None && row.jid != *user && row.jid.domain() == domain;
         !self.site.home_domains.contains(domain.as_str())
             && self.affiliation(user) < Affiliation::Member
-            && self.affiliations.values().filter(theirs).count() >= MAX_OF_DOMAIN
+            && self.affiliations.values().filter(theirs).count() >= MAX_RESERVED_PER_DOMAIN
     }
 
     fn registration(&self, incoming: &Incoming<'_>) -> Result<El, Refusal> {

@@ -215,6 +215,18 @@ fn what_an_occupant_says_of_itself_is_small() {
 }
 
 #[test]
+fn the_status_of_a_leave_is_cut_to_the_size_of_a_presence() {
+    let mut world = World::new(config(20));
+    let (romeo, status) = ("romeo@montague.lit/a", "語".repeat(50_000));
+    world.join(romeo, "Romeo");
+    world.told(romeo);
+    world.stanza(&format!(
+        "<presence type='unavailable' from='{romeo}' to='{ROOM}/Romeo'><status>{status}</status></presence>"
+    ));
+    assert_eq!(world.told(romeo).0.matches('語').count(), 8192 / 3);
+}
+
+#[test]
 fn a_clock_that_was_wrong_leaves_no_trace_in_what_comes_later() {
     let mut world = World::new(config(20));
     let romeo = "romeo@montague.lit/a";
@@ -261,7 +273,7 @@ fn strangers_of_one_domain_reserve_some_nicks_and_not_all() {
         world.leave(user);
         said.contains("type='result'")
     };
-    assert_eq!((0..120).filter(|n| reserve(&format!("u{n}@denmark.lit/a"))).count(), 100);
+    assert_eq!((0..1002).filter(|n| reserve(&format!("u{n}@denmark.lit/a"))).count(), 1000);
     assert!(reserve("juliet@capulet.lit/b"));
 }
 

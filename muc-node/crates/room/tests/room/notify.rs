@@ -108,10 +108,16 @@ fn a_room_sends_no_more_than_its_service_allows() {
 }
 
 #[test]
-fn one_message_mentions_twenty_people_at_most() {
-    let mut world = World::new(30, "mentions");
-    let all = (0..30).map(|n| format!("u{n}")).collect::<Vec<_>>().join(" ");
-    assert_eq!(world.say(&format!("<body>{all}</body>")).len(), 20);
+fn a_mention_is_found_at_the_end_of_a_long_text_in_any_script() {
+    let mut world = World::new(1, "mentions");
+    assert_eq!(world.say(&format!("<body>{} u0</body>", "語".repeat(4000))).len(), 1);
+}
+
+#[test]
+fn one_message_notifies_at_most_a_hundred_mentioned_users() {
+    let mut world = World::new(110, "mentions");
+    let all = (0..110).map(|n| format!("u{n}")).collect::<Vec<_>>().join(" ");
+    assert_eq!(world.say(&format!("<body>{all}</body>")).len(), 100);
 }
 
 #[test]
@@ -145,7 +151,7 @@ fn changes_of_a_message_and_what_is_not_kept_tell_nobody() {
 fn a_long_message_is_told_in_short() {
     let mut world = World::new(1, "mentions");
     let told = world.say(&format!("<body>u0 {}</body>", "é".repeat(10_000)));
-    assert!(told[0].1.len() < 5000 && !told[0].1.contains("forwarded"), "{}", told[0].1.len());
+    assert!(told[0].1.chars().count() < 5000 && !told[0].1.contains("forwarded"), "{}", told[0].1.len());
     assert_eq!(world.say(&format!("<body>{} u0</body>", "é".repeat(10_000))).len(), 0);
 }
 
