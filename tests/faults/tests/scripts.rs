@@ -1,0 +1,5 @@
+//! System tests with go-sendxmpp.
+
+mod system {
+    mod sendxmpp;
+}

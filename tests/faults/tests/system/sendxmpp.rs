@@ -1,0 +1,124 @@
+//! Scripts that post to a room with go-sendxmpp, which sends its join and its messages without waiting for the room.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, Command};
+use warren_faults::{RawStream, calm::declared, run};
+use warren_testkit::node::{Config, Node};
+use warren_testkit::peers::{Site, World, child::require, world::PASSWORD};
+
+const ROOM: &str = "alerts@rooms.wonderland.lit";
+/// Only a hang takes this long.
+const DEADLINE: Duration = Duration::from_mins(1);
+
+/// A room behind Prosody.
+struct Scene {
+    node: Node,
+    world: World,
+}
+
+impl Scene {
+    async fn start(change: impl FnOnce(Config) -> Config) -> Result<Self> {
+        require("go-sendxmpp", "go-sendxmpp")?;
+        let world = World::start().await?;
+        let config = Node::config(&world, Site::Wonderland)?.with("alerts.yaml", declared("alerts", ""));
+        Ok(Self { node: change(config).start().await?, world })
+    }
+
+    /// Joins with a presence about as large as that of a client with capabilities, an avatar and a status.
+    async fn join(&self, account: &str, nick: &str) -> Result<RawStream> {
+        let mut client = RawStream::login(self.world.c2s(Site::Wonderland), account, PASSWORD).await?;
+        let content = format!("<x xmlns='http://jabber.org/protocol/muc'/><status>{}</status>", "x".repeat(500));
+        client.send(&format!("<presence to='{ROOM}/{nick}'>{content}</presence>")).await?;
+        client.until("<subject", DEADLINE).await.with_context(|| self.node.report())?;
+        Ok(client)
+    }
+
+    /// Starts go-sendxmpp with `input` on its standard input, which stays open.
+    async fn sendxmpp(&self, account: &str, flags: &[&str], input: &str) -> Result<Child> {
+        let server = self.world.c2s(Site::Wonderland).to_string();
+        let mut child = Command::new("go-sendxmpp")
+            .args([
+                "--no-tls-verify",
+                "--chatroom",
+                "--jserver",
+                &server,
+                "--username",
+                account,
+                "--password",
+                PASSWORD,
+            ])
+            .args(flags)
+            .arg(ROOM)
+            .env("HOME", self.world.dir())
+            .stdin(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        child.stdin.as_mut().context("go-sendxmpp has no input pipe")?.write_all(input.as_bytes()).await?;
+        Ok(child)
+    }
+}
+
+async fn next_body(reader: &mut RawStream) -> Result<String> {
+    reader.until("<body>", DEADLINE).await?;
+    Ok(reader.until("</body>", DEADLINE).await?.trim_end_matches("</body>").trim().to_owned())
+}
+
+#[test]
+fn ten_simultaneous_alerts_of_one_account_reach_a_room_of_120() {
+    run(async {
+        let scene = Scene::start(|config| config).await?;
+        // Six accounts with 20 clients each, the most that `maxSessionsPerUser` allows.
+        let mut last = None;
+        for user in 0..6 {
+            let account = scene.world.account(Site::Wonderland, &format!("user{user}")).await?;
+            for client in 0..20 {
+                if let Some(earlier) = last.replace(scene.join(&account, &format!("n{user}-{client}")).await?) {
+                    earlier.forget_what_comes();
+                }
+            }
+        }
+        let mut reader = last.context("nobody joined")?;
+        let bot = scene.world.account(Site::Wonderland, "bot").await?;
+        let alerts: Vec<_> = (0..10).map(|n| format!("alert {n}")).collect();
+        let mut senders = Vec::new();
+        for alert in &alerts {
+            senders.push(scene.sendxmpp(&bot, &[], alert).await?);
+        }
+        // Each process sends when its input ends.
+        senders.iter_mut().for_each(|sender| sender.stdin = None);
+        for mut sender in senders {
+            let status = sender.wait().await?;
+            ensure!(status.success(), "go-sendxmpp failed: {status}");
+        }
+        let mut received = Vec::new();
+        while received.len() < alerts.len() {
+            let body = next_body(&mut reader).await;
+            received.push(body.with_context(|| format!("received only {received:?}\n{}", scene.node.report()))?);
+        }
+        received.sort();
+        ensure!(received == alerts, "received {received:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_thousand_piped_lines_arrive_in_order() {
+    run(async {
+        // 750 lines pass at once and the rest takes 5 s. At the default rate the rest would take 35 s.
+        let limits = "  limits: {messagesPerSecond: 50}\n  transport:\n";
+        let scene = Scene::start(|config| config.replace("  transport:\n", limits)).await?;
+        let mut reader = scene.join(&scene.world.account(Site::Wonderland, "reader").await?, "reader").await?;
+        let bot = scene.world.account(Site::Wonderland, "bot").await?;
+        let lines: Vec<_> = (0..1000).map(|n| format!("line {n}")).collect();
+        let _sender = scene.sendxmpp(&bot, &["--interactive"], &(lines.join("\n") + "\n")).await?;
+        for line in &lines {
+            let body = next_body(&mut reader).await.with_context(|| format!("{line}\n{}", scene.node.report()))?;
+            ensure!(body == *line, "received {body:?} instead of {line:?}");
+        }
+        Ok(())
+    });
+}
