@@ -14,6 +14,7 @@ use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::catchup::{Catchups, Target};
 use crate::feature;
+use crate::feature::affiliation::wildcard_ban;
 use crate::fmuc::{Peering, Seen, Waiting};
 use crate::history::History;
 use crate::ids::Keys;
@@ -286,11 +287,12 @@ impl Room {
         self.entry(user).map_or(Affiliation::None, |row| row.value)
     }
 
-    /// The entry that counts for a user: its own, else that of its domain (XEP-0045 9.2).
+    /// The entry that applies to a user: the user's own, else a ban of `*@domain`, else that of the domain (XEP-0045 9.2).
     pub(crate) fn entry(&self, user: &BareJid) -> Option<&AffiliationRow> {
-        // Who has only reserved a nick has no affiliation of his own.
+        // A row that only reserves a nickname is not an affiliation.
         let own = self.affiliations.get(user).filter(|row| row.value != Affiliation::None);
-        own.or_else(|| self.affiliations.get(&BareJid::from_parts(None, user.domain())))
+        own.or_else(|| wildcard_ban(&self.affiliations, user))
+            .or_else(|| self.affiliations.get(&BareJid::from_parts(None, user.domain())))
     }
 
     /// Whether what goes to that domain arrives, as far as is known.

@@ -1,6 +1,8 @@
 //! Affiliations: bans (XEP-0045 9.1), members (9.3, 9.4), admins and owners (10.3–10.8).
 
-use jid::BareJid;
+use std::collections::BTreeMap;
+
+use jid::{BareJid, NodePart};
 use warren_model::{Affiliation, AffiliationRow, Role, Row};
 use warren_xmpp::{Condition, ErrorType};
 
@@ -133,7 +135,7 @@ impl Room {
             }
         }
         self.fx.push(Effect::Rights);
-        if value == Affiliation::Outcast && user.node().is_none() {
+        if value == Affiliation::Outcast && names_a_domain(user) {
             self.free_nicks_of(user);
         }
         let actor: Option<Box<str>> = actor.map(|nick| Box::from(&**nick));
@@ -169,7 +171,22 @@ impl Room {
     }
 }
 
-/// Whether an entry for `entry` (a user or a domain) is about `user`.
+/// The ban of `*@domain` that applies to `user`. It bans the whole domain, as people who know IRC masks expect.
+pub(crate) fn wildcard_ban<'a>(
+    list: &'a BTreeMap<BareJid, AffiliationRow>,
+    user: &BareJid,
+) -> Option<&'a AffiliationRow> {
+    // `*` sorts before letters and digits, so most lists are ruled out without building a JID.
+    list.keys().next().filter(|first| first.as_str() < "+")?;
+    let wildcard = NodePart::new("*").ok()?.with_domain(user.domain());
+    list.get(&wildcard).filter(|row| row.value == Affiliation::Outcast)
+}
+
+fn names_a_domain(entry: &BareJid) -> bool {
+    entry.node().is_none_or(|node| node.as_str() == "*")
+}
+
+/// Whether an entry for `entry`, which is a user, a domain or `*@domain`, may apply to `user`.
 fn concerns(entry: &BareJid, user: &BareJid) -> bool {
-    entry == user || (entry.node().is_none() && entry.domain() == user.domain())
+    entry == user || (names_a_domain(entry) && entry.domain() == user.domain())
 }

@@ -7,7 +7,7 @@
 
 pub(crate) mod activity;
 mod admin;
-mod affiliation;
+pub(crate) mod affiliation;
 pub(crate) mod affiliation_versions;
 pub(crate) mod archive;
 mod archive_query;

@@ -100,3 +100,17 @@ fn who_is_an_owner_for_the_service_alone_is_not_the_last_one_of_a_room() {
     let given = answer("root");
     assert!(given.contains("type='result'"), "{given}");
 }
+
+#[test]
+fn a_wildcard_applies_to_its_domain_only_as_a_ban() {
+    let enters = |entry: Affiliation, members_only: bool, user: &str| {
+        let affiliations = [("*@far.lit".parse().unwrap(), entry)].into();
+        let mut room =
+            world::room(ROOM, RoomConfig { affiliations, members_only, ..RoomConfig::default() }, Site::default());
+        room.handle(world::join(ROOM, user, "Cook"), NOW, &mut Vec::new());
+        room.sessions() == 1
+    };
+    assert!(!enters(Affiliation::Outcast, false, "cook@far.lit/pc"));
+    assert!(enters(Affiliation::Outcast, false, "cook@near.lit/pc"));
+    assert!(!enters(Affiliation::Member, true, "cook@far.lit/pc"));
+}
