@@ -136,6 +136,21 @@ pub struct RoomSettings {
     /// What newcomers are shown of what was said.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<HistorySpec>,
+    /// The roles whose presence is broadcast to the other occupants (muc#roomconfig_presencebroadcast). For a large
+    /// audience, set moderated and list only Moderator and Participant. If unset, the owners choose in their clients,
+    /// and all roles are broadcast until they do.
+    #[schemars(length(max = 3))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub presence_broadcast: Option<Vec<RoleSpec>>,
+}
+
+/// The role of an occupant (XEP-0045 5.1).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum RoleSpec {
+    Moderator,
+    Participant,
+    Visitor,
 }
 
 /// SemiAnonymous: moderators see real JIDs. NonAnonymous: everybody does.

@@ -221,6 +221,22 @@ spec:
                     - key
                     - name
                     type: object
+                  presenceBroadcast:
+                    description: |-
+                      The roles whose presence is broadcast to the other occupants (muc#roomconfig_presencebroadcast). For a large
+                      audience, set moderated and list only Moderator and Participant. If unset, the owners choose in their clients,
+                      and all roles are broadcast until they do.
+                    items:
+                      description: The role of an occupant (XEP-0045 5.1).
+                      enum:
+                      - Moderator
+                      - Participant
+                      - Visitor
+                      type: string
+                    maxItems: 3
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-type: set
                 type: object
               deletionPolicy:
                 default: Retain

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use warren_model::{
-    Anonymity, FederationConfig, History, OwnersConfig, RemoteMembers, Retention, RoomConfig, Uplink, WhenCut,
+    Anonymity, FederationConfig, History, OwnersConfig, RemoteMembers, Retention, Role, RoomConfig, Uplink, WhenCut,
 };
 
 use super::common::{AGE, FAILOVER, domain, duration, localpart, retention, unset};
@@ -14,7 +14,7 @@ use crate::peer::{FederationPeer, FlavourSpec};
 use crate::problem::{Finding, Reason, Resource};
 use crate::room::{
     AffiliationPolicy, AnonymitySpec, DeletionPolicy, FederatedRoom, FederationSpec, HistorySpec, JoinSpec,
-    RemoteMembersSpec, UplinkMode, UplinkSpec, WhenCutSpec,
+    RemoteMembersSpec, RoleSpec, UplinkMode, UplinkSpec, WhenCutSpec,
 };
 use crate::service::MucService;
 
@@ -61,6 +61,7 @@ pub(super) fn check(object: &FederatedRoom, world: &World<'_>, finding: &mut Fin
         participants_may_set_subject: settings.change_subject.unwrap_or_default(),
         anonymity,
         max_occupants,
+        presence_broadcast: settings.presence_broadcast.map(|roles| roles.into_iter().map(role).collect()),
         password,
         history: history(settings.history.as_ref(), &retention, finding),
         retention,
@@ -100,6 +101,14 @@ pub(super) fn address(object: &FederatedRoom, world: &World<'_>) -> Option<BareJ
     let host = host(object, world, &mut ignored)?;
     let local = localpart("", local(object).1, &mut ignored)?;
     BareJid::new(&format!("{local}@{}", host.spec.domain)).ok()
+}
+
+fn role(spec: RoleSpec) -> Role {
+    match spec {
+        RoleSpec::Moderator => Role::Moderator,
+        RoleSpec::Participant => Role::Participant,
+        RoleSpec::Visitor => Role::Visitor,
+    }
 }
 
 /// The localpart with the field that it comes from.

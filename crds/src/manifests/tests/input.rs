@@ -153,3 +153,13 @@ fn lock_files_of_editors_and_metadata_files_of_macos_are_skipped() {
     assert_eq!(manifests.diagnostics, []);
     assert_eq!(manifests.into_objects().unwrap().len(), 3);
 }
+
+#[test]
+fn presence_broadcast_reaches_the_room_configuration() {
+    let roles = |config: &str| room_config(room(config).read()).presence_broadcast;
+    assert_eq!(roles("config: {presenceBroadcast: [Moderator]}"), Some([warren_model::Role::Moderator].into()));
+    assert_eq!(roles("config: {presenceBroadcast: []}"), Some([].into()));
+    assert_eq!(roles("config: {}"), None);
+    let lower_case = room("config: {presenceBroadcast: [visitor]}").read();
+    only(&lower_case, Severity::Error, "spec.config.presenceBroadcast[0]", "did you mean \"Visitor\"");
+}

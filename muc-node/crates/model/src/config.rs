@@ -133,6 +133,9 @@ pub struct RoomConfig {
     /// The fields that follow the store's defaults.
     #[serde(default)]
     pub unset: Unset,
+    /// The roles whose presence is broadcast, if the declaration sets them. It overrides `owners.shown_roles`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub presence_broadcast: Option<BTreeSet<Role>>,
     /// Affiliations that the configuration ensures.
     #[serde(default)]
     pub affiliations: BTreeMap<BareJid, Affiliation>,
@@ -151,6 +154,11 @@ pub struct RoomConfig {
 }
 
 impl RoomConfig {
+    /// The roles whose presence is broadcast to the other occupants. `None` means all roles.
+    pub fn broadcast_roles(&self) -> Option<&BTreeSet<Role>> {
+        self.presence_broadcast.as_ref().or(self.owners.shown_roles.as_ref())
+    }
+
     /// The rooms of other sites that this one may join.
     pub fn uplink(&self) -> Option<&Uplink> {
         self.federation.as_ref()?.uplink.as_ref()
@@ -177,7 +185,7 @@ pub struct OwnersConfig {
     /// Occupants of which roles may read the list of members, where everybody sees real JIDs. `None`: all, and members who are away.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub member_list: Option<BTreeSet<Role>>,
-    /// Occupants of which roles are shown to the others. `None`: all.
+    /// The owners' choice of roles whose presence is broadcast. Read it through [`RoomConfig::broadcast_roles`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shown_roles: Option<BTreeSet<Role>>,
     /// The language that is spoken (`xml:lang`).
@@ -259,6 +267,7 @@ impl fmt::Debug for RoomConfig {
             .field("retention", &self.retention)
             .field("archive_disabled", &self.archive_disabled)
             .field("unset", &self.unset)
+            .field("presence_broadcast", &self.presence_broadcast)
             .field("affiliations", &self.affiliations)
             .field("affiliations_authoritative", &self.affiliations_authoritative)
             .field("federation", &self.federation)

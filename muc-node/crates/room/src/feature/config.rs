@@ -116,6 +116,7 @@ fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<u16> {
     // Who has which affiliation, what is kept and who federates is not what occupants see.
     let visible = |c: &RoomConfig| {
         let mut owners = c.owners.clone();
+        owners.shown_roles = c.broadcast_roles().cloned();
         owners.hats.values_mut().for_each(|hat| hat.given_to.clear());
         let room = (c.title.clone(), c.description.clone(), owners, c.history);
         (room, c.members_only, c.moderated, c.participants_may_set_subject, c.max_occupants, c.password.is_some())

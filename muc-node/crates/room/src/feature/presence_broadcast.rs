@@ -12,10 +12,14 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
     var: "muc#roomconfig_presencebroadcast",
     label: "Who is shown to the others",
     kind: ROLES,
-    by: By::Owners,
-    get: |config| names(config.owners.shown_roles.as_ref()),
+    by: By::DeclarationIf(|config| config.presence_broadcast.is_some()),
+    get: |config| names(config.broadcast_roles()),
     set: |config, value| {
-        config.owners.shown_roles = roles(value);
+        let roles = roles(value);
+        // A declared value remains after its FederatedRoom is deleted, until an owner chooses another one.
+        if names(roles.as_ref()) != names(config.broadcast_roles()) {
+            (config.presence_broadcast, config.owners.shown_roles) = (None, roles);
+        }
         Ok(())
     },
 }];
@@ -23,7 +27,7 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
 impl Room {
     /// Whether somebody of that role is not to be shown.
     pub(crate) fn hides(&self, role: Role) -> bool {
-        self.config.owners.shown_roles.as_ref().is_some_and(|roles| !roles.contains(&role))
+        self.config.broadcast_roles().is_some_and(|roles| !roles.contains(&role))
     }
 
     /// Whether the others see somebody of that nick.

@@ -47,12 +47,14 @@ pub(crate) struct Setting {
     pub set: fn(&mut RoomConfig, &str) -> Result<(), &'static str>,
 }
 
-/// Who says something about a declared room.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Who controls a setting of a declared room.
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum By {
-    /// Its FederatedRoom.
+    /// The FederatedRoom.
     Declaration,
-    /// Its owners: a FederatedRoom has no field for it.
+    /// The FederatedRoom if it sets the field, which the function reports. Otherwise the owners.
+    DeclarationIf(fn(&RoomConfig) -> bool),
+    /// The owners, because a FederatedRoom has no field for the setting.
     Owners,
 }
 
@@ -211,7 +213,11 @@ impl Room {
     }
 
     fn is_fixed(&self, setting: &Setting) -> bool {
-        setting.by == By::Declaration && self.is_declared()
+        match setting.by {
+            By::Declaration => self.is_declared(),
+            By::DeclarationIf(is_set) => self.is_declared() && is_set(&self.config),
+            By::Owners => false,
+        }
     }
 
     /// The form with what is in force.

@@ -5,6 +5,7 @@
 
 mod archive;
 mod costs;
+mod declared_presence;
 mod foreign_ids;
 mod forms;
 mod from_afar;
