@@ -15,7 +15,8 @@ use warren_stream::CloseReason;
 use warren_stream::incoming::Verdict;
 use warren_stream::outgoing::{Event, Outgoing, Purpose};
 use warren_tls::Boxed;
-use warren_xmpp::{Limits, elements};
+use warren_xmpp::Limits;
+use warren_xmpp::error::drop_oversized;
 
 use super::handshake::{Internet, Opened, open};
 use super::outgoing::{Buffer, SMALLEST_LIMIT};
@@ -66,7 +67,7 @@ async fn write(
             buffer = buffers.recv() => match buffer {
                 Some((mut buffer, write)) => {
                     if buffer.len() > largest {
-                        buffer = elements(&buffer).filter(|stanza| stanza.len() <= largest).collect::<Vec<_>>().concat();
+                        buffer = drop_oversized(&buffer, largest);
                     }
                     stream.send(&mut buffer, write);
                     let Ok(Ok(())) = timeout(SLOW, send(&mut writer, &buffer)).await else { return CloseReason::Lost };
