@@ -180,6 +180,25 @@ impl Keys {
         BASE32.encode(&mac(&self.occupant, &[origin, user.as_str().as_bytes()])[..20]).into()
     }
 
+    /// The occupant id of a user who joined here, or through `peer`.
+    ///
+    /// Release 83d0614 included the peer's address in the id. Rooms that it used keep doing so, because clients have stored
+    /// those ids.
+    pub(crate) fn occupant_id_via(&self, user: &BareJid, peer: Option<&BareJid>) -> Box<str> {
+        match peer.filter(|_| self.is_legacy()) {
+            Some(peer) => {
+                let digest = mac(&self.occupant, &[peer.as_str().as_bytes(), user.as_str().as_bytes()]);
+                BASE32.encode(&digest[..20]).into()
+            }
+            None => self.occupant_id(user, peer.is_some()),
+        }
+    }
+
+    /// Whether release 83d0614 used this room.
+    pub(crate) fn is_legacy(&self) -> bool {
+        self.legacy_head > Seq(0)
+    }
+
     /// What somebody's affiliation adds to the version of the lists (XEP-0463).
     pub(crate) fn affiliation(&self, user: &BareJid, value: Affiliation) -> u128 {
         let mac = mac(&self.occupant, &[b"affiliation", value.as_str().as_bytes(), user.as_str().as_bytes()]);

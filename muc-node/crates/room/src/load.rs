@@ -171,6 +171,7 @@ impl Room {
     fn restore(&mut self, row: OccupantRow) {
         let nick: Nick = row.nick.as_ref().into();
         let stored = presence_from_store(&row, self.head);
+        let occupant_id = self.keys.occupant_id_via(&row.jid.to_bare(), row.peering.as_ref());
         let home = match row.peering {
             None => Home::Here,
             Some(room) => Home::Peer {
@@ -179,7 +180,6 @@ impl Room {
                 affiliation: row.peer_affiliation,
             },
         };
-        let occupant_id = self.keys.occupant_id(&row.jid.to_bare(), home != Home::Here);
         let fresh = || Occupant {
             nick: nick.clone(),
             role: row.role,

@@ -202,7 +202,7 @@ impl Room {
         });
         match (present, &row.jid) {
             (Some(occupant), _) => Cow::Borrowed(&*occupant.occupant_id),
-            (None, Some(jid)) => Cow::Owned(self.keys.occupant_id(&jid.to_bare(), by.is_some()).into()),
+            (None, Some(jid)) => Cow::Owned(self.keys.occupant_id_via(&jid.to_bare(), by).into()),
             (None, None) => Cow::Borrowed(""),
         }
     }

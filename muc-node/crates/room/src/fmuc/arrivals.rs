@@ -145,7 +145,7 @@ impl Room {
             // Somebody else may have had this nick when the sync began.
             peering.confirm(&nick);
         }
-        let occupant_id = self.keys.occupant_id(&user.to_bare(), true);
+        let occupant_id = self.keys.occupant_id_via(&user.to_bare(), Some(peer));
         let home = Home::Peer { room: peer.clone(), nick: there.as_str().into(), affiliation: standing.affiliation };
         self.occupants.add(&nick, user, seq, || Occupant {
             nick: nick.clone(),

@@ -32,6 +32,7 @@ impl Room {
         let Some(peering) = self.peerings.get_mut(peer) else { return };
         peering.joins_for(first.clone());
         let new = peering.row().rx_last.is_none();
+        let long_position = peering.row().rx_last.as_deref().and_then(|h| wire::long_position(h, peer));
         // Of two joins the first one may be answered as well, and then the people are others than those of the second one.
         let once = !peering.has_joined_twice();
         let state = El::ns("s", ns::WARREN_FMUC)
@@ -54,6 +55,7 @@ impl Room {
             if new || self.has_standby() {
                 fmuc = self.with_seen(fmuc);
             }
+            fmuc = fmuc.children(long_position);
             if once {
                 fmuc = self.with_people(peer, fmuc);
             }

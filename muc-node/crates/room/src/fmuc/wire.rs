@@ -180,6 +180,17 @@ pub(super) fn changed(changed: &Changed) -> El {
     El::ns("changed", ns::WARREN_FMUC).attr("since", format!("{:016x}", changed.since)).text(&numbers.join(" "))
 }
 
+/// Repeats a short `h` in the long format, as the newest id that we have seen of `peer`.
+///
+/// A peer that went from 83d0614 to 18bf57b cannot decode its own short ids, and would send only its recent history instead of
+/// the whole backlog. It does accept this element. `h` itself must stay short for a peer that still runs 83d0614.
+pub(super) fn long_position(h: &str, peer: &BareJid) -> Option<El> {
+    // A trailing dash marks the first of two stanzas for one row.
+    let (id, dash) = h.split_at(h.trim_end_matches('-').len());
+    let id = [&crate::ids::long_form(id, peer)?, dash].concat();
+    Some(El::ns("seen", ns::WARREN_FMUC).attr("by", peer.as_str()).attr("id", id))
+}
+
 /// An `fmuc` element about a user.
 pub(super) fn about(user: &Jid) -> El {
     El::ns("fmuc", ns::FMUC).attr("from", user.as_str())

@@ -45,6 +45,7 @@ const STEPS: &[Step] = &[
     }]),
     Step::new("record which messages have short ids", LEGACY_ROOMS)
         .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
+    Step::new("keep unconfirmed deliveries", LEGACY_UNDELIVERED),
 ];
 
 fn known() -> u32 {
@@ -268,6 +269,19 @@ const LEGACY_ROOMS: &str = concat!(
     legacy_rooms!(),
     " ON CONFLICT DO NOTHING"
 );
+
+// 83d0614 left unconfirmed deliveries in `batch` even after it had released the shards. A take-over now looks only at the batches of
+// a shard's current owner, so it would discard them.
+const LEGACY_UNDELIVERED: &str = "
+INSERT INTO undelivered (room, remote, seq)
+SELECT room.id, here.domain, min((span->>1)::int8)
+FROM batch CROSS JOIN LATERAL json_array_elements(batch.touched::json) AS span
+JOIN room ON room.id = (span->>0)::int8
+JOIN (SELECT DISTINCT room, domain FROM occupant WHERE peering IS NULL) AS here ON here.room = room.id
+LEFT JOIN watermark AS mark ON mark.lane = batch.lane AND mark.local = room.domain AND mark.remote = here.domain
+WHERE (SELECT schema FROM meta) <= 3 AND batch.batch > coalesce(mark.batch, 0)
+GROUP BY room.id, here.domain
+ON CONFLICT DO NOTHING";
 
 /// The state of a database when it is opened.
 pub enum Found {
