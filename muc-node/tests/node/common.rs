@@ -124,7 +124,14 @@ pub struct Node {
 
 impl Node {
     pub fn start(args: &[String]) -> Self {
-        Self { child: Child::start(program("muc-node", args).unwrap()).unwrap() }
+        Self::start_with(binary().unwrap(), args)
+    }
+
+    /// Starts a specific `muc-node`, such as that of an earlier release.
+    pub fn start_with(binary: &'static str, args: &[String]) -> Self {
+        let mut program = program("muc-node", args).unwrap();
+        program.name = binary;
+        Self { child: Child::start(program).unwrap() }
     }
 
     pub fn log(&self) -> String {

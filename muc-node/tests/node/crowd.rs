@@ -12,6 +12,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
+use warren_testkit::node::binary;
 
 use crate::common::{ALICE, BOB, Node, SECRET, Site, TIMEOUT, get, groupchat, run};
 
@@ -115,6 +116,11 @@ impl Drop for Crowd {
 impl Crowd {
     /// A store, a server, and a first node, which has the link. In each of so many rooms Alice and Bob are.
     pub async fn gather(rooms: usize, first: &str) -> (Self, Node) {
+        Self::gather_with(binary().unwrap(), rooms, first).await
+    }
+
+    /// Like [`Self::gather`], with a specific binary for the first node.
+    pub async fn gather_with(binary: &'static str, rooms: usize, first: &str) -> (Self, Node) {
         let alone = ALONE.lock().await;
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap();
         let postgres = postgres.unwrap_or_else(|error| panic!("{error:#}"));
@@ -122,7 +128,7 @@ impl Crowd {
         let site = Site::of(&acceptor);
         site.declare_rooms(rooms, "");
         let url = postgres.database_url().unwrap();
-        let first = serve(&site, &url, first);
+        let first = serve(binary, &site, &url, first);
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         for (user, nick) in [(ALICE, "Alice"), (BOB, "Bob")] {
             for n in 0..rooms {
@@ -151,7 +157,12 @@ impl Crowd {
 
     /// Another node.
     pub fn serve(&self, name: &str) -> Node {
-        serve(&self.site, &self.url, name)
+        self.serve_with(binary().unwrap(), name)
+    }
+
+    /// Starts another node with a specific binary.
+    pub fn serve_with(&self, binary: &'static str, name: &str) -> Node {
+        serve(binary, &self.site, &self.url, name)
     }
 
     /// From now on people talk like this.
@@ -251,7 +262,7 @@ async fn shards(node: &Node) -> usize {
     line.expect("warren_shards_owned").trim().parse().unwrap()
 }
 
-fn serve(site: &Site, url: &str, name: &str) -> Node {
+fn serve(binary: &'static str, site: &Site, url: &str, name: &str) -> Node {
     let mut args = site.args();
     let store = args.iter().position(|arg| arg == "--store").unwrap();
     url.clone_into(&mut args[store + 1]);
@@ -261,7 +272,7 @@ fn serve(site: &Site, url: &str, name: &str) -> Node {
         // Before the command: at the desk.
         args.splice(0..0, ["--log".to_owned(), filter]);
     }
-    Node::start(&args)
+    Node::start_with(binary, &args)
 }
 
 /// The server: one link after the other, and people who say something as long as there is one.

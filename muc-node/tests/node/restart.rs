@@ -1,5 +1,7 @@
 //! After kill -9 and a restart everything is as before: nobody has to join again.
 
+mod releases;
+
 use std::time::Duration;
 
 use minidom::Element;

@@ -1,0 +1,102 @@
+//! SQLite stores that released builds wrote, opened by this build. `system` runs the same checks on PostgreSQL.
+
+mod fixture;
+mod network;
+mod system;
+mod upgraded;
+
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use rusqlite::Connection;
+use tokio::time::sleep;
+use warren_model::{Defaults, Retention};
+use warren_store::{Options, Reader, Sqlite, SqliteReader};
+
+use self::fixture::Fixture;
+use self::network::Network;
+use self::upgraded::{TEA, restore};
+use crate::common::{Node, TIMEOUT};
+
+#[tokio::test]
+async fn released_stores_keep_their_data_ids_and_access_rules() {
+    join_all(Fixture::all("sqlite").into_iter().map(upgraded::check)).await;
+}
+
+#[tokio::test]
+async fn retention_spares_a_legacy_store_until_a_manifest_sets_a_limit() {
+    const ADDED: u32 = 12_000;
+    let restored = Fixture::named("83d0614/sqlite-basic").restore("wonderland").await;
+    let db = Connection::open(restored.site.file()).unwrap();
+    db.execute(
+        "WITH RECURSIVE copies (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM copies WHERE n < ?1) \
+         INSERT INTO log SELECT room, 10 + n, epoch, lane, 1, kind, at, eff, jid, nick, ingress, id, payload \
+         FROM copies, log WHERE seq = 4 AND room = (SELECT id FROM room WHERE localpart = 'club')",
+        [ADDED],
+    )
+    .unwrap();
+    let rows = |localpart: &str| -> u32 {
+        let sql = "SELECT count(*) FROM log WHERE room = (SELECT id FROM room WHERE localpart = ?1)";
+        db.query_row(sql, [localpart], |row| row.get(0)).unwrap()
+    };
+    let (club, tea) = (rows("club"), rows("tea"));
+    assert!(club > ADDED);
+    let limited = restored.manifests.replace("  title: tea\n", "  title: tea\n  archive: {maxMessages: 1}\n");
+    restored.site.declare("site.yaml", &limited);
+    let node = restored.serve();
+    let _link = restored.acceptor.accept(TIMEOUT).await.unwrap();
+
+    // Retention visits rooms in alphabetical order, so it has finished with club when it trims tea.
+    let deadline = Instant::now() + 2 * TIMEOUT;
+    while rows("tea") >= tea {
+        assert!(Instant::now() < deadline, "the limit in the manifest has no effect:\n{}", node.log());
+        sleep(Duration::from_millis(50)).await;
+    }
+    assert!(rows("club") >= club, "retention deleted {} rows", club - rows("club"));
+}
+
+#[tokio::test]
+async fn legacy_store_keeps_its_defaults_without_manifests() {
+    let fixture = Fixture::named("83d0614/sqlite-basic");
+    let sites = restore(&fixture).await;
+    let _nodes = sites.each_ref().map(|site| Node::start(&site.args()));
+    let mut network = Network::partitioned(&fixture.name, &sites).await;
+    assert!(network.archive("stranger@faraway.lit/s", TEA, &[]).await.is_err());
+    let response = network.join("dodo@wonderland.lit/d", "new@rooms.wonderland.lit").await;
+    assert_eq!(response[0].attr("type"), Some("error"));
+
+    let mut store = SqliteReader::beside(&sites[0].site.file()).unwrap();
+    let rooms = store.rooms("rooms.wonderland.lit", None, 10).unwrap();
+    let retention = |room: &warren_model::RoomSummary| {
+        room.declared.unwrap_or(warren_room::stored_config(&room.config).unwrap().retention)
+    };
+    let unlimited = Retention { max_age: None, max_messages: None, max_bytes: None };
+    assert_eq!(rooms.iter().map(retention).collect::<Vec<_>>(), [unlimited; 3]);
+}
+
+#[tokio::test]
+async fn stores_record_the_defaults_that_they_ran_under() {
+    let recorded = |path: &std::path::Path| Sqlite::open(path, Options::default()).unwrap().defaults().unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(recorded(&dir.path().join("new.db")), Defaults::default(), "a changed default needs a migration step");
+
+    // 18bf57b migrated this store for an offline command, but never applied a manifest to it.
+    let restored = Fixture::named("18bf57b/sqlite-from-83d0614").restore("wonderland").await;
+    let as_83d0614_wrote_it = "UPDATE object SET body = json_remove(body, '$.Service.room_creation')";
+    Connection::open(restored.site.file()).unwrap().execute(as_83d0614_wrote_it, []).unwrap();
+    assert_eq!(recorded(&restored.site.file()), Defaults::LEGACY);
+}
+
+#[tokio::test]
+async fn failed_migration_leaves_the_store_at_its_old_schema() {
+    let restored = Fixture::named("83d0614/sqlite-basic").restore("wonderland").await;
+    let db = Connection::open(restored.site.file()).unwrap();
+    // Makes a step in the middle fail.
+    db.execute_batch("CREATE TABLE undelivered (x)").unwrap();
+    assert!(Sqlite::open(restored.site.file(), Options::default()).is_err());
+    assert_eq!(db.query_row("SELECT schema FROM meta", [], |row| row.get(0)), Ok(3));
+
+    db.execute_batch("DROP TABLE undelivered").unwrap();
+    drop(Sqlite::open(restored.site.file(), Options::default()).unwrap());
+    assert_eq!(restored.log(TEA).await[0]["id"], "m3gbjp5iu5ges45f64n3zdowu4");
+}

@@ -1,0 +1,127 @@
+//! The stores under `tests/releases`, loaded into a database.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use warren_test_postgres::Server;
+use warren_testkit::acceptor::Acceptor;
+
+use crate::common::{Node, Said, Site, run};
+
+/// The component secret in all recorded manifests.
+const SECRET: &str = "s3cret-component";
+
+/// Two federated sites as a release left them. `tests/releases/README.md` describes the files.
+pub struct Fixture {
+    /// `COMMIT/NAME`
+    pub name: String,
+    pub expected: Value,
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/releases")
+}
+
+impl Fixture {
+    pub fn named(name: &str) -> Self {
+        let expected = fs::read_to_string(root().join(name).join("expect.json")).unwrap();
+        Self { name: name.to_owned(), expected: serde_json::from_str(&expected).unwrap() }
+    }
+
+    /// The fixtures of all releases for `database`, which is `sqlite` or `postgres`.
+    pub fn all(database: &str) -> Vec<Self> {
+        let subdirectories = |dir: &Path| -> Vec<String> {
+            let entries = fs::read_dir(dir).unwrap().map(Result::unwrap).filter(|entry| entry.path().is_dir());
+            entries.map(|entry| entry.file_name().into_string().unwrap()).collect()
+        };
+        let mut all = Vec::new();
+        for release in subdirectories(&root()) {
+            let mut names = subdirectories(&root().join(&release));
+            names.retain(|name| name.starts_with(database));
+            assert!(!names.is_empty(), "release {release} has no {database} fixture");
+            all.extend(names.iter().map(|name| Self::named(&format!("{release}/{name}"))));
+        }
+        assert!(!all.is_empty(), "no release has fixtures");
+        all
+    }
+
+    /// Whether 83d0614 was the last release to run on the stores.
+    pub fn has_legacy_defaults(&self) -> bool {
+        self.name.starts_with("83d0614/")
+    }
+
+    /// Each room with its recorded log.
+    pub fn logs(&self) -> impl Iterator<Item = (&str, &[Value])> {
+        let logs = self.expected["log"].as_object().unwrap();
+        logs.iter().map(|(room, log)| (room.as_str(), log.as_array().unwrap().as_slice()))
+    }
+
+    /// Loads one site into a new database.
+    pub async fn restore(&self, site_name: &str) -> Restored {
+        let acceptor = Acceptor::bind(SECRET).await.unwrap();
+        let port = acceptor.addr().unwrap().port();
+        let read = |extension| fs::read_to_string(root().join(&self.name).join(site_name).with_extension(extension));
+        let site = Site::of(&acceptor);
+        let manifests = with_port(&read("yaml").unwrap(), " port: ", port);
+        site.declare("site.yaml", &manifests);
+        let dump = with_port(&read("sql").unwrap(), "\"port\":", port);
+        let url = if self.name.contains("/sqlite") {
+            let db = rusqlite::Connection::open(site.file()).unwrap();
+            // A dump lists its tables by name, so child rows precede their parents.
+            db.execute_batch(&format!("PRAGMA foreign_keys = OFF; {dump}")).unwrap();
+            site.store()
+        } else {
+            let server = Server::shared();
+            let (url, file) = (server.database_url().unwrap(), site.dir.path().join("dump.sql"));
+            let (_, database) = url.split('?').next().unwrap().rsplit_once('/').unwrap();
+            fs::write(&file, dump).unwrap();
+            server.sql(database, &format!("\\i {}", file.display())).unwrap();
+            url
+        };
+        Restored { acceptor, site, manifests, url }
+    }
+}
+
+/// Replaces the number after `key`, so that the node connects only to the test's own listener.
+fn with_port(text: &str, key: &str, port: u16) -> String {
+    let (before, after) = text.split_once(key).expect("the XMPP server's port");
+    format!("{before}{key}{port}{}", after.trim_start_matches(|c: char| c.is_ascii_digit()))
+}
+
+/// One site's store and manifests, and the listener that its node connects to.
+pub struct Restored {
+    pub acceptor: Acceptor,
+    pub site: Site,
+    pub manifests: String,
+    pub url: String,
+}
+
+impl Restored {
+    /// The arguments that make a node serve what is stored.
+    pub fn args(&self) -> Vec<String> {
+        let mut args = vec!["serve", "--store", &self.url, "--admin", "off"];
+        if self.url.starts_with("postgres") {
+            args.extend(["--name", "node-0", "--mesh", "127.0.0.1:0", "--mesh-plaintext"]);
+        }
+        args.into_iter().map(str::to_owned).collect()
+    }
+
+    /// Starts this build with the release's manifests.
+    pub fn serve(&self) -> Node {
+        let manifests = vec!["--manifests".to_owned(), self.site.manifests().display().to_string()];
+        Node::start(&[self.args(), manifests].concat())
+    }
+
+    /// Runs a command on the store and requires it to succeed.
+    pub async fn command(&self, args: &[&str]) -> Said {
+        let output = run(&[args, &["--store", &self.url]].concat(), self.site.dir.path()).await;
+        assert_eq!(output.code, 0, "{args:?}: {}", output.err);
+        output
+    }
+
+    pub async fn log(&self, room: &str) -> Vec<Value> {
+        let output = self.command(&["log", room, "--format", "json"]).await;
+        output.out.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+}

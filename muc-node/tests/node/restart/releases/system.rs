@@ -1,0 +1,66 @@
+//! Upgrade tests that need PostgreSQL, or the previous release's `muc-node` in `WARREN_PREVIOUS_BINARY`.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::sleep;
+use warren_testkit::node::binary;
+
+use super::fixture::Fixture;
+use super::network::Network;
+use super::upgraded::{check, check_backlog_arrives, restore};
+use crate::common::Node;
+use crate::crowd::{Crowd, Pace};
+
+const ROOMS: usize = 20;
+const MESSAGE_INTERVAL: Duration = Duration::from_millis(10);
+/// The time until deliveries are confirmed by a ping and checkpointed. Earlier, a handover would replay the joins.
+const CONFIRMATION_DELAY: Duration = Duration::from_secs(4);
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn released_postgres_stores_keep_their_data_ids_and_access_rules() {
+    join_all(Fixture::all("postgres").into_iter().map(check)).await;
+}
+
+fn previous_binary() -> &'static str {
+    let path = std::env::var("WARREN_PREVIOUS_BINARY");
+    path.expect("set WARREN_PREVIOUS_BINARY to the previous release's muc-node, or run `make test-upgrade`").leak()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn rolling_upgrade_loses_no_message() {
+    let (old, new) = (previous_binary(), binary().unwrap());
+    let (crowd, first) = Crowd::gather_with(old, ROOMS, "node-0").await;
+    crowd.talk(Pace::Every(MESSAGE_INTERVAL));
+    let mut nodes = [first, crowd.serve_with(old, "node-1")];
+    sleep(CONFIRMATION_DELAY).await;
+    // The standby migrates the store under the old owner. The rooms then move to this build, back to an old node that started
+    // on the migrated store, and to this build again.
+    for (slot, binary, owner) in [(1, new, 0), (0, old, 1), (1, new, 0), (0, new, 1)] {
+        nodes[slot].signal("TERM");
+        assert!(nodes[slot].ended().await.success(), "{}", nodes[slot].log());
+        crowd.owner(&nodes[1 - slot..=1 - slot]).await;
+        nodes[slot] = crowd.serve_with(binary, &format!("node-{slot}"));
+        assert_eq!(crowd.owner(&nodes).await, owner);
+        sleep(50 * MESSAGE_INTERVAL).await;
+        crowd.all_heard().await;
+    }
+    crowd.hush().await;
+    assert_eq!(crowd.record().links.len(), 3, "each handover moves the component connection once");
+    crowd.check().await;
+}
+
+/// Only one site is upgraded while both have a backlog under the ids of 83d0614.
+#[tokio::test]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn backlog_arrives_once_while_the_peer_runs_the_previous_release() {
+    let (old, new) = (previous_binary(), binary().unwrap());
+    for binaries in [[old, new], [new, old]] {
+        let fixture = Fixture::named("83d0614/sqlite-backlog");
+        let sites = restore(&fixture).await;
+        let _nodes = [0, 1].map(|n| Node::start_with(binaries[n], &sites[n].args()));
+        let mut network = Network::partitioned(&format!("{binaries:?}"), &sites).await;
+        check_backlog_arrives(&fixture, &sites, &mut network).await;
+    }
+}

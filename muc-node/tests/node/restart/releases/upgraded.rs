@@ -1,0 +1,263 @@
+//! The checks that every released store has to pass, on either database.
+
+use std::collections::BTreeSet;
+
+use minidom::Element;
+use serde_json::{Value, json};
+
+use super::fixture::{Fixture, Restored};
+use super::network::{Network, body, descendant, owner_of, site_of};
+use crate::common::Node;
+
+pub const TEA: &str = "tea@rooms.wonderland.lit";
+pub const ELSINORE: &str = "elsinore@talk.denmark.lit";
+/// The length of an id that 83d0614 issued, and of the part of a later id that identifies the message.
+const SHORT_ID_LEN: usize = 26;
+const MAX_IDS_PER_QUERY: usize = 100;
+
+pub async fn restore(fixture: &Fixture) -> [Restored; 2] {
+    [fixture.restore("wonderland").await, fixture.restore("denmark").await]
+}
+
+/// Upgrades both sites and checks both compatibility promises.
+pub async fn check(fixture: Fixture) {
+    let sites = restore(&fixture).await;
+    check_read_only_commands(&fixture, &sites).await;
+    let mut upgraded = Upgraded::start(fixture, sites).await;
+    for node in &upgraded.nodes {
+        node.said("the store is open").await;
+    }
+    upgraded.check_migration_log();
+    upgraded.check_rooms_look_the_same().await;
+    upgraded.check_access().await;
+    upgraded.check_owed_messages().await;
+    check_logs_are_intact(&upgraded.fixture, &upgraded.sites).await;
+    upgraded.check_ids_resolve().await;
+}
+
+async fn check_read_only_commands(fixture: &Fixture, sites: &[Restored; 2]) {
+    check_logs_are_intact(fixture, sites).await;
+    let rooms = sites[0].command(&["rooms"]).await.out;
+    let export = sites[0].command(&["export", "alice@wonderland.lit"]).await.out;
+    for (room, log) in fixture.logs().filter(|(room, _)| site_of(room) == 0) {
+        assert!(rooms.contains(room), "{}: {room} is missing from {rooms}", fixture.name);
+        for entry in log.iter().filter(|entry| entry["kind"] == "message" && entry["jid"] == owner_of(room)) {
+            assert!(export.contains(text(&entry["id"])), "{}: the export lacks {entry}", fixture.name);
+        }
+    }
+}
+
+/// Every recorded entry is still printed, with the same value in each field.
+async fn check_logs_are_intact(fixture: &Fixture, sites: &[Restored; 2]) {
+    for (room, recorded) in fixture.logs() {
+        let log = sites[site_of(room)].log(room).await;
+        assert!(log.len() >= recorded.len(), "{}: {room} lost entries", fixture.name);
+        // A replica clears a waiting entry once its primary has returned the message.
+        for (entry, recorded) in log.iter().zip(recorded).filter(|(_, recorded)| recorded["kind"] != "waiting") {
+            for (field, value) in recorded.as_object().unwrap() {
+                assert_eq!(entry[field], *value, "{}: {field} of {recorded} in {room}", fixture.name);
+            }
+        }
+    }
+}
+
+/// Heals the partition and checks that each room logs all of its backlog in order, and no message twice.
+pub async fn check_backlog_arrives(fixture: &Fixture, sites: &[Restored; 2], network: &mut Network) {
+    network.heal().await;
+    // A peering delivers in order, so these messages follow the backlog and any duplicates.
+    for (from, to) in [(TEA, ELSINORE), (ELSINORE, TEA)] {
+        let marker = format!("after the upgrade in {from}");
+        network.post(from, &marker).await;
+        network.expect_body(owner_of(to), &marker).await;
+    }
+    for (room, owed) in fixture.expected["owed"].as_object().unwrap() {
+        let (log, owed) = (sites[site_of(room)].log(room).await, owed.as_array().unwrap());
+        let bodies: Vec<_> = log.iter().filter_map(|entry| entry.get("body")).filter(|body| body.is_string()).collect();
+        let arrived: Vec<_> = bodies.iter().copied().filter(|body| owed.contains(body)).cloned().collect();
+        assert_eq!(arrived, *owed, "{}: the backlog of {room}", fixture.name);
+        let distinct: BTreeSet<_> = bodies.iter().map(|body| text(body)).collect();
+        assert_eq!(distinct.len(), bodies.len(), "{}: {room} logged a message twice: {bodies:?}", fixture.name);
+
+        let inbox = network.received.iter().filter(|stanza| stanza.attr("to") == Some(owner_of(room)));
+        let shown: Vec<_> = inbox.filter_map(body).map(Value::from).filter(|body| owed.contains(body)).collect();
+        assert_eq!(shown, *owed, "{}: the backlog as an occupant of {room} sees it", fixture.name);
+    }
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap()
+}
+
+/// The first `count` columns of a recorded table, sorted.
+fn columns(rows: &Value, count: usize) -> BTreeSet<Vec<&str>> {
+    rows.as_array().unwrap().iter().map(|row| (0..count).map(|n| text(&row[n])).collect()).collect()
+}
+
+fn nick(stanza: &Element) -> &str {
+    stanza.attr("from").unwrap().split_once('/').map_or("", |(_, nick)| nick)
+}
+
+fn attribute<'a>(stanza: &'a Element, child: &str, name: &'static str) -> &'a str {
+    descendant(stanza, child).and_then(|child| child.attr(name)).unwrap_or_else(|| panic!("{}", String::from(stanza)))
+}
+
+/// Both sites of a fixture, served by this build.
+struct Upgraded {
+    fixture: Fixture,
+    nodes: [Node; 2],
+    network: Network,
+    sites: [Restored; 2],
+}
+
+impl Upgraded {
+    async fn start(fixture: Fixture, sites: [Restored; 2]) -> Self {
+        let nodes = sites.each_ref().map(Restored::serve);
+        let network = Network::partitioned(&fixture.name, &sites).await;
+        Self { fixture, nodes, network, sites }
+    }
+
+    fn check_migration_log(&self) {
+        let (name, log) = (&self.fixture.name, self.nodes[0].log());
+        // These releases predate the steps, so the lines also prove that the read-only commands migrated nothing.
+        if name.starts_with("83d0614/") || name.starts_with("18bf57b/") {
+            assert!(
+                log.contains("record the manifest defaults") && log.contains("migrated the store"),
+                "{name}: {log}"
+            );
+        }
+        let defaults = "archive.enabled: false, archive.maxMessages: 0, archive.maxBytes: 0, roomCreation: Nobody";
+        assert_eq!(log.contains(defaults), self.fixture.has_legacy_defaults(), "{name}: {log}");
+    }
+
+    async fn check_rooms_look_the_same(&mut self) {
+        for (room, seen) in self.fixture.expected["seen"].as_object().unwrap() {
+            let context = format!("{}: {room}", self.fixture.name);
+            let (localpart, _) = room.split_once('@').unwrap();
+            let user = format!("looker@{}/new-{localpart}", ["wonderland.lit", "denmark.lit"][site_of(room)]);
+            let stanzas = self.network.join(&user, room).await;
+
+            let people = || stanzas.iter().filter(|s| s.name() == "presence" && !["", "newcomer"].contains(&nick(s)));
+            let roles =
+                people().map(|s| vec![nick(s), attribute(s, "item", "affiliation"), attribute(s, "item", "role")]);
+            let (mut roles, mut recorded) = (roles.collect::<BTreeSet<_>>(), columns(&seen["people"], 3));
+            if self.fixture.has_legacy_defaults() {
+                // 83d0614 showed remote users with the affiliation that their own site gave them.
+                let is_local = |row: &Vec<&str>| ["Hamlet", "Ophelia"].contains(&row[0]) == (site_of(room) == 1);
+                roles.retain(is_local);
+                recorded.retain(is_local);
+            }
+            assert_eq!(roles, recorded, "{context}");
+            let ids = people().map(|s| vec![nick(s), attribute(s, "occupant-id", "id")]);
+            assert_eq!(ids.collect::<BTreeSet<_>>(), columns(&seen["occupant-ids"], 2), "{context}");
+
+            let history = || stanzas.iter().filter(|s| body(s).is_some());
+            let messages: Value =
+                history().map(|s| json!([nick(s), body(s), attribute(s, "delay", "stamp")])).collect();
+            assert_eq!(messages, seen["history"], "{context}");
+            let ids: Value = history().map(|s| attribute(s, "stanza-id", "id")).collect();
+            assert_eq!(ids, seen["history ids"], "{context}");
+            for message in history() {
+                let author = people().find(|s| nick(s) == nick(message));
+                let same = |author| attribute(author, "occupant-id", "id") == attribute(message, "occupant-id", "id");
+                assert!(author.is_none_or(same), "{context}: {}", String::from(message));
+            }
+            let subject = stanzas.iter().find_map(|s| descendant(s, "subject")).map(Element::text);
+            assert_eq!(json!(subject), seen["subject"], "{context}");
+
+            for (affiliation, list) in seen["lists"].as_object().unwrap() {
+                let query = format!(
+                    "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='{affiliation}'/></query>"
+                );
+                let response = self.network.request(owner_of(room), room, "get", &query).await;
+                let items = descendant(&response, "query").unwrap().children().filter_map(|item| item.attr("jid"));
+                assert_eq!(items.map(|jid| vec![jid]).collect::<BTreeSet<_>>(), columns(list, 1), "{context}");
+            }
+        }
+    }
+
+    /// Users can do what the release allowed, and no more.
+    async fn check_access(&mut self) {
+        let (name, allowed) = (&self.fixture.name, !self.fixture.has_legacy_defaults());
+        let (stranger, club) = ("stranger@faraway.lit/s", "club@rooms.wonderland.lit");
+        let archive = self.network.archive(stranger, TEA, &[]).await;
+        assert_eq!(archive.is_ok(), allowed, "{name}: a stranger's archive query: {archive:?}");
+        assert!(self.network.archive(stranger, club, &[]).await.is_err(), "{name}: a members-only archive is open");
+        for (user, room, allowed) in [
+            ("dodo@wonderland.lit/d", "new@rooms.wonderland.lit", allowed),
+            ("troll@elsewhere.lit/again", TEA, false),
+            ("stranger@faraway.lit/club", club, false),
+        ] {
+            let last = self.network.join(user, room).await.pop().unwrap();
+            assert_eq!(last.attr("type") != Some("error"), allowed, "{name}: {}", String::from(&last));
+        }
+    }
+
+    async fn check_owed_messages(&mut self) {
+        check_backlog_arrives(&self.fixture, &self.sites, &mut self.network).await;
+        // In recorded fixtures, this occupant's server stopped confirming deliveries when the outage began.
+        let tourist = "tourist@elsewhere.lit/t";
+        if self.fixture.logs().flat_map(|(_, log)| log).any(|entry| entry["jid"] == tourist) {
+            let last = self.fixture.expected["owed"][ELSINORE].as_array().unwrap().last().unwrap();
+            self.network.expect_body(tourist, text(last)).await;
+        }
+        // A replica's pending message is either confirmed or, because it is old by now, reported to its sender as failed.
+        for (room, ids) in self.fixture.expected["waiting"].as_object().into_iter().flatten() {
+            for id in ids.as_array().unwrap() {
+                self.network
+                    .expect(owner_of(room), "the outcome of its message", |s| s.attr("id") == id.as_str())
+                    .await;
+            }
+        }
+    }
+
+    /// Enables the archive, which also shows that a manifest overrides a recorded default.
+    async fn enable_archives(&mut self) {
+        for (site, node) in self.sites.iter().zip(&self.nodes) {
+            let manifests = site.manifests.replace("  homeDomains:", "  archive: {enabled: true}\n  homeDomains:");
+            site.site.declare("site.yaml", &manifests);
+            node.signal("HUP");
+        }
+        for (room, _) in self.fixture.logs() {
+            let announces_logging = |s: &Element| {
+                s.attr("from") == Some(room) && descendant(s, "status").is_some_and(|s| s.attr("code") == Some("170"))
+            };
+            self.network.expect(owner_of(room), "status 170", announces_logging).await;
+        }
+    }
+
+    async fn check_ids_resolve(&mut self) {
+        if self.fixture.has_legacy_defaults() {
+            self.enable_archives().await;
+        }
+        for (room, log) in self.fixture.logs() {
+            let context = format!("{}: {room}", self.fixture.name);
+            let messages: Vec<_> = log.iter().filter(|entry| entry["kind"] == "message").collect();
+            for chunk in messages.chunks(MAX_IDS_PER_QUERY) {
+                let ids: Vec<_> = chunk.iter().map(|entry| text(&entry["id"])).collect();
+                assert_eq!(self.network.archive(owner_of(room), room, &ids).await.unwrap(), ids, "{context}");
+            }
+        }
+
+        // A client may hold an id in either format, depending on which release showed it the message.
+        let log = self.sites[0].log(TEA).await;
+        let own: Vec<_> = log.iter().filter(|entry| entry["kind"] == "message" && entry["ingress"].is_null()).collect();
+        let room_hash = &text(&own.last().unwrap()["id"])[SHORT_ID_LEN..];
+        assert!(!room_hash.is_empty(), "{}: a new message has a short id", self.fixture.name);
+        for (entry, suffix) in own.iter().zip(["", room_hash]) {
+            let (issued, owner) = (text(&entry["id"]), owner_of(TEA));
+            let id = format!("{}{suffix}", &issued[..SHORT_ID_LEN]);
+            assert_eq!(self.network.archive(owner, TEA, &[&id]).await.unwrap(), [issued], "{}", self.fixture.name);
+            let retract = "<retract xmlns='urn:xmpp:message-retract:1'/>";
+            let moderate = format!("<moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'>{retract}</moderate>");
+            let response = self.network.request(owner, TEA, "set", &moderate).await;
+            assert_eq!(response.attr("type"), Some("result"), "{}: {}", self.fixture.name, String::from(&response));
+        }
+
+        // The peer applies both moderations, unless it keeps the old default of `remoteModeration`.
+        self.network.post(TEA, "after the moderation").await;
+        self.network.expect_body(owner_of(ELSINORE), "after the moderation").await;
+        let log = self.sites[1].log(ELSINORE).await;
+        let retracted = log.iter().filter(|entry| entry.get("retracted").is_some()).count();
+        assert_eq!(retracted, if self.fixture.has_legacy_defaults() { 0 } else { 2 }, "{}", self.fixture.name);
+    }
+}
