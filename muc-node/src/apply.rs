@@ -103,6 +103,8 @@ pub struct Plan {
     /// The service afterwards. `None` if the node has to wait for the operator to apply one.
     pub service: Option<ServiceConfig>,
     skipped: Vec<SkippedFile>,
+    /// The objects afterwards. Empty without manifests.
+    result: Registry,
 }
 
 /// Works out the calls and whether every one of them will be accepted. Without manifests everything stays as it is stored,
@@ -117,7 +119,7 @@ pub fn plan(stored: &Registry, wanted: Option<Wanted>, awaited: bool) -> anyhow:
             None if awaited => None,
             _ => Some(one_service(source, stored.services())?),
         };
-        return Ok(Plan { steps: Vec::new(), service, skipped: Vec::new() });
+        return Ok(Plan { steps: Vec::new(), service, skipped: Vec::new(), result: Registry::default() });
     };
     let changes = diff(stored, renumber(stored, objects));
     let mut registry = stored.clone();
@@ -136,7 +138,8 @@ pub fn plan(stored: &Registry, wanted: Option<Wanted>, awaited: bool) -> anyhow:
         bail!("the manifests do not fit what is stored, so nothing of them was applied{refused}");
     }
     let steps = changes.into_iter().map(|change| Step::new(change, stored)).collect();
-    Ok(Plan { steps, service: Some(one_service(&directory, registry.services())?), skipped })
+    let service = Some(one_service(&directory, registry.services())?);
+    Ok(Plan { steps, service, skipped, result: registry })
 }
 
 /// The services among these objects.

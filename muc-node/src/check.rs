@@ -77,7 +77,7 @@ fn preview(wanted: Wanted, store: &StoreUrl, out: &mut impl Write) -> anyhow::Re
             if plan.steps.is_empty() {
                 writeln!(out, "no changes: the store already matches the manifests")?;
             }
-            Review::of(&plan)
+            reader.as_mut().map(|reader| Review::of(&plan, &mut **reader)).transpose()?.unwrap_or_default()
         }
         Err(conflict) => Review { errors: vec![conflict.to_string()], warnings: Vec::new() },
     };

@@ -31,7 +31,7 @@ impl Source {
         if let Some(service) = plan.service.as_ref().filter(|service| *service.domain != *domain) {
             bail!("this node serves {domain}; for {} it must be started again", service.domain);
         }
-        Review::of(&plan).enforce()?;
+        Review::of(&plan, &mut *self.store.reader()?)?.enforce()?;
         Ok(plan)
     }
 }

@@ -250,9 +250,9 @@ async fn open(args: &ServeArgs, wanted: Option<Wanted>, me: Incarnation) -> anyh
     match args.store.clone() {
         StoreUrl::Sqlite { path, max_pages } => {
             blocking(move || {
-                let opened = store::open(&path, max_pages, me)?;
+                let mut opened = store::open(&path, max_pages, me)?;
                 let plan = apply::plan(&opened.stored.registry, wanted, awaited)?;
-                Review::of(&plan).enforce()?;
+                Review::of(&plan, &mut *opened.backend)?.enforce()?;
                 Ok((Store::Alone(Box::new(opened)), plan))
             })
             .await
@@ -271,7 +271,7 @@ async fn open(args: &ServeArgs, wanted: Option<Wanted>, me: Incarnation) -> anyh
                     postgres.belong_to(&domain)?;
                 }
                 let plan = apply::plan(&warren_node::registry(postgres.objects()?), wanted, awaited)?;
-                Review::of(&plan).enforce()?;
+                Review::of(&plan, &mut postgres)?.enforce()?;
                 Ok((Store::Shared(Box::new(postgres)), plan))
             })
             .await

@@ -6,6 +6,8 @@ use anyhow::bail;
 use jid::BareJid;
 use warren_control::Change;
 use warren_model::{Address, ObjectName};
+use warren_node::RoomReview;
+use warren_store::{Reader, StoreError};
 
 use super::{Action, Plan};
 
@@ -14,13 +16,31 @@ use super::{Action, Plan};
 pub struct Review {
     /// Reasons to apply nothing.
     pub errors: Vec<String>,
-    /// Consequences that the administrator should know about.
+    /// Consequences that the administrator should know about. The node logs them itself when it applies the object.
     pub warnings: Vec<String>,
 }
 
 impl Review {
-    /// Reviews `plan`.
-    pub fn of(plan: &Plan) -> Self {
+    /// Compares `plan` with the rooms in `store`. Blocks.
+    ///
+    /// # Errors
+    /// If the store cannot be read.
+    pub fn of(plan: &Plan, store: &mut dyn Reader) -> Result<Self, StoreError> {
+        let mut review = Self::of_removals(plan);
+        let defaults = store.defaults()?;
+        for step in &plan.steps {
+            let Change::Apply(object) = &step.change else { continue };
+            let Some(query) = RoomReview::query(object) else { continue };
+            let mut object = object.clone();
+            defaults.fill(&mut object.body);
+            let room = RoomReview::of(&object, &store.read(&query)?, &plan.result);
+            review.errors.extend(room.refused.iter().map(|change| format!("{}: {change}", object.name)));
+            review.warnings.extend(room.warnings.iter().map(|warning| format!("{}: {warning}", object.name)));
+        }
+        Ok(review)
+    }
+
+    fn of_removals(plan: &Plan) -> Self {
         let mut review = Self::default();
         let applied = plan.steps.iter().filter_map(|step| match &step.change {
             Change::Apply(object) => Some((Address::of(object), &object.name)),
@@ -38,16 +58,13 @@ impl Review {
         review
     }
 
-    /// Logs the warnings.
+    /// Turns the errors into a refusal.
     ///
     /// # Errors
     /// If the plan must not be applied.
     pub fn enforce(self) -> anyhow::Result<()> {
         if !self.errors.is_empty() {
             bail!("the manifests would expose or destroy data, so nothing was applied\n{}", self.errors.join("\n"));
-        }
-        for warning in self.warnings {
-            tracing::warn!("{warning}");
         }
         Ok(())
     }

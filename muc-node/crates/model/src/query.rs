@@ -8,7 +8,7 @@ use jid::BareJid;
 use crate::config::Retention;
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
 use crate::object::{Object, ObjectSummary};
-use crate::rows::{LogRow, RoomRows};
+use crate::rows::{LogRow, RoomRows, Tombstone};
 use crate::time::UnixMs;
 
 /// [`Query::Room`] looks for messages no further back than so many positions before the head, so that a room of a million
@@ -110,6 +110,8 @@ pub enum Answer {
         rows: Option<Box<RoomRows>>,
         /// The object that declares it. The rows may be older than what it says now.
         object: Option<Box<Object>>,
+        /// The address's tombstone, which may have expired. Only read if there are no rows.
+        tombstone: Option<Box<Tombstone>>,
     },
     /// Rows of one room.
     Log(Vec<LogRow>),

@@ -2,9 +2,12 @@
 //!
 //! Payloads that only the room core reads travel as bytes; the store never looks inside.
 
+mod tombstone;
+
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 
+pub use self::tombstone::Tombstone;
 use crate::config::Affiliation;
 use crate::ids::{Epoch, Incarnation, RoomId, RoomInstance, Secret, Seq};
 use crate::time::UnixMs;
@@ -297,6 +300,8 @@ pub enum Row {
     Room(RoomRow),
     /// Removes the room with everything that belongs to it.
     RoomGone,
+    /// Inserts or replaces the tombstone of an address, and deletes the shard's expired and surplus tombstones.
+    Tombstone(Tombstone),
     /// Replaces the room's vCard (canonical bytes; none: no vCard), if the room is there.
     Vcard(Vec<u8>),
     /// Inserts or replaces a session (key: jid and nick).

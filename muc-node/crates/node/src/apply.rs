@@ -11,13 +11,14 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::{Applied, Change, Refusal};
 use warren_model::{
-    Address, Body, BodySummary, Generation, Incarnation, Now, Object, ObjectName, ObjectSummary, Query, RoomConfig,
-    RoomCreation, RoomInstance, Secret, Shard, Window, WriteId,
+    Address, Answer, Body, BodySummary, Generation, Incarnation, Now, Object, ObjectName, ObjectSummary, Query,
+    RoomConfig, RoomCreation, RoomInstance, Secret, Shard, Window, WriteId,
 };
-use warren_room::{Declared, Site};
+use warren_room::{Declared, ReadId, Site, commands};
 use warren_shard::In;
 use warren_store::Work;
 
+use super::review::{QueuedCall, ReviewQueue, RoomReview};
 use super::{DECLARATION, Frame, Node, OBJECTS, OWN_WRITES, Request};
 
 /// What became of a call.
@@ -60,6 +61,8 @@ pub(super) struct Calls {
     homeless: Vec<(u64, Change, Duration)>,
     /// Rooms in memory whose declaration has changed, and is to be read.
     outdated: BTreeSet<BareJid>,
+    /// Calls that this node decides once it has read their rooms.
+    reviews: ReviewQueue,
 }
 
 /// So long a call waits for somebody who decides: longer than a fail-over takes.
@@ -73,7 +76,7 @@ pub(super) struct Pending {
 }
 
 pub(super) enum PendingChange {
-    Apply { object: Box<Object>, before: Option<ObjectSummary> },
+    Apply { object: Box<Object>, before: Option<ObjectSummary>, needs_loading: bool },
     Remove { gone: Arc<ObjectSummary> },
 }
 
@@ -154,13 +157,37 @@ impl Node {
             // What others decided before us is not all known yet.
             return self.calls.waiting.push((call, change));
         }
-        match change {
-            Change::Apply(mut object) => {
-                // The digest stays that of the manifest, because the caller compares it with its own.
-                self.defaults.fill(&mut object.body);
-                self.apply(call, *object);
+        self.calls.reviews.push(call, change);
+        self.decide_reviewed(now);
+    }
+
+    pub(super) fn room_read_for_review(&mut self, read: ReadId, answer: Result<Answer, String>, now: Now) {
+        self.calls.reviews.answer(read, answer);
+        self.decide_reviewed(now);
+    }
+
+    fn decide_reviewed(&mut self, now: Now) {
+        while let Some(QueuedCall { caller, change, stored, .. }) = self.calls.reviews.poll(&mut self.requests) {
+            match (change, stored.transpose()) {
+                // The leader changed during the read, or the registry is being refreshed.
+                (change, _) if self.leader() != Some(self.me) || self.calls.reading.is_some() => {
+                    self.resubmit(caller, change, now);
+                }
+                (_, Err(why)) => self.answer(caller, Outcome::Failed(format!("the room cannot be read: {why}"))),
+                (Change::Apply(mut object), Ok(stored)) => {
+                    // The digest stays that of the manifest, because the caller compares it with its own.
+                    self.defaults.fill(&mut object.body);
+                    self.apply(caller, *object, stored.as_ref());
+                }
+                (Change::Remove { name, uid }, _) => self.remove(caller, name, &uid, now),
             }
-            Change::Remove { name, uid } => self.remove(call, name, &uid, now),
+        }
+    }
+
+    fn resubmit(&mut self, caller: Caller, change: Change, now: Now) {
+        match caller {
+            Caller::Here(call) => self.call(call, change, now.mono + DECISION_TIMEOUT, now),
+            Caller::Node(from, call) => self.called(from, call, change, now),
         }
     }
 
@@ -240,10 +267,7 @@ impl Node {
             }
         }
         for (call, change) in std::mem::take(&mut self.calls.waiting) {
-            match call {
-                Caller::Here(call) => self.call(call, change, now.mono + DECISION_TIMEOUT, now),
-                Caller::Node(from, call) => self.called(from, call, change, now),
-            }
+            self.resubmit(call, change, now);
         }
     }
 
@@ -344,7 +368,7 @@ impl Node {
         }
     }
 
-    fn apply(&mut self, call: Caller, object: Object) {
+    fn apply(&mut self, call: Caller, object: Object, stored: Option<&Answer>) {
         if let Some(refusal) = self.not_ours(&object) {
             return self.answer(call, Outcome::Refused(refusal));
         }
@@ -353,8 +377,17 @@ impl Node {
             Err(refused) => self.answer(call, Outcome::Refused(refused.into())),
             Ok(Applied::Unchanged) => self.answer(call, Outcome::Done(Applied::Unchanged)),
             Ok(applied) => {
+                let review = stored.map(|stored| RoomReview::of(&object, stored, &self.registry)).unwrap_or_default();
+                if let Some(refusal) = review.refusal(&object) {
+                    self.roll_back(&object, before);
+                    return self.answer(call, Outcome::Refused(refusal));
+                }
+                for warning in &review.warnings {
+                    tracing::warn!(object = %object.name, "{warning}");
+                }
                 let write_id = self.own_write_id();
-                let change = PendingChange::Apply { object: Box::new(object.clone()), before };
+                let needs_loading = review.needs_loading;
+                let change = PendingChange::Apply { object: Box::new(object.clone()), before, needs_loading };
                 self.applying.insert(write_id, Pending { call, applied, change });
                 self.requests.push(Request::Write(Work::Object { write_id, object: Box::new(object) }));
             }
@@ -380,8 +413,11 @@ impl Node {
     pub(super) fn applied(&mut self, write_id: WriteId, now: Now) {
         let Some(Pending { call, applied, change }) = self.applying.remove(&write_id) else { return };
         match change {
-            PendingChange::Apply { object, .. } => {
+            PendingChange::Apply { object, needs_loading, .. } => {
                 self.take_effect(&object, now);
+                if let (true, Body::Room { jid, .. }) = (needs_loading, &object.body) {
+                    self.route(commands::wake(&BareJid::from_parts(None, jid.domain()).into(), jid), now);
+                }
                 self.tell_all(&Frame::Changed(Change::Apply(object)));
             }
             PendingChange::Remove { gone } => {
@@ -397,18 +433,21 @@ impl Node {
     pub(super) fn not_applied(&mut self, write_id: WriteId, why: &str) {
         let Some(Pending { call, change, .. }) = self.applying.remove(&write_id) else { return };
         match change {
-            PendingChange::Apply { object, before } => {
-                self.registry.remove(&object.name, &object.uid);
-                if let Some(before) = before {
-                    // It was applied before, so nothing of it can be in the way.
-                    let _ = self.registry.apply(before);
-                }
-            }
+            PendingChange::Apply { object, before, .. } => self.roll_back(&object, before),
             PendingChange::Remove { gone } => {
                 let _ = self.registry.apply(Arc::unwrap_or_clone(gone));
             }
         }
         self.answer(call, Outcome::Failed(format!("the store did not take it: {why}")));
+    }
+
+    /// Restores the registry entry that `object` replaced.
+    fn roll_back(&mut self, object: &Object, before: Option<ObjectSummary>) {
+        self.registry.remove(&object.name, &object.uid);
+        if let Some(before) = before {
+            // It was accepted earlier, so it cannot conflict.
+            let _ = self.registry.apply(before);
+        }
     }
 
     fn site_changed(&mut self, now: Now) {

@@ -18,6 +18,7 @@ mod partners;
 mod peer_limits;
 mod remove;
 mod report;
+mod review;
 mod rooms;
 mod sizes;
 mod start;
@@ -44,6 +45,7 @@ pub use frame::{Entry, Frame};
 pub use io::{Input, Request, Settings};
 pub use outgoing::home;
 pub use owners::change_owners;
+pub use review::RoomReview;
 pub use sizes::RoomSizes;
 pub use start::{Stored, registry};
 
@@ -332,9 +334,13 @@ impl Node {
             }
             (DECLARATION, Ok(Room { object: Some(object), .. })) => self.declaration_read(&object, now),
             (DECLARATION, _) => {}
-            (read, Ok(Room { rows, object })) => {
+            (read, answer) if review::ReviewQueue::owns(read) => self.room_read_for_review(read, answer, now),
+            (read, Ok(Room { rows, object, tombstone })) => {
+                if let (Some(rows), Some(object)) = (&rows, &object) {
+                    review::log_kept_settings(rows, object);
+                }
                 let declared = object.and_then(|object| self.declaration(&object));
-                self.host(In::Loaded { read, rows, declared }, now);
+                self.host(In::Loaded { read, rows, declared, tombstone }, now);
             }
             (read, answer) => self.host(In::Answer { read, answer }, now),
         }

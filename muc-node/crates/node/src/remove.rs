@@ -190,7 +190,7 @@ mod tests {
     fn a_declaration_is_there_for_as_long_as_its_room() {
         // Whoever keeps the rooms that end keeps also one that nobody has entered: it is made, and then nobody declares it.
         assert_eq!(removed(false), [(true, true), (true, false), (false, false)]);
-        assert_eq!(removed(true), [(false, false)]);
+        assert_eq!(removed(true), [(true, true), (true, false), (false, false)]);
     }
 
     #[test]

@@ -29,6 +29,7 @@ mod room;
 mod rsm;
 pub mod service;
 mod state;
+pub mod tombstone;
 
 pub use feature::create::{made_by, maker};
 pub use feature::{MAX_PRESENCE, Moderation, moderation, non_occupant_error};

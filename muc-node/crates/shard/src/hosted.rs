@@ -93,6 +93,8 @@ pub(crate) struct HostedRoom {
     /// The room takes nothing and decides nothing.
     pub frozen: bool,
     pub state: State,
+    /// The address's tombstone as of the last load.
+    pub tombstone: Option<Box<warren_model::rows::Tombstone>>,
     pub barrier: Barrier,
     pub parked: Parked,
     pub deferred: Deferred,
@@ -133,6 +135,7 @@ impl HostedRoom {
             epoch,
             frozen: cx.shared.frozen.contains_key(&shard),
             state: State::Waiting,
+            tombstone: None,
             barrier: Barrier::default(),
             parked: Parked::default(),
             deferred: Deferred::default(),

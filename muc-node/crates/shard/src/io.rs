@@ -155,6 +155,8 @@ pub enum In {
         rows: Option<Box<RoomRows>>,
         /// Its declaration, which may be newer than the rows. It makes the room, if there is none and somebody has come.
         declared: Option<Declared>,
+        /// The tombstone of a room that was destroyed at this address.
+        tombstone: Option<Box<warren_model::rows::Tombstone>>,
     },
     /// Answer to any other [`Out::Read`], or why there is none. What could not be read is tried again.
     Answer {

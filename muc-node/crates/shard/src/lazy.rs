@@ -21,7 +21,7 @@ enum Key {
 
 fn key(row: &Row) -> Key {
     match row {
-        Row::Room(_) | Row::RoomGone => Key::Room,
+        Row::Room(_) | Row::RoomGone | Row::Tombstone(_) => Key::Room,
         Row::Vcard(_) => Key::Vcard,
         Row::Occupant(row) => Key::Session(row.jid.clone(), row.nick.clone()),
         Row::OccupantGone { jid, nick } | Row::Presence { jid, nick, .. } => Key::Session(jid.clone(), nick.clone()),

@@ -129,9 +129,9 @@ impl RoomHost {
                     self.on(key, now, out, |hosted, cx| hosted.make(&by, made, cx));
                 }
             }
-            In::Loaded { read, rows, declared } => {
+            In::Loaded { read, rows, declared, tombstone } => {
                 if let Some(key) = self.shared.reads.remove(&read) {
-                    self.on(key, now, out, |hosted, cx| hosted.loaded(read, rows, declared, cx));
+                    self.on(key, now, out, |hosted, cx| hosted.loaded(read, rows, declared, tombstone, cx));
                 }
             }
             In::Answer { read, answer } => {

@@ -1,7 +1,9 @@
 //! How a room comes into memory, is dropped when a write fails, and goes.
 
 use jid::BareJid;
+use warren_model::rows::Tombstone;
 use warren_model::{Query, RoomRows, WriteId};
+use warren_room::tombstone::refuse_join;
 use warren_room::{Declared, Input, ReadId, Room, WINDOW};
 
 use crate::barrier::Entry;
@@ -24,20 +26,21 @@ impl HostedRoom {
         read: ReadId,
         rows: Option<Box<RoomRows>>,
         declared: Option<Declared>,
+        tombstone: Option<Box<Tombstone>>,
         cx: &mut Cx<'_>,
     ) {
         if !matches!(self.state, State::Loading(load) if load == read) {
             return;
         }
+        self.tombstone = tombstone;
         // Who has waited for too long has been promised an answer by now, and must not get two.
         self.expire(cx);
         if rows.is_none() {
             cx.out.push(Out::Absent(self.jid.clone()));
         }
-        // Before anybody who waits, since it says who may do what.
-        let wanted = |declared: &Declared| {
-            rows.is_some() || self.parked.needs_room() || self.parked.is_empty() && declared.config.joins_always()
-        };
+        // The declaration goes ahead of all waiting inputs, because it decides what they may do. A room that was never used
+        // is created even for its destruction, which leaves the tombstone.
+        let wanted = |declared: &Declared| rows.is_some() || !self.parked.is_empty() || declared.config.joins_always();
         if let Some(declared) = declared.filter(|declared| !self.undeclarable && wanted(declared)) {
             self.parked.declare(declared, cx.now.mono);
         }
@@ -83,6 +86,13 @@ impl HostedRoom {
                 InputKind::Declare(declared) => {
                     let declared = declared.clone();
                     return self.create(&declared, item, cx);
+                }
+                InputKind::Stanza(stanza)
+                    if let Some(tombstone) = &self.tombstone
+                        && let Some(gone) = refuse_join(tombstone, stanza, &cx.shared.site, cx.now.wall) =>
+                {
+                    refuse::reply(Some(gone), item.routed, cx.out);
+                    continue;
                 }
                 InputKind::Stanza(stanza) if let Some(bytes) = warren_room::described(stanza, &cx.shared.site) => {
                     refuse::reply(Some(bytes), item.routed, cx.out);

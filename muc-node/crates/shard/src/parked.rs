@@ -30,11 +30,6 @@ impl Parked {
         self.stanzas
     }
 
-    /// Whether somebody waits for a room, and not for its end.
-    pub(crate) fn needs_room(&self) -> bool {
-        self.items.front().is_some_and(|item| !matches!(item.kind, InputKind::Withdraw { destroy: true }))
-    }
-
     /// When the first request will have waited for `limit`.
     pub(crate) fn deadline(&self, limit: Duration) -> Option<Duration> {
         self.oldest.map(|oldest| oldest.saturating_add(limit))

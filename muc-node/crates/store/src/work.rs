@@ -7,7 +7,8 @@ use warren_model::{Batch, Epoch, Lane, Object, ObjectName, Path, RoomId, RoomWri
 /// | row | effect | rejected when |
 /// | --- | --- | --- |
 /// | `Room` | inserts or replaces; `low` never falls | its id is not the work's room; the address belongs to another room |
-/// | `RoomGone` | deletes the room and all that belongs to it | never |
+/// | `RoomGone` | frees the address and deletes the room; a large archive is left to [`Work::Purge`] | never |
+/// | `Tombstone` | inserts or replaces by address, and prunes the shard's tombstones | never |
 /// | `Occupant`, `Affiliation`, `Peering` | inserts or replaces by key | the room is not stored |
 /// | `…Gone` | deletes, if it is there | never |
 /// | `Presence` | replaces the bytes, if the session is there | never |
@@ -39,6 +40,12 @@ pub enum Work {
         log: Seq,
         /// Foreign ids that were stored up to here go; 0: none.
         keys: Seq,
+    },
+    /// Deletes one portion of the rows of a destroyed room. Idempotent, and without effect on a live room, so it needs no
+    /// shard ownership. No completion.
+    Purge {
+        /// The destroyed room.
+        room: RoomId,
     },
     /// A path has everything of a lane up to a batch. Never falls; nothing happens if the lane is gone.
     /// No completion.
@@ -73,7 +80,7 @@ impl Work {
             Self::Room(RoomWrite { write_id, .. })
             | Self::Object { write_id, .. }
             | Self::ObjectGone { write_id, .. } => Some(*write_id),
-            Self::Trim { .. } | Self::Watermark { .. } => None,
+            Self::Trim { .. } | Self::Purge { .. } | Self::Watermark { .. } => None,
         }
     }
 
@@ -106,7 +113,7 @@ impl Work {
     pub fn weight(&self) -> usize {
         match self {
             Self::Room(RoomWrite { rows, .. }) => 64 + rows.iter().map(row_weight).sum::<usize>(),
-            Self::Trim { .. } | Self::Watermark { .. } | Self::ObjectGone { .. } => 128,
+            Self::Trim { .. } | Self::Purge { .. } | Self::Watermark { .. } | Self::ObjectGone { .. } => 128,
             Self::Object { .. } => 1024,
         }
     }
@@ -148,6 +155,7 @@ impl Work {
                 }
                 // The digest may use all 64 bits: it is only compared.
                 Row::FmucKey(k) => fits("position", k.seq.0).and(fits("time", k.at.0))?,
+                Row::Tombstone(t) => fits("time", t.destroyed_at.0)?,
                 Row::RoomGone
                 | Row::OccupantGone { .. }
                 | Row::Presence { .. }

@@ -2,9 +2,12 @@
 
 use std::fs;
 
+use warren_control::Answer;
+use warren_model::{Body, Incarnation, UnixMs, Unset, WriteId};
+use warren_store::{Backend, Options, Sqlite, Work};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{BOB, Node, SECRET, Said, Site, TIMEOUT, run};
+use crate::common::{ALICE, BOB, Node, SECRET, Said, Site, TIMEOUT, run};
 
 const TEA: &str = "tea@rooms.wonderland.lit";
 
@@ -90,4 +93,133 @@ async fn manifests_of_another_domain_do_not_destroy_the_rooms_of_a_store() {
     site.declare("site.yaml", &other);
     let checked = check(&site, &[]).await;
     assert!(checked.code == 1 && checked.out.contains("for another domain"), "{}", checked.out);
+}
+
+const HATTER: &str = "hatter@wonderland.lit/tea";
+
+/// Alice creates `tea` in her client: persistent, members-only and with a password.
+async fn create_private_room(link: &mut Link) {
+    link.join(ALICE, &format!("{TEA}/Alice"), TIMEOUT).await.unwrap();
+    let settings = [("persistentroom", "1"), ("membersonly", "1"), ("passwordprotectedroom", "1"), ("roomsecret", "x")];
+    let fields =
+        settings.map(|(var, value)| format!("<field var='muc#roomconfig_{var}'><value>{value}</value></field>"));
+    let form = format!(
+        "<iq type='set' id='form' from='{ALICE}' to='{TEA}'><query xmlns='http://jabber.org/protocol/muc#owner'>\
+         <x xmlns='jabber:x:data' type='submit'>{}</x></query></iq>",
+        fields.concat()
+    );
+    assert!(request(link, "form", form).await.contains("result"));
+}
+
+async fn request(link: &mut Link, id: &str, stanza: String) -> String {
+    link.send(stanza).await.unwrap();
+    String::from(&link.expect(id, TIMEOUT, |s| s.attr("id") == Some(id)).await.unwrap())
+}
+
+/// Whether a user who is not a member can read the archive.
+async fn archive_is_public(link: &mut Link) -> bool {
+    let query = format!("<iq type='set' id='mam' from='{HATTER}' to='{TEA}'><query xmlns='urn:xmpp:mam:2'/></iq>");
+    request(link, "mam", query).await.contains("<fin")
+}
+
+fn names_both_fields(text: &str) -> bool {
+    ["spec.config.membersOnly", "spec.config.passwordSecretRef"].iter().all(|field| text.contains(field))
+}
+
+#[tokio::test]
+async fn manifest_opens_an_existing_room_only_if_it_states_the_fields() {
+    let acceptor = Acceptor::bind(SECRET).await.unwrap();
+    let site = Site::of(&acceptor);
+    let node = site.serve();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    create_private_room(&mut link).await;
+
+    site.declare("tea.yaml", &room("tea", "federation: {jidExposure: Real}"));
+    site.declare("other.yaml", &room("other", "").replace("localpart: tea", "title: Other"));
+    let checked = check(&site, &[]).await;
+    assert!(checked.code == 1 && names_both_fields(&checked.out), "{}", checked.out);
+    assert!(names_both_fields(&reload(&node, "would expose or destroy data").await));
+    assert!(!node.log().contains("default/other"), "nothing is applied: {}", node.log());
+    assert!(!archive_is_public(&mut link).await);
+    node.kill().await;
+    let mut refused = site.serve();
+    assert!(!refused.ended().await.success() && names_both_fields(&refused.log()), "{}", refused.log());
+
+    site.declare("tea.yaml", &room("tea", "config: {membersOnly: false, passwordProtected: false}"));
+    let owners = "undeclared owner(s): alice@wonderland.lit";
+    let checked = check(&site, &[]).await;
+    assert!(checked.code == 0 && checked.out.contains(owners), "{}", checked.out);
+    let node = site.serve();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    node.said(owners).await;
+    assert!(archive_is_public(&mut link).await);
+    let get_form = format!(
+        "<iq type='get' id='get' from='{ALICE}' to='{TEA}'><query xmlns='http://jabber.org/protocol/muc#owner'/></iq>"
+    );
+    let form = request(&mut link, "get", get_form).await;
+    assert!(form.contains("FederatedRoom resource default/tea"), "{form}");
+}
+
+#[tokio::test]
+async fn deleting_a_line_neither_opens_a_declared_room_nor_shortens_its_archive() {
+    let acceptor = Acceptor::bind(SECRET).await.unwrap();
+    let site = Site::of(&acceptor);
+    let strict = "config: {moderated: true, history: {maxMessages: 0}}, archive: {enabled: false, maxMessages: 0}";
+    site.declare("tea.yaml", &room("tea", strict));
+    let _node = site.serve();
+    let _link = acceptor.accept(TIMEOUT).await.unwrap();
+    site.declare("tea.yaml", &room("tea", "title: Tea"));
+    let checked = check(&site, &[]).await;
+    for field in ["config.moderated", "config.history.maxMessages", "archive.enabled", "archive.maxMessages"] {
+        assert!(checked.code == 1 && checked.out.contains(&format!("spec.{field} is not set")), "{}", checked.out);
+    }
+}
+
+#[tokio::test]
+async fn control_api_refuses_to_open_a_room_that_is_not_loaded() {
+    let acceptor = Acceptor::bind(SECRET).await.unwrap();
+    let site = Site::of(&acceptor);
+    let node = site.serve();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    create_private_room(&mut link).await;
+    link.send(format!("<presence type='unavailable' from='{ALICE}' to='{TEA}/Alice'/>")).await.unwrap();
+    link.expect("leave", TIMEOUT, |s| s.attr("type") == Some("unavailable")).await.unwrap();
+    node.kill().await;
+
+    let args = ["serve", "--store", &site.store(), "--admin", "off", "--control", "127.0.0.1:0", "--control-plaintext"];
+    let node = Node::start(&args.map(str::to_owned));
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    let control = crate::control::client(&node).await;
+    site.declare("tea.yaml", &room("tea", "title: Tea"));
+    let current = warren_crds::manifests::read(&site.manifests()).into_objects().unwrap().pop().unwrap();
+    let from_earlier_operator = crate::control::room(TEA, 1, "Tea");
+    for object in [current, from_earlier_operator] {
+        let Ok(Answer::Refused(refusal)) = control.apply(&object).await else { panic!("{object:?} was not refused") };
+        assert_eq!((&*refusal.reason, &*refusal.field), ("UnstatedChange", "spec.config.membersOnly"));
+    }
+    assert!(!archive_is_public(&mut link).await);
+}
+
+#[tokio::test]
+async fn declaration_stored_by_an_earlier_release_does_not_open_its_room() {
+    let acceptor = Acceptor::bind(SECRET).await.unwrap();
+    let site = Site::of(&acceptor);
+    let node = site.serve();
+    create_private_room(&mut acceptor.accept(TIMEOUT).await.unwrap()).await;
+    node.kill().await;
+
+    // Earlier releases stored the declaration unchecked, and applied it when the room was next loaded.
+    site.declare("tea.yaml", &room("tea", "title: Tea"));
+    let mut object = warren_crds::manifests::read(&site.manifests()).into_objects().unwrap().pop().unwrap();
+    let Body::Room { config, .. } = &mut object.body else { panic!("{object:?}") };
+    (config.unset, object.digest) = (Unset::default(), "earlier".to_owned());
+    let mut store = Sqlite::open(site.file(), Options::default()).unwrap();
+    let lane = store.take_over(Incarnation(1), UnixMs(0)).unwrap().lane;
+    store.commit(lane, &[Work::Object { write_id: WriteId(0), object: Box::new(object) }]).unwrap();
+    drop(store);
+
+    let node = site.serve();
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    node.said("keeps its current setting instead of the default of spec.config.membersOnly").await;
+    assert!(!archive_is_public(&mut link).await);
 }

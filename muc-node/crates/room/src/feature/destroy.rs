@@ -35,11 +35,20 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let words = destroy.children();
     let text = |name: &str| words.iter().find(|child| child.name == name).map(|child| child.text());
     let (reason, password) = (text("reason"), text("password"));
+    room.reserve_address(Some(&incoming.from.to_bare()), alternate.as_ref());
     room.destroy(reason.as_deref(), alternate.as_ref().map(|jid| (jid, password.as_deref())), Some(incoming));
     true
 }
 
 impl Room {
+    /// Leaves a tombstone; call it before a deliberate destruction. `owner` is `None` if an administrator destroys the room.
+    pub(crate) fn reserve_address(&mut self, owner: Option<&BareJid>, alternate: Option<&BareJid>) {
+        // No other user knows a locked room, and an on-demand room only mirrors a remote one.
+        if !self.is_locked() && !self.is_on_demand() {
+            self.persist(Row::Tombstone(crate::tombstone::new(&self.jid, owner, alternate, self.now.wall)));
+        }
+    }
+
     /// Tells everybody, answers the one who asked, and ends. `alternate`: where people are to go, and the password there.
     pub(crate) fn destroy(
         &mut self,
@@ -47,6 +56,10 @@ impl Room {
         alternate: Option<(&BareJid, Option<&str>)>,
         asked: Option<&Incoming<'_>>,
     ) {
+        if !self.row.object_uid.is_empty() {
+            // Only the removal of its declaration destroys a declared room.
+            self.reserve_address(None, None);
+        }
         let mut destroy = El::ns("destroy", ns::MUC_USER).attr_opt("jid", alternate.map(|(jid, _)| jid.as_str()));
         if let Some(password) = alternate.and_then(|(_, password)| password) {
             destroy = destroy.child(El::new("password").text(password));

@@ -17,6 +17,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         // It may have been declared a moment ago.
         if !room.is_declared() {
             let reason = Some(destroy.text()).filter(|reason| !reason.is_empty());
+            room.reserve_address(None, None);
             room.destroy(reason.as_deref(), None, None);
         }
         return true;

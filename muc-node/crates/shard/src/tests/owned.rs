@@ -233,7 +233,7 @@ fn a_room_that_is_loaded_for_its_last_owner_is_not_taken_by_the_next() {
     world.give(In::Wake { room: room(ROOM) });
     assert_eq!(world.loads.len(), 2, "the store has not answered the last one");
     let (old, _) = world.loads.pop_front().unwrap();
-    world.give(In::Loaded { read: old, rows: None, declared: None });
+    world.give(In::Loaded { read: old, rows: None, declared: None, tombstone: None });
     assert_eq!(world.heard(), "", "the answer was too old");
     world.give_back();
     world.drain();

@@ -402,7 +402,7 @@ impl World {
         let Some((read, room)) = self.loads.pop_front() else { return false };
         let stored = self.stored.values().find(|stored| stored.rows.room.jid == room);
         let rows = stored.map(|stored| Box::new(stored.rows.clone()));
-        self.give(In::Loaded { read, rows, declared: self.declared.clone() });
+        self.give(In::Loaded { read, rows, declared: self.declared.clone(), tombstone: None });
         true
     }
 

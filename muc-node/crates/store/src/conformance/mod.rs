@@ -56,6 +56,7 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     taken_position_is_the_second_fence(&mut fixture.open());
     broken_rules_are_rejected(&mut fixture.open());
     rooms::removed_room_takes_everything_along(&mut fixture.open());
+    rooms::tombstones_expire_and_are_bounded(&mut fixture.open());
     rooms::foreign_ids_are_remembered_once(&mut fixture.open());
     batches_watermarks_and_their_end(&mut fixture.open());
     undelivered::a_new_owner_finds_what_may_not_have_arrived(&mut fixture.open());

@@ -322,3 +322,30 @@ pub(super) fn rooms_are_listed(store: &mut dyn Backend) {
     let occupied = store.occupied().expect("occupied");
     assert_eq!(occupied, ["a@other.example", "a@rooms.example", "b@rooms.example"].map(bare));
 }
+
+pub(super) fn tombstones_expire_and_are_bounded(store: &mut dyn Backend) {
+    use warren_model::rows::Tombstone;
+    use warren_model::{Answer, Query, UnixMs};
+
+    const START: UnixMs = UnixMs(1_700_000_000_000);
+    let lane = with_room(store);
+    let tombstone = |n: u64, owner_hash| Tombstone {
+        jid: bare(&format!("r{n}@rooms.example")),
+        destroyed_at: UnixMs(START.0 + n),
+        alternate: Some(bare("elsewhere@rooms.example")),
+        owner_hash,
+    };
+    let read = |store: &mut dyn Backend, n| match store.read(&Query::Room { jid: tombstone(n, None).jid, window: ALL })
+    {
+        Ok(Answer::Room { tombstone, .. }) => tombstone.map(|found| *found),
+        other => panic!("{other:?}"),
+    };
+    let from_owners = (1..=Tombstone::MAX_FROM_OWNERS_PER_SHARD as u64 + 1).map(|n| tombstone(n, Some(u64::MAX)));
+    let rows = std::iter::once(tombstone(0, None)).chain(from_owners).map(Row::Tombstone);
+    commit(store, lane, &[work(1, rows.chain([Row::RoomGone]).collect())]);
+    assert_eq!(read(store, 0), Some(tombstone(0, None)), "users cannot evict an administrator's tombstone");
+    assert_eq!((read(store, 1), read(store, 2)), (None, Some(tombstone(2, Some(u64::MAX)))));
+    let next_day = Tombstone { destroyed_at: START.plus(Tombstone::LIFETIME), ..tombstone(2, None) };
+    commit(store, lane, &[work(1, vec![Row::Tombstone(next_day.clone())])]);
+    assert_eq!((read(store, 0), read(store, 2)), (None, Some(next_day)));
+}

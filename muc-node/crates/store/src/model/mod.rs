@@ -2,6 +2,7 @@
 
 mod cluster;
 mod read;
+mod tombstones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,6 +32,7 @@ pub struct Model {
     objects: BTreeMap<ObjectName, Object>,
     rooms: BTreeMap<RoomId, Arc<Room>>,
     addresses: BTreeMap<Address, RoomId>,
+    tombstones: tombstones::Tombstones,
     nodes: BTreeMap<Incarnation, NodeRow>,
     /// Shards that ever had an owner.
     owned: BTreeMap<Shard, (Option<Incarnation>, Epoch)>,
@@ -292,6 +294,8 @@ impl Model {
                     room.row.head = room.row.head.max(*log);
                 }
             }
+            // The model deletes a room at once.
+            Work::Purge { .. } => {}
             Work::Watermark { lane, path, batch } => {
                 if self.lanes.contains_key(lane) {
                     let mark = self.watermarks.entry((*lane, path.clone())).or_default();
@@ -332,11 +336,12 @@ impl Model {
                 }
                 return;
             }
+            Row::Tombstone(tombstone) => return self.tombstones.insert(shard, tombstone),
             _ => {}
         }
         let Some(room) = self.rooms.get_mut(&id).map(Arc::make_mut) else { return };
         match row {
-            Row::Room(_) | Row::RoomGone => {}
+            Row::Room(_) | Row::RoomGone | Row::Tombstone(_) => {}
             Row::Vcard(vcard) => room.vcard.clone_from(vcard),
             Row::Occupant(o) => {
                 room.occupants.insert(session(&o.jid, &o.nick), o.clone());

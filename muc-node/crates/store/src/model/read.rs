@@ -24,6 +24,12 @@ impl Model {
             Query::Room { jid, window } => Answer::Room {
                 rows: self.load_room(jid, *window).map(Box::new),
                 object: self.declaration(jid).map(|(object, _)| Box::new(object.clone())),
+                tombstone: self
+                    .tombstones
+                    .get(jid)
+                    .filter(|_| !self.addresses.contains_key(&address(jid)))
+                    .cloned()
+                    .map(Box::new),
             },
             Query::Page { room, after, max } => Answer::Log(self.page(*room, *after, *max)),
             Query::Find { room, marks } => Answer::Positions(marks.iter().map(|mark| self.find(*room, mark)).collect()),

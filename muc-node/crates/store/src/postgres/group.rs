@@ -59,8 +59,12 @@ pub struct Segment<'a> {
 pub enum RoomChange<'a> {
     /// It is inserted or replaced.
     Write(Shard, &'a RoomRow),
-    /// It goes, with all that belongs to it.
+    /// The room is destroyed.
     Gone(RoomId),
+    /// One more portion of the destroyed room is deleted.
+    Purge(RoomId),
+    /// The room's address is reserved.
+    Tombstone(Shard, &'a warren_model::rows::Tombstone),
     /// It has this vCard.
     Vcard(RoomId, &'a [u8]),
 }
@@ -157,6 +161,7 @@ impl<'a> Group<'a> {
                 self.segment().trims.push((*room, *log, *keys));
                 self.segment().touched.insert(*room);
             }
+            Work::Purge { room } => self.segment().rooms.push(RoomChange::Purge(*room)),
             Work::Watermark { lane, path, batch } => {
                 let mark = self.segment().watermarks.entry((*lane, path)).or_default();
                 *mark = (*mark).max(*batch);
@@ -187,6 +192,7 @@ impl<'a> Segment<'a> {
             Row::PeeringGone(peer) => written(self.peerings.get(&(room, peer.as_str())).map(Change::is_write)),
             Row::Log(l) => self.past.contains_key(&(room, l.seq)),
             Row::Vcard(_)
+            | Row::Tombstone(_)
             | Row::Affiliation(_)
             | Row::Peering(_)
             | Row::Past(_)
@@ -199,6 +205,7 @@ impl<'a> Segment<'a> {
         match row {
             Row::Room(r) => return self.rooms.push(RoomChange::Write(shard, r)),
             Row::RoomGone => return self.rooms.push(RoomChange::Gone(room)),
+            Row::Tombstone(tombstone) => return self.rooms.push(RoomChange::Tombstone(shard, tombstone)),
             Row::Vcard(vcard) => return self.rooms.push(RoomChange::Vcard(room, vcard)),
             Row::Occupant(o) => {
                 self.occupants.insert((room, o.jid.as_str(), &o.nick), Change::Write(o));

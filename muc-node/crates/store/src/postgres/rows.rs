@@ -8,22 +8,11 @@ use warren_model::{AffiliationRow, FmucKeyRow, Lane, LogRow, OccupantRow, Peerin
 use super::group::{Change, Key, RoomChange, Segment, session_key};
 use super::session::{Call, Param};
 use crate::sql::tables::{Column, Table, names};
-use crate::sql::{Field, Value, int, write};
+use crate::sql::{Field, Value, destroy, int, tombstone, write};
 
 /// Fails (by a division by zero, since there is no portable `ASSERT`) unless all these rooms are there.
 pub const NEEDED: &str = "SELECT 1 / (CASE WHEN EXISTS (SELECT 1 FROM unnest($1::int8[]) AS w(id) \
                       WHERE NOT EXISTS (SELECT 1 FROM room WHERE room.id = w.id)) THEN 0 ELSE 1 END)";
-
-const ROOM_GONE: [&str; 8] = [
-    "DELETE FROM occupant WHERE room = $1",
-    "DELETE FROM affiliation WHERE room = $1",
-    "DELETE FROM peering WHERE room = $1",
-    "DELETE FROM log WHERE room = $1",
-    "DELETE FROM fmuc_key WHERE room = $1",
-    "DELETE FROM routed WHERE room = $1",
-    "DELETE FROM undelivered WHERE room = $1",
-    "DELETE FROM room WHERE id = $1",
-];
 
 const OCCUPANT_GONE: &str = "DELETE FROM occupant USING unnest($1::int8[], $2::bytea[]) AS w(room, key) \
     WHERE occupant.room = w.room AND occupant.key = w.key";
@@ -115,7 +104,9 @@ pub fn calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'a>>) 
     for change in &segment.rooms {
         match change {
             RoomChange::Write(shard, room) => out.push(write::room(*shard, room).into()),
-            RoomChange::Gone(id) => out.extend(ROOM_GONE.map(|sql| Call::new(sql, [Box::new(id.value()) as _]))),
+            RoomChange::Gone(id) => out.extend(destroy::destroy(*id).into_iter().map(Call::from)),
+            RoomChange::Purge(id) => out.extend(destroy::purge(*id).into_iter().map(Call::from)),
+            RoomChange::Tombstone(shard, row) => out.extend(tombstone::write(*shard, row).into_iter().map(Call::from)),
             RoomChange::Vcard(id, vcard) => out.push(write::vcard(*id, vcard).into()),
         }
     }

@@ -46,6 +46,7 @@ const STEPS: &[Step] = &[
     Step::new("record which messages have short ids", LEGACY_ROOMS)
         .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
     Step::new("keep unconfirmed deliveries", LEGACY_UNDELIVERED),
+    Step::new("add tombstones of destroyed rooms", TOMBSTONES).with_shims(&[crate::sql::tombstone::SHIM]),
 ];
 
 fn known() -> u32 {
@@ -210,6 +211,17 @@ CREATE TABLE fmuc_key (
     PRIMARY KEY (room, key, digest)
 );
 CREATE INDEX fmuc_key_seq ON fmuc_key (room, seq);
+"#;
+
+const TOMBSTONES: &str = r#"
+CREATE TABLE IF NOT EXISTS tombstone (
+    jid text COLLATE "C" PRIMARY KEY,
+    shard int8 NOT NULL,
+    destroyed_at int8 NOT NULL,
+    alternate text,
+    owner_hash int8
+);
+CREATE INDEX IF NOT EXISTS tombstone_shard ON tombstone (shard);
 "#;
 
 // By room and no longer by shard. No version has ever written a row of the table before, and all that the version

@@ -223,7 +223,7 @@ async fn each(wire: &mut Wire, lane: Lane, known: Option<Batch>, work: &[Work]) 
 
 fn named(work: &Work) -> String {
     match work {
-        Work::Room(RoomWrite { room, .. }) | Work::Trim { room, .. } => format!("room {room}"),
+        Work::Room(RoomWrite { room, .. }) | Work::Trim { room, .. } | Work::Purge { room } => format!("room {room}"),
         Work::Watermark { path, .. } => format!("watermark of {path}"),
         Work::Object { object, .. } => object.name.to_string(),
         Work::ObjectGone { name, .. } => name.to_string(),

@@ -3,9 +3,11 @@
 //!
 //! Each database keeps its own migrations, its fences, and its way to write many rows at once.
 
+pub mod destroy;
 pub mod read;
 mod shim;
 pub mod tables;
+pub mod tombstone;
 mod value;
 pub mod write;
 

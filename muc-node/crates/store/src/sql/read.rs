@@ -10,7 +10,7 @@ use warren_model::{
 
 use super::tables::Table;
 use super::write::{localpart, object_key};
-use super::{Columns, Corrupt, Database, Field, Statement};
+use super::{Columns, Corrupt, Database, Field, Statement, tombstone};
 use crate::types::{ROW_BYTES, spans_from_text, stretch};
 use crate::{
     Answer, Backlog, HISTORY_REACH, LaneRow, Mark, PAGE_BYTES, Query, RoomSummary, Span, Undelivered, Weight, Window,
@@ -115,8 +115,8 @@ fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: Window) -> Result<A
     let [_, room, declaration] = select(db, [plain(D::SNAPSHOT), room, declaration])?;
     let object = first(declaration, object)?.map(Box::new);
     let Some((room, vcard, legacy_head)) = first(room, room_row)? else {
-        select(db, [plain("COMMIT")])?;
-        return Ok(Answer::Room { rows: None, object });
+        let [found, _] = select(db, [tombstone::select(jid), plain("COMMIT")])?;
+        return Ok(Answer::Room { rows: None, object, tombstone: first(found, tombstone::read)?.map(Box::new) });
     };
     let id = || room.id.value();
     let statements = [
@@ -154,7 +154,7 @@ fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: Window) -> Result<A
         undelivered: each(undelivered, |c| Ok(Undelivered { room: room.id, remote: c.get()?, from: c.get()? }))?,
         room,
     };
-    Ok(Answer::Room { rows: Some(Box::new(rows)), object })
+    Ok(Answer::Room { rows: Some(Box::new(rows)), object, tombstone: None })
 }
 
 fn page(room: RoomId, after: Seq, max: usize) -> Statement<'static> {

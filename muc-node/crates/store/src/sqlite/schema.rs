@@ -38,6 +38,7 @@ const STEPS: &[Step] = &[
     }]),
     Step::new("record which messages have short ids", LEGACY_ROOMS)
         .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
+    Step::new("add tombstones of destroyed rooms", TOMBSTONES).with_shims(&[crate::sql::tombstone::SHIM]),
 ];
 
 /// What `STEPS` lead to.
@@ -162,6 +163,17 @@ CREATE TABLE fmuc_key (
     PRIMARY KEY (room, origin, id, digest)
 );
 CREATE INDEX fmuc_key_seq ON fmuc_key (room, seq);
+";
+
+const TOMBSTONES: &str = "
+CREATE TABLE IF NOT EXISTS tombstone (
+    jid TEXT PRIMARY KEY,
+    shard INTEGER NOT NULL,
+    destroyed_at INTEGER NOT NULL,
+    alternate TEXT,
+    owner_hash INTEGER
+);
+CREATE INDEX IF NOT EXISTS tombstone_shard ON tombstone (shard);
 ";
 
 const ROUTED: &str = "

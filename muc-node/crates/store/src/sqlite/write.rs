@@ -9,7 +9,7 @@ use warren_model::{
 };
 
 use crate::sql::tables::{Table, names};
-use crate::sql::{Statement, Value, int, write};
+use crate::sql::{Statement, Value, destroy, int, tombstone, write};
 use crate::types::{Spans, lane_after, spans_to_text};
 use crate::{CommitError, Incarnation, Ownership, Work};
 
@@ -177,6 +177,9 @@ impl Group<'_> {
                 .into_iter()
                 .try_for_each(|statement| self.execute(statement))
                 .map_err(|e| SqlError::SqlOf(index, format!("room {room}"), e)),
+            Work::Purge { room } => {
+                self.execute_all(destroy::purge(*room)).map_err(|e| SqlError::SqlOf(index, format!("room {room}"), e))
+            }
             Work::Watermark { lane, path, batch } => run(
                 self.conn,
                 "INSERT INTO watermark (lane, local, remote, batch) \
@@ -209,7 +212,8 @@ impl Group<'_> {
         let id = int(room.0);
         match row {
             Row::Room(r) => self.execute(write::room(shard, r)),
-            Row::RoomGone => self.run("DELETE FROM room WHERE id = ?1", [id]),
+            Row::RoomGone => self.execute_all(destroy::destroy(room)),
+            Row::Tombstone(row) => self.execute_all(tombstone::write(shard, row)),
             Row::Vcard(vcard) => self.execute(write::vcard(room, vcard)),
             Row::Occupant(o) => self.insert(&OCCUPANT, [Value::Int(id), o.jid.domain().as_str().into()], o),
             Row::OccupantGone { jid, nick } => self.run(
@@ -247,6 +251,10 @@ impl Group<'_> {
 
     fn execute(&self, statement: Statement<'_>) -> rusqlite::Result<()> {
         self.run(&statement.sql, params_from_iter(statement.params))
+    }
+
+    fn execute_all(&self, statements: Vec<Statement<'_>>) -> rusqlite::Result<()> {
+        statements.into_iter().try_for_each(|statement| self.execute(statement))
     }
 
     fn insert<'a, const N: usize>(

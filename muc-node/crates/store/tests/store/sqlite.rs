@@ -18,7 +18,7 @@ fn place() -> (TempDir, PathBuf) {
 
 /// A process that another test is starting holds our locks too, until it is another program.
 #[expect(clippy::disallowed_methods, reason = "that takes real time")]
-fn open(path: &Path) -> Result<Sqlite, StoreError> {
+pub fn open(path: &Path) -> Result<Sqlite, StoreError> {
     for _ in 0..100 {
         match Sqlite::open(path, Options::default()) {
             Err(StoreError::Locked { .. }) => std::thread::sleep(Duration::from_millis(10)),

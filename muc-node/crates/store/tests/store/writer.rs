@@ -1,5 +1,7 @@
 //! The threads: the writer over stores that work and that fail, and the readers.
 
+mod purge;
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};

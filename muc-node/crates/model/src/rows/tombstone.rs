@@ -1,0 +1,35 @@
+//! The record that keeps a destroyed room's address from being taken over.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+
+use crate::UnixMs;
+
+/// Marks the address of a deliberately destroyed room. Without it, the first client to rejoin automatically would create
+/// a new room there and own it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tombstone {
+    /// The room's address.
+    pub jid: BareJid,
+    /// When the room was destroyed.
+    pub destroyed_at: UnixMs,
+    /// The alternate venue (XEP-0045 section 10.9).
+    pub alternate: Option<BareJid>,
+    /// A hash that identifies the owner who destroyed the room and may create it again. The address itself is not
+    /// stored, because it would outlive an erasure of that user. `None` if an administrator destroyed the room.
+    pub owner_hash: Option<u64>,
+}
+
+impl Tombstone {
+    /// How long the address stays reserved.
+    pub const LIFETIME: Duration = Duration::from_hours(24);
+    /// Maximum number of tombstones with an `owner_hash` in one shard. The oldest are dropped first.
+    pub const MAX_FROM_OWNERS_PER_SHARD: usize = 64;
+
+    /// Whether the address is still reserved.
+    pub fn is_active(&self, now: UnixMs) -> bool {
+        now < self.destroyed_at.plus(Self::LIFETIME)
+    }
+}

@@ -1,0 +1,188 @@
+//! Compares a room declaration with the stored room before the declaration is accepted.
+//!
+//! The node that decides about objects does this for every caller. The manifest loader does it as well, beforehand, so
+//! that a directory is applied entirely or not at all.
+
+use std::collections::VecDeque;
+
+use warren_control::{Change, Refusal, Registry};
+use warren_model::defaults::UnstatedChange;
+use warren_model::{Affiliation, Answer, Body, Object, PeerRooms, Query, RoomConfig, RoomRows, Window};
+use warren_room::{ReadId, stored_config};
+
+use crate::Request;
+use crate::apply::Caller;
+
+/// Read ids from here up to twice this value belong to the [`ReviewQueue`].
+const FIRST_READ_ID: u64 = 1 << 62;
+/// Maximum number of concurrent reads, so that applying many rooms does not delay the loading of others.
+const MAX_CONCURRENT_READS: usize = 32;
+/// Maximum number of addresses listed in one warning.
+const MAX_LISTED_ADDRESSES: usize = 20;
+
+/// What a declaration would do to an existing room.
+#[derive(Debug, Default)]
+pub struct RoomReview {
+    /// The reasons to refuse the declaration.
+    pub refused: Vec<UnstatedChange>,
+    /// Consequences that the administrator should know about.
+    pub warnings: Vec<String>,
+    /// The room has to be loaded now, because the next declaration will be compared with its stored settings.
+    pub needs_loading: bool,
+}
+
+impl RoomReview {
+    /// The query whose answer [`Self::of`] needs. `None` if the object is not a room.
+    pub fn query(object: &Object) -> Option<Query> {
+        let Body::Room { jid, .. } = &object.body else { return None };
+        Some(Query::Room { jid: jid.clone(), window: Window { messages: 0, bytes: 0, keys: 0 } })
+    }
+
+    /// Reviews `object`, whose recorded defaults must already be filled in. `registry` supplies the peers.
+    pub fn of(object: &Object, stored: &Answer, registry: &Registry) -> Self {
+        let mut review = Self::default();
+        let (Body::Room { jid, config, .. }, Answer::Room { rows, object: previous, .. }) = (&object.body, stored)
+        else {
+            return review;
+        };
+        let previous = previous.as_deref().and_then(|previous| match &previous.body {
+            Body::Room { config, .. } => Some(config),
+            _ => None,
+        });
+        let room = rows.as_ref().and_then(|rows| stored_config(&rows.room.config));
+        // A room that has not been loaded since the previous declaration still has older settings in its row.
+        let current = match (&room, previous) {
+            (Some(room), Some(previous)) => room.with_declaration(previous),
+            (Some(only), None) | (None, Some(only)) => only.clone(),
+            (None, None) => return review,
+        };
+        review.refused = current.unstated_changes(config);
+        if previous.is_some_and(|previous| RoomConfig { unset: config.unset, ..previous.clone() } == *config) {
+            // An earlier release accepted the same manifest. Refusing it now would stop the upgraded node from starting.
+            review.warnings.extend(review.refused.drain(..).map(|change| kept_setting(jid.as_str(), &change)));
+        }
+        if current.owners.made.is_some() && config.unset.federation && shares_declared_rooms(registry) {
+            review.refused.push(UnstatedChange {
+                field: "spec.federation",
+                effect: "a FederationPeer that admits all declared rooms could join the room",
+                remedy: "set it to {} to confirm the change, or list the shared rooms in the FederationPeer".to_owned(),
+            });
+        }
+        let adopted = rows.as_deref().filter(|rows| rows.room.object_uid != object.uid);
+        review.warnings.extend(adopted.into_iter().flat_map(|rows| undeclared_staff(rows, config)));
+        review.needs_loading = adopted.is_some() || room.is_some_and(|room| room.is_relaxed_by(config));
+        review
+    }
+
+    /// The answer to the caller, if the declaration is refused.
+    pub(crate) fn refusal(&self, object: &Object) -> Option<Refusal> {
+        let field = self.refused.first()?.field.to_owned();
+        let changes: Vec<_> = self.refused.iter().map(ToString::to_string).collect();
+        let message = format!("{}: the room already exists. {}", object.name, changes.join(". "));
+        Some(Refusal { reason: "UnstatedChange".to_owned(), message, field, holder: None })
+    }
+}
+
+/// Logs the settings that a room keeps although its stored declaration omits them.
+pub(crate) fn log_kept_settings(rows: &RoomRows, object: &Object) {
+    let Body::Room { jid, config, .. } = &object.body else { return };
+    if rows.room.object_uid == object.uid && rows.room.generation == object.generation.0 {
+        return;
+    }
+    let Some(room) = stored_config(&rows.room.config) else { return };
+    for change in room.with_declaration(config).unstated_changes(config) {
+        tracing::warn!(object = %object.name, "{}", kept_setting(jid.as_str(), &change));
+    }
+}
+
+fn kept_setting(room: &str, change: &UnstatedChange) -> String {
+    format!("{room} keeps its current setting instead of the default of {}; {}", change.field, change.remedy)
+}
+
+fn shares_declared_rooms(registry: &Registry) -> bool {
+    registry.peers().any(|peer| peer.rooms == PeerRooms::All)
+}
+
+/// Reports the owners and admins of an adopted room that keep their affiliation without being declared.
+fn undeclared_staff(rows: &RoomRows, declared: &RoomConfig) -> Vec<String> {
+    let report = |affiliation: Affiliation| {
+        let kept = rows.affiliations.iter().filter(|row| {
+            row.value == affiliation
+                && !row.managed
+                && !declared.affiliations_authoritative
+                && !declared.affiliations.contains_key(&row.jid)
+        });
+        let kept: Vec<_> = kept.map(|row| row.jid.as_str()).collect();
+        let listed = kept.get(..MAX_LISTED_ADDRESSES).unwrap_or(&kept).join(", ");
+        (!kept.is_empty()).then(|| {
+            format!(
+                "{} already exists and keeps {} undeclared {}(s): {listed}; add them to spec.affiliations.entries, or \
+                 set spec.affiliations.policy to Authoritative to remove them",
+                rows.room.jid,
+                kept.len(),
+                affiliation.as_str()
+            )
+        })
+    };
+    [Affiliation::Owner, Affiliation::Admin].into_iter().filter_map(report).collect()
+}
+
+/// A call with the stored state of its room.
+#[derive(Debug)]
+pub(crate) struct QueuedCall {
+    pub(crate) caller: Caller,
+    pub(crate) change: Change,
+    /// `None` while the read is pending, and for changes that need none.
+    pub(crate) stored: Option<Result<Answer, String>>,
+    read: Read,
+}
+
+#[derive(Debug)]
+enum Read {
+    Needed(Query),
+    Pending(ReadId),
+    Done,
+}
+
+/// Holds calls until their rooms have been read, and releases them in the order of arrival.
+#[derive(Debug, Default)]
+pub(crate) struct ReviewQueue {
+    calls: VecDeque<QueuedCall>,
+    reads_issued: u64,
+}
+
+impl ReviewQueue {
+    pub(crate) fn owns(read: ReadId) -> bool {
+        (FIRST_READ_ID..2 * FIRST_READ_ID).contains(&read.0)
+    }
+
+    pub(crate) fn push(&mut self, caller: Caller, change: Change) {
+        let read = match &change {
+            Change::Apply(object) => RoomReview::query(object).map_or(Read::Done, Read::Needed),
+            Change::Remove { .. } => Read::Done,
+        };
+        self.calls.push_back(QueuedCall { caller, change, stored: None, read });
+    }
+
+    pub(crate) fn answer(&mut self, id: ReadId, answer: Result<Answer, String>) {
+        if let Some(call) = self.calls.iter_mut().find(|call| matches!(call.read, Read::Pending(read) if read == id)) {
+            (call.read, call.stored) = (Read::Done, Some(answer));
+        }
+    }
+
+    /// Returns the oldest call if it is ready. Otherwise requests the reads for the calls at the front.
+    pub(crate) fn poll(&mut self, requests: &mut Vec<Request>) -> Option<QueuedCall> {
+        if matches!(self.calls.front()?.read, Read::Done) {
+            return self.calls.pop_front();
+        }
+        for call in self.calls.iter_mut().take(MAX_CONCURRENT_READS) {
+            if let Read::Needed(query) = &call.read {
+                let id = ReadId(FIRST_READ_ID + self.reads_issued);
+                self.reads_issued += 1;
+                requests.push(Request::Read(id, query.clone()));
+                call.read = Read::Pending(id);
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,54 @@
+//! Reserves the address of a destroyed room, and answers joins to it with `gone` (XEP-0045 section 10.9).
+
+use std::fmt::Write as _;
+
+use bytes::Bytes;
+use jid::BareJid;
+use sha2::{Digest, Sha256};
+use warren_model::UnixMs;
+use warren_model::rows::Tombstone;
+use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, error_reply, ns};
+
+use crate::io::Site;
+
+/// The tombstone of `room`. `owner` is the user who destroys it, unless an administrator does.
+pub(crate) fn new(room: &BareJid, owner: Option<&BareJid>, alternate: Option<&BareJid>, now: UnixMs) -> Tombstone {
+    let owner_hash = owner.map(|owner| owner_hash(room, now, owner));
+    Tombstone { jid: room.clone(), destroyed_at: now, alternate: alternate.cloned(), owner_hash }
+}
+
+/// The error for a join that the tombstone bars. Service administrators and the owner who destroyed the room may create it
+/// again. Peer rooms get the usual answer for a missing room, after which they retry.
+pub fn refuse_join(tombstone: &Tombstone, stanza: &Stanza, site: &Site, now: UnixMs) -> Option<Bytes> {
+    let Tombstone { jid, destroyed_at, alternate, .. } = tombstone;
+    let user = stanza.head.from.as_ref()?.to_bare();
+    let joins = stanza.head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC);
+    let exempt = stanza.content.has_ns(ns::FMUC)
+        || site.staff.admins.contains(&user)
+        || tombstone.owner_hash == Some(owner_hash(jid, *destroyed_at, &user));
+    if !joins || exempt || !tombstone.is_active(now) {
+        return None;
+    }
+    let text =
+        format!("this room was destroyed; its address is reserved until {}", destroyed_at.plus(Tombstone::LIFETIME));
+    let gone = Condition::Gone { new_address: alternate.as_ref().map(join_uri) };
+    error_reply(&stanza.head, Some(jid.as_str()), ErrorType::Cancel, gone, Some(&text))
+}
+
+fn owner_hash(room: &BareJid, destroyed_at: UnixMs, owner: &BareJid) -> u64 {
+    let digest = Sha256::digest(format!("{room} {} {owner}", destroyed_at.0));
+    digest.iter().take(8).fold(0, |hash, byte| (hash << 8) | u64::from(*byte))
+}
+
+/// An XMPP IRI (RFC 5122) with the `join` action.
+fn join_uri(room: &BareJid) -> String {
+    let mut uri = "xmpp:".to_owned();
+    for c in room.node().iter().flat_map(|node| node.as_str().chars().chain(['@'])) {
+        if "#%?[\\]^`{|}".contains(c) {
+            let _ = write!(uri, "%{:02X}", u32::from(c));
+        } else {
+            uri.push(c);
+        }
+    }
+    uri + room.domain().as_str() + "?join"
+}

@@ -1,0 +1,52 @@
+//! Deletes a room in bounded portions.
+//!
+//! A room can have millions of rows, and a transaction that deleted them all would time out and stall every other
+//! room. So the destroying transaction only moves the room to [`DESTROYED_DOMAIN`], which frees its address, and
+//! deletes one portion. That is enough for most rooms. The [`crate::Purger`] deletes the remaining portions.
+//!
+//! The moved row is the only record of the pending work, so a crash loses nothing. Rows are keyed by the random room
+//! id and not by the address, so a new room at the same address never sees them.
+
+use warren_model::RoomId;
+
+use super::Statement;
+
+/// The domain of destroyed rooms that still have rows. It is reserved by RFC 2606, so no service has it.
+pub const DESTROYED_DOMAIN: &str = "destroyed.invalid";
+
+/// Maximum number of log rows, and of foreign message ids, that one portion deletes.
+pub const PURGE_ROWS: usize = 500;
+
+/// Tables whose size per room is bounded by the occupant, list and peer limits.
+const BOUNDED_TABLES: [&str; 6] = ["occupant", "affiliation", "peering", "routed", "undelivered", "legacy_room"];
+/// Tables that grow with the archive. Both have an index on `(room, seq)`.
+const ARCHIVE_TABLES: [&str; 2] = ["log", "fmuc_key"];
+
+/// Frees the room's address, erases its settings and deletes the first portion.
+pub fn destroy(room: RoomId) -> Vec<Statement<'static>> {
+    let detach = Statement::new(
+        "UPDATE room SET domain = ?2, localpart = CAST(id AS text), object_uid = '', config = ?3, vcard = ?3, \
+         subject_seq = 0 WHERE id = ?1",
+        [room.0.into(), DESTROYED_DOMAIN.into(), super::Value::Bytes(Vec::new().into())],
+    );
+    std::iter::once(detach).chain(purge(room)).collect()
+}
+
+/// Deletes one portion of a destroyed room, and the room's own row with the last one. Does nothing to a live room.
+pub fn purge(room: RoomId) -> Vec<Statement<'static>> {
+    let destroyed =
+        format!("room = ?1 AND EXISTS (SELECT 1 FROM room WHERE id = ?1 AND domain = '{DESTROYED_DOMAIN}')");
+    let bounded = BOUNDED_TABLES.map(|table| format!("DELETE FROM {table} WHERE {destroyed}"));
+    let archive = ARCHIVE_TABLES.map(|table| {
+        format!(
+            "DELETE FROM {table} WHERE {destroyed} AND seq <= (SELECT max(seq) FROM \
+             (SELECT seq FROM {table} WHERE room = ?1 ORDER BY seq LIMIT {PURGE_ROWS}) AS portion)"
+        )
+    });
+    // `min` rather than EXISTS: PostgreSQL answers the latter with a table scan if the room fills most of the table.
+    let last = format!(
+        "DELETE FROM room WHERE id = ?1 AND domain = '{DESTROYED_DOMAIN}' \
+         AND (SELECT min(seq) FROM log WHERE room = ?1) IS NULL AND (SELECT min(seq) FROM fmuc_key WHERE room = ?1) IS NULL"
+    );
+    bounded.into_iter().chain(archive).chain([last]).map(|sql| Statement::new(sql, [room.0.into()])).collect()
+}

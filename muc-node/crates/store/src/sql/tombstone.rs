@@ -1,0 +1,42 @@
+//! The tombstones of destroyed rooms.
+
+use jid::BareJid;
+use warren_model::rows::Tombstone;
+use warren_model::{Shard, UnixMs};
+
+use super::{Columns, Corrupt, Field, Shim, Statement, Value};
+
+/// Stands in for the table in a store with an older schema.
+pub const SHIM: Shim = Shim::Table {
+    table: "tombstone",
+    query: "SELECT domain AS jid, id AS destroyed_at, domain AS alternate, id AS owner_hash FROM room WHERE false",
+};
+
+/// Stores a tombstone and prunes its shard. A shard has one writer, so nodes never wait for each other's rows.
+pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
+    let Tombstone { jid, destroyed_at, alternate, owner_hash } = tombstone;
+    let shard = || Value::Int(shard.0.into());
+    let expired = destroyed_at.0.saturating_sub(UnixMs(0).plus(Tombstone::LIFETIME).0);
+    vec![
+        Statement::new(
+            "INSERT INTO tombstone (jid, shard, destroyed_at, alternate, owner_hash) VALUES (?1, ?2, ?3, ?4, ?5) \
+             ON CONFLICT (jid) DO UPDATE SET destroyed_at = excluded.destroyed_at, alternate = excluded.alternate, \
+             owner_hash = excluded.owner_hash",
+            [jid.value(), shard(), destroyed_at.value(), alternate.value(), owner_hash.value()],
+        ),
+        Statement::new(
+            "DELETE FROM tombstone WHERE shard = ?1 AND (destroyed_at <= ?2 OR owner_hash IS NOT NULL AND jid NOT IN \
+             (SELECT jid FROM tombstone WHERE shard = ?1 AND owner_hash IS NOT NULL \
+             ORDER BY destroyed_at DESC, jid DESC LIMIT ?3))",
+            [shard(), expired.into(), Tombstone::MAX_FROM_OWNERS_PER_SHARD.into()],
+        ),
+    ]
+}
+
+pub fn select(jid: &BareJid) -> Statement<'_> {
+    Statement::new("SELECT jid, destroyed_at, alternate, owner_hash FROM tombstone WHERE jid = ?1", [jid.value()])
+}
+
+pub fn read(c: &mut Columns) -> Result<Tombstone, Corrupt> {
+    Ok(Tombstone { jid: c.get()?, destroyed_at: c.get()?, alternate: c.get()?, owner_hash: c.get()? })
+}
