@@ -221,8 +221,9 @@ struct Timer {
     /// Multiplies the dialback timeout.
     factor: u32,
     connected_at: Instant,
-    round_trips: u32,
-    mean_round_trip: Duration,
+    last_response: Instant,
+    /// The shortest one so far. Longer ones include time that either side spent on other work.
+    round_trip: Option<Duration>,
     awaits_response: bool,
     dialback_deadline: Option<Instant>,
 }
@@ -232,8 +233,8 @@ impl Timer {
         Self {
             factor,
             connected_at: Instant::now(),
-            round_trips: 0,
-            mean_round_trip: Duration::ZERO,
+            last_response: Instant::now(),
+            round_trip: None,
             awaits_response: false,
             dialback_deadline: None,
         }
@@ -241,6 +242,7 @@ impl Timer {
 
     fn connected(&mut self) {
         self.connected_at = Instant::now();
+        self.last_response = self.connected_at;
     }
 
     async fn send(&mut self, io: &mut Boxed, bytes: &[u8]) -> anyhow::Result<()> {
@@ -256,8 +258,8 @@ impl Timer {
     }
 
     fn responded(&mut self) {
-        self.round_trips += 1;
-        self.mean_round_trip = (self.connected_at.elapsed() / self.round_trips).min(MAX_ROUND_TRIP);
+        let sample = std::mem::replace(&mut self.last_response, Instant::now()).elapsed();
+        self.round_trip = Some(self.round_trip.unwrap_or(MAX_ROUND_TRIP).min(sample));
     }
 
     fn key_sent(&mut self) {
@@ -266,12 +268,13 @@ impl Timer {
     }
 
     fn dialback_timeout(&self) -> Duration {
-        let first = (self.mean_round_trip * DIALBACK_ROUND_TRIPS).max(MIN_DIALBACK_TIMEOUT);
+        let first = (self.round_trip.unwrap_or_default() * DIALBACK_ROUND_TRIPS).max(MIN_DIALBACK_TIMEOUT);
         (first * self.factor).min(first.max(LAST_DIALBACK_TIMEOUT))
     }
 
     async fn limit<T>(&self, step: impl Future<Output = T>) -> anyhow::Result<T> {
-        let negotiation = self.connected_at + NEGOTIATION_TIMEOUT + self.mean_round_trip * NEGOTIATION_ROUND_TRIPS;
+        let negotiation =
+            self.connected_at + NEGOTIATION_TIMEOUT + self.round_trip.unwrap_or_default() * NEGOTIATION_ROUND_TRIPS;
         let deadline = self.dialback_deadline.unwrap_or(negotiation);
         // `timeout_at` polls the step first, so a server that never stops sending would not time out.
         anyhow::ensure!(Instant::now() <= deadline, "stream negotiation timed out");
