@@ -91,7 +91,9 @@ impl FromStr for StoreUrl {
 
     fn from_str(url: &str) -> Result<Self, String> {
         let Some(rest) = url.strip_prefix("sqlite:") else {
-            let keywords = !url.contains("://") && url.split_whitespace().any(|word| word.starts_with("host="));
+            // The keyword form begins with `name=`. The store checks the name.
+            let is_name = |name: &str| name.trim().bytes().all(|b| b.is_ascii_lowercase() || b == b'_');
+            let keywords = url.split_once('=').is_some_and(|(name, _)| is_name(name));
             if keywords || url.starts_with("postgres://") || url.starts_with("postgresql://") {
                 return Ok(Self::Postgres(url.to_owned()));
             }
@@ -397,6 +399,9 @@ mod tests {
         assert_eq!(url("sqlite:b?max_page_count=9"), Ok(StoreUrl::Sqlite { path: "b".into(), max_pages: Some(9) }));
         let dsn = "postgres://warren:carrot@db/warren";
         assert_eq!(url(dsn), Ok(StoreUrl::Postgres(dsn.to_owned())));
+        for keywords in ["service=chat", "host = db", "hostaddr=::1", "password=a://b host=db"] {
+            assert_eq!(url(keywords), Ok(StoreUrl::Postgres(keywords.to_owned())));
+        }
         assert!(!format!("{:?}", url(dsn)).contains("carrot"), "a password must not get into a log");
         for (wrong, says) in [
             ("rooms.db", "begin with sqlite:"),
