@@ -4,6 +4,7 @@
 mod cluster;
 mod codec;
 mod crowd;
+mod hidden_joins;
 mod host;
 mod node;
 mod room;
@@ -78,10 +79,11 @@ fn main() -> ExitCode {
     }
 }
 
-/// All, or those parts that the command line names: codec, room, splice, node, cluster, streams, host.
+/// All, or those parts that the command line names: codec, room, splice, node, hidden-joins, cluster, streams, host.
 fn measure() -> Result<Vec<Bound>> {
     let parts: Vec<String> = std::env::args().skip(1).collect();
-    let known = ["codec", "room", "splice", "node", "cluster", "streams", "host", "crowd", "large-crowd"];
+    let known =
+        ["codec", "room", "splice", "node", "hidden-joins", "cluster", "streams", "host", "crowd", "large-crowd"];
     if let Some(unknown) = parts.iter().find(|part| !known.contains(&part.as_str())) {
         bail!("there is no part {unknown}: name some of {}, or none for all", known.join(", "));
     }
@@ -98,6 +100,9 @@ fn measure() -> Result<Vec<Bound>> {
     }
     if wanted("node") {
         bounds.extend(node::bounds()?);
+    }
+    if wanted("hidden-joins") {
+        bounds.extend(hidden_joins::bounds()?);
     }
     if wanted("cluster") {
         bounds.extend(cluster::bounds()?);

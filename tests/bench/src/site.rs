@@ -358,7 +358,8 @@ fn answer(runtime: &Runtime, node: &Node, path: &str) -> Option<String> {
     answer.filter(|(status, _)| *status == 200).map(|(_, body)| body)
 }
 
-fn wait(what: &str, counter: &AtomicU64, expected: u64) -> Result<()> {
+/// Waits until the counter reaches the expected value.
+pub fn wait(what: &str, counter: &AtomicU64, expected: u64) -> Result<()> {
     await_it(what, || counter.load(Ordering::Relaxed) >= expected)
         .with_context(|| format!("{} of {expected}", counter.load(Ordering::Relaxed)))
 }

@@ -1,0 +1,95 @@
+//! Joins and leaves in a room whose presence broadcast is limited to moderators. Their cost must not grow with the room.
+
+use std::sync::atomic::Ordering;
+
+use anyhow::Result;
+
+use crate::server::HOME;
+use crate::site::{DOMAIN, Rooms, Site, Transport, wait};
+use crate::{Bound, Limit};
+
+const SMALL_ROOM: usize = 1000;
+const LARGE_ROOM: usize = 10_000;
+/// Stanzas in flight at a time. Both room sizes get the same batches, so they share the cost of a commit equally.
+const BATCH_SIZE: usize = 250;
+/// The median round is reported.
+const ROUNDS: usize = 3;
+
+/// CPU seconds that the node spends on filling and on emptying one room.
+#[derive(Clone, Copy, Default)]
+struct Cost {
+    joins: f64,
+    leaves: f64,
+}
+
+pub fn bounds() -> Result<Vec<Bound>> {
+    const SMALL_ROOMS: u32 = 10;
+    let site = Site::start(Transport::Component, Rooms { count: 0, occupants: 0 }, None)?;
+    let mut rounds = Vec::new();
+    for round in 0..ROUNDS {
+        // Ten small rooms write as many rows as the large one, and their mean is less noisy than a single run.
+        let mut small = Cost::default();
+        for n in 0..SMALL_ROOMS {
+            let cost = measure(&site, &format!("small-{round}-{n}@{DOMAIN}"), SMALL_ROOM)?;
+            small.joins += cost.joins / f64::from(SMALL_ROOMS);
+            small.leaves += cost.leaves / f64::from(SMALL_ROOMS);
+        }
+        rounds.push((measure(&site, &format!("large-{round}@{DOMAIN}"), LARGE_ROOM)?, small));
+    }
+    let bound = |what, limit, part: fn(&Cost) -> f64| {
+        let mut seconds: Vec<_> = rounds.iter().map(|(large, small)| (part(large), part(small))).collect();
+        seconds.sort_by(|a, b| (a.0 / a.1).total_cmp(&(b.0 / b.1)));
+        let (large, small) = seconds[ROUNDS / 2];
+        let figures = format!("{:.0} ms : {:.0} ms", large * 1e3, small * 1e3);
+        Bound { what, ratio: large / small, limit: Limit::AtMost(limit), figures }
+    };
+    Ok(vec![
+        bound("presence broadcast off, CPU of 10,000 : 1,000 joins", 12.0, |cost| cost.joins),
+        bound("presence broadcast off, CPU of 10,000 : 1,000 leaves", 15.0, |cost| cost.leaves),
+    ])
+}
+
+fn measure(site: &Site, room: &str, occupants: usize) -> Result<Cost> {
+    exchange(site, create(room), 1)?;
+    let users: Vec<_> = (0..occupants).map(|n| format!("user{n}")).collect();
+    let start = site.cpu()?;
+    for batch in users.chunks(BATCH_SIZE) {
+        exchange(site, batch.iter().map(|user| join(room, user)).collect(), batch.len())?;
+    }
+    let full = site.cpu()?;
+    for batch in users.chunks(BATCH_SIZE) {
+        // The link does not count leaves. The owner's join is answered after them and marks the end of the batch.
+        let stanzas = batch.iter().map(|user| leave(room, user)).chain([join(room, "owner")]);
+        exchange(site, stanzas.collect(), 1)?;
+    }
+    Ok(Cost { joins: start.until(&full).as_secs_f64(), leaves: full.until(&site.cpu()?).as_secs_f64() })
+}
+
+/// Sends the stanzas and waits until that many joins have been answered in full.
+fn exchange(site: &Site, stanzas: String, joins: usize) -> Result<()> {
+    let answered = &site.link.seen.subjects;
+    let expected = answered.load(Ordering::Relaxed) + u64::try_from(joins)?;
+    site.send(stanzas)?;
+    wait("every join is answered", answered, expected)
+}
+
+/// Creates a persistent room. The owner leaves again, because the default limit is 10,000 occupants.
+fn create(room: &str) -> String {
+    let configure = format!(
+        "<iq type='set' id='configure' from='owner@{HOME}/bench' to='{room}'>\
+         <query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
+         <field var='muc#roomconfig_persistentroom'><value>1</value></field>\
+         <field var='muc#roomconfig_presencebroadcast'><value>moderator</value></field></x></query></iq>"
+    );
+    [join(room, "owner"), configure, leave(room, "owner")].concat()
+}
+
+fn join(room: &str, user: &str) -> String {
+    format!(
+        "<presence from='{user}@{HOME}/bench' to='{room}/{user}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    )
+}
+
+fn leave(room: &str, user: &str) -> String {
+    format!("<presence type='unavailable' from='{user}@{HOME}/bench' to='{room}/{user}'/>")
+}
