@@ -8,7 +8,7 @@ use jid::{BareJid, Jid};
 use smallvec::SmallVec;
 use warren_model::{Batch, Now, RoomId, Seq};
 use warren_xmpp::Limits;
-use warren_xmpp::broadcast::{Broadcast, GroupChange, Output};
+use warren_xmpp::broadcast::{Audience, Broadcast, GroupChange, Output};
 
 use crate::evidence::Row;
 use crate::link::{Egress, Members, RoomEntry};
@@ -52,7 +52,12 @@ impl Egress {
     fn broadcast(&mut self, room: RoomId, at: Option<Batch>, broadcast: &Arc<Broadcast>, now: Duration) {
         let Some(entry) = self.rooms.get(&room) else { return };
         let row = broadcast.seq.map(|seq| Row { room, jid: Arc::clone(&entry.jid), seq, at });
-        for members in &entry.paths {
+        // The self-presence of a hidden occupant is queued only on the path that has its sessions.
+        let own = broadcast.variants.own.as_ref().filter(|_| broadcast.variants.who == Audience::Own);
+        let has_recipients = |members: &&Members| {
+            own.is_none_or(|(own, _)| own.iter().any(|session| members.sessions.binary_search(session).is_ok()))
+        };
+        for members in entry.paths.iter().filter(has_recipients) {
             let Some((route, cx)) = self.table.both(members.place) else { continue };
             let remote = &*route.path.remote;
             if broadcast.only.as_deref().is_some_and(|only| only != remote) {
