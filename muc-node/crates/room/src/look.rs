@@ -1,12 +1,15 @@
 //! Which nicks people take for one another (UTS 39, 4).
 
+use unicode_normalization::UnicodeNormalization;
 use unicode_security::confusable_detection::skeleton;
 
 /// What a nick looks like, whatever the case of its letters: a capital I is both an i and an l. Nicks that share one of
 /// the two are confusable. White space and invisible characters do not count.
 pub(crate) fn looks(nick: &str) -> [Box<str>; 2] {
+    // Resourceprep leaves compatibility characters newer than Unicode 3.2, such as 🄱, as they are.
+    let nick: String = nick.nfkc().collect();
     let look = |text: &str| skeleton(text).filter(|c| !c.is_whitespace()).collect::<String>();
-    [look(nick).to_lowercase().into(), look(&nick.to_lowercase()).into()]
+    [look(&nick).to_lowercase().into(), look(&nick.to_lowercase()).into()]
 }
 
 /// Whether there is something to see.

@@ -128,7 +128,7 @@ pub struct Occupants {
     // Never iterated: its order is not reproducible.
     local: HashMap<Jid, Nick>,
     /// The number of local sessions of each domain.
-    domains: BTreeMap<Box<str>, usize>,
+    domains: HashMap<Box<str>, usize>,
     /// The same for those whom each peer has brought.
     remote: HashMap<BareJid, HashMap<Jid, Nick>>,
     /// Nicks by their UTS 39 skeletons.
@@ -199,11 +199,6 @@ impl Occupants {
     pub fn local_clients_of(&self, account: &BareJid) -> impl Iterator<Item = &Jid> {
         let local = self.of_account(account).filter(|occupant| occupant.is_local());
         local.flat_map(|occupant| &occupant.sessions).map(|session| &session.jid)
-    }
-
-    /// The domains of the clients that joined here.
-    pub fn local_domains(&self) -> impl Iterator<Item = &str> {
-        self.domains.keys().map(|domain| &**domain)
     }
 
     /// Whether a peer that matches `predicate` has occupants here.

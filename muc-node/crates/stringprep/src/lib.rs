@@ -1,6 +1,10 @@
-//! Stringprep (RFC 3454) as XMPP servers apply it. The crate of this name, for which this one stands in, refuses all
-//! characters that are younger than Unicode 3.2, of the year 2002: nobody called "🦊 Anna" could enter a room. Prosody and
-//! ejabberd let them through, and so does this.
+//! Stringprep (RFC 3454) as XMPP servers apply it.
+//!
+//! This crate replaces the crates.io crate of the same name, which rejects every character that is newer than Unicode 3.2
+//! and therefore every nickname with an emoji. Like Prosody, it accepts those characters and leaves them unchanged
+//! (RFC 3454 section 7). Folding them would merge accounts that their server keeps apart, such as `ᵃnn` and `ann`.
+
+mod unassigned;
 
 use std::borrow::Cow;
 use std::fmt::{self, Display, Formatter};
@@ -8,6 +12,8 @@ use std::fmt::{self, Display, Formatter};
 use idna::uts46::{AsciiDenyList, DnsLength, Hyphens, Uts46};
 use unicode_bidi::{BidiClass, bidi_class};
 use unicode_normalization::UnicodeNormalization;
+
+use crate::unassigned::is_unassigned;
 
 /// Why a text is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,13 +40,19 @@ impl std::error::Error for Error {}
 
 /// Prepares the resource of a JID, which a nick is (RFC 3920, appendix B).
 pub fn resourceprep(text: &str) -> Result<Cow<'_, str>, Error> {
-    prepare(text, |c| c, false, |c| is_space(c) || c.is_ascii_control() || is_never(c))
+    prepare(text, Case::Keep, is_unassigned, |c| is_space(c) || c.is_ascii_control() || is_never(c))
 }
 
 /// Prepares the localpart of a JID (RFC 3920, appendix A).
 pub fn nodeprep(text: &str) -> Result<Cow<'_, str>, Error> {
     let syntax = |c| matches!(c, ' ' | '"' | '&' | '\'' | '/' | ':' | '<' | '>' | '@');
-    prepare(text, |c| c, true, |c| syntax(c) || is_space(c) || c.is_ascii_control() || is_never(c))
+    prepare(text, Case::Fold, is_unassigned, |c| syntax(c) || is_space(c) || c.is_ascii_control() || is_never(c))
+}
+
+/// Folds case and compatibility characters of every Unicode version, as earlier releases did in each localpart that they
+/// stored. Use it only to look up such data: the result may be the name of another account.
+pub fn legacy_fold(localpart: &str) -> String {
+    normalize(localpart, Case::Fold)
 }
 
 /// Prepares the domain of a JID (RFC 3491). However a name of the DNS is written, it comes out with its letters (RFC 7622 section
@@ -60,38 +72,57 @@ pub fn nameprep(text: &str) -> Result<Cow<'_, str>, Error> {
     Ok(Cow::Owned(if same { letters } else { ascii }))
 }
 
+/// Domains are folded in every Unicode version, because IDNA (UTS 46) resolves those spellings to the same DNS name.
 fn prepare_name(text: &str) -> Result<Cow<'_, str>, Error> {
-    prepare(text, |c| c, true, |c| is_space(c) || is_never(c))
+    prepare(text, Case::Fold, |_| false, |c| is_space(c) || is_never(c))
 }
 
-/// Prepares names and passwords (RFC 4013).
+/// Prepares user names and passwords as stored strings (RFC 4013), in which unassigned code points are prohibited.
+/// PostgreSQL and its clients use a password verbatim when this fails, so both sides must reject the same input.
 pub fn saslprep(text: &str) -> Result<Cow<'_, str>, Error> {
-    let plain = |c| if is_space(c) { ' ' } else { c };
-    prepare(text, plain, false, |c| is_space(c) || c.is_ascii_control() || is_never(c))
+    let mapped: String = text.chars().map(|c| if is_space(c) { ' ' } else { c }).collect();
+    let is_prohibited = |c| is_unassigned(c) || is_space(c) || c.is_ascii_control() || is_never(c);
+    Ok(Cow::Owned(prepare(&mapped, Case::Keep, is_unassigned, is_prohibited)?.into_owned()))
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Case {
+    Keep,
+    Fold,
+}
+
+/// The mapping and normalisation steps, with the tables of the current Unicode version.
+fn normalize(text: &str, case: Case) -> String {
+    let kept = text.chars().filter(|c| !is_nothing(*c));
+    match case {
+        Case::Keep => kept.nfkc().collect(),
+        // Fold twice, because normalisation can produce capital letters.
+        Case::Fold => kept.flat_map(fold).nfkc().flat_map(fold).nfkc().collect(),
+    }
+}
+
+/// Characters for which `is_opaque` holds are copied unchanged. Nothing is reordered or composed across them.
 fn prepare(
     text: &str,
-    map: impl Fn(char) -> char,
-    folds: bool,
+    case: Case,
+    is_opaque: impl Fn(char) -> bool,
     is_prohibited: impl Fn(char) -> bool,
 ) -> Result<Cow<'_, str>, Error> {
     let stays = |byte: &u8| match byte {
         b'a'..=b'z' | b'0'..=b'9' => true,
-        b'A'..=b'Z' => !folds,
+        b'A'..=b'Z' => case == Case::Keep,
         _ => byte.is_ascii() && !is_prohibited(char::from(*byte)),
     };
     if text.as_bytes().iter().all(stays) {
         return Ok(Cow::Borrowed(text));
     }
-    let kept = text.chars().map(map).filter(|c| !is_nothing(*c));
-    let prepared: String = if folds {
-        // Twice, for what is a capital letter only when it is normalised.
-        let once: String = kept.flat_map(fold).nfkc().collect();
-        once.chars().flat_map(fold).nfkc().collect()
-    } else {
-        kept.nfkc().collect()
-    };
+    let (mut prepared, mut start) = (String::with_capacity(text.len()), 0);
+    for (at, opaque) in text.match_indices(is_opaque) {
+        prepared.push_str(&normalize(&text[start..at], case));
+        prepared.push_str(opaque);
+        start = at + opaque.len();
+    }
+    prepared.push_str(&normalize(&text[start..], case));
     if let Some(c) = prepared.chars().find(|c| is_prohibited(*c)) {
         return Err(Error::Prohibited(c));
     }
@@ -105,7 +136,7 @@ fn prepare(
     Ok(Cow::Owned(prepared))
 }
 
-/// A letter as it is compared without regard to case. Some had no small letter yet.
+/// Case folding (table B.2). The listed letters had no lowercase form in Unicode 3.2.
 fn fold(c: char) -> impl Iterator<Item = char> {
     let has_none = matches!(c, 'ı' | 'Ӏ' | 'Ⴀ'..='Ⴥ' | 'Ꭰ'..='Ᏼ' | 'Ⅎ' | 'Ↄ');
     let folded = Some(c).filter(|_| !has_none).into_iter().flat_map(char::to_uppercase).flat_map(char::to_lowercase);
@@ -134,7 +165,7 @@ fn is_never(c: char) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{nameprep, nodeprep, resourceprep, saslprep};
+    use super::{legacy_fold, nameprep, nodeprep, resourceprep, saslprep};
 
     #[test]
     fn nicks_are_what_people_are_called() {
@@ -144,6 +175,26 @@ mod tests {
         for refused in ["🦊\u{7}", "🦊\u{e000}", "🦊\u{fdd0}", "🦊\u{1fffe}", "\u{2028}🦊", "אa"] {
             assert_eq!(prepared(refused), None, "{refused:?}");
         }
+    }
+
+    #[test]
+    fn characters_newer_than_unicode_3_2_are_left_unchanged() {
+        // A modifier letter, a squared letter, two capitals, and combining marks that NFKC would reorder or compose.
+        for text in ["ᵃnn", "🄱en", "Ⱥnn", "straẞe", "x\u{1dc0}\u{323}", "a\u{1dc2}\u{301}"] {
+            assert_eq!(nodeprep(text).unwrap(), text);
+            assert_eq!(resourceprep(text).unwrap(), text);
+        }
+        assert_eq!(nodeprep("ＡᵃE\u{301}").unwrap(), "aᵃé");
+    }
+
+    #[test]
+    fn legacy_fold_gives_the_localpart_that_earlier_releases_stored() {
+        assert_eq!(["ᵃnn", "🄱en", "Ⱥnn", "ann"].map(legacy_fold), ["ann", "ben", "ⱥnn", "ann"]);
+    }
+
+    #[test]
+    fn saslprep_rejects_characters_newer_than_unicode_3_2() {
+        assert!(saslprep("🦊\u{aa}").is_err() && saslprep("ᵃ").is_err());
     }
 
     #[test]
