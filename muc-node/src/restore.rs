@@ -164,9 +164,7 @@ fn write(
     retention: Retention,
     replaced: Option<RoomId>,
 ) -> anyhow::Result<()> {
-    // The export does not say who may read the archive, so the room stays closed until its declaration is applied.
-    let config = RoomConfig { members_only: true, retention, ..RoomConfig::default() };
-    let mut room = StagedRoom::begin(store, jid, &config)?;
+    let mut room = StagedRoom::begin(store, jid, &RoomConfig::placeholder(retention))?;
     for entry in archive.entries {
         let kind = entry.row.kind;
         let seq = room.append(entry.row)?;

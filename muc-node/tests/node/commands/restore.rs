@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ROOM, SECRET, Said, Site, TIMEOUT, get, run};
+use crate::common::{BOB, ROOM, SECRET, Said, Site, TIMEOUT, get, run};
 
 const ROOM_EXPORT: &str = include_str!("exports/room.json");
 /// Alice's export, which includes a message in another, private room.
@@ -131,7 +131,8 @@ async fn retention_is_announced_before_writing_and_logged_and_counted_afterwards
 
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
-    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
+    // Bob is not a member, so his join shows that the declaration has opened the restored room.
+    link.join(BOB, &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();
     let event: Value = serde_json::from_str(&node.said("retention deleted").await).unwrap();
     assert_eq!((&event["room"], &event["messages"]), (&ROOM.into(), &40.into()), "{event}");
     let (admin, deadline) = (node.admin().await, Instant::now() + TIMEOUT);

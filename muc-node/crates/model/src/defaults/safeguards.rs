@@ -46,7 +46,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         field: "spec.config.membersOnly",
         is_unset: |unset| unset.members_only,
         effect: "the room would admit non-members",
-        applies: |old, new| old.members_only && !new.members_only,
+        applies: |old, new| old.members_only && !old.is_placeholder() && !new.members_only,
         remedy: |_| keep_or_confirm("true", "false"),
         keep: Some(|old, new| new.members_only = old.members_only),
     },
@@ -152,6 +152,20 @@ fn bans(config: &RoomConfig) -> impl Iterator<Item = (&jid::BareJid, &Affiliatio
 }
 
 impl RoomConfig {
+    /// The configuration of a restored room until it is declared.
+    ///
+    /// The room is members-only so that nobody reads its archive too early. No administrator chose that, so the declaration
+    /// may open the room without stating the field.
+    pub fn placeholder(retention: Retention) -> Self {
+        let unset = Unset { members_only: true, ..Unset::default() };
+        Self { members_only: true, retention, unset, ..Self::default() }
+    }
+
+    /// A declaration marks `members_only` as unset only together with `recorded`.
+    fn is_placeholder(&self) -> bool {
+        self.unset.members_only && !self.unset.recorded
+    }
+
     /// The harmful changes that `declared` would cause in this room by omitting fields.
     pub fn unstated_changes(&self, declared: &Self) -> Vec<UnstatedChange> {
         let describe = |guard: &Safeguard| UnstatedChange {
