@@ -219,10 +219,10 @@ fn federation(
         }
     }
     required(spec, finding);
-    let remote_members = match spec.remote_members.unwrap_or_default() {
+    let remote_members = spec.remote_members.map(|members| match members {
         RemoteMembersSpec::Listed => RemoteMembers::Listed,
         RemoteMembersSpec::TrustPeer => RemoteMembers::TrustPeer,
-    };
+    });
     Some(FederationConfig { uplink, downlinks, remote, remote_members })
 }
 

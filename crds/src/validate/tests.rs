@@ -135,7 +135,7 @@ fn everything_that_is_said_arrives() {
     assert!(federation.downlinks.contains("talk.denmark.lit"));
     let remote = RemotePolicy { kick: RemoteKick::Ignore, moderation: RemoteModeration::Hide, moderation_unset: true };
     assert_eq!(federation.remote["talk.denmark.lit"], remote);
-    assert_eq!(federation.remote_members, warren_model::RemoteMembers::TrustPeer);
+    assert_eq!(federation.remote_members, Some(warren_model::RemoteMembers::TrustPeer));
     assert_eq!(config.affiliations[&BareJid::new("denmark.lit").unwrap()], warren_model::Affiliation::Member);
 }
 

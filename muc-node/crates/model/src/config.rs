@@ -298,9 +298,10 @@ pub struct FederationConfig {
     /// What moderators of some of them may do here, if it is not what the `FederationPeer`s say.
     #[serde(default)]
     pub remote: BTreeMap<Box<str>, RemotePolicy>,
-    /// Who decides what peers' users may do here.
-    #[serde(default)]
-    pub remote_members: RemoteMembers,
+    /// The site that decides the membership and role of a peer's users. If unset, a room that release 83d0614 used keeps
+    /// trusting the peer, and any other room uses its own lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remote_members: Option<RemoteMembers>,
 }
 
 /// Who says which users of a peer are members and have a voice.

@@ -89,7 +89,7 @@ pub(crate) fn joined_with(there: BareJid, config: RoomConfig) -> RoomConfig {
         title: title(&there),
         federation: Some(FederationConfig {
             uplink: Some(Uplink::to(there)),
-            remote_members: RemoteMembers::TrustPeer,
+            remote_members: Some(RemoteMembers::TrustPeer),
             ..FederationConfig::default()
         }),
         // That one may be hidden.

@@ -94,9 +94,13 @@ impl Room {
         std::iter::once(domain).chain(above).any(|domain| self.may_vouch_in(peer, domain))
     }
 
-    /// Whether users of peers are what their own site says.
+    /// Whether a peer decides the affiliation and role of its own users.
     pub(crate) fn trusts_peers(&self) -> bool {
-        self.config.federation.as_ref().is_some_and(|f| f.remote_members == RemoteMembers::TrustPeer)
+        match self.config.federation.as_ref().and_then(|federation| federation.remote_members) {
+            Some(members) => members == RemoteMembers::TrustPeer,
+            // 83d0614 always trusted peers. Applying this room's lists now would evict their users and drop their backlog.
+            None => self.keys.is_legacy() && self.is_declared(),
+        }
     }
 
     /// What a peer's user is in this room, or why it is none of its occupants. `claimed` is what its node says.

@@ -61,7 +61,7 @@ fn a_room_that_becomes_members_only_keeps_members() {
 #[test]
 fn a_room_that_trusts_its_peers_keeps_all_but_the_banned() {
     let mut room = room();
-    let remote_members = RemoteMembers::TrustPeer;
+    let remote_members = Some(RemoteMembers::TrustPeer);
     let trusting = RoomConfig {
         members_only: true,
         federation: Some(FederationConfig { remote_members, ..FederationConfig::default() }),

@@ -139,14 +139,7 @@ impl Upgraded {
             let people = || stanzas.iter().filter(|s| s.name() == "presence" && !["", "newcomer"].contains(&nick(s)));
             let roles =
                 people().map(|s| vec![nick(s), attribute(s, "item", "affiliation"), attribute(s, "item", "role")]);
-            let (mut roles, mut recorded) = (roles.collect::<BTreeSet<_>>(), columns(&seen["people"], 3));
-            if self.fixture.has_legacy_defaults() {
-                // 83d0614 showed remote users with the affiliation that their own site gave them.
-                let is_local = |row: &Vec<&str>| ["Hamlet", "Ophelia"].contains(&row[0]) == (site_of(room) == 1);
-                roles.retain(is_local);
-                recorded.retain(is_local);
-            }
-            assert_eq!(roles, recorded, "{context}");
+            assert_eq!(roles.collect::<BTreeSet<_>>(), columns(&seen["people"], 3), "{context}");
             let ids = people().map(|s| vec![nick(s), attribute(s, "occupant-id", "id")]);
             assert_eq!(ids.collect::<BTreeSet<_>>(), columns(&seen["occupant-ids"], 2), "{context}");
 

@@ -97,7 +97,7 @@ impl Parser {
                 }
                 ("max", _) => config.max_occupants = Some(number()?),
                 ("trust-peers", None) => {
-                    let remote_members = RemoteMembers::TrustPeer;
+                    let remote_members = Some(RemoteMembers::TrustPeer);
                     config.federation = Some(FederationConfig { remote_members, ..FederationConfig::default() });
                 }
                 ("uplink", Some(remotes)) => {
