@@ -9,7 +9,7 @@
 
 use std::fmt;
 
-use crate::{Affiliation, History, OwnersConfig, Retention, RoomConfig, Unset};
+use crate::{Affiliation, History, OwnersConfig, Retention, Role, RoomConfig, Unset};
 
 /// A harmful change that a declaration would cause only because it omits a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +108,15 @@ const SAFEGUARDS: &[Safeguard] = &[
         keep: Some(|old, new| new.history.max_age = old.history.max_age),
     },
     Safeguard {
+        field: "spec.config.presenceBroadcast",
+        // The configuration itself shows whether this field is set.
+        is_unset: |_| true,
+        effect: "hidden occupants would become visible",
+        applies: |old, new| new.presence_broadcast.is_none() && declaration_hides_occupants(old),
+        remedy: |_| "list the current roles to keep the setting, or all three to confirm the change".to_owned(),
+        keep: Some(|old, new| new.presence_broadcast.clone_from(&old.presence_broadcast)),
+    },
+    Safeguard {
         field: "spec.affiliations",
         is_unset: |unset| unset.affiliations,
         effect: "the bans of the previous declaration would be lifted",
@@ -145,6 +154,16 @@ fn is_lower<T: Ord>(limit: Option<T>, other: Option<T>) -> bool {
 /// With a readable archive, a shorter history is a convenience and hides nothing, unless it is switched off entirely.
 fn history_hides_messages(config: &RoomConfig) -> bool {
     config.archive_disabled || config.history.max_messages == 0
+}
+
+/// Whether the declaration hides a role that the owners' own setting would show.
+fn declaration_hides_occupants(config: &RoomConfig) -> bool {
+    let shown_by_owners = |role: &Role| config.owners.shown_roles.as_ref().is_none_or(|roles| roles.contains(role));
+    config.presence_broadcast.as_ref().is_some_and(|declared| {
+        [Role::Moderator, Role::Participant, Role::Visitor]
+            .iter()
+            .any(|role| shown_by_owners(role) && !declared.contains(role))
+    })
 }
 
 fn bans(config: &RoomConfig) -> impl Iterator<Item = (&jid::BareJid, &Affiliation)> {
@@ -237,6 +256,7 @@ mod tests {
             moderated: true,
             password: Some("sesame".into()),
             max_occupants: Some(5),
+            presence_broadcast: Some([Role::Moderator].into()),
             archive_disabled: true,
             history: History { max_messages: 3, max_age: Some(Duration::from_secs(60)) },
             retention: Retention { max_age: None, max_messages: None, max_bytes: None },
@@ -253,7 +273,11 @@ mod tests {
 
     /// A declaration that explicitly sets every field to its default.
     fn explicit() -> RoomConfig {
-        RoomConfig { unset: Unset { recorded: true, ..Unset::default() }, ..RoomConfig::default() }
+        RoomConfig {
+            presence_broadcast: Some([Role::Moderator, Role::Participant, Role::Visitor].into()),
+            unset: Unset { recorded: true, ..Unset::default() },
+            ..RoomConfig::default()
+        }
     }
 
     fn reported(room: &RoomConfig, declared: &RoomConfig) -> Vec<&'static str> {
