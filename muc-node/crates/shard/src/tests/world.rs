@@ -355,6 +355,10 @@ impl World {
             stored.rows.room.head = head;
             return;
         }
+        if matches!(row, Row::Tombstone(_)) {
+            // This store does not keep tombstones. The scenario tests cover them.
+            return;
+        }
         if row == Row::RoomGone {
             self.stored.remove(&id);
             return;
