@@ -7,15 +7,17 @@ mod commands;
 mod common;
 mod control;
 mod crowd;
-mod declared;
-mod flow;
-mod hostile;
 mod import;
-mod real;
 mod reload;
 mod restart;
-mod rolling;
-mod sharing;
-mod speed;
 mod start;
 mod stop;
+
+mod system {
+    mod declared;
+    mod flow;
+    mod hostile;
+    mod real;
+    mod rolling;
+    mod sharing;
+}

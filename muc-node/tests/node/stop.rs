@@ -8,19 +8,6 @@ use warren_testkit::acceptor::Acceptor;
 use crate::common::{ALICE, BOB, ROOM, SECRET, Site, TIMEOUT, end_of_stream, groupchat, run};
 
 #[tokio::test]
-async fn sigterm_without_a_server_ends_at_once() {
-    let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::of(&acceptor);
-    drop(acceptor);
-    let mut node = site.serve();
-    node.said("cannot connect to the server").await;
-    let start = Instant::now();
-    node.signal("TERM");
-    assert_eq!(node.ended().await.code(), Some(0), "{}", node.log());
-    assert!(start.elapsed() < Duration::from_secs(3));
-}
-
-#[tokio::test]
 async fn sigterm_under_load_loses_nothing_that_was_shown_or_read() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = Site::of(&acceptor);
@@ -70,4 +57,21 @@ async fn it_reads_on_after_its_end_of_the_stream() {
     assert_eq!(node.ended().await.code(), Some(0), "{}", node.log());
     let log = run(&["log", ROOM, "--store", &site.store()], site.dir.path()).await;
     assert!(log.out.contains("too late?"), "{}", log.out);
+}
+
+mod system {
+    use super::*;
+
+    #[tokio::test]
+    async fn sigterm_without_a_server_ends_at_once() {
+        let acceptor = Acceptor::bind(SECRET).await.unwrap();
+        let site = Site::of(&acceptor);
+        drop(acceptor);
+        let mut node = site.serve();
+        node.said("cannot connect to the server").await;
+        let start = Instant::now();
+        node.signal("TERM");
+        assert_eq!(node.ended().await.code(), Some(0), "{}", node.log());
+        assert!(start.elapsed() < Duration::from_secs(3));
+    }
 }

@@ -1,38 +1,6 @@
-//! The program against a real Prosody with a real node behind it.
+//! System tests of the probe and of the Debian package.
 
-use std::process::Output;
-
-use anyhow::{Result, ensure};
-use tokio::process::Command;
-use warren_testkit::{
-    node::Node,
-    peers::{Site, World},
-};
-
-async fn talk(world: &World, password: &str, room: &str, seconds: &str) -> Result<(Output, String)> {
-    let server = world.prosody.c2s().to_string();
-    let args =
-        ["--jid", "alice@wonderland.lit", "--room", room, "--server", &server, "--plaintext", "--timeout", seconds];
-    let program = env!("CARGO_BIN_EXE_warren-talk");
-    let output = Command::new(program).args(args).env("WARREN_PASSWORD", password).output().await?;
-    let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    Ok((output, said))
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn says_whether_people_can_talk() -> Result<()> {
-    let world = World::start().await?;
-    world.account(Site::Wonderland, "alice").await?;
-    let mut node = Node::start(&world, Site::Wonderland).await?;
-
-    let (output, said) = talk(&world, "secret", node.room(), "30").await?;
-    ensure!(output.status.success() && said.contains("has read her own message"), "{output:?}");
-
-    let (output, said) = talk(&world, "wrong", node.room(), "3").await?;
-    ensure!(output.status.code() == Some(1) && said.contains("logging in as alice@wonderland.lit"), "{output:?}");
-
-    node.kill9().await?;
-    let (output, said) = talk(&world, "secret", node.room(), "5").await?;
-    ensure!(output.status.code() == Some(1) && said.contains(node.room()), "{output:?}");
-    Ok(())
+mod system {
+    mod package;
+    mod talk;
 }

@@ -85,15 +85,19 @@ proptest! {
     }
 }
 
-#[test]
-fn twenty_nodes_are_placed_in_no_time() {
-    let nodes: Nodes = (0..20u128).map(|n| (format!("muc-{n}").into(), Incarnation(n))).collect();
-    let fastest = (0..10).map(|_| {
-        #[expect(clippy::disallowed_methods, reason = "this is about time")]
-        let start = Instant::now();
-        std::hint::black_box(place(&nodes));
-        start.elapsed()
-    });
-    // A tenth of it when it is optimized.
-    assert!(fastest.min().unwrap() < Duration::from_millis(40));
+mod system {
+    use super::*;
+
+    #[test]
+    fn twenty_nodes_are_placed_in_no_time() {
+        let nodes: Nodes = (0..20u128).map(|n| (format!("muc-{n}").into(), Incarnation(n))).collect();
+        let fastest = (0..10).map(|_| {
+            #[expect(clippy::disallowed_methods, reason = "this is about time")]
+            let start = Instant::now();
+            std::hint::black_box(place(&nodes));
+            start.elapsed()
+        });
+        // A tenth of it when it is optimized.
+        assert!(fastest.min().unwrap() < Duration::from_millis(40));
+    }
 }

@@ -5,8 +5,11 @@
 #[path = "../../../tls/tests/authority/mod.rs"]
 mod authority;
 mod common;
-mod ends;
 mod hello;
 mod order;
 mod security;
-mod speed;
+
+mod system {
+    mod ends;
+    mod speed;
+}

@@ -38,26 +38,6 @@ fn time(room: &mut Room, xml: &str) -> Duration {
     (0..10).map(twenty).min().unwrap()
 }
 
-#[test]
-fn domains_that_never_return_cost_next_to_nothing() {
-    let mut room = with_people(1000);
-    let ping = format!("<iq type='get' from='u1@x.lit/r' to='{ROOM}/u1' id='p'><ping xmlns='urn:xmpp:ping'/></iq>");
-    let before = time(&mut room, &ping);
-    for n in 0..500 {
-        let down = Input::Path { remote: format!("d{n}.evil.tld").into(), state: PathState::Down };
-        room.handle(down, NOW, &mut Vec::new());
-    }
-    let after = time(&mut room, &ping);
-    assert!(after < 50 * before, "{after:?}, {before:?} without them");
-}
-
-#[test]
-fn answers_to_nothing_cost_the_same_in_a_full_room() {
-    let forged = format!("<iq type='result' id='1' from='a@evil.tld' to='{ROOM}/u1'/>");
-    let (full, empty) = (time(&mut with_people(1000), &forged), time(&mut with_people(2), &forged));
-    assert!(full < 10 * empty, "{full:?}, {empty:?} among two");
-}
-
 /// Entries of lists that this changes, and what its sender is told.
 fn change(room: &mut Room, xml: &str) -> (usize, String) {
     let (mut fx, mut told) = (Vec::new(), String::new());
@@ -167,4 +147,28 @@ fn one_request_tells_the_others_so_much_at_most() {
     let roles = ["moderator", "participant"].map(|role| format!("<item nick='eve' role='{role}'/>"));
     assert!(iq(&roles.concat()).contains("bad-request"), "one nick, two roles");
     assert!(iq(&roles[0]).contains("type='result'"));
+}
+
+mod system {
+    use super::*;
+
+    #[test]
+    fn domains_that_never_return_cost_next_to_nothing() {
+        let mut room = with_people(1000);
+        let ping = format!("<iq type='get' from='u1@x.lit/r' to='{ROOM}/u1' id='p'><ping xmlns='urn:xmpp:ping'/></iq>");
+        let before = time(&mut room, &ping);
+        for n in 0..500 {
+            let down = Input::Path { remote: format!("d{n}.evil.tld").into(), state: PathState::Down };
+            room.handle(down, NOW, &mut Vec::new());
+        }
+        let after = time(&mut room, &ping);
+        assert!(after < 50 * before, "{after:?}, {before:?} without them");
+    }
+
+    #[test]
+    fn answers_to_nothing_cost_the_same_in_a_full_room() {
+        let forged = format!("<iq type='result' id='1' from='a@evil.tld' to='{ROOM}/u1'/>");
+        let (full, empty) = (time(&mut with_people(1000), &forged), time(&mut with_people(2), &forged));
+        assert!(full < 10 * empty, "{full:?}, {empty:?} among two");
+    }
 }

@@ -79,7 +79,11 @@ fn sqlite_conforms() {
     suite(&mut Files { dir: TempDir::new().unwrap(), n: 0 });
 }
 
-#[test]
-fn postgres_conforms() {
-    suite(&mut Databases { last: String::new() });
+mod system {
+    use super::*;
+
+    #[test]
+    fn postgres_conforms() {
+        suite(&mut Databases { last: String::new() });
+    }
 }

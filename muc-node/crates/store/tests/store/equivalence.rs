@@ -209,13 +209,21 @@ proptest! {
         prop_assert_eq!(expected, found);
         prop_assert_eq!(details(&mut model), details(&mut sqlite));
     }
+}
 
-    #[test]
-    fn postgres_does_as_the_model_does(ops in prop::collection::vec(op(), 1..40)) {
-        let mut model = Model::new();
-        let mut postgres = Postgres::open(&Server::shared().database().unwrap(), PostgresOptions::default()).unwrap();
-        let (expected, found) = (apply(&mut model, &ops), apply(&mut postgres, &ops));
-        prop_assert_eq!(expected, found);
-        prop_assert_eq!(details(&mut model), details(&mut postgres));
+mod system {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 60, failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn postgres_does_as_the_model_does(ops in prop::collection::vec(op(), 1..40)) {
+            let mut model = Model::new();
+            let mut postgres = Postgres::open(&Server::shared().database().unwrap(), PostgresOptions::default()).unwrap();
+            let (expected, found) = (apply(&mut model, &ops), apply(&mut postgres, &ops));
+            prop_assert_eq!(expected, found);
+            prop_assert_eq!(details(&mut model), details(&mut postgres));
+        }
     }
 }

@@ -141,54 +141,63 @@ fn each_bound_holds_and_what_is_needed_stays() {
     store.writer.stop().unwrap();
 }
 
-/// `MESSAGES=100000` for the full size, in 20 rooms (`make soak`): ten minutes.
-#[test]
-fn a_store_stops_growing_and_nobody_waits() {
-    let (rooms, all) = std::env::var("MESSAGES").map_or((5, 1500), |n| (20, n.parse::<usize>().unwrap()));
-    let keep = messages(u32::try_from(all / 100).unwrap());
-    let dir = TempDir::new().unwrap();
-    let path = dir.path().join("s.db");
-    let mut store = Store::new(Sqlite::open(&path, Options::default()).unwrap(), rooms);
-    let (mut calm, mut trimmed, mut sizes) = (Vec::new(), Vec::new(), Vec::new());
-    let mut trimmer = None;
-    for n in 1..=all {
-        let start = Instant::now();
-        for room in 1..=rooms {
-            let mut row = message(n as u64);
-            row.payload = vec![b'x'; 300];
-            store.submitter.submit(work(room, vec![Row::Log(row)])).unwrap();
+mod system {
+    use super::*;
+
+    /// `MESSAGES=100000` for the full size, in 20 rooms (`make soak`): ten minutes.
+    #[test]
+    fn a_store_stops_growing_and_nobody_waits() {
+        let (rooms, all) = std::env::var("MESSAGES").map_or((5, 1500), |n| (20, n.parse::<usize>().unwrap()));
+        let keep = messages(u32::try_from(all / 100).unwrap());
+        let dir = TempDir::new().unwrap();
+        let path = dir.path().join("s.db");
+        let mut store = Store::new(Sqlite::open(&path, Options::default()).unwrap(), rooms);
+        let (mut calm, mut trimmed, mut sizes) = (Vec::new(), Vec::new(), Vec::new());
+        let mut trimmer = None;
+        for n in 1..=all {
+            let start = Instant::now();
+            for room in 1..=rooms {
+                let mut row = message(n as u64);
+                row.payload = vec![b'x'; 300];
+                store.submitter.submit(work(room, vec![Row::Log(row)])).unwrap();
+            }
+            let mut waiting = usize::try_from(rooms).unwrap();
+            while waiting > 0 {
+                waiting -= store.done.recv().unwrap().1;
+            }
+            if trimmer.is_none() { &mut calm } else { &mut trimmed }.push(start.elapsed());
+            std::thread::sleep(Duration::from_millis(2));
+            if n % 50 == 0 {
+                store.all_is_delivered();
+            }
+            if n == all / 5 {
+                trimmer = Some(store.trim(keep));
+            }
+            if n % (all / 10) == 0 {
+                sizes.push(std::fs::metadata(&path).unwrap().len() >> 10);
+            }
         }
-        let mut waiting = usize::try_from(rooms).unwrap();
-        while waiting > 0 {
-            waiting -= store.done.recv().unwrap().1;
+        store.all_is_delivered();
+        store.until_left(&(all as u64 - all as u64 / 100 + 1..=all as u64).collect::<Vec<_>>());
+        trimmer.unwrap().stop();
+        let left: Vec<usize> = (1..=rooms).map(|room| store.left(room).len()).collect();
+        store.writer.stop().unwrap();
+        println!("KiB after each tenth: {sizes:?}; messages left: {left:?}");
+        let part = |times: &mut Vec<Duration>, percent: usize| {
+            times.sort_unstable();
+            times[times.len() * percent / 100]
+        };
+        for (name, times) in [("calm", &mut calm), ("while trimming", &mut trimmed)] {
+            println!(
+                "{name}: {} commits, half in {:.1?}, 99 % in {:.1?}",
+                times.len(),
+                part(times, 50),
+                part(times, 99)
+            );
         }
-        if trimmer.is_none() { &mut calm } else { &mut trimmed }.push(start.elapsed());
-        std::thread::sleep(Duration::from_millis(2));
-        if n % 50 == 0 {
-            store.all_is_delivered();
-        }
-        if n == all / 5 {
-            trimmer = Some(store.trim(keep));
-        }
-        if n % (all / 10) == 0 {
-            sizes.push(std::fs::metadata(&path).unwrap().len() >> 10);
-        }
+        // What was there when the trimming began was a fifth; without it there would be five times as much.
+        assert!(sizes[9] < 2 * sizes[4].max(sizes[2]), "it grows: {sizes:?}");
+        let (before, since) = (part(&mut calm, 50), part(&mut trimmed, 50));
+        assert!(since < 2 * before + Duration::from_millis(2), "{before:?} before, {since:?} since");
     }
-    store.all_is_delivered();
-    store.until_left(&(all as u64 - all as u64 / 100 + 1..=all as u64).collect::<Vec<_>>());
-    trimmer.unwrap().stop();
-    let left: Vec<usize> = (1..=rooms).map(|room| store.left(room).len()).collect();
-    store.writer.stop().unwrap();
-    println!("KiB after each tenth: {sizes:?}; messages left: {left:?}");
-    let part = |times: &mut Vec<Duration>, percent: usize| {
-        times.sort_unstable();
-        times[times.len() * percent / 100]
-    };
-    for (name, times) in [("calm", &mut calm), ("while trimming", &mut trimmed)] {
-        println!("{name}: {} commits, half in {:.1?}, 99 % in {:.1?}", times.len(), part(times, 50), part(times, 99));
-    }
-    // What was there when the trimming began was a fifth; without it there would be five times as much.
-    assert!(sizes[9] < 2 * sizes[4].max(sizes[2]), "it grows: {sizes:?}");
-    let (before, since) = (part(&mut calm, 50), part(&mut trimmed, 50));
-    assert!(since < 2 * before + Duration::from_millis(2), "{before:?} before, {since:?} since");
 }

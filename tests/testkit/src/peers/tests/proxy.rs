@@ -152,19 +152,6 @@ async fn reset_all_spares_nobody_and_passes_new_ones() -> Result<()> {
 }
 
 #[tokio::test]
-async fn latency_holds_for_each_direction() -> Result<()> {
-    let proxy = echo().await?;
-    let mut socket = connect(&proxy).await?;
-    answers(&mut socket).await?;
-    proxy.latency(Duration::from_millis(100), Duration::from_millis(50));
-    let start = Instant::now();
-    answers(&mut socket).await?;
-    let took = start.elapsed();
-    ensure!((Duration::from_millis(150)..Duration::from_secs(1)).contains(&took), "{took:?}");
-    Ok(())
-}
-
-#[tokio::test]
 async fn held_port_refuses_and_can_be_listened_on_again_and_again() -> Result<()> {
     let port = Port::draw()?;
     for _ in 0..3 {
@@ -177,4 +164,21 @@ async fn held_port_refuses_and_can_be_listened_on_again_and_again() -> Result<()
         accepted?;
     }
     Ok(())
+}
+
+mod system {
+    use super::*;
+
+    #[tokio::test]
+    async fn latency_holds_for_each_direction() -> Result<()> {
+        let proxy = echo().await?;
+        let mut socket = connect(&proxy).await?;
+        answers(&mut socket).await?;
+        proxy.latency(Duration::from_millis(100), Duration::from_millis(50));
+        let start = Instant::now();
+        answers(&mut socket).await?;
+        let took = start.elapsed();
+        ensure!((Duration::from_millis(150)..Duration::from_secs(1)).contains(&took), "{took:?}");
+        Ok(())
+    }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::time::sleep;
 use warren_cluster::eventually;
 
-use crate::world::{NEEDS, SECRET, World, condition, free, secret, service, story};
+use super::world::{NEEDS, SECRET, World, condition, free, secret, service, story};
 
 #[test]
 fn the_workload_is_made_kept_and_not_stolen() {

@@ -11,7 +11,7 @@ use tokio::{
 use warren_cluster::eventually;
 use warren_testkit::{acceptor::Acceptor, node};
 
-use crate::world::{LONG, NEEDS, SECRET, World, condition, free, object, room, secret, service, story};
+use super::world::{LONG, NEEDS, SECRET, World, condition, free, object, room, secret, service, story};
 
 #[test]
 fn wrong_rooms_say_what_is_wrong() {

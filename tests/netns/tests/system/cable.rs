@@ -113,7 +113,7 @@ fn is_killed() {
 #[test]
 fn nothing_is_left_of_a_process_that_was_killed() {
     let mut child = Command::new(std::env::current_exe().unwrap())
-        .args(["--ignored", "--exact", "is_killed", "--nocapture"])
+        .args(["--ignored", "--exact", "system::cable::is_killed", "--nocapture"])
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use warren_cluster::{Capability, eventually};
 use warren_testkit::acceptor::Acceptor;
 
-use crate::world::{LONG, NEEDS, Process, SECRET, World, free, room, secret, service, story, story_in_turn};
+use super::world::{LONG, NEEDS, Process, SECRET, World, free, room, secret, service, story, story_in_turn};
 
 #[test]
 fn a_restart_finds_what_was_missed_and_writes_nothing_else() {

@@ -14,7 +14,7 @@ use warren_cluster::Capability;
 use warren_crds::FederatedRoom;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::world::{SECRET, World, free, room, story_in_turn};
+use super::world::{SECRET, World, free, room, story_in_turn};
 
 const ROOMS: usize = 1000;
 

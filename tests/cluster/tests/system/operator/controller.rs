@@ -17,7 +17,7 @@ use kube::{
 };
 use tokio::time::timeout;
 
-use crate::world::{LONG, story};
+use super::world::{LONG, story};
 
 #[test]
 fn a_controller_cannot_be_made_to_reconcile_what_was_deleted() {

@@ -220,7 +220,7 @@ fn definitions_and_rights_are_those_of_the_code() {
         let name = definition["metadata"]["name"].as_str().expect("a name");
         assert_eq!(find(&format!("CustomResourceDefinition {name}")), &definition);
     }
-    let rights = objects(include_str!("../../../operator/yaml/rbac.yaml"));
+    let rights = objects(include_str!("../../../../operator/yaml/rbac.yaml"));
     let rules = |name: &str| &rights.iter().find(|(known, _)| known == name).expect("in rbac.yaml").1["rules"];
     let everywhere = rules("ClusterRole warren-operator");
     assert_eq!(&find("ClusterRole warren-system:warren")["rules"], everywhere);
@@ -372,7 +372,7 @@ fn published_charts_need_no_checkout() {
 /// The values in docs/production.md make two sites whose objects are right.
 #[test]
 fn the_page_for_production_is_right() {
-    let page = include_str!("../../../docs/production.md");
+    let page = include_str!("../../../../docs/production.md");
     let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     let sites: Vec<&str> =
         blocks.filter(|block| block.contains("\ndomain: ") || block.starts_with("domain: ")).collect();

@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 
-use crate::world::{NEEDS, story};
+use super::world::{NEEDS, story};
 
 /// Kubernetes' own controller adds these roles to view, edit and admin, by their labels.
 #[test]
@@ -13,7 +13,7 @@ fn rooms_are_for_editors_and_services_for_admins() {
         }
         let namespace = cluster.namespace("people").await?;
         let kubectl = cluster.kubectl();
-        kubectl.run_with(&["apply", "-f", "-"], include_str!("../../../../operator/yaml/roles.yaml")).await?;
+        kubectl.run_with(&["apply", "-f", "-"], include_str!("../../../../../operator/yaml/roles.yaml")).await?;
         let kinds = ["federatedrooms", "federationpeers", "mucservices"];
         for (own, roles, may_write) in [
             ("view", &["warren-view"][..], [false, false, false]),

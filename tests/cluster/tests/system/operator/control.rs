@@ -4,7 +4,7 @@ use anyhow::{Context, ensure};
 use serde_json::json;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::world::{LONG, NEEDS, SECRET, World, free, service, slice, story};
+use super::world::{LONG, NEEDS, SECRET, World, free, service, slice, story};
 
 #[test]
 fn a_slice_that_moves_is_followed() {

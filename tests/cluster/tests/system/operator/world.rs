@@ -69,7 +69,7 @@ impl World {
         let namespace = cluster.namespace(tag).await?;
         let name = namespace.name().to_owned();
         let operator = cluster.service_account(&name, "warren-operator").await?;
-        let rights = include_str!("../../../../operator/yaml/rbac.yaml");
+        let rights = include_str!("../../../../../operator/yaml/rbac.yaml");
         // The same roles, bound here.
         let binding = "kind: ClusterRoleBinding\nmetadata:\n  name: warren-operator";
         ensure!(rights.contains(binding), "the binding in rbac.yaml looks different");

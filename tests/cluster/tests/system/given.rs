@@ -11,7 +11,8 @@ fn probe(name: &str, env: &[(&str, &str)]) -> Result<(Output, String)> {
     for name in ["WARREN_KUBECONFIG", "WARREN_CAPABILITIES", "WARREN_SKIPS"] {
         command.env_remove(name);
     }
-    let output = command.args(["--ignored", "--exact", name]).envs(env.iter().copied()).output()?;
+    let output =
+        command.args(["--ignored", "--exact", &format!("system::given::{name}")]).envs(env.iter().copied()).output()?;
     let text = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     ensure!(text.contains("1 test"), "{text}");
     Ok((output, text))

@@ -19,7 +19,7 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_testkit::node::get;
 
-use crate::world::{
+use super::world::{
     LONG, NEEDS, Process, SECRET, World, condition, free, nth_slice, object, room, secret, service, story, story_alone,
 };
 

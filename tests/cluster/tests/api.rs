@@ -1,0 +1,9 @@
+//! System tests of the charts, the CRDs and the operator against a real API server.
+
+mod system {
+    mod chart;
+    mod definitions;
+    mod given;
+    mod operator;
+    mod server;
+}

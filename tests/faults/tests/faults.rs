@@ -1,0 +1,18 @@
+//! System tests of nodes behind real servers, under crashes, outages and abuse.
+
+mod system {
+    mod cuts;
+    mod depth;
+    mod failover;
+    mod forged;
+    mod kill;
+    mod limited;
+    mod multicast;
+    mod openfire;
+    mod peer_auth;
+    mod rebuilt;
+    mod slow_link;
+    mod strangers;
+    mod three_sites;
+    mod vanished;
+}

@@ -1,0 +1,5 @@
+//! System tests of the network namespace harness. They need root.
+
+mod system {
+    mod cable;
+}

@@ -1,0 +1,10 @@
+//! System tests that run scenarios and third-party clients against real processes.
+
+mod system {
+    mod converse;
+    mod own_rooms;
+    mod slixmpp;
+    mod stories_node;
+    mod stories_real;
+    mod stories_s2s;
+}
