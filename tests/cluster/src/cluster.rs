@@ -3,9 +3,7 @@
 use std::{
     collections::BTreeSet,
     fmt,
-    io::Write as _,
     path::{Path, PathBuf},
-    sync::atomic::{AtomicUsize, Ordering},
 };
 
 use anyhow::{Context, Result, bail, ensure};
@@ -90,7 +88,7 @@ pub fn capabilities(list: &str) -> Result<BTreeSet<Capability>> {
     });
     let found: BTreeSet<Capability> = named.collect::<Result<_>>()?;
     if found.is_empty() {
-        bail!("a cluster without capabilities would skip every test; known are {known}");
+        bail!("a cluster without capabilities cannot run any test; known are {known}");
     }
     Ok(found)
 }
@@ -204,28 +202,18 @@ impl Cluster {
         self.capabilities.contains(&capability)
     }
 
-    /// Whether the cluster cannot do all of `needs`. The test then returns: that it is skipped, and why, is printed even
-    /// when output is captured, and a line is added to the file `WARREN_SKIPS`, if that is set, so that a run can be
-    /// held to the number of skips that is expected.
+    /// Checks that the cluster has all of `needs`.
     ///
     /// # Errors
-    /// When that line cannot be written.
-    pub fn lacks(&self, test: &str, needs: &[Capability]) -> Result<bool> {
-        static SKIPPED: AtomicUsize = AtomicUsize::new(0);
-        let missing: Vec<_> =
-            needs.iter().filter(|c| !self.capabilities.contains(c)).map(ToString::to_string).collect();
-        if missing.is_empty() {
-            return Ok(false);
-        }
-        let count = SKIPPED.fetch_add(1, Ordering::Relaxed) + 1;
-        let missing = missing.join(", ");
-        // Not eprintln: that is swallowed when a test passes.
-        writeln!(std::io::stderr(), "skipped ({count} so far): {test}: this cluster has no {missing}")?;
-        if let Some(path) = std::env::var_os("WARREN_SKIPS") {
-            let file = std::fs::OpenOptions::new().create(true).append(true).open(&path);
-            writeln!(file.with_context(|| format!("cannot open {}", path.display()))?, "{test}: {missing}")?;
-        }
-        Ok(true)
+    /// When a capability is missing. The test fails rather than passes without having run; leave it out with `--skip`.
+    pub fn require(&self, needs: &[Capability]) -> Result<()> {
+        let missing: Vec<_> = needs.iter().filter(|need| !self.has(**need)).map(ToString::to_string).collect();
+        ensure!(
+            missing.is_empty(),
+            "this cluster has no {}: use another cluster, or leave the test out with --skip",
+            missing.join(", ")
+        );
+        Ok(())
     }
 
     /// Kubeconfig file of the administrator.

@@ -4,7 +4,7 @@
 //! cluster that `WARREN_KUBECONFIG` names, with the capabilities that `WARREN_CAPABILITIES` lists, or else an
 //! [`ApiServer`] of our own, etcd and kube-apiserver on free ports of 127.0.0.1. There no pods run and no controllers
 //! act: tests play their parts, nothing is garbage collected, and namespaces are never gone. A test that needs what the
-//! cluster cannot do is skipped, and that is printed and counted ([`Cluster::lacks`]).
+//! cluster cannot do fails ([`Cluster::require`]).
 //!
 //! A test that breaks the server starts one of its own ([`alone`]).
 

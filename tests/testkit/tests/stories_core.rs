@@ -11,7 +11,7 @@ fn stories_on_the_core() {
     let stories = load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../stories")).unwrap();
     let report = run_all(&stories, Level::Core, CoreStage::new);
     warren_testkit::figure!("{report}");
-    report.check(90);
+    report.check(&stories);
 }
 
 #[test]
@@ -19,7 +19,7 @@ fn stories_on_three_nodes_for_each_site() {
     let stories = load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../stories")).unwrap();
     let report = run_all(&stories, Level::Core, CoreStage::of_three);
     warren_testkit::figure!("{report}");
-    report.check(90);
+    report.check(&stories);
 }
 
 /// The stories of XEP-0045 once more, in rooms that somebody has made and configured in his client.
@@ -33,5 +33,5 @@ fn stories_in_rooms_that_a_user_has_made() {
         .collect();
     let report = run_all(&made, Level::Core, CoreStage::new);
     warren_testkit::figure!("{report}");
-    report.check(60);
+    report.check(&made);
 }

@@ -61,9 +61,7 @@ fn nobody_notices_rollouts_drains_and_kills() {
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
 fn a_node_without_a_cable_is_replaced() {
     world::story(async |cluster| {
-        if cluster.lacks("a_node_without_a_cable_is_replaced", &[Capability::Machines])? {
-            return Ok(());
-        }
+        cluster.require(&[Capability::Machines])?;
         let (system, mut chat) = (World::new(cluster, "operator").await?, World::new(cluster, "cable").await?);
         // What must stay is on the first node, the control plane too.
         chat.kubectl(&["cordon", "node2"]).await?;

@@ -21,9 +21,7 @@ const RENEW: &str = r#"[{"op": "add", "path": "/status/conditions/-", "value": {
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
 fn cert_manager_issues_a_certificate_and_renews_it() {
     world::story(async |cluster| {
-        if cluster.lacks("cert_manager_issues_a_certificate_and_renews_it", &[Capability::Certificates])? {
-            return Ok(());
-        }
+        cluster.require(&[Capability::Certificates])?;
         let (system, chat) = (World::new(cluster, "operator").await?, World::new(cluster, "certificate").await?);
         system.install().await?;
         chat.apply(ISSUER).await?;

@@ -15,9 +15,7 @@ use crate::{
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
 fn the_operator_uses_each_of_its_rights() {
     world::story(async |cluster| {
-        if cluster.lacks("the_operator_uses_each_of_its_rights", &[Capability::Audit])? {
-            return Ok(());
-        }
+        cluster.require(&[Capability::Audit])?;
         let system = World::new(cluster, "operator").await?;
         let chat = World::new(cluster, "rights").await?;
         system.install().await?;

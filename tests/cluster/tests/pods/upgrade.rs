@@ -20,9 +20,7 @@ const STOP: &str = "**Stop all nodes of an earlier build";
 #[ignore = "needs root, containerd and minutes: make cluster-test BEFORE=DIR"]
 fn an_earlier_version_becomes_this_one() {
     world::story(async |cluster| {
-        if cluster.lacks("an_earlier_version_becomes_this_one", &[Capability::Before])? {
-            return Ok(());
-        }
+        cluster.require(&[Capability::Before])?;
         let before = nodes::before().context("WARREN_BEFORE is not set")?;
         let chart = before.join("charts/warren").display().to_string();
         let (system, mut chat) = (World::new(cluster, "operator").await?, World::new(cluster, "upgrade").await?);

@@ -8,7 +8,7 @@ use warren_cluster::{ApiServer, Capability, cluster::capabilities, eventually, r
 /// Runs one test of this file in a process of its own, with this environment.
 fn probe(name: &str, env: &[(&str, &str)]) -> Result<(Output, String)> {
     let mut command = Command::new(std::env::current_exe()?);
-    for name in ["WARREN_KUBECONFIG", "WARREN_CAPABILITIES", "WARREN_SKIPS"] {
+    for name in ["WARREN_KUBECONFIG", "WARREN_CAPABILITIES"] {
         command.env_remove(name);
     }
     let output =
@@ -19,38 +19,27 @@ fn probe(name: &str, env: &[(&str, &str)]) -> Result<(Output, String)> {
 }
 
 #[test]
-#[ignore = "started by a_given_cluster_is_used_and_lacks_are_counted"]
+#[ignore = "started by a_given_cluster_is_used_and_a_missing_capability_fails_the_test"]
 fn works_and_needs_more() {
     shared(async |cluster| {
         cluster.namespace("given").await?;
-        if cluster.lacks("works_and_needs_more", &[Capability::Lease, Capability::Pods, Capability::Rbac])? {
-            return Ok(());
-        }
-        anyhow::bail!("it was not skipped")
+        cluster.require(&[Capability::Lease, Capability::Pods, Capability::Rbac])?;
+        Ok(())
     });
 }
 
 #[test]
-fn a_given_cluster_is_used_and_lacks_are_counted() {
+fn a_given_cluster_is_used_and_a_missing_capability_fails_the_test() {
     run(async {
         let server = ApiServer::start().await?;
         let kubeconfig = server.admin().display().to_string();
-        let skips = server.dir().join("skips").display().to_string();
-        let env = [
-            ("WARREN_KUBECONFIG", kubeconfig.as_str()),
-            ("WARREN_CAPABILITIES", "crd, lease"),
-            ("WARREN_SKIPS", skips.as_str()),
-        ];
+        let env = [("WARREN_KUBECONFIG", kubeconfig.as_str()), ("WARREN_CAPABILITIES", "crd, lease")];
         let (output, text) = tokio::task::spawn_blocking({
             let env = env.map(|(name, value)| (name, value.to_owned()));
             move || probe("works_and_needs_more", &env.each_ref().map(|(name, value)| (*name, value.as_str())))
         })
         .await??;
-        ensure!(output.status.success(), "{text}");
-        // Printed although the test has passed and its output is captured.
-        let line = "skipped (1 so far): works_and_needs_more: this cluster has no pods, rbac";
-        ensure!(text.contains(line), "{text}");
-        ensure!(std::fs::read_to_string(&skips)? == "works_and_needs_more: pods, rbac\n");
+        ensure!(!output.status.success() && text.contains("this cluster has no pods, rbac"), "{text}");
         eventually("definitions applied there, a namespace made and deleted", async || {
             let writes = server.audit().requests(warren_cluster::audit::Mark::default())?;
             let mine = |verb: &str, resource: &str| {
@@ -97,9 +86,7 @@ fn missing_programs_name_the_target() {
 #[test]
 fn a_service_account_may_do_what_its_role_says() {
     shared(async |cluster| {
-        if cluster.lacks("a_service_account_may_do_what_its_role_says", &[Capability::Rbac])? {
-            return Ok(());
-        }
+        cluster.require(&[Capability::Rbac])?;
         let namespace = cluster.namespace("account").await?;
         let account = cluster.service_account(namespace.name(), "reader").await?;
         let reader = cluster.kubectl_as(&account);

@@ -37,6 +37,8 @@ fn walk(dir: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
             walk(&path, files)?;
         } else if path.extension().is_some_and(|extension| extension == "story") {
             files.push(path);
+        } else if path.extension().is_none_or(|extension| extension != "md" && extension != "txt") {
+            anyhow::bail!("{} would never run: scenario files end in .story", path.display());
         }
     }
     Ok(())

@@ -67,11 +67,16 @@ impl Report {
         self.ran.values().sum()
     }
 
-    /// For tests: panics with all failures, or when fewer stories were played than there must be.
+    /// Panics if a scenario failed, or if any of `stories` that is declared for this level did not run.
+    ///
+    /// A selection with `STORY` therefore always ends in a failure, so that it cannot be mistaken for a full run.
     #[track_caller]
-    pub fn check(&self, at_least: usize) {
+    pub fn check(&self, stories: &[Story]) {
         assert!(self.failures.is_empty(), "{self}");
-        assert!(self.count() >= at_least, "only {} stories at level {}", self.count(), self.level);
+        let declared = stories.iter().filter(|story| story.levels.contains(&self.level)).count();
+        assert!(declared > 0, "no scenario is declared for level {}", self.level);
+        let ran = self.count();
+        assert!(ran == declared, "{ran} scenarios passed, but {declared} are declared for level {}", self.level);
     }
 }
 

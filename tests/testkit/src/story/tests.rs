@@ -281,7 +281,9 @@ fn runs_are_counted() {
     let stories = [parse(&text).unwrap(), parse(&real).unwrap(), parse(HEAD).unwrap()];
     let report = run_all(&stories, Level::Core, |_| Ok(Tiny::new(same)));
     assert_eq!(report.to_string(), "level core: 2 stories, 0 failed (XEP-0045: 2); 1 are not for this level");
-    report.check(2);
+    report.check(&stories);
+    let partial = run_all(&stories[..1], Level::Core, |_| Ok(Tiny::new(same)));
+    assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| partial.check(&stories))).is_err());
     let report = run_all(&stories, Level::Core, |_| -> anyhow::Result<Tiny> { anyhow::bail!("no room") });
     assert_eq!(report.failures.len(), 2);
     assert!(report.failures[0].to_string().contains("no stage: no room"));

@@ -13,5 +13,5 @@ fn stories_on_processes() {
     let stories = load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../stories")).unwrap();
     let report = run_all_at_once(&stories, Level::Node, AT_ONCE, NodeStage::new);
     warren_testkit::figure!("{report}");
-    report.check(90);
+    report.check(&stories);
 }

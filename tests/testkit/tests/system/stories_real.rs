@@ -11,5 +11,5 @@ fn stories_with_real_users() {
     let servers = Servers::start().unwrap();
     let report = run_all(&stories, Level::Real, |story| RealStage::new(&servers, story));
     warren_testkit::figure!("{report}");
-    report.check(30);
+    report.check(&stories);
 }

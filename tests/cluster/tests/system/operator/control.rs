@@ -9,9 +9,7 @@ use super::world::{LONG, NEEDS, SECRET, World, free, service, slice, story};
 #[test]
 fn a_slice_that_moves_is_followed() {
     story(async |cluster| {
-        if cluster.lacks("a_slice_that_moves_is_followed", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "moves").await?;
         let (acceptor, nowhere, control) = (Acceptor::bind(SECRET).await?, free()?, free()?);
         let _operator = world.operator("operator", false)?;
@@ -29,9 +27,7 @@ fn a_slice_that_moves_is_followed() {
 #[test]
 fn control_is_spoken_with_certificates() {
     story(async |cluster| {
-        if cluster.lacks("control_is_spoken_with_certificates", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "tls").await?;
         let (acceptor, control) = (Acceptor::bind(SECRET).await?, free()?);
         let node = world.node_with_tls("node", control).await?;

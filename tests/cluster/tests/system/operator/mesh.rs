@@ -93,9 +93,7 @@ async fn talk(link: &mut Link, room: &str, id: &str) -> Result<()> {
 #[test]
 fn rooms_of_many_nodes_are_ready_and_any_node_is_asked() {
     story(async |cluster| {
-        if cluster.lacks("rooms_of_many_nodes_are_ready_and_any_node_is_asked", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "mesh").await?;
         let acceptor = Acceptor::bind(SECRET).await?;
         let operator = world.operator("operator", false)?;

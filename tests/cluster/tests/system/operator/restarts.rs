@@ -14,9 +14,7 @@ use super::world::{LONG, NEEDS, Process, SECRET, World, free, room, secret, serv
 fn a_restart_finds_what_was_missed_and_writes_nothing_else() {
     story(async |cluster| {
         let needs: Vec<_> = NEEDS.iter().copied().chain([Capability::Audit]).collect();
-        if cluster.lacks("a_restart_finds_what_was_missed_and_writes_nothing_else", &needs)? {
-            return Ok(());
-        }
+        cluster.require(&needs)?;
         let world = World::new(cluster, "restart").await?;
         let (acceptor, control) = (Acceptor::bind(SECRET).await?, free()?);
         let mut node = world.node("node", control)?;
@@ -76,9 +74,7 @@ fn a_restart_finds_what_was_missed_and_writes_nothing_else() {
 #[test]
 fn of_two_replicas_one_leads() {
     story_in_turn(async |cluster, turn| {
-        if cluster.lacks("of_two_replicas_one_leads", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "two").await?;
         world.apply(&secret("component", SECRET)).await?;
         world.apply(&service(&world.domain(), free()?)).await?;

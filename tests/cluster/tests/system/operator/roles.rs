@@ -8,9 +8,7 @@ use super::world::{NEEDS, story};
 #[test]
 fn rooms_are_for_editors_and_services_for_admins() {
     story(async |cluster| {
-        if cluster.lacks("rooms_are_for_editors_and_services_for_admins", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let namespace = cluster.namespace("people").await?;
         let kubectl = cluster.kubectl();
         kubectl.run_with(&["apply", "-f", "-"], include_str!("../../../../../operator/yaml/roles.yaml")).await?;

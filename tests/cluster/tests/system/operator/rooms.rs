@@ -16,9 +16,7 @@ use super::world::{LONG, NEEDS, SECRET, World, condition, free, object, room, se
 #[test]
 fn wrong_rooms_say_what_is_wrong() {
     story(async |cluster| {
-        if cluster.lacks("wrong_rooms_say_what_is_wrong", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "wrong").await?;
         let elsewhere = cluster.namespace("stranger").await?;
         let acceptor = Acceptor::bind(SECRET).await?;
@@ -98,9 +96,7 @@ fn wrong_rooms_say_what_is_wrong() {
 #[test]
 fn from_apply_to_ready_and_away_again() {
     story(async |cluster| {
-        if cluster.lacks("from_apply_to_ready_and_away_again", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "ready").await?;
         let (acceptor, control) = (Acceptor::bind(SECRET).await?, free()?);
         let node = world.node("node", control)?;
@@ -173,9 +169,7 @@ fn from_apply_to_ready_and_away_again() {
 #[test]
 fn nothing_is_ready_that_users_cannot_get_to() {
     story(async |cluster| {
-        if cluster.lacks("nothing_is_ready_that_users_cannot_get_to", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "refused").await?;
         let (acceptor, control) = (Acceptor::bind("another secret").await?, free()?);
         let _node = world.node("node", control)?;

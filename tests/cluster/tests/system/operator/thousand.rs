@@ -22,9 +22,7 @@ const ROOMS: usize = 1000;
 fn a_thousand_rooms_are_ready_and_then_nothing_is_written() {
     story_in_turn(async |cluster, turn| {
         let needs = [Capability::Crd, Capability::Rbac, Capability::Lease, Capability::Audit];
-        if cluster.lacks("a_thousand_rooms_are_ready_and_then_nothing_is_written", &needs)? {
-            return Ok(());
-        }
+        cluster.require(&needs)?;
         let idle = std::env::var("WARREN_IDLE_SECONDS").ok().and_then(|s| s.parse().ok()).unwrap_or(20);
         let world = World::new(cluster, "thousand").await?;
         let (acceptor, control) = (Acceptor::bind(SECRET).await?, free()?);

@@ -12,9 +12,7 @@ use super::world::{NEEDS, SECRET, World, condition, free, secret, service, story
 #[test]
 fn the_workload_is_made_kept_and_not_stolen() {
     story(async |cluster| {
-        if cluster.lacks("the_workload_is_made_kept_and_not_stolen", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "workload").await?;
         let operator = world.operator("operator", false)?;
         world.apply(&secret("component", SECRET)).await?;
@@ -102,9 +100,7 @@ fn the_workload_is_made_kept_and_not_stolen() {
 #[test]
 fn a_workload_says_what_keeps_it_from_running() {
     story(async |cluster| {
-        if cluster.lacks("a_workload_says_what_keeps_it_from_running", NEEDS)? {
-            return Ok(());
-        }
+        cluster.require(NEEDS)?;
         let world = World::new(cluster, "trouble").await?;
         let operator = world.operator("operator", false)?;
         let chat = world.workload("chat", "postgres://warren:one@db.chat/rooms").await?;
