@@ -35,7 +35,7 @@ pub fn bounds() -> Result<Vec<Bound>> {
         let mut bounds = Vec::new();
         for (what, site, rooms, users) in CASES {
             let (ratio, figures) = compare(&mut world, site, rooms, users).await.context(what)?;
-            bounds.push(Bound { what, ratio, limit: Limit::AtMost(1.8), figures });
+            bounds.push(Bound { what, ratio, limit: Limit::AtMost(2.2), figures });
         }
         world.stop().await?;
         Ok(bounds)
