@@ -1,90 +1,104 @@
-# Few and honest: each target installs what it needs from Debian/Ubuntu packages, or names it.
-# PROFILE=dev at the desk (fast to build), ci where speed counts.
+# Each target installs what it needs, or names what is missing. `make help` lists the targets.
+# PROFILE=dev builds fastest. The default, ci, is optimised enough for tests that measure time.
 PROFILE ?= ci
 CARGO   ?= cargo
 SEEDS   ?= 1000
+FROM    ?= 0
 SECONDS ?= 60
 KILLS   ?= 60
 MINUTES ?= 5
 FLAGS   := --profile $(PROFILE) --locked
-OUT     := $(or $(CARGO_TARGET_DIR),target)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
-# All programs at once: a selection of packages would build their dependencies again with other features.
+TARGET  := $(or $(CARGO_TARGET_DIR),target)
+OUT     := $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
+# Tests and demos select the whole workspace: a subset would rebuild dependencies with different features.
 BUILD   := $(CARGO) build $(FLAGS) --workspace --bins
+TEST    := $(CARGO) test $(FLAGS) --workspace
+# Images and packages select only these, because a workspace build also enables the simulator's fault injection.
+SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
+WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help demo cluster-demo test cluster-test cluster-kind soak openfire images deb lint bench sim fuzz deps browser cluster-tools
+.PHONY: help demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak openfire images deb lint bench sim fuzz deps browser cluster-tools
 
-help:            ## What there is
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 14
+help:            ## List the targets
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 15
 
-deps:            ## Real servers for tests, from the distribution
-	@./tests/install-servers postgresql iproute2 python3-slixmpp
+deps:            ## Install the servers and clients that system tests use, from the distribution
+	@./tests/install-servers postgresql iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
 
-browser:         ## Converse.js in Chromium for tests
+browser:         ## Install Chromium and Converse.js for system tests
 	@./tests/install-servers chromium $(if $(shell command -v npm),,npm)
 	@./tests/browser/install
 
-cluster-tools:   ## Kubernetes, etcd, CoreDNS and helm for tests: fetched once by micromamba, kept in ~/.cache/warren
+cluster-tools:   ## Install Kubernetes, etcd, CoreDNS and Helm into ~/.cache/warren (needs micromamba)
 	@./tests/cluster/programs
 
-demo:            ## Two sites, real Prosody and ejabberd, a cut, a kill: watch it (STAY=1: stay up and join)
+demo:            ## Run two sites on Prosody and ejabberd through an outage and a crash (STAY=1 keeps them running)
 	@./tests/install-servers
 	$(BUILD)
 	@$(OUT)/warren-demo $(if $(STAY),--stay)
 
-cluster-demo: cluster-tools ## From kubectl apply to a room that outlives its pod: API server, operator, three nodes, kills
+cluster-demo: cluster-tools ## Run an API server, the operator and three nodes, and kill nodes while users talk
 	@./tests/install-servers postgresql
 	$(BUILD)
 	@$(OUT)/warren-demo --cluster
 
-test: deps browser cluster-tools ## All tests but those with pods, and soak
+test:            ## Run the tests that need only Rust, make and a C compiler
 	$(BUILD)
-	@CARGO="$(CARGO)" ./tests/run $(FLAGS)
+	$(TEST) --no-fail-fast -- --skip system::
 
-cluster-test: deps cluster-tools ## The charts on a Kubernetes with pods: helm install, three commands, people talk (as root; STORY=part-of-a-name: only these)
+test-system: deps browser cluster-tools ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name)
+	$(BUILD)
+	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)' $(ONLY)
+
+cluster-test: deps cluster-tools ## Install the charts on a local Kubernetes with pods (as root; STORY=part-of-a-name, BEFORE=DIR)
 	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl
 	$(BUILD)
-	WARREN_BEFORE=$(BEFORE) $(CARGO) test $(FLAGS) --workspace --test pods -- --ignored --nocapture $(STORY)
+	@echo "skipping the test that needs cert-manager$(if $(BEFORE),, and the upgrade test that needs BEFORE=DIR)"
+	WARREN_BEFORE=$(BEFORE) $(TEST) --test pods -- --ignored --nocapture --skip certificate:: $(if $(BEFORE),,--skip upgrade::) $(STORY)
 
-cluster-kind: deps cluster-tools images ## The same stories on kind, which needs Docker and no root
-	@./images/build $(OUT) $(dir $(OUT))images/next localhost/next
-	@./tests/cluster/images $(dir $(OUT))images
-	./tests/cluster/kind $(dir $(OUT))images $(CARGO) test $(FLAGS) --workspace --test pods -- --ignored --nocapture $(STORY)
+cluster-kind: deps cluster-tools images ## Run the same tests on kind (needs Docker, not root)
+	@./images/build $(OUT) $(TARGET)/images/next localhost/next
+	@./tests/cluster/images $(TARGET)/images
+	./tests/cluster/kind $(TARGET)/images $(TEST) --test pods -- --ignored --nocapture $(STORY)
 
-soak: deps       ## What takes long: KILLS kills of each kind, MINUTES of three sites with bad links, 2,000,000 messages with retention, an archive of 1,000,000, all stories by dialback, 100,000 rooms
+soak: deps       ## Run the long tests at full size, and the simulator on 5,000 fresh seeds (KILLS, MINUTES)
 	$(BUILD)
-	KILLS=$(KILLS) $(CARGO) test $(FLAGS) --workspace --test failover -- --nocapture
-	MINUTES=$(MINUTES) $(CARGO) test $(FLAGS) --workspace --test three_sites -- --nocapture
-	MESSAGES=100000 $(CARGO) test $(FLAGS) --workspace --test store -- --include-ignored --nocapture a_store_stops_growing a_million
-	ALL_STORIES=1 $(CARGO) test $(FLAGS) --workspace --test stories_s2s -- --nocapture dialback
-	ROOMS=100000 $(CARGO) test $(FLAGS) --workspace --test node -- --nocapture a_declared_room
+	$(OUT)/warren-sim --keep-going --seeds 5000 --from $$(date +%s)000
+	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
+	MINUTES=$(MINUTES) $(TEST) --test faults -- --nocapture three_sites::
+	MESSAGES=100000 $(TEST) --test store -- --include-ignored --nocapture a_store_stops_growing a_million
+	ALL_STORIES=1 $(TEST) --test servers -- --nocapture dialback
+	ROOMS=100000 $(TEST) --test node -- --nocapture a_declared_room_costs_little
 
-openfire: deps   ## Federation with a real Openfire, a release that you have unpacked: OPENFIRE_HOME=DIR
+openfire: deps   ## Test federation with an unpacked Openfire release (OPENFIRE_HOME=DIR)
 	$(BUILD)
-	$(CARGO) test $(FLAGS) --workspace --test openfire -- --ignored --nocapture --test-threads=1
+	$(TEST) --test faults -- --ignored --nocapture --test-threads=1 openfire::
 
-images:          ## OCI archives of our programs, made without a daemon, in target/images; PREFIX=REGISTRY/…
-	$(BUILD)
-	@./images/build $(OUT) $(dir $(OUT))images $(PREFIX)
+images:          ## Build OCI archives in target/images, without a daemon (PREFIX=REGISTRY/PATH)
+	$(CARGO) build $(FLAGS) $(SHIPPED)
+	@./images/build $(OUT) $(TARGET)/images $(PREFIX)
 
-deb:             ## A Debian package of muc-node with its systemd unit, in target/packages
-	$(BUILD)
-	@./packages/deb $(OUT) $(dir $(OUT))packages
+deb:             ## Build a Debian package of muc-node in target/packages
+	$(CARGO) build $(FLAGS) $(SHIPPED)
+	@./packages/deb $(OUT) $(TARGET)/packages
 
-lint: cluster-tools ## rustfmt, clippy, licences, bans, duplicate crates; the charts, and the workflows of GitHub
+lint: cluster-tools ## Check formatting, Rust code, dependencies, scripts, charts and workflows
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy $(FLAGS) --workspace --all-targets -- -D warnings
-	$(CARGO) run --quiet $(FLAGS) -p warren-deps
-	PATH="$$(./tests/cluster/programs --where):$$PATH" sh -c 'actionlint && helm lint --strict --quiet charts/*'
+	$(WITH_TOOLS) $(CARGO) deny --locked check licenses bans sources
+	CARGO="$(CARGO)" ./tests/lint-shipped $(SHIPPED)
+	$(WITH_TOOLS) ./tests/lint-scripts
+	$(WITH_TOOLS) actionlint && helm lint --strict --quiet charts/*
 
-bench:           ## Bounds on speed, as ratios within one run
+bench: deps      ## Check a release build for performance regressions (ONLY=names of benchmarks)
+	$(CARGO) build --release --locked -p warren-muc-node -p warren-bench
+	$(TARGET)/release/warren-bench $(ONLY)
+
+sim:             ## Run the simulator on SEEDS seeds, starting at FROM
 	$(BUILD)
-	$(OUT)/warren-bench
+	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM)
 
-sim:             ## The simulator over SEEDS seeds
-	$(BUILD)
-	$(OUT)/warren-sim --seeds $(SEEDS)
-
-fuzz:            ## The codec, streams of other servers and frames between nodes, under cargo-fuzz for SECONDS each (needs cargo-fuzz and a C++ compiler)
+fuzz:            ## Fuzz the codec, S2S streams and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }
 	for target in codec wire incoming outgoing; do \
 	  RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run --fuzz-dir tests/fuzz $$target -s none -- -max_total_time=$(SECONDS) -rss_limit_mb=1024 -timeout=10 || exit 1; \

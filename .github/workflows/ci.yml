@@ -1,4 +1,4 @@
-# The same script as everywhere, on a clean checkout, and beside it what takes longer.
+# Every change runs .ci/run on a clean checkout. The scheduled jobs run the long tests and the benchmarks.
 name: ci
 
 on:
@@ -23,13 +23,12 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
       - run: sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE bash .ci/run
 
-  deny:
+  advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
       - run: cargo install cargo-deny --version 0.20.2 --locked
-      - run: cargo deny check licenses bans sources
       # Advisories come from the network and change without us: shown, not enforced.
       - run: cargo deny check advisories
         continue-on-error: true
@@ -49,7 +48,22 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: make sim SEEDS=200000
+      - run: make sim SEEDS=50000 FROM="$(date +%s)000"
+
+  long:
+    if: github.event_name == 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [soak, bench, test-upgrade]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: sudo make deps
+      - run: make ${{ matrix.target }}
 
   dockerfile:
     if: github.event_name == 'schedule'

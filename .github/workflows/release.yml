@@ -43,7 +43,7 @@ jobs:
           version=${GITHUB_REF_NAME#v} target=$(uname -m)-unknown-linux-gnu
           docker run --rm -v "$PWD:/src" -w /src -e CARGO_TARGET_DIR=target/bookworm docker.io/library/rust:1.95-bookworm sh -ec "
             make deb PROFILE=release
-            RUSTFLAGS='-C target-feature=+crt-static' cargo build --release --locked --workspace --bins --target $target"
+            RUSTFLAGS='-C target-feature=+crt-static' cargo build --release --locked -p warren-muc-node -p warren-operator -p warren-talk --target $target"
           sudo chown -R "$USER" target
           tar -czf "target/warren-$version-linux-${{ matrix.architecture }}.tar.gz" --transform "s|^|warren-$version/|" \
             LICENSE NOTICE examples/minimal packages/muc-node.service \
