@@ -22,6 +22,15 @@ fn seeds_hold() {
     assert!(failed.is_empty(), "{}\nreplay: cargo run -p warren-sim -- --seed N", failed.join("\n"));
 }
 
+/// These seeds found that a replayed self-presence left a rejoining client with an incomplete occupant list.
+#[test]
+fn a_replay_does_not_complete_a_pending_rejoin() {
+    for seed in [500_965, 501_332, 501_360, 502_618, 502_733] {
+        let violations = run(seed, None, false).violations;
+        assert!(violations.is_empty(), "seed {seed}: {violations:?}");
+    }
+}
+
 #[test]
 fn a_seed_does_the_same_twice() {
     for seed in [1, 17, 42] {

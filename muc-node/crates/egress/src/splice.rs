@@ -59,7 +59,7 @@ fn recipients<'a>(
 ) -> impl Iterator<Item = (usize, &'a Recipient)> + use<'a> {
     let before = broadcast.seq.unwrap_or(Seq(u64::MAX));
     let Variants { who, own, .. } = &broadcast.variants;
-    let (who, own) = (*who, own.as_ref().filter(|_| *who == Audience::Own).map(|(own, _)| own.clone()));
+    let (who, own) = (*who, own.as_ref().filter(|_| *who != Audience::All).map(|(own, _)| own.clone()));
     let rest = group.recipients()[first.min(group.recipients().len())..].iter().enumerate();
     rest.filter(move |(_, recipient)| {
         recipient.joined < before
@@ -67,6 +67,7 @@ fn recipients<'a>(
                 Audience::All => true,
                 Audience::Moderators => recipient.moderator(),
                 Audience::Own => own.as_ref().is_some_and(|own| own.contains(&recipient.session)),
+                Audience::Others => own.as_ref().is_none_or(|own| !own.contains(&recipient.session)),
             }
     })
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use jid::BareJid;
 use smallvec::SmallVec;
 use warren_model::{LogKind, LogRow, Query, Seq};
-use warren_xmpp::broadcast::{Output, ReplayMark};
+use warren_xmpp::broadcast::{Audience, Output, ReplayMark, Variants};
 
 use crate::feature::fast_reconnect::Start;
 use crate::feature::join::HistoryLimits;
@@ -218,11 +218,16 @@ impl Room {
         }
     }
 
-    /// Changes of status are in no log: they may have been lost with the rows, and a join that is replayed shows an old one.
+    /// Resends status changes, which are not logged: they may have been lost, and a replayed join shows the old status.
+    ///
+    /// An occupant's own sessions are left out. A client that is rejoining takes any self-presence for the end of the
+    /// occupant list, and would keep an incomplete list if its join or the response was lost.
     fn replay_statuses(&mut self, remote: &str, after: Seq) {
         let changed = self.occupants.iter().filter(|occupant| occupant.status_changed && occupant.seq >= after);
+        let changed = changed.filter(|occupant| !occupant.hidden);
         let presences: Vec<_> = changed
             .map(|occupant| self.presence_variants(&self.current_presence(occupant), occupant.session_ids()))
+            .map(|variants| Variants { who: Audience::Others, ..variants })
             .collect();
         for variants in presences {
             // With a position they are queued, dropped and sent again together with the rows.

@@ -135,6 +135,8 @@ pub enum Audience {
     Moderators,
     /// Those whom it is about.
     Own,
+    /// All except the sessions that it is about.
+    Others,
 }
 
 /// One session as a member of an egress group.

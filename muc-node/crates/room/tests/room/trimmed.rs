@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use warren_model::{Answer, LogRow, Query, RoomConfig, Row, Seq};
 use warren_room::{Effect, Input, Room, Site};
-use warren_xmpp::broadcast::Output;
+use warren_xmpp::broadcast::{Audience, Output};
 
 use crate::world::{self, NOW, incoming};
 
@@ -119,5 +119,6 @@ fn a_replay_ends_with_the_statuses_that_have_changed() {
             is_sent,
             "after {after}"
         );
+        assert_eq!(last.variants.who == Audience::Others, is_sent, "no self-presence is replayed");
     }
 }
