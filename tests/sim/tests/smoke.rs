@@ -31,6 +31,13 @@ fn a_replay_does_not_complete_a_pending_rejoin() {
     }
 }
 
+/// This seed found that a peer's rate limit could starve its resync for ever.
+#[test]
+fn a_rate_limited_peer_completes_its_resync() {
+    let violations = run(800_643, None, false).violations;
+    assert!(violations.is_empty(), "{violations:?}");
+}
+
 #[test]
 fn a_seed_does_the_same_twice() {
     for seed in [1, 17, 42] {

@@ -2,6 +2,10 @@
 //!
 //! A stanza that is dropped here is recovered by a resync of its peering. A peer that exceeds a limit is muted until half of its
 //! burst is available again. Without this hysteresis, each stanza that slips through would start another resync.
+//!
+//! A resync sends the whole occupant list at once, and starts over if any of it is dropped. So that a list longer than the burst
+//! gets through, the burst doubles each time that the peer is muted again. The peer pays for it with a longer mute, which keeps
+//! the sustained rate at the limit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,6 +23,11 @@ use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Sta
 use crate::Node;
 use crate::admission::BURST;
 
+/// The largest burst that a repeatedly muted peer is granted.
+const MAX_BURST: Duration = Duration::from_mins(4);
+/// The burst returns to normal when the peer has not been muted for this long.
+const BURST_RESET: Duration = Duration::from_mins(10);
+
 /// The rate limiters of the peers that have limits.
 #[derive(Debug, Default)]
 pub(crate) struct PeerRates(BTreeMap<Box<str>, Peer>);
@@ -28,6 +37,8 @@ struct Peer {
     stanzas: Gcra,
     bytes: Gcra,
     muted: bool,
+    /// When the peer was last muted, and the burst that it has been granted since.
+    last_mute: Option<(Duration, Duration)>,
 }
 
 impl PeerRates {
@@ -42,10 +53,11 @@ impl PeerRates {
         if stanzas_per_second.is_none() && bytes_per_second.is_none() {
             return Ok(());
         }
-        let Peer { stanzas, bytes, muted } = self.0.entry(config.domain.clone()).or_default();
+        let Peer { stanzas, bytes, muted, last_mute } = self.0.entry(config.domain.clone()).or_default();
+        let granted = last_mute.filter(|(at, _)| now < *at + BURST_RESET).map(|(_, burst)| burst);
         // IQs between occupants may use only half of the burst, so that they never mute a peer.
         let is_iq = stanza.head.kind() == Kind::Iq;
-        let burst = if is_iq || *muted { BURST / 2 } else { BURST };
+        let burst = if is_iq || *muted { BURST / 2 } else { granted.unwrap_or(BURST) };
         let rate = |per_second: Option<u32>| per_second.map(|units| Rate::per_second(units.into()).with_burst(burst));
         let limiters = [
             ("peer.bytesPerSecond", bytes, rate(bytes_per_second), stanza.content.bytes().len()),
@@ -54,7 +66,8 @@ impl PeerRates {
         let ready = limiters.iter().filter_map(|(name, limiter, rate, _)| Some((*name, limiter.ready_at((*rate)?))));
         if let Some((limit, ready_at)) = ready.max_by_key(|(_, at)| *at).filter(|(_, at)| *at > now) {
             if !is_iq && !std::mem::replace(muted, true) {
-                let duration = ready_at.saturating_sub(now) + BURST / 2;
+                let duration = (ready_at + burst).saturating_sub(now + BURST / 2);
+                *last_mute = Some((now, granted.map_or(BURST, |burst| MAX_BURST.min(burst * 2))));
                 tracing::warn!(peer = %config.domain, limit, ?duration, "muting a peer that exceeds its rate limit");
             }
             return Err((limit, refusal(stanza)));
@@ -163,6 +176,17 @@ mod tests {
         assert_eq!(heard(&mut rates, &peer, NOW), 151);
         assert_eq!(heard(&mut rates, &peer, NOW + 7 * SECOND), 0);
         assert_eq!(heard(&mut rates, &peer, NOW + 8 * SECOND), 80);
+    }
+
+    #[test]
+    fn a_resync_longer_than_the_burst_gets_through_at_the_sustained_rate() {
+        let peer = peer(PeerLimits { stanzas_per_second: Some(1), ..PeerLimits::default() });
+        let mut rates = PeerRates::default();
+        let attempts: Vec<_> = (0..120).map(|n| heard(&mut rates, &peer, NOW + n * 10 * SECOND)).collect();
+        let longest = attempts.iter().max().copied();
+        assert!(longest.is_some_and(|longest| (230..=241).contains(&longest)), "{attempts:?}");
+        assert!(attempts.iter().sum::<usize>() <= 1200 + 241, "{attempts:?}");
+        assert_eq!(heard(&mut rates, &peer, NOW + 1200 * SECOND + BURST_RESET), 16, "the burst is back to normal");
     }
 
     #[test]
