@@ -7,6 +7,7 @@ FROM    ?= 0
 SECONDS ?= 60
 KILLS   ?= 60
 MINUTES ?= 5
+RELEASE ?= 18bf57b
 FLAGS   := --profile $(PROFILE) --locked
 TARGET  := $(or $(CARGO_TARGET_DIR),target)
 OUT     := $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
@@ -49,6 +50,10 @@ test:            ## Run the tests that need only Rust, make and a C compiler
 test-system: deps browser cluster-tools ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name)
 	$(BUILD)
 	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)' $(ONLY)
+
+test-upgrade: deps ## Test a rolling upgrade from RELEASE and federation with it; builds that commit first
+	$(BUILD)
+	previous=$$(./tests/build-release $(RELEASE)) && WARREN_PREVIOUS_BINARY=$$previous $(TEST) --test node -- --ignored releases::system::
 
 cluster-test: deps cluster-tools ## Install the charts on a local Kubernetes with pods (as root; STORY=part-of-a-name, BEFORE=DIR)
 	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl

@@ -3,6 +3,7 @@
 mod system {
     mod cuts;
     mod depth;
+    mod dialback;
     mod failover;
     mod forged;
     mod kill;
@@ -11,6 +12,7 @@ mod system {
     mod openfire;
     mod peer_auth;
     mod rebuilt;
+    mod sendxmpp;
     mod slow_link;
     mod strangers;
     mod three_sites;

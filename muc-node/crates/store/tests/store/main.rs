@@ -17,6 +17,7 @@ mod system {
     mod cluster;
     mod moves;
     mod postgres;
+    mod postgres_connect;
     mod postgres_faults;
     mod postgres_vanished;
 }

@@ -1,5 +1,0 @@
-//! System tests with go-sendxmpp.
-
-mod system {
-    mod sendxmpp;
-}
