@@ -1,5 +1,7 @@
 //! The store's threads, as the loop sees them: it hands works and reads over, and answers come through one channel.
 
+mod logged;
+
 use std::collections::VecDeque;
 use std::ffi::OsStr;
 use std::fmt;
@@ -18,10 +20,11 @@ use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use warren_model::{Batch, Completion, Epoch, Lane, Path, Query, Shard};
 use warren_room::{ReadId, stored_config};
 use warren_store::{
-    Backend, Incarnation, Limits, Options, Ownership, Postgres, PostgresOptions, PostgresReader, Reader, Readers,
-    Refused, RoomSummary, Sqlite, SqliteReader, StoreError, Submitter, Trimmer, Work, Writer,
+    Backend, Incarnation, Limits, Options, Ownership, Postgres, PostgresOptions, PostgresReader, Purger, Reader,
+    Readers, Refused, RoomSummary, Sqlite, SqliteReader, StoreError, Submitter, Trimmer, Work, Writer,
 };
 
+use self::logged::Logged;
 use crate::clock;
 use crate::retention::{DeletionLog, DeletionTotals};
 
@@ -32,6 +35,8 @@ use warren_shard::Epochs;
 const READERS: usize = 2;
 /// Between two looks for what is too old or too much in the logs.
 const TRIM: Duration = Duration::from_secs(15);
+/// Time between two checks for destroyed rooms that still have rows.
+const PURGE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Where a store is.
 #[derive(Clone, PartialEq, Eq)]
@@ -215,6 +220,7 @@ pub fn begin(mut store: Postgres, lane: Lane) -> anyhow::Result<Opened> {
 pub struct Store {
     lane: Lane,
     trimmer: Trimmer,
+    purger: Purger,
     deletions: Arc<DeletionTotals>,
     /// The shards whose logs are trimmed.
     owned: Arc<Mutex<Epochs>>,
@@ -249,8 +255,9 @@ impl Store {
         domain: &str,
     ) -> anyhow::Result<(Self, UnboundedReceiver<Input>)> {
         let (answers, inbox) = mpsc::unbounded_channel();
+        let store = Box::new(Logged::new(store));
         let readers = (0..READERS).map(|_| store.reader()).collect::<Result<Vec<Box<dyn Reader>>, _>>()?;
-        let reader = store.reader()?;
+        let (reader, purge_reader) = (store.reader()?, store.reader()?);
         let readers = Readers::start(readers).context("no threads to read the store with")?;
         let written = answers.clone();
         // Nobody listens any more only when the node has ended.
@@ -280,9 +287,27 @@ impl Store {
         let trimmer =
             Trimmer::start(reader, submitter.clone(), domain.to_owned(), (TRIM, clock::wall), Box::new(rule), observer)
                 .context("no thread to trim the store with")?;
+        let epochs = owned.clone();
+        // Any shard would do to elect one node.
+        let owns_first_shard = move || epochs.lock().unwrap_or_else(PoisonError::into_inner).of(Shard(0)).is_some();
+        let purger = Purger::start(purge_reader, submitter.clone(), PURGE_INTERVAL, owns_first_shard)
+            .context("cannot start the thread that purges destroyed rooms")?;
         let held = VecDeque::new();
         Ok((
-            Self { lane, trimmer, deletions, owned, writer, submitter, readers, answers, held, full: false, fenced },
+            Self {
+                lane,
+                trimmer,
+                purger,
+                deletions,
+                owned,
+                writer,
+                submitter,
+                readers,
+                answers,
+                held,
+                full: false,
+                fenced,
+            },
             inbox,
         ))
     }
@@ -333,12 +358,8 @@ impl Store {
         // Behind the watermarks that were given before.
         self.hand_over()?;
         let lane = self.lane;
-        let task = move |backend: &mut dyn Backend| {
-            if let Err(error) = backend.trim_batches(lane, &awaited) {
-                // The next checkpoint does it again.
-                tracing::debug!(%error, "batches not trimmed");
-            }
-        };
+        // The backend logs a failure, and the next checkpoint retries.
+        let task = move |backend: &mut dyn Backend| drop(backend.trim_batches(lane, &awaited));
         drop(self.submitter.run(Box::new(task)));
         Ok(())
     }
@@ -361,6 +382,7 @@ impl Store {
     /// Writes what was handed over, answers it and ends the threads. Blocks.
     pub fn stop(self) {
         self.trimmer.stop();
+        self.purger.stop();
         drop(self.writer.stop());
         self.readers.stop();
     }
