@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use anyhow::Context;
 use jid::BareJid;
 use warren_model::{
-    Address, AffiliationRow, Answer, Body, BodySummary, LogRow, Notify, Object, Query, RoomConfig, RoomId,
-    RoomInstance, RoomRow, RoomRows, RoomSummary, Secret, Seq, ServiceConfig, Window,
+    Address, AffiliationRow, Answer, Body, BodySummary, LogRow, Object, Query, RoomConfig, RoomId, RoomInstance,
+    RoomRow, RoomRows, RoomSummary, Secret, Seq, ServiceConfig, Window,
 };
 use warren_room::past::{self, config_to_store};
 use warren_room::payload::Payload;
@@ -102,14 +102,7 @@ fn unused(object: Object) -> Option<RoomRows> {
         low: Seq(0),
         head: Seq(0),
     };
-    let affiliation = |(jid, value)| AffiliationRow {
-        jid,
-        value,
-        reason: None,
-        managed: true,
-        nick: None,
-        notify: Notify::default(),
-    };
+    let affiliation = |(jid, value)| AffiliationRow { managed: true, ..AffiliationRow::new(jid, value) };
     Some(RoomRows { affiliations: config.affiliations.into_iter().map(affiliation).collect(), ..RoomRows::empty(room) })
 }
 

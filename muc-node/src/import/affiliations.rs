@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jid::{BareJid, ResourcePart};
-use warren_model::{Affiliation, AffiliationRow, Notify};
+use warren_model::{Affiliation, AffiliationRow};
 
 use super::lua::{Table, Value};
 use crate::plural::counted;
@@ -65,7 +65,7 @@ fn to_row(jid: BareJid, value: Affiliation, data: &Table, notes: &mut Vec<String
             None => format!("the registered nickname of {jid} is invalid and is not imported"),
         });
     }
-    AffiliationRow { jid, value, reason, managed: false, nick, notify: Notify::default() }
+    AffiliationRow { reason, nick, ..AffiliationRow::new(jid, value) }
 }
 
 #[cfg(test)]

@@ -3,7 +3,6 @@ site wonderland rooms.wonderland.lit
 room rabbithole@rooms.wonderland.lit owner=ann@wonderland.lit outcast=bob@wonderland.lit
 user other ᵃnn@wonderland.lit/x
 user ann ann@wonderland.lit/x
-user eve ᵉve@wonderland.lit/x
 user not-bob ᵇob@wonderland.lit/x
 
 other sends
@@ -21,14 +20,3 @@ ann receives
     <conflict xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>
 
 not-bob joins rabbithole@rooms.wonderland.lit as Robert
-
-# Earlier releases stored a ban of ᵉve as one of eve, so a ban that no manifest declares keeps both out.
-ann sends
-  <iq type='set' id='b1' to='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/muc#admin'>
-    <item affiliation='outcast' jid='eve@wonderland.lit'/></query></iq>
-swallow
-eve sends
-  <presence to='rabbithole@rooms.wonderland.lit/Eve'><x xmlns='http://jabber.org/protocol/muc'/></presence>
-eve receives
-  <presence type='error' from='rabbithole@rooms.wonderland.lit/Eve'><error type='auth'>
-    <forbidden xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>

@@ -21,7 +21,8 @@ alice receives
       <item jid='rabbithole@rooms.wonderland.lit' node='urn:xmpp:hats:commands:unassign' name='{*}'/>
       <item jid='rabbithole@rooms.wonderland.lit' node='urn:xmpp:hats:commands:destroy' name='{*}'/>
       <item jid='rabbithole@rooms.wonderland.lit' node='urn:xmpp:hats:commands:list' name='{*}'/>
-      <item jid='rabbithole@rooms.wonderland.lit' node='urn:xmpp:hats:commands:list-assigned' name='{*}'/></query></iq>
+      <item jid='rabbithole@rooms.wonderland.lit' node='urn:xmpp:hats:commands:list-assigned' name='{*}'/>
+      <item jid='rabbithole@rooms.wonderland.lit' node='urn:warren:muc:0#notifications' name='{*}'/></query></iq>
   <iq type='result' id='c1' from='rabbithole@rooms.wonderland.lit'><command xmlns='http://jabber.org/protocol/commands'
       node='urn:xmpp:hats:commands:create' sessionid='{*}' status='executing'><actions execute='complete'><complete/></actions>
     <x xmlns='jabber:x:data' type='form'>

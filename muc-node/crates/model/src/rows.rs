@@ -114,6 +114,29 @@ pub struct AffiliationRow {
     /// What this user is told of while he is not in the room.
     #[serde(default)]
     pub notify: Notify,
+    /// The nick under which this member last left the room. It is matched in mentions and reserves nothing.
+    #[serde(default)]
+    pub last_nick: Option<Box<str>>,
+    /// The entry was written by a release that folded characters newer than Unicode 3.2, so `jid` may be the folded form
+    /// of the intended address.
+    #[serde(default)]
+    pub legacy_jid: bool,
+}
+
+impl AffiliationRow {
+    /// An unmanaged entry without a reason or a nick.
+    pub fn new(jid: BareJid, value: Affiliation) -> Self {
+        Self {
+            jid,
+            value,
+            reason: None,
+            managed: false,
+            nick: None,
+            notify: Notify::default(),
+            last_nick: None,
+            legacy_jid: false,
+        }
+    }
 }
 
 /// Which messages of a room somebody is told of who is not in it.

@@ -291,8 +291,17 @@ impl Room {
     pub(crate) fn entry(&self, user: &BareJid) -> Option<&AffiliationRow> {
         // A row that only reserves a nickname is not an affiliation.
         let own = self.affiliations.get(user).filter(|row| row.value != Affiliation::None);
-        own.or_else(|| wildcard_ban(&self.affiliations, user))
+        own.or_else(|| self.legacy_ban(user))
+            .or_else(|| wildcard_ban(&self.affiliations, user))
             .or_else(|| self.affiliations.get(&BareJid::from_parts(None, user.domain())))
+    }
+
+    /// Earlier releases stored a ban of `ᵃnn` as one of `ann`. Such a ban keeps applying to both, so that an upgrade lifts
+    /// none. Entries that grant something never match this way.
+    fn legacy_ban(&self, user: &BareJid) -> Option<&AffiliationRow> {
+        let localpart = user.node().filter(|localpart| !localpart.as_str().is_ascii())?;
+        let folded = user.domain().with_node_str(&stringprep::legacy_fold(localpart.as_str())).ok()?;
+        self.affiliations.get(&folded).filter(|row| row.legacy_jid && row.value == Affiliation::Outcast)
     }
 
     /// Whether what goes to that domain arrives, as far as is known.

@@ -60,12 +60,8 @@ impl Room {
     pub fn people_away(&self, wanted: impl Fn(&BareJid) -> bool) -> Vec<BareJid> {
         let has_place = |row: &&AffiliationRow| row.value >= Affiliation::Member || row.nick.is_some();
         let places = self.affiliations.values().filter(has_place).filter(|row| self.is_told(row));
-        let mut people = places.map(|row| &row.jid).filter(|user| wanted(user) && self.may_know(user)).peekable();
-        if people.peek().is_none() {
-            return Vec::new();
-        }
-        let here = self.people_here();
-        people.filter(|user| !here.contains(user.as_str())).cloned().collect()
+        let people = places.map(|row| &row.jid).filter(|user| wanted(user) && self.may_know(user));
+        people.filter(|user| !self.is_present(user)).cloned().collect()
     }
 
     /// Whether somebody who is not here may know what happens here.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use jid::BareJid;
-use warren_model::{Affiliation, AffiliationRow, Notify, Role};
+use warren_model::{Affiliation, AffiliationRow, Role};
 use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::affiliation::{LISTS_ARE_FULL, MAX_LISTS};
@@ -177,9 +177,12 @@ impl Room {
                     let kept = old.as_ref().filter(|_| *value >= Affiliation::Member).and_then(|row| row.nick.clone());
                     before.push((user, old));
                     if *value != Affiliation::None {
-                        let (jid, value, reason) = (user.clone(), *value, reason.clone());
-                        let (nick, notify) = (nick.as_deref().map(Into::into).or(kept), Notify::default());
-                        let row = AffiliationRow { jid, value, reason, managed: false, nick, notify };
+                        let nick = nick.as_deref().map(Into::into).or(kept);
+                        let row = AffiliationRow {
+                            reason: reason.clone(),
+                            nick,
+                            ..AffiliationRow::new(user.clone(), *value)
+                        };
                         self.affiliations.insert(user.clone(), row);
                     }
                     let affiliation = self.affiliation(&asker.user);

@@ -56,6 +56,13 @@ impl Room {
         self.affiliations.insert(row.jid.clone(), row);
     }
 
+    /// Replaces and stores an entry whose affiliation is unchanged.
+    pub(super) fn update_listed(&mut self, row: AffiliationRow) {
+        self.take_listed(&row.jid);
+        self.put_listed(row.clone());
+        self.persist(Row::Affiliation(row));
+    }
+
     /// Whether `asker` may give that affiliation to that user.
     pub(super) fn may_set_affiliation(&self, asker: &Asker, user: &BareJid, value: Affiliation) -> Result<(), Refusal> {
         if asker.affiliation < Affiliation::Admin {
@@ -121,14 +128,13 @@ impl Room {
             .map(|occupant| (occupant.nick.clone(), self.affiliation(&occupant.bare())))
             .collect();
         self.affiliation_changes(user, value);
-        // Who is a member no longer has no nick of his own (9.1).
-        let known = self.take_listed(user).filter(|_| value >= Affiliation::Member);
-        let (nick, notify) = known.map(|row| (row.nick, row.notify)).unwrap_or_default();
+        // Nicks are kept only while the user stays a member (9.1), and a ban that is repeated keeps its scope.
+        let previous = self.take_listed(user).filter(|row| value >= Affiliation::Member || row.value == value);
         if value == Affiliation::None {
             self.persist(Row::AffiliationGone(user.clone()));
         } else {
-            let row =
-                AffiliationRow { jid: user.clone(), value, reason: reason.map(Into::into), managed, nick, notify };
+            let previous = previous.unwrap_or_else(|| AffiliationRow::new(user.clone(), value));
+            let row = AffiliationRow { value, reason: reason.map(Into::into), managed, ..previous };
             self.put_listed(row.clone());
             if value != Affiliation::Outcast || !self.breakage.ban_not_stored {
                 self.persist(Row::Affiliation(row));

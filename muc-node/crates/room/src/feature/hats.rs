@@ -9,6 +9,7 @@ use warren_model::{Affiliation, Hat, RoomConfig};
 use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::admin::FORBIDDEN;
+use super::notify_preference::{self, preference_row};
 use super::{Feature, Incoming};
 use crate::commands::{Step, described, reply, step};
 use crate::form::{DataForm, Field, FieldExt, FieldType, Table, exceeds_chars, form, value};
@@ -57,8 +58,10 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let head = &incoming.stanza.head;
     let may = room.affiliation(&incoming.from.to_bare()) >= Affiliation::Admin;
     if incoming.is(IqType::Get) {
-        let all: &[_] = if may { &COMMANDS } else { &[] };
-        let Some(about) = described(incoming.stanza, all) else { return false };
+        // This is the one list of the room's commands.
+        let mut all = if may { COMMANDS.to_vec() } else { Vec::new() };
+        all.extend(preference_row(room, &incoming.from.to_bare()).map(|_| notify_preference::COMMAND));
+        let Some(about) = described(incoming.stanza, &all) else { return false };
         room.result(head, Some(about));
         return true;
     }

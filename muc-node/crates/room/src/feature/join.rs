@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use jid::{BareJid, Jid};
+use jid::Jid;
 use smallvec::smallvec;
 use warren_model::{Affiliation, Anonymity, LogKind, Role, UnixMs};
 use warren_xmpp::broadcast::Variants;
@@ -174,7 +174,7 @@ impl Room {
             );
         };
         let affiliation = self.affiliation(&user);
-        if affiliation == Affiliation::Outcast || self.has_folded_ban(&user) {
+        if affiliation == Affiliation::Outcast {
             return self.refuse(head, ErrorType::Auth, Condition::Forbidden, "you are banned from this room");
         }
         if let Err(why) = self.check_on_demand(&incoming.from) {
@@ -239,16 +239,6 @@ impl Room {
             self.remove_moving_session(old, &incoming.from, &nick);
         }
         self.admit(incoming, &nick, &HistoryLimits::read(x));
-    }
-
-    /// Earlier releases stored a ban of `ᵃnn` as one of `ann`, so such a ban keeps both out and an upgrade lifts none.
-    /// Declared bans are exact, because they are read again from their manifest. An affiliation of its own exempts an account.
-    fn has_folded_ban(&self, account: &BareJid) -> bool {
-        let Some(localpart) = account.node().filter(|localpart| !localpart.as_str().is_ascii()) else { return false };
-        let folded = account.domain().with_node_str(&stringprep::legacy_fold(localpart.as_str()));
-        let entry = folded.ok().and_then(|folded| self.affiliations.get(&folded));
-        entry.is_some_and(|row| row.value == Affiliation::Outcast && !row.managed)
-            && self.affiliations.get(account).is_none_or(|own| own.value == Affiliation::None)
     }
 
     /// Whether the local occupants have reached the room's limit.

@@ -55,6 +55,8 @@ impl Room {
         let Some(session) = self.occupants.remove(nick, jid) else { return };
         self.persist(Row::OccupantGone { jid: jid.clone(), nick: Box::from(&**nick) });
         if ingress.is_none() {
+            // Only the site that the member joined records the nick, or every site would send a notification.
+            self.record_last_nick(&jid.to_bare(), nick);
             if let Some(text) = self.self_unavailable(&logged) {
                 // Who is removed because he is not reached has not read what was said before.
                 let knows = session.annotated && leave.cause != Cause::Technical;

@@ -29,6 +29,7 @@ pub(crate) mod moderate;
 pub(crate) mod news;
 pub(crate) mod nick;
 pub(crate) mod notify;
+mod notify_preference;
 pub(crate) mod passing;
 mod ping;
 mod presence;
@@ -123,6 +124,7 @@ pub(crate) const ALL: &[Feature] = &[
     register::FEATURE,
     vcard::FEATURE,
     ping::FEATURE,
+    notify_preference::FEATURE,
     hats::FEATURE,
     disco::FEATURE,
 ];

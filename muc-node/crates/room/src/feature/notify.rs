@@ -1,13 +1,12 @@
-//! People who are not in the room are told of messages that mention them (XEP-0452), or of all, as they have chosen when they
-//! registered. Their own server keeps that and pushes it to their phone: `docs/design/0007-notifications.md` says why it looks
-//! as it does.
+//! Notifications for absent users: of messages that mention them (XEP-0452) or, if they choose, of all messages. The user's
+//! own server stores and pushes them. `docs/design/0007-notifications.md` explains the format.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::gcra::{Gcra, Keyed, Rate};
-use warren_model::{AffiliationRow, Notify};
+use warren_model::{Affiliation, AffiliationRow, Notify};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, ns};
 
 use crate::io::Effect;
@@ -15,13 +14,7 @@ use crate::log::Logged;
 use crate::payload::{Message, Payload};
 use crate::render::LATE;
 use crate::room::Room;
-
-/// Values of the form for registration.
-pub(super) const CHOICES: [(Notify, &str, &str); 3] = [
-    (Notify::Mentions, "mentions", "Messages that mention me"),
-    (Notify::Everything, "everything", "All messages"),
-    (Notify::Nothing, "nothing", "Nothing"),
-];
+use crate::state::Occupants;
 
 /// People who are told of everything in one room.
 const MAX_EVERYTHING: usize = 1000;
@@ -35,14 +28,18 @@ const MAX_TEXT_CHARS: usize = 4096;
 const MAX_FORWARDED: usize = 16 << 10;
 /// Words of a nick that is recognised.
 const MAX_WORDS: usize = 4;
+/// A longer nick is not recorded as a member's last nick. This bounds what members can add to the affiliation list.
+const MAX_LAST_NICK_BYTES: usize = 128;
 /// What another site brings later than this is history.
 const RECENT: Duration = Duration::from_mins(10);
 
 /// Who may have to be told, and who was told lately.
 #[derive(Debug, Default)]
 pub(crate) struct Notifications {
-    /// Whose nicks these are, in lower case.
+    /// The owner of each reserved nick, keyed by [`mention_key`].
     nicks: BTreeMap<Box<str>, BareJid>,
+    /// The member who last used each nick, keyed by [`mention_key`].
+    last_nicks: BTreeMap<Box<str>, BareJid>,
     everything: BTreeSet<BareJid>,
     user_limiters: Keyed<BareJid>,
     room_limiter: Gcra,
@@ -51,9 +48,10 @@ pub(crate) struct Notifications {
 impl Notifications {
     /// What a user had chosen counts no more.
     pub(crate) fn forget(&mut self, row: &AffiliationRow) {
-        let nick = row.nick.as_ref().map(|nick| nick.to_lowercase());
-        if let Some(nick) = nick.filter(|nick| self.nicks.get(&**nick) == Some(&row.jid)) {
-            self.nicks.remove(&*nick);
+        for (index, nick) in [(&mut self.nicks, &row.nick), (&mut self.last_nicks, &row.last_nick)] {
+            if let Some(key) = nick.as_deref().map(mention_key).filter(|key| index.get(key) == Some(&row.jid)) {
+                index.remove(&key);
+            }
         }
         self.everything.remove(&row.jid);
     }
@@ -63,24 +61,32 @@ impl Notifications {
         self.everything.len() >= MAX_EVERYTHING
     }
 
-    /// Whose nicks stand in a text, as words of their own.
-    fn named(&self, text: &str) -> BTreeSet<&BareJid> {
+    /// The account that a nick refers to. A reservation takes precedence over a last nick, and a last nick does not count
+    /// while an occupant uses it.
+    fn account_of(&self, key: &str, occupants: &Occupants) -> Option<&BareJid> {
+        let is_in_use = || occupants.like(key).any(|occupant| *mention_key(&occupant.nick) == *key);
+        self.nicks.get(key).or_else(|| self.last_nicks.get(key).filter(|_| !is_in_use()))
+    }
+
+    /// The accounts whose nicks occur in the text as whole words.
+    fn named(&self, text: &str, occupants: &Occupants) -> BTreeSet<&BareJid> {
         let mut found = BTreeSet::new();
-        if self.nicks.is_empty() {
+        if self.nicks.is_empty() && self.last_nicks.is_empty() {
             return found;
         }
-        let text = text.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ");
+        let account_of = |key: &str| self.account_of(key, occupants);
+        let text = mention_key(text);
         let mut rest = Some(&*text);
         while let Some(words) = rest {
             let ends = words.match_indices(' ').map(|(at, _)| at).chain([words.len()]);
             for end in ends.take(MAX_WORDS) {
                 let phrase = &words[..end];
                 let inner = phrase.trim_matches(|c| ",.:;!?@".contains(c));
-                found.extend(self.nicks.get(phrase).or_else(|| self.nicks.get(inner)));
+                found.extend(account_of(phrase).or_else(|| account_of(inner)));
             }
             let (word, next) = words.split_once(' ').map_or((words, None), |(word, next)| (word, Some(next)));
             let parts = word.split(|c: char| !c.is_alphanumeric()).filter(|part| part.len() < word.len());
-            found.extend(parts.filter_map(|part| self.nicks.get(part)));
+            found.extend(parts.filter_map(account_of));
             rest = next;
         }
         found
@@ -91,7 +97,10 @@ impl<'a> Extend<&'a AffiliationRow> for Notifications {
     fn extend<T: IntoIterator<Item = &'a AffiliationRow>>(&mut self, rows: T) {
         for row in rows {
             if let Some(nick) = &row.nick {
-                self.nicks.insert(nick.to_lowercase().into(), row.jid.clone());
+                self.nicks.insert(mention_key(nick), row.jid.clone());
+            }
+            if let Some(nick) = row.last_nick.as_ref().filter(|_| row.value >= Affiliation::Member) {
+                self.last_nicks.insert(mention_key(nick), row.jid.clone());
             }
             if row.notify == Notify::Everything {
                 self.everything.insert(row.jid.clone());
@@ -100,7 +109,28 @@ impl<'a> Extend<&'a AffiliationRow> for Notifications {
     }
 }
 
+/// The form in which nicks and message text are compared: lower case, with single spaces between words.
+fn mention_key(text: &str) -> Box<str> {
+    text.to_lowercase().split_whitespace().collect::<Vec<_>>().join(" ").into()
+}
+
 impl Room {
+    /// Records the nick that a member has just left, so that later mentions of it reach the member.
+    pub(super) fn record_last_nick(&mut self, account: &BareJid, nick: &str) {
+        let Some(row) = self.affiliations.get(account).filter(|row| row.value >= Affiliation::Member) else { return };
+        let last_nick = (nick.len() <= MAX_LAST_NICK_BYTES).then(|| Box::from(nick));
+        if row.last_nick == last_nick {
+            return;
+        }
+        let row = AffiliationRow { last_nick, ..row.clone() };
+        // Only one entry may hold a nick, or loading the room could give it back to an earlier user.
+        let earlier = self.notifications.last_nicks.get(&mention_key(nick)).filter(|earlier| *earlier != account);
+        if let Some(earlier) = earlier.and_then(|earlier| self.affiliations.get(earlier)) {
+            self.update_listed(AffiliationRow { last_nick: None, ..earlier.clone() });
+        }
+        self.update_listed(row);
+    }
+
     /// A message is in the log and was shown: now those are told who are not here.
     pub(crate) fn notify(&mut self, logged: &Logged, content: &Content) {
         let Payload::Message(message) = &logged.payload else { return };
@@ -120,21 +150,18 @@ impl Room {
         if mentioned.is_empty() && told.is_empty() {
             return;
         }
-        let here = self.people_here();
         // Nobody is told what he could not find in the archive.
         let may_read = |user: &BareJid| user.node().is_some() && self.may_know(user);
-        let away = |user: &&BareJid| !here.contains(user.as_str()) && may_read(user);
+        let away = |user: &&BareJid| !self.is_present(user) && may_read(user);
         let mentioned: Vec<BareJid> = mentioned.iter().filter(away).take(MAX_MENTIONED).cloned().collect();
         let others: Vec<BareJid> = told.iter().filter(|user| !mentioned.contains(user)).filter(away).cloned().collect();
         self.tell_all(&mentioned, logged, message, body, true);
         self.tell_all(&others, logged, message, body, false);
     }
 
-    /// Who has a client in the room, or one that is about to be.
-    pub(super) fn people_here(&self) -> HashSet<&str> {
-        let waiting = self.join_rate.clients();
-        let clients = self.occupants.iter().flat_map(|occupant| occupant.sessions.iter().map(|session| &session.jid));
-        clients.chain(waiting).filter_map(|jid| jid.as_str().split('/').next()).collect()
+    /// Whether the account has a client in the room, or one whose join is pending.
+    pub(super) fn is_present(&self, account: &BareJid) -> bool {
+        self.occupants.of_account(account).next().is_some() || self.join_rate.clients_of(account).next().is_some()
     }
 
     /// Who is named by a reference (XEP-0372) or by his nick, and wants to know.
@@ -143,14 +170,14 @@ impl Room {
             child.is("reference", ns::REFERENCE) && child.attr("type").is_some_and(|type_| type_ == "mention")
         });
         let referred = references.take(MAX_MENTIONED).filter_map(|child| self.referred(&child.attr("uri")?));
-        let named = self.notifications.named(text).into_iter().cloned();
+        let named = self.notifications.named(text, &self.occupants).into_iter().cloned();
         referred.chain(named).filter(|user| self.affiliations.get(user).is_some_and(|row| self.is_told(row))).collect()
     }
 
-    /// Whether somebody who is not here wants to hear of this room. Whoever makes a room can put anybody on its lists; only who has
-    /// registered has asked for that.
+    /// Whether an absent user is to be notified. The creator of a room can list any address, so in a user-created room this
+    /// requires that the user has registered or has been an occupant.
     pub(super) fn is_told(&self, row: &AffiliationRow) -> bool {
-        row.notify != Notify::Nothing && (self.is_declared() || row.nick.is_some())
+        row.notify != Notify::Nothing && (self.is_declared() || row.nick.is_some() || row.last_nick.is_some())
     }
 
     /// The user of an address as RFC 5122 writes it: his own, or that of his nick in this room, here or on another site.
@@ -161,7 +188,7 @@ impl Room {
         if user != self.jid && !self.peerings.contains_key(&user) {
             return Some(user);
         }
-        self.notifications.nicks.get(&*jid.resource()?.as_str().to_lowercase()).cloned()
+        self.notifications.account_of(&mention_key(jid.resource()?.as_str()), &self.occupants).cloned()
     }
 
     fn tell_all(&mut self, people: &[BareJid], logged: &Logged, message: &Message, body: &str, mention: bool) {
@@ -215,22 +242,15 @@ fn unescaped(path: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use warren_model::Affiliation;
-
     use super::*;
 
     fn knows(nicks: &[&str]) -> Notifications {
         let mut known = Notifications::default();
         for (n, nick) in nicks.iter().enumerate() {
             let jid = format!("u{n}@wonderland.lit").parse().unwrap();
-            let (value, notify) = (Affiliation::None, Notify::Mentions);
             known.extend([&AffiliationRow {
-                jid,
-                value,
-                reason: None,
-                managed: false,
                 nick: Some((*nick).into()),
-                notify,
+                ..AffiliationRow::new(jid, Affiliation::None)
             }]);
         }
         known
@@ -248,11 +268,11 @@ mod tests {
             ("malice, the bot, marching hare, john", ""),
             ("", ""),
         ] {
-            let found = known.named(text);
+            let found = known.named(text, &Occupants::default());
             let found: String = found.iter().map(|user| &user.as_str()[1..2]).collect();
             assert_eq!(found, who, "{text}");
         }
-        assert!(knows(&[]).named("Alice").is_empty());
+        assert!(knows(&[]).named("Alice", &Occupants::default()).is_empty());
     }
 
     #[test]

@@ -6,9 +6,9 @@ use warren_model::{Affiliation, AffiliationRow, Notify, Row};
 use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::affiliation::{MAX_LISTS, weight};
-use super::notify::CHOICES;
+use super::notify_preference::{preference_field, submitted_preference};
 use super::{Feature, Incoming};
-use crate::form::{DataForm, FieldExt, FieldType, field, form, non_blank_value, value};
+use crate::form::{DataForm, FieldExt, FieldType, field, form, value};
 use crate::look::looks;
 use crate::out::Refusal;
 use crate::room::Room;
@@ -16,8 +16,6 @@ use crate::room::Room;
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::REGISTER], handle };
 
 const NICK: &str = "muc#register_roomnick";
-/// A field of our own (XEP-0068 3.4).
-const NOTIFY: &str = "{urn:warren:muc:0}notify";
 /// Reserved nicks in one room.
 const MAX_RESERVED: usize = 10_000;
 /// Nicks that non-members from one foreign domain may reserve. Most users of a public room may share one large server.
@@ -97,10 +95,7 @@ impl Room {
         }
         let current = reserved.or(incoming.sender.as_deref()).unwrap_or_default();
         let nick = field(NICK, FieldType::TextSingle, [current]).label("Nick").required();
-        let chosen = self.affiliations.get(&user).map(|row| row.notify).unwrap_or_default();
-        let chosen = CHOICES.iter().filter(|(choice, ..)| *choice == chosen).map(|(_, value, _)| value);
-        let notify = field(NOTIFY, FieldType::ListSingle, chosen).label("What I am told of while I am not in the room");
-        let notify = CHOICES.iter().fold(notify, |notify, (_, value, label)| notify.option(label, value));
+        let notify = preference_field(self.affiliations.get(&user).map(|row| row.notify).unwrap_or_default());
         let form = DataForm { instructions: Some(text.to_owned()), ..form(ns::MUC_REGISTER, [nick, notify]) };
         Ok(query.child(El::typed(form)))
     }
@@ -120,21 +115,7 @@ impl Room {
             return Err(TOO_MANY);
         }
         let before = self.affiliations.get(&user).map(|row| row.notify).unwrap_or_default();
-        let notify = match non_blank_value(&fields, NOTIFY) {
-            Some(wish) => CHOICES.iter().find(|(_, value, _)| *value == wish).map(|(choice, ..)| *choice),
-            None => Some(before),
-        };
-        let Some(notify) = notify else {
-            return Err((
-                ErrorType::Modify,
-                Condition::BadRequest,
-                "mentions, everything or nothing: these are the choices",
-            ));
-        };
-        if notify == Notify::Everything && before != notify && self.notifications.is_full() {
-            let text = "too many want to be told of all messages of this room: choose mentions";
-            return Err((ErrorType::Wait, Condition::ResourceConstraint, text));
-        }
+        let notify = submitted_preference(&fields, before, &self.notifications)?;
         self.reserve(&user, Some((nick, notify)));
         Ok(())
     }
@@ -157,7 +138,7 @@ impl Room {
         let row = self.affiliations.get(user);
         let notify = row.map(|row| row.notify).unwrap_or_default();
         // Whoever makes a room can name anybody: that is no wish to hear of it.
-        let asked = self.is_declared() || row.is_some_and(|row| row.nick.is_some());
+        let asked = self.is_declared() || row.is_some_and(|row| row.nick.is_some() || row.last_nick.is_some());
         let notify = if asked { notify } else { Notify::Nothing };
         self.reserve(user, (!nick.is_empty()).then(|| (nick.to_owned(), notify)));
     }
@@ -171,13 +152,15 @@ impl Room {
         Ok(())
     }
 
-    /// Writes down whose nick that is, and what he is told of.
-    fn reserve(&mut self, user: &jid::BareJid, wish: Option<(String, Notify)>) {
-        let (nick, notify) = wish.map_or_else(Default::default, |(nick, notify)| (Some(nick.into()), notify));
-        let (jid, value) = (user.clone(), Affiliation::None);
-        let nobody = AffiliationRow { jid, value, reason: None, managed: false, nick: None, notify };
-        let mut row = self.take_listed(user).unwrap_or(nobody);
-        (row.nick, row.notify) = (nick, notify);
+    /// Stores a reserved nick with its notification preference, or removes the registration.
+    fn reserve(&mut self, user: &jid::BareJid, registration: Option<(String, Notify)>) {
+        let mut row = self.take_listed(user).unwrap_or_else(|| AffiliationRow::new(user.clone(), Affiliation::None));
+        (row.nick, row.notify) = match registration {
+            Some((nick, notify)) => (Some(nick.into()), notify),
+            // An opt-out outlasts the registration, because a member's last nick would still be matched.
+            None if row.notify == Notify::Nothing => (None, Notify::Nothing),
+            None => (None, Notify::default()),
+        };
         if row.nick.is_none() && row.value == Affiliation::None {
             self.persist(Row::AffiliationGone(user.clone()));
         } else {

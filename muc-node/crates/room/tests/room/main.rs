@@ -10,6 +10,7 @@ mod foreign_ids;
 mod forms;
 mod from_afar;
 mod joins;
+mod legacy_addresses;
 mod lists;
 mod notify;
 mod peers_ask;

@@ -87,6 +87,8 @@ pub fn affiliation(address: &str, value: Affiliation) -> AffiliationRow {
         managed: true,
         nick: Some("\u{1f41a}".into()),
         notify: Notify::Everything,
+        last_nick: Some("Hermit crab".into()),
+        legacy_jid: value == Affiliation::Outcast,
     }
 }
 

@@ -47,6 +47,10 @@ const STEPS: &[Step] = &[
         .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
     Step::new("keep unconfirmed deliveries", LEGACY_UNDELIVERED),
     Step::new("add tombstones of destroyed rooms", TOMBSTONES).with_shims(&[crate::sql::tombstone::SHIM]),
+    Step::new("add the last nicknames of members", LAST_NICK)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "CAST(NULL AS text) AS last_nick" }]),
+    Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "true AS legacy_jid" }]),
 ];
 
 fn known() -> u32 {
@@ -242,6 +246,9 @@ const ROUTED_OF_A_SOURCE: &str = "CREATE INDEX routed_source ON routed (source, 
 // Where a message is in the archive that came from another site. Ids have 256 bytes at most.
 const FOREIGN_IDS: &str = "CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL";
 const RESERVED_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS nick text";
+const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS last_nick text";
+// The default also marks the rows that an earlier release inserts during a rolling upgrade.
+const LEGACY_JID: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS legacy_jid bool NOT NULL DEFAULT true";
 const NOTIFY: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS notify int2 NOT NULL DEFAULT 0";
 const AWAY: &str = "ALTER TABLE peering ADD COLUMN IF NOT EXISTS away_until int8 NOT NULL DEFAULT 0";
 const VCARD: &str = "ALTER TABLE room ADD COLUMN IF NOT EXISTS vcard bytea NOT NULL DEFAULT ''";

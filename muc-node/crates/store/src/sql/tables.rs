@@ -59,7 +59,7 @@ macro_rules! tables {
 
 tables! {
     occupant: OccupantRow { jid, nick, role, peering, peer_nick, peer_affiliation, join_seq, seq, presence }
-    affiliation: AffiliationRow { jid, value, reason, managed, nick, notify }
+    affiliation: AffiliationRow { jid, value, reason, managed, nick, notify, last_nick, legacy_jid }
     peering: PeeringRow { peer, direction, flavour, state, peer_session, rx_last, tx_acked, since, away_until }
     log: LogRow { seq, epoch, kind, at, sent_at as eff, jid, nick, ingress, id, payload }
     fmuc_key: FmucKeyRow { origin, id, digest, seq, at }

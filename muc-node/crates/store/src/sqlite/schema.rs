@@ -39,6 +39,10 @@ const STEPS: &[Step] = &[
     Step::new("record which messages have short ids", LEGACY_ROOMS)
         .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
     Step::new("add tombstones of destroyed rooms", TOMBSTONES).with_shims(&[crate::sql::tombstone::SHIM]),
+    Step::new("add the last nicknames of members", LAST_NICK)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "NULL AS last_nick" }]),
+    Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID)
+        .with_shims(&[Shim::Column { table: "affiliation", expression: "1 AS legacy_jid" }]),
 ];
 
 /// What `STEPS` lead to.
@@ -201,6 +205,8 @@ const FOREIGN_IDS: &str = "
 CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL;
 ";
 const RESERVED_NICK: &str = "ALTER TABLE affiliation ADD COLUMN nick TEXT;";
+const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN last_nick TEXT;";
+const LEGACY_JID: &str = "ALTER TABLE affiliation ADD COLUMN legacy_jid INTEGER NOT NULL DEFAULT 1;";
 const NOTIFY: &str = "ALTER TABLE affiliation ADD COLUMN notify INTEGER NOT NULL DEFAULT 0;";
 const AWAY: &str = "ALTER TABLE peering ADD COLUMN away_until INTEGER NOT NULL DEFAULT 0;";
 const VCARD: &str = "ALTER TABLE room ADD COLUMN vcard BLOB NOT NULL DEFAULT x'';";

@@ -158,7 +158,7 @@ fn numbers_by_shard_become_numbers_by_room_while_nodes_work() {
     let mut cluster = old.cluster(options());
     assert!(!cluster.forget(Incarnation(7)).unwrap());
     let mut new = open(&dsn).unwrap();
-    assert_eq!(sql(&name, "SELECT schema, oldest FROM meta"), "17|1");
+    assert_eq!(sql(&name, "SELECT schema, oldest FROM meta"), "19|1");
     assert!(!cluster.forget(Incarnation(7)).unwrap(), "and goes on with the new one");
     old.commit(lane, &[work(1, vec![Row::Log(message(1))])]).unwrap();
     let mut routed = work(1, vec![]);
