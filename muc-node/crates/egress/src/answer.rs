@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::RoomId;
+use warren_model::fault::injected;
 use warren_xmpp::broadcast::PathState;
 
 use crate::Event;
@@ -19,7 +20,7 @@ impl Route {
         if let Some(sent) = self.chain.sent_at(id) {
             self.check_lag(cx, now.saturating_sub(sent), now);
         }
-        let Some(answer) = self.chain.answer(id, cx.settings.breakage.chain_ignored) else {
+        let Some(answer) = self.chain.answer(id, injected(cx.settings.breakage.chain_ignored)) else {
             // The ping was forgotten with its interval, but the response still shows that the domain is reachable.
             self.ask(cx);
             return self.hint(cx, now);

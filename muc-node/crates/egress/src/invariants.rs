@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use warren_model::fault::injected;
 use warren_model::{Batch, RoomId};
 use warren_xmpp::broadcast::{GroupChange, SessionId};
 
@@ -84,7 +85,7 @@ fn chain_is_bounded(route: &Route) -> Result<(), String> {
 
 /// No watermark was handed out that covers what is not proven.
 fn watermarks_stay_below_what_is_outstanding(egress: &Egress, route: &Route) -> Result<(), String> {
-    let on_write = egress.table.cx.settings.breakage.watermark_moved_on_write;
+    let on_write = injected(egress.table.cx.settings.breakage.watermark_moved_on_write);
     let told = route.mark.map_or(Batch(0), |mark| mark.told);
     let lowest_batch = route.lowest_batch(on_write).filter(|lowest_batch| told >= *lowest_batch);
     ensure(lowest_batch.is_none(), || format!("told {told}, batch {lowest_batch:?} is not proven"))

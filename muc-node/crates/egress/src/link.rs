@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jid::BareJid;
 use smallvec::SmallVec;
+use warren_model::fault::injected;
 use warren_model::{Batch, Now, Path, RoomId, ServiceTimers};
 use warren_xmpp::Limits;
 use warren_xmpp::broadcast::{PathState, SessionId};
@@ -210,7 +211,7 @@ impl Egress {
     /// Everything up to the batch `current` must have been released before. Paths with nothing outstanding follow it.
     pub fn watermarks(&mut self, current: Batch) -> Vec<(Path, Batch)> {
         let settings = &self.table.cx.settings;
-        let (max, on_write) = (settings.watermarks_at_once, settings.breakage.watermark_moved_on_write);
+        let (max, on_write) = (settings.watermarks_at_once, injected(settings.breakage.watermark_moved_on_write));
         let mut out = Vec::new();
         let places = self.table.routes.len();
         for step in 0..places {

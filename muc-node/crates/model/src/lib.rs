@@ -6,6 +6,7 @@
 pub mod cluster;
 pub mod config;
 pub mod defaults;
+pub mod fault;
 pub mod gcra;
 pub mod ids;
 pub mod limits;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use smallvec::SmallVec;
+use warren_model::fault::injected;
 use warren_model::{LogKind, LogRow, Query, Seq};
 use warren_xmpp::broadcast::{Audience, Output, ReplayMark, Variants};
 
@@ -238,7 +239,7 @@ impl Room {
     /// One row again, for one path. A session that joined by this row gets its whole join sequence.
     fn replay_row(&mut self, remote: &str, logged: &Arc<Logged>) {
         let seq = logged.row.seq;
-        if self.breakage.join_not_replayed && logged.row.kind == LogKind::Join {
+        if injected(self.breakage.join_not_replayed) && logged.row.kind == LogKind::Join {
             return;
         }
         for variants in self.row_variants(logged) {

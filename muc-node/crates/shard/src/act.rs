@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use warren_model::fault::injected;
 use warren_model::{RoomWrite, Routed, Row, WriteId};
 use warren_room::{Declared, Effect, Input, Room, Site};
 use warren_xmpp::Kind;
@@ -165,17 +166,17 @@ impl HostedRoom {
         for row in lazy {
             self.lazy.put(row, cx.now.mono);
         }
-        if breakage.inputs_not_kept {
+        if injected(breakage.inputs_not_kept) {
             entry.item = None;
         }
-        if breakage.barrier_off {
+        if injected(breakage.barrier_off) {
             let early = Entry {
                 effects: std::mem::take(&mut entry.effects),
                 reads: std::mem::take(&mut entry.reads),
                 ..Entry::default()
             };
             self.finish(early, cx);
-        } else if breakage.h_before_commit {
+        } else if injected(breakage.h_before_commit) {
             let (early, effects) =
                 entry.effects.drain(..).partition(|effect| matches!(effect, Effect::Out(Output::Peer { .. })));
             entry.effects = effects;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jid::{BareJid, NodePart};
+use warren_model::fault::injected;
 use warren_model::{Affiliation, AffiliationRow, Role, Row};
 use warren_xmpp::{Condition, ErrorType};
 
@@ -136,7 +137,7 @@ impl Room {
             let previous = previous.unwrap_or_else(|| AffiliationRow::new(user.clone(), value));
             let row = AffiliationRow { value, reason: reason.map(Into::into), managed, ..previous };
             self.put_listed(row.clone());
-            if value != Affiliation::Outcast || !self.breakage.ban_not_stored {
+            if value != Affiliation::Outcast || !injected(self.breakage.ban_not_stored) {
                 self.persist(Row::Affiliation(row));
             }
         }

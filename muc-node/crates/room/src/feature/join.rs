@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jid::Jid;
 use smallvec::smallvec;
+use subtle::ConstantTimeEq;
 use warren_model::{Affiliation, Anonymity, LogKind, Role, UnixMs};
 use warren_xmpp::broadcast::Variants;
 use warren_xmpp::{Condition, Content, El, ErrorType, PresenceType, Stanza, StanzaWriter, ns};
@@ -192,7 +193,7 @@ impl Room {
         if let Some(password) = self.config.password.as_ref().filter(|_| incoming.sender.is_none()) {
             let given = x.find("password", ns::MUC).map(|child| child.text());
             // Compared in full length, so that the time taken says nothing about how much was right.
-            if !given.is_some_and(|given| same(given.as_bytes(), password.as_bytes())) {
+            if !given.is_some_and(|given| given.as_bytes().ct_eq(password.as_bytes()).into()) {
                 return self.refuse(head, ErrorType::Auth, Condition::NotAuthorized, "this room needs a password");
             }
         }
@@ -374,8 +375,4 @@ impl Room {
             .to(&incoming.from);
         self.send(&incoming.from, bytes);
     }
-}
-
-fn same(a: &[u8], b: &[u8]) -> bool {
-    a.len() == b.len() && a.iter().zip(b).fold(0, |acc, (x, y)| acc | (x ^ y)) == 0
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use jid::Jid;
 use serde_bytes::ByteBuf;
+use warren_model::fault::injected;
 use warren_model::{LogKind, Role};
 use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 
@@ -43,7 +44,12 @@ impl Room {
                 "you have no voice here yet: ask a moderator for it",
             );
         }
-        let nick = self.occupants.iter().next().filter(|_| self.breakage.wrong_nick).map_or(nick, |first| &first.nick);
+        let nick = self
+            .occupants
+            .iter()
+            .next()
+            .filter(|_| injected(self.breakage.wrong_nick))
+            .map_or(nick, |first| &first.nick);
         let nick = nick.clone();
         let content = cleaned_message(&incoming.stanza.content);
         if kind == LogKind::Message && is_passing(&content) {

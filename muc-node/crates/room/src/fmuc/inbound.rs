@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
+use warren_model::fault::injected;
 use warren_model::{FmucKeyRow, LogKind, PeeringState, Role, Row, Seq, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, MessageType, Stanza, ns};
 
@@ -262,7 +263,7 @@ impl Room {
         };
         if let Some((by, id)) = &named
             && self.seen.is(id, by, digest)
-            && !self.breakage.dedup_off
+            && !injected(self.breakage.dedup_off)
         {
             return;
         }
@@ -288,7 +289,8 @@ impl Room {
         // taken, gets its own.
         let theirs = |by: &BareJid, id: &str| self.may_name(peer, by) && may_be_of(id, by);
         let taken = |id: &str| self.keys.decode(id).is_some() || self.seen.has(id);
-        let named = named.filter(|(by, id)| (is_ours || theirs(by, id)) && !taken(id) || self.breakage.dedup_off);
+        let named =
+            named.filter(|(by, id)| (is_ours || theirs(by, id)) && !taken(id) || injected(self.breakage.dedup_off));
         let (origin, id) = named.map_or((None, None), |(by, id)| (Some(by), Some(id)));
         let entry = Entry {
             kind,

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
+use warren_model::fault::injected;
 use warren_model::{
     AffiliationRow, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow, RoomId,
     RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
@@ -194,7 +195,7 @@ impl Model {
     }
 
     fn takes(&self, lane: &LaneRow) -> bool {
-        lane.open || self.breakage.lane_fence_off
+        lane.open || injected(self.breakage.lane_fence_off)
     }
 
     /// Whether a node of several has decided under an ownership that is not known here. Which one it is is asked no more
@@ -210,7 +211,7 @@ impl Model {
     fn has_moved(&self, opened: Epoch, work: &Work) -> bool {
         let Some((_, shard, epoch)) = work.owned() else { return false };
         let moved = self.owned.get(&shard).is_some_and(|(_, now)| *now > epoch);
-        moved && epoch >= opened && !self.breakage.epoch_check_off
+        moved && epoch >= opened && !injected(self.breakage.epoch_check_off)
     }
 
     fn check(&self, opened: Epoch, over: &mut Overlay, work: &Work) -> Result<(), String> {
