@@ -122,7 +122,7 @@ pub struct RoomSettings {
     /// Who sees real JIDs. SemiAnonymous: moderators (default). NonAnonymous: everybody.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub anonymity: Option<AnonymitySpec>,
-    /// Occupants at most; admins and owners are not counted. 1 to 10000. Default: limits.maxOccupants of the service.
+    /// Occupant limit. Admins and owners count, but may exceed it. 1 to 10000. Default: limits.maxOccupants of the service.
     #[schemars(range(min = 1, max = 10_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_occupants: Option<i32>,

@@ -180,7 +180,7 @@ spec:
                         type: integer
                     type: object
                   maxOccupants:
-                    description: "Occupants at most; admins and owners are not counted. 1 to 10000. Default: limits.maxOccupants of the service."
+                    description: "Occupant limit. Admins and owners count, but may exceed it. 1 to 10000. Default: limits.maxOccupants of the service."
                     format: int32
                     maximum: 10000.0
                     minimum: 1.0

@@ -218,7 +218,7 @@ fn unknown_rooms(object: &FederationPeer, world: &World<'_>, finding: &mut Findi
     let listed: Vec<_> = localparts.iter().map(|text| jid::NodePart::new(text).ok()).collect();
     let admitted: BTreeSet<&str> = listed.iter().flatten().map(|localpart| localpart.as_str()).collect();
     for (i, localpart) in listed.iter().enumerate() {
-        let Some(localpart) = localpart.as_deref().map(|localpart| localpart.as_str()) else { continue };
+        let Some(localpart) = localpart.as_deref().map(jid::NodeRef::as_str) else { continue };
         if declared.contains(localpart) {
             continue;
         }

@@ -52,7 +52,11 @@ fn defaults_are_those_of_the_model() {
     let peer = &validated.peers[0].body;
     assert_eq!((peer.flavour, &peer.rooms, &peer.vouch), (FlavourHint::Auto, &PeerRooms::Listed, &Vouch::Any));
     assert_eq!(peer.timers, PeerTimers::default());
-    let unset = Unset { archive_enabled: true, max_messages: true, max_bytes: true, room_creation: false };
+    let unset = validated.rooms[0].body.config.unset;
+    assert!(matches!(
+        unset,
+        Unset { archive_enabled: true, max_messages: true, max_bytes: true, room_creation: false, .. }
+    ));
     assert_eq!(validated.rooms[0].body.config, RoomConfig { unset, ..RoomConfig::default() });
 }
 

@@ -121,7 +121,7 @@ fn resolve(
     finding: &mut Finding,
 ) -> Option<BareJid> {
     let mut warn = |message: String, remedy: String| finding.warn(field, Reason::NeverMatches, message, remedy);
-    let (node, domain) = (jid.node().map(|node| node.as_str()), jid.domain().as_str());
+    let (node, domain) = (jid.node().map(jid::NodeRef::as_str), jid.domain().as_str());
     let is_ban = affiliation == Affiliation::Outcast;
     if domain.contains(|c: char| c.is_ascii_punctuation() && !"-._[]:".contains(c)) {
         warn(

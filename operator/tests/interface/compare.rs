@@ -50,10 +50,9 @@ fn walk(path: &str, old: &Value, new: &Value, changes: &mut Vec<String>) {
                 true
             }
             "enum" => after.is_null() || before.is_array() && list(before).all(|value| list(after).any(|v| v == value)),
-            "default" => false,
             "nullable" | "x-kubernetes-preserve-unknown-fields" => *before != true,
             // Server-side apply merges a list by its type and keys.
-            "x-kubernetes-list-type" | "x-kubernetes-list-map-keys" => false,
+            "default" | "x-kubernetes-list-type" | "x-kubernetes-list-map-keys" => false,
             _ if after.is_null() || !constrains(keyword, old) => true,
             "minimum" | "minLength" | "minItems" | "minProperties" => {
                 before.as_f64().is_some_and(|before| after.as_f64().unwrap() <= before)

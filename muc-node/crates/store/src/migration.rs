@@ -55,6 +55,7 @@ pub struct Progress {
 }
 
 impl Progress {
+    #[expect(clippy::disallowed_methods, reason = "the duration is only logged")]
     pub fn new(store: impl Display, from: u32) -> Self {
         Self { store: store.to_string(), from, reached: from, started: Instant::now() }
     }

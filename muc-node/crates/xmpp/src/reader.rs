@@ -345,7 +345,7 @@ fn read_head(kind: Kind, tag: &Tag) -> (Head, bool) {
                     head.from = jid.ok();
                 } else {
                     head.to = jid.ok();
-                    let prepared = head.to.as_ref().and_then(Jid::resource).map(|resource| resource.as_str());
+                    let prepared = head.to.as_ref().and_then(Jid::resource).map(jid::ResourceRef::as_str);
                     head.resource_modified =
                         prepared.is_some() && prepared != value.split_once('/').map(|(_, raw)| raw);
                 }

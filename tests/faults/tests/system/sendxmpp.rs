@@ -89,7 +89,9 @@ fn ten_simultaneous_alerts_of_one_account_reach_a_room_of_120() {
             senders.push(scene.sendxmpp(&bot, &[], alert).await?);
         }
         // Each process sends when its input ends.
-        senders.iter_mut().for_each(|sender| sender.stdin = None);
+        for sender in &mut senders {
+            sender.stdin = None;
+        }
         for mut sender in senders {
             let status = sender.wait().await?;
             ensure!(status.success(), "go-sendxmpp failed: {status}");

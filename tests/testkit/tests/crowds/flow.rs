@@ -128,9 +128,13 @@ fn simultaneous_alerts_of_one_account_all_arrive() {
     let clients: Vec<_> = alerts.iter().map(|alert| format!("bot@s.lit/{alert}")).collect();
     for nodes in [1, 3] {
         let mut harness = Harness::with_long_history(nodes);
-        clients.iter().for_each(|client| harness.join(client, HALL));
+        for client in &clients {
+            harness.join(client, HALL);
+        }
         clients.iter().zip(&alerts).for_each(|(client, alert)| harness.message(client, HALL, alert));
-        clients.iter().for_each(|client| harness.leave(client, HALL));
+        for client in &clients {
+            harness.leave(client, HALL);
+        }
         harness.run_for(Duration::from_secs(15));
         assert_eq!((harness.bodies(READER), harness.errors()), (alerts.clone(), 0), "{nodes} nodes");
         let leaves = harness.to(READER).filter(|stanza| stanza.head.type_ == PresenceType::Unavailable);
@@ -154,7 +158,9 @@ fn a_thousand_piped_lines_arrive_in_order_after_their_sender_has_disconnected() 
     let (mut harness, bot) = (Harness::new(1), "bot@s.lit/pipe");
     let lines: Vec<_> = (0..1000).map(|n| n.to_string()).collect();
     harness.join(bot, HALL);
-    lines.iter().for_each(|line| harness.message(bot, HALL, line));
+    for line in &lines {
+        harness.message(bot, HALL, line);
+    }
     harness.leave(bot, HALL);
     // The server bounces the reflections, which would remove the occupant if it overtook the lines.
     let error = "<error type='cancel'><service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";

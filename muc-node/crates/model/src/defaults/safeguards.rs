@@ -258,7 +258,7 @@ mod tests {
             max_occupants: Some(5),
             presence_broadcast: Some([Role::Moderator].into()),
             archive_disabled: true,
-            history: History { max_messages: 3, max_age: Some(Duration::from_secs(60)) },
+            history: History { max_messages: 3, max_age: Some(Duration::from_mins(1)) },
             retention: Retention { max_age: None, max_messages: None, max_bytes: None },
             affiliations: [("mallory@example.net".parse().unwrap(), Affiliation::Outcast)].into(),
             owners: OwnersConfig { made: Some(Made::default()), hidden: true, ..OwnersConfig::default() },

@@ -140,7 +140,8 @@ fn a_full_queue_refuses_messages_and_keeps_one_leave() {
     let mut harness = Harness::new();
     let body = format!("<body>{}</body>", "x".repeat(200_000));
     let refused = (0..40).filter_map(|n| harness.admit(stanza("message", ALICE, n, &body)).err());
-    assert!(refused.map(|Refused(error)| error.unwrap()).count() > 0);
+    let errors: Vec<_> = refused.map(|Refused(error)| error).collect();
+    assert!(!errors.is_empty() && errors.iter().all(Option::is_some));
     assert_eq!(harness.burst(100, |_| stanza("presence type='unavailable'", ALICE, "leave", &body)), 0);
     assert!(harness.admission.delayed_bytes() < MAX_USER_BYTES + 210_000);
     let released = harness.released_within(MAX_DELAY, 0);

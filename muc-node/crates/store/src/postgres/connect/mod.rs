@@ -51,6 +51,7 @@ impl fmt::Debug for Target {
 
 impl Target {
     /// Reads a connection string, with defaults from the `PG*` environment variables.
+    #[expect(clippy::disallowed_methods, reason = "the PostgreSQL backend is not part of the deterministic core")]
     pub fn parse(dsn: &str, options: PostgresOptions) -> Result<Self, String> {
         let settings = Settings::parse(dsn, &|name| std::env::var(name).ok(), options.answer)?;
         Ok(Self {

@@ -1,4 +1,5 @@
 //! Connection strings, TLS and failover against a real server, compared with psql.
+#![allow(clippy::disallowed_methods, reason = "these tests wait for a real server")]
 
 use std::fs;
 use std::net::TcpListener;
