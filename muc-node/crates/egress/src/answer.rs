@@ -16,7 +16,7 @@ use crate::path::{DOUBT_INTERVAL, Phase, Route};
 impl Route {
     /// Our ping was answered by the other end.
     pub(crate) fn answered(&mut self, cx: &mut Context, id: u64, now: Duration) {
-        self.note_response();
+        self.note_response(cx);
         if let Some(sent) = self.chain.sent_at(id) {
             self.check_lag(cx, now.saturating_sub(sent), now);
         }

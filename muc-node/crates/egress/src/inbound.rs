@@ -59,7 +59,7 @@ impl Egress {
     /// Whether a server on the way produced the error, rather than the domain that it is `from`.
     fn is_routing_error(&self, stanza: &Stanza, from: &Jid, answers_ping: bool) -> bool {
         let Some(error) = StanzaError::read(&stanza.content) else { return false };
-        let by = error.by.as_ref().map(jid::Jid::domain);
+        let by = error.by.as_ref().map(Jid::domain);
         let unreachable = matches!(
             error.condition,
             Condition::RemoteServerTimeout | Condition::RemoteServerNotFound | Condition::RecipientUnavailable

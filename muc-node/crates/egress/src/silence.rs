@@ -15,6 +15,7 @@ use warren_model::RoomId;
 use crate::Event;
 use crate::context::Context;
 use crate::evidence::Interval;
+use crate::gaps::Gaps;
 use crate::path::Route;
 
 /// How long pings must go without a response or a bounce before a domain counts as silent.
@@ -159,10 +160,12 @@ impl Route {
     }
 
     /// The domain has responded to a ping, so the normal confirmation rules apply from now on.
-    pub(crate) fn note_response(&mut self) {
+    pub(crate) fn note_response(&mut self, cx: &mut Context) {
         let responsive = Silence { standing: Standing::Responsive, ..Silence::default() };
         if let Standing::Probation { unconfirmed, .. } = std::mem::replace(&mut self.silence, responsive).standing {
             self.lose(unconfirmed);
+            // The replay brings the queued rows of these rooms too, in order.
+            self.drop_rows(cx, Gaps::hold);
         }
     }
 

@@ -93,6 +93,14 @@ proptest! {
     }
 }
 
+/// The response to a forgotten ping ends a probation while the path is closed and has a row queued.
+#[test]
+fn a_late_first_response_replays_queued_rows_in_order() {
+    let ops =
+        [Op::Write(1), Op::Wait(20_000), Op::Carry, Op::Write(240), Op::Link(false), Op::Net(0, Net::Pass), Op::Row(1)];
+    assert_eq!(history(&ops, tight()), Ok(()));
+}
+
 /// How many histories it takes to find a breakage; `None` if 100 are not enough.
 fn found(breakage: Breakage) -> Option<usize> {
     let mut runner = TestRunner::deterministic();
