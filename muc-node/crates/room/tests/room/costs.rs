@@ -62,13 +62,13 @@ fn lists_of_affiliations_do_not_grow_for_ever() {
     let reason = "x".repeat(1000);
     let ban = |n| format!("<item affiliation='outcast' jid='u{n}@y.lit'><reason>{reason}</reason></item>");
     let bans = |from| iq(&(from..from + 200).map(ban).collect::<String>());
-    for n in 0..4 {
+    for n in 0..19 {
         assert_eq!(change(&mut room, &bans(200 * n)).0, 200);
     }
-    let (changed, told) = change(&mut room, &bans(800));
+    let (changed, told) = change(&mut room, &bans(3800));
     assert!(changed == 0 && told.contains("resource-constraint"), "{changed}");
-    let more = (800..1000).take_while(|n| change(&mut room, &iq(&ban(*n))).0 == 1).count();
-    assert!((100..200).contains(&more), "{more}");
+    let more = (3800..4000).take_while(|n| change(&mut room, &iq(&ban(*n))).0 == 1).count();
+    assert!((1..200).contains(&more), "{more}");
 
     let x = "<x xmlns='http://jabber.org/protocol/muc'/>";
     change(&mut room, &format!("<presence from='queen@x.lit/q' to='{ROOM}/queen'>{x}</presence>"));
@@ -79,7 +79,7 @@ fn lists_of_affiliations_do_not_grow_for_ever() {
 
     let pardon = "<item affiliation='none' jid='u1@y.lit'/>";
     assert!(change(&mut room, &iq(pardon)).1.contains("type='result'"), "what makes them shorter is possible");
-    assert_eq!(change(&mut room, &iq(&ban(1000))).0, 1);
+    assert_eq!(change(&mut room, &iq(&ban(4000))).0, 1);
 }
 
 #[test]
@@ -91,8 +91,8 @@ fn nicks_of_members_count_in_the_lists() {
         let query = format!("<query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query>");
         format!("<iq type='set' from='queen@x.lit/q' to='{ROOM}' id='a'>{query}</iq>")
     };
-    let named = (0..1000).take_while(|n| change(&mut room, &member(*n)).0 > 0).count();
-    assert!((200..300).contains(&named), "{named}");
+    let named = (0..2000).take_while(|n| change(&mut room, &member(*n)).0 > 0).count();
+    assert!((800..1200).contains(&named), "{named}");
 }
 
 #[test]

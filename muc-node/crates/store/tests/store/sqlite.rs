@@ -100,6 +100,7 @@ fn numbers_by_shard_become_numbers_by_room() {
     let raw = Connection::open(&path).unwrap();
     let before = "DROP TABLE routed; DROP TABLE undelivered; ALTER TABLE affiliation DROP COLUMN nick; \
                   ALTER TABLE affiliation DROP COLUMN notify; ALTER TABLE room DROP COLUMN vcard; ALTER TABLE peering DROP COLUMN away_until; \
+                  ALTER TABLE affiliation DROP COLUMN last_nick; ALTER TABLE affiliation DROP COLUMN legacy_jid; \
                   DROP INDEX object_room; UPDATE meta SET schema = 2; \
                   CREATE TABLE routed (shard INTEGER NOT NULL, source TEXT NOT NULL, n INTEGER NOT NULL, \
                   PRIMARY KEY (shard, source)) WITHOUT ROWID;";
