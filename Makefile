@@ -73,6 +73,7 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	MINUTES=$(MINUTES) $(TEST) --test faults -- --nocapture three_sites::
 	MESSAGES=100000 $(TEST) --test store -- --include-ignored --nocapture a_store_stops_growing a_million
 	ALL_STORIES=1 $(TEST) --test servers -- --nocapture dialback
+	FULL_SIZE=1 $(TEST) --test node -- --nocapture hostile::
 	ROOMS=100000 $(TEST) --test node -- --nocapture a_declared_room_costs_little
 
 openfire: deps   ## Test federation with an unpacked Openfire release (OPENFIRE_HOME=DIR)

@@ -1,7 +1,7 @@
 //! Hostile bytes from the server's side of the link. What users can cause is skipped and answered, and the stream goes
 //! on; what breaks the stream ends it with the right error, and the node comes back. Memory stays where it was.
 //!
-//! Each case is tried 1,000 times; in a build for the desk, which is ten times slower, for a few seconds.
+//! Each case is repeated 1,000 times or for ten seconds, whichever ends first. `FULL_SIZE=1` (`make soak`) lifts the time limit.
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
@@ -20,7 +20,8 @@ const HEADER: &str = "<?xml version='1.0'?><stream:stream xmlns='jabber:componen
                       xmlns:stream='http://etherx.jabber.org/streams' from='rooms.wonderland.lit' id='x'>";
 
 fn enough(tries: u32, since: Instant) -> bool {
-    tries >= TRIES || (cfg!(debug_assertions) && tries >= 3 && since.elapsed() > Duration::from_secs(4))
+    tries >= TRIES
+        || (tries >= 3 && since.elapsed() > Duration::from_secs(10) && std::env::var_os("FULL_SIZE").is_none())
 }
 
 fn stanza(inner: &str) -> Vec<u8> {

@@ -12,7 +12,8 @@ use warren_testkit::{
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../packages/deb");
 
 async fn run(program: &str, args: &[&Path]) -> Result<String> {
-    let output = Command::new(program).args(args).output().await?;
+    // Compressing the package with xz would take most of the test's time.
+    let output = Command::new(program).args(args).env("DPKG_DEB_COMPRESSOR_TYPE", "none").output().await?;
     ensure!(output.status.success(), "{program}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(String::from_utf8(output.stdout)?.trim_end().to_owned())
 }
