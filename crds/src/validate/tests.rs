@@ -64,7 +64,9 @@ fn defaults_are_those_of_the_model() {
 fn recorded_defaults_apply_only_to_fields_that_no_manifest_sets() {
     let filled = |declared: &Declared| {
         let mut bodies: Vec<_> = crate::build(&validate(declared)).into_iter().map(|object| object.body).collect();
-        bodies.iter_mut().for_each(|body| Defaults::LEGACY.fill(body));
+        for body in &mut bodies {
+            Defaults::LEGACY.fill(body);
+        }
         let [Body::Service(service), Body::Peer(peer), Body::Room { config, .. }] = &bodies[..] else {
             panic!("{bodies:?}")
         };
