@@ -1,24 +1,29 @@
 //! A few hundred seeds hold, and a seed does the same twice.
 
-use std::io::Write as _;
+use std::ops::Range;
 
 use warren_sim::run;
 
-const SEEDS: u64 = 200;
+// Two tests, so that they run on two cores.
+#[test]
+fn seeds_below_100_hold() {
+    check(0..100);
+}
 
 #[test]
-fn seeds_hold() {
+fn seeds_from_100_hold() {
+    check(100..200);
+}
+
+fn check(seeds: Range<u64>) {
     let mut failed = Vec::new();
-    for seed in 0..SEEDS {
+    for seed in seeds {
         let outcome = run(seed, None, false);
         assert!(outcome.events >= 500, "seed {seed} has only {} events", outcome.events);
         if let Some(violation) = outcome.violations.first() {
             failed.push(format!("seed {seed}: {violation}"));
         }
     }
-    // Past the capture of the test harness: people want to read how many there were.
-    let summary = format!("simulator: {SEEDS} seeds, {} failed\n", failed.len());
-    std::io::stdout().write_all(summary.as_bytes()).unwrap();
     assert!(failed.is_empty(), "{}\nreplay: cargo run -p warren-sim -- --seed N", failed.join("\n"));
 }
 

@@ -143,7 +143,11 @@ impl World {
     fn change_nick(&mut self, client: usize) {
         self.deeds.count(Deed::Nick);
         let nick = NICKS[self.rng.index(NICKS.len())];
-        let here = &self.clients[client];
+        let here = &mut self.clients[client];
+        if here.nick == nick {
+            // This is a status update. The room reflects it, and that self-presence does not end an occupant list.
+            here.listed = None;
+        }
         let stanza = rename(&here.jid, &here.room, nick);
         self.send(client, stanza);
     }
