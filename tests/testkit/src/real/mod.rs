@@ -22,7 +22,7 @@ use crate::peers::{Ca, Child, Dns, Port, RunDir, Site, User, World};
 use crate::story::{Fault, Place, Scene, Seen, SiteDecl, Stage, Story, Until};
 
 /// Nothing comes any more when nothing has come for so long, over two servers and their streams.
-const QUIET: Duration = Duration::from_millis(250);
+const QUIET: Duration = Duration::from_millis(400);
 /// How long an expected stanza is waited for.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// From the start of a `muc-node` until it serves.

@@ -6,7 +6,7 @@ use warren_testkit::loopback::NodeStage;
 use warren_testkit::story::{Level, load, run_all_at_once};
 
 /// A story waits most of the time: for processes that start, and for what must not come.
-const AT_ONCE: usize = 3;
+const AT_ONCE: usize = 6;
 
 #[test]
 fn stories_on_processes() {
