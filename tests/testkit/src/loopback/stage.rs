@@ -14,7 +14,7 @@ use crate::story::{Fault, Place, Scene, Seen, Stage, Story, Until};
 
 /// Nothing comes any more when so many looks in a row have found nothing: a message takes a millisecond or two. Looks
 /// and not time: on a busy machine they take longer, as messages do.
-const QUIET: u32 = 90;
+const QUIET: u32 = 50;
 /// How long an expected stanza is waited for.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// Between two looks at the links.

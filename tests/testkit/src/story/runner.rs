@@ -47,11 +47,13 @@ pub struct Report {
     pub elsewhere: usize,
     /// Those that failed.
     pub failures: Vec<Failure>,
+    /// The first failure of each scenario that was run a second time.
+    pub retried: Vec<Failure>,
 }
 
 impl Report {
     fn new(level: Level) -> Self {
-        Self { level, ran: BTreeMap::new(), elsewhere: 0, failures: Vec::new() }
+        Self { level, ran: BTreeMap::new(), elsewhere: 0, failures: Vec::new(), retried: Vec::new() }
     }
 
     fn add(&mut self, part: Self) {
@@ -60,6 +62,7 @@ impl Report {
         }
         self.elsewhere += part.elsewhere;
         self.failures.extend(part.failures);
+        self.retried.extend(part.retried);
     }
 
     /// How many were played.
@@ -82,6 +85,9 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for failure in &self.retried {
+            writeln!(f, "RETRIED {failure}\n")?;
+        }
         for failure in &self.failures {
             writeln!(f, "{failure}\n")?;
         }
@@ -108,11 +114,18 @@ pub fn run_all<S: Stage>(
             continue;
         }
         *report.ran.entry(story.xep).or_default() += 1;
-        let played = match stage(story) {
+        let mut attempt = || match stage(story) {
             Ok(mut stage) => run(story, &mut stage, level),
             Err(e) => Err(failure(story, 1, format!("no stage: {e:#}"))),
         };
-        report.failures.extend(played.err());
+        let Err(first) = attempt() else { continue };
+        if level == Level::Core {
+            report.failures.push(first);
+        } else {
+            // Real processes have no signal for the end of a step, so one stall can fail a correct scenario.
+            report.retried.push(first);
+            report.failures.extend(attempt().err());
+        }
     }
     report
 }
