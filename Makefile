@@ -19,7 +19,7 @@ TEST    := $(CARGO) test $(FLAGS) --workspace
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak openfire images deb lint bench bench-operator sim fuzz deps browser cluster-tools
+.PHONY: help demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
@@ -106,6 +106,11 @@ endif
 ifneq ($(filter operator,$(or $(ONLY),operator)),)
 	WARREN_PROGRAM_DIR=$(abspath $(TARGET)/release) $(MAKE) bench-operator
 endif
+
+bench-link:      ## Measure bytes and delays between two sites over shaped links (as root; ONLY=link-bytes, link-300, link-75 or link-outage)
+	@./tests/install-servers iproute2
+	$(BUILD)
+	$(OUT)/warren-bench $(or $(ONLY),link)
 
 bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms (10000) and a tenth of them, without a release build
 	$(BUILD)

@@ -8,6 +8,7 @@ mod codec;
 mod crowd;
 mod hidden_joins;
 mod host;
+mod link;
 mod node;
 mod room;
 mod server;
@@ -81,13 +82,14 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the benchmarks named on the command line, or all of them if there are no arguments.
+/// Runs the benchmarks named on the command line. Without arguments, runs all except those of [`link`], which need root.
 fn measure() -> Result<Vec<Bound>> {
     let names: Vec<String> = std::env::args().skip(1).collect();
-    let known =
-        ["codec", "room", "splice", "node", "hidden-joins", "cluster", "streams", "host", "crowd", "large-crowd"];
+    let mut known =
+        vec!["codec", "room", "splice", "node", "hidden-joins", "cluster", "streams", "host", "crowd", "large-crowd"];
+    known.extend(link::names());
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
-        bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments to run all", known.join(", "));
+        bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments", known.join(", "));
     }
     let wanted = |name: &str| names.is_empty() || names.iter().any(|wanted| wanted == name);
     let mut bounds = Vec::new();
@@ -120,5 +122,6 @@ fn measure() -> Result<Vec<Bound>> {
             bounds.extend(crowd::bounds(size)?);
         }
     }
+    bounds.extend(link::bounds(&names)?);
     Ok(bounds)
 }

@@ -81,21 +81,21 @@ impl Link {
     ) -> Result<Self> {
         let (write, queue) = mpsc::channel();
         let (replies, received) = (write.clone(), Counters::default());
-        let (server, counters) = (tls.server.clone(), received.clone());
+        let (server, counters) = (tls.clone(), received.clone());
         thread::spawn(move || {
             while let Ok((socket, _)) = listener.accept() {
                 let (server, counters, replies, on_text) =
                     (server.clone(), counters.clone(), replies.clone(), on_text.clone());
                 thread::spawn(move || {
                     // After a failed handshake no stanzas arrive, so the benchmark times out.
-                    if let Ok(stream) = accept_stream(socket, server) {
+                    if let Ok(stream) = accept_stream(socket, &server) {
                         read_loop(stream, &counters, &replies, on_text);
                     }
                 });
             }
         });
         let mut stream = tls.connect(TcpStream::connect(to)?, domain)?;
-        let header = stream_header(domain);
+        let header = stream_header(&tls.domain, domain);
         stream.write_all(header.as_bytes())?;
         ensure!(
             read_until(&mut stream, "</stream:features>")?.contains("EXTERNAL"),
@@ -115,19 +115,19 @@ fn write_loop(mut socket: impl Write, queue: &Receiver<Vec<u8>>) {
     while queue.recv().is_ok_and(|bytes| socket.write_all(&bytes).and_then(|()| socket.flush()).is_ok()) {}
 }
 
-fn stream_header(to: &str) -> String {
+fn stream_header(from: &str, to: &str) -> String {
     format!(
-        "<stream:stream xmlns='jabber:server' xmlns:stream='http://etherx.jabber.org/streams' from='{HOME_DOMAIN}' to='{to}' \
+        "<stream:stream xmlns='jabber:server' xmlns:stream='http://etherx.jabber.org/streams' from='{from}' to='{to}' \
          id='1' version='1.0'>"
     )
 }
 
 /// Accepts a node's S2S stream without verifying its identity.
-fn accept_stream(socket: TcpStream, tls: Arc<ServerConfig>) -> Result<StreamOwned<ServerConnection, TcpStream>> {
+fn accept_stream(socket: TcpStream, tls: &Tls) -> Result<StreamOwned<ServerConnection, TcpStream>> {
     socket.set_nodelay(true)?;
-    let mut stream = StreamOwned::new(ServerConnection::new(tls)?, socket);
+    let mut stream = StreamOwned::new(ServerConnection::new(tls.server.clone())?, socket);
     let external = "<mechanisms xmlns='urn:ietf:params:xml:ns:xmpp-sasl'><mechanism>EXTERNAL</mechanism></mechanisms>";
-    let header = stream_header("");
+    let header = stream_header(&tls.domain, "");
     read_until(&mut stream, "<stream:stream")?;
     stream.write_all(format!("{header}<stream:features>{external}</stream:features>").as_bytes())?;
     read_until(&mut stream, "<auth")?;
@@ -137,8 +137,10 @@ fn accept_stream(socket: TcpStream, tls: Arc<ServerConfig>) -> Result<StreamOwne
     Ok(stream)
 }
 
-/// The mock server's TLS configurations for inbound and outbound connections.
+/// The mock server's domain, and its TLS configurations for inbound and outbound connections.
+#[derive(Clone)]
 pub struct Tls {
+    domain: String,
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
 }
@@ -163,7 +165,7 @@ impl Tls {
         // The ALPN protocol for direct TLS (XEP-0368).
         server.alpn_protocols = vec![b"xmpp-server".to_vec()];
         client.alpn_protocols.clone_from(&server.alpn_protocols);
-        Ok(Self { server: Arc::new(server), client: Arc::new(client) })
+        Ok(Self { domain: name.to_owned(), server: Arc::new(server), client: Arc::new(client) })
     }
 
     fn connect(&self, socket: TcpStream, to: &str) -> Result<StreamOwned<ClientConnection, TcpStream>> {

@@ -3,10 +3,12 @@
 //! When a process is killed, its kernel still closes its connections (FIN, RST). When a host disappears, its peers
 //! notice only through timeouts. To simulate that, a [`Host`] is a network namespace that is attached to a bridge, and
 //! unplugging it takes down its bridge port. No address or route changes on either side, and packets are dropped in
-//! both directions without an error.
+//! both directions without an error. A [`ShapedLink`] connects two hosts by a second, slow link.
 //!
 //! This crate needs root and iproute2. All calls block and need no async runtime. A shell process removes the
 //! namespaces and devices when the test process exits. If that shell is killed too, the next [`Lan`] removes them.
+
+mod shaped;
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
@@ -21,6 +23,8 @@ use std::thread;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use rustix::process::geteuid;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
+
+pub use shaped::{Shape, ShapedLink, Traffic};
 
 const PACKAGES: &str = "iproute2 util-linux";
 /// The directory in which iproute2 keeps named namespaces.

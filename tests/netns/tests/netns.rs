@@ -2,4 +2,5 @@
 
 mod system {
     mod cable;
+    mod shaped;
 }

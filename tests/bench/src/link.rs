@@ -1,0 +1,195 @@
+//! Measures the bytes and delays of a federated room between two nodes, over links from 75 bit/s to 10 Mbit/s.
+//!
+//! The nodes run in network namespaces, and use TLS over a [`ShapedLink`]. The figures depend on the link and not on
+//! the machine, so their bounds are absolute. The measurements mostly wait, and therefore all run at the same time.
+
+mod pair;
+mod users;
+
+use std::thread::{self, sleep};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow};
+use warren_test_netns::{Shape, ShapedLink, Traffic};
+
+use self::pair::{Pair, Profile};
+use self::users::Text;
+use crate::{Bound, Limit};
+
+/// The name that selects all measurements.
+const ALL: &str = "link";
+type Measurement = fn() -> Result<Vec<Bound>>;
+const MEASUREMENTS: [(&str, Measurement); 6] = [
+    ("link-bytes", compact_bytes),
+    ("link-bytes", xml_bytes),
+    ("link-300", at_300_bits_per_second),
+    ("link-75", at_75_bits_per_second),
+    ("link-outage", outage_of_ordinary_link),
+    ("link-outage", outage_of_compact_link),
+];
+
+/// A link that is fast enough for TCP to retransmit nothing.
+const FAST: Shape = Shape { bits_per_second: 10_000_000, round_trip: Duration::from_millis(50) };
+const USERS_PER_SITE: usize = 20;
+/// The time after which the sites have acknowledged everything that they received.
+const SETTLE_TIME: Duration = Duration::from_secs(40);
+const IDLE_MINUTES: u32 = 6;
+
+/// The names of these benchmarks on the command line.
+pub fn names() -> Vec<&'static str> {
+    let mut names: Vec<_> = [ALL].into_iter().chain(MEASUREMENTS.map(|(name, _)| name)).collect();
+    names.dedup();
+    names
+}
+
+/// Runs the measurements that `selected` names.
+pub fn bounds(selected: &[String]) -> Result<Vec<Bound>> {
+    let is_selected = |name: &str| selected.iter().any(|selected| selected == name || selected == ALL);
+    let running: Vec<_> = MEASUREMENTS
+        .into_iter()
+        .filter(|(name, _)| is_selected(name))
+        .map(|(name, measure)| (name, thread::spawn(measure)))
+        .collect();
+    let mut bounds = Vec::new();
+    for (label, thread) in running {
+        match thread.join().map_err(|_| anyhow!("{label} panicked"))? {
+            Ok(measured) => bounds.extend(measured),
+            // The other measurements take minutes, so their results are still reported.
+            Err(error) => bounds.push(at_most(label, f64::INFINITY, 0.0, format!("{error:#}"))),
+        }
+    }
+    Ok(bounds)
+}
+
+/// The TCP payload of a pair of sites.
+struct Bytes {
+    cold_start: Traffic,
+    beyond_prose: f64,
+    beyond_random_text: f64,
+    idle: Traffic,
+}
+
+impl Bytes {
+    fn measure(profile: Profile) -> Result<Self> {
+        let mut pair = Pair::start(profile, FAST)?;
+        pair.join(USERS_PER_SITE, Duration::from_mins(5))?;
+        let cold_start = pair.link().traffic();
+        sleep(SETTLE_TIME);
+        let beyond_prose = bytes_beyond_text(&mut pair, Text::Prose)?;
+        let beyond_random_text = bytes_beyond_text(&mut pair, Text::Random)?;
+        let before = pair.link().traffic();
+        sleep(Duration::from_mins(IDLE_MINUTES.into()));
+        let idle = pair.link().traffic().since(before);
+        // A link that had been closed meanwhile would also be silent.
+        pair.converse(2, Duration::ZERO, Text::Prose, Duration::from_secs(10)).context("after the idle period")?;
+        Ok(Self { cold_start, beyond_prose, beyond_random_text, idle })
+    }
+
+    fn idle_per_minute(&self) -> f64 {
+        f64::from(self.idle.payload_bytes) / f64::from(IDLE_MINUTES)
+    }
+}
+
+/// Sends one message a second, and returns the payload per message that exceeds the length of its text.
+fn bytes_beyond_text(pair: &mut Pair, text: Text) -> Result<f64> {
+    const MESSAGES: u32 = 80;
+    let before = pair.link().traffic();
+    let conversation = pair.converse(MESSAGES, Duration::from_secs(1), text, Duration::from_mins(1))?;
+    sleep(SETTLE_TIME);
+    let payload = pair.link().traffic().since(before).payload_bytes;
+    Ok((f64::from(payload) - f64::from(conversation.text_bytes)) / f64::from(MESSAGES))
+}
+
+fn compact_bytes() -> Result<Vec<Bound>> {
+    let bytes = Bytes::measure(Profile::Slow)?;
+    let cold_start = bytes.cold_start.payload_bytes.into();
+    Ok(vec![
+        at_most("Slow: bytes per message beyond its text", bytes.beyond_prose, 100.0, String::new()),
+        at_most("Slow: the same, with incompressible text", bytes.beyond_random_text, 100.0, String::new()),
+        at_most("Slow: bytes until both sites see all users", cold_start, 8000.0, describe(bytes.cold_start)),
+        at_most("Slow: idle bytes per minute", bytes.idle_per_minute(), 100.0, describe(bytes.idle)),
+    ])
+}
+
+fn xml_bytes() -> Result<Vec<Bound>> {
+    let bytes = Bytes::measure(Profile::Default)?;
+    let cold_start = bytes.cold_start.payload_bytes.into();
+    Ok(vec![
+        information("XML: bytes per message beyond its text", bytes.beyond_prose, String::new()),
+        information("XML: bytes until both sites see all users", cold_start, describe(bytes.cold_start)),
+        information("XML: idle bytes per minute", bytes.idle_per_minute(), describe(bytes.idle)),
+    ])
+}
+
+fn at_300_bits_per_second() -> Result<Vec<Bound>> {
+    let mut pair = Pair::start(Profile::Hf, Shape { bits_per_second: 300, round_trip: Duration::from_secs(4) })?;
+    let join = pair.join(USERS_PER_SITE, Duration::from_mins(10))?;
+    let traffic = pair.link().traffic();
+    let talk = pair.converse(21, Duration::from_secs(15), Text::Prose, Duration::from_mins(3))?;
+    Ok(vec![
+        at_most("300 bit/s: seconds to join", join.as_secs_f64(), 300.0, describe(traffic)),
+        at_most("300 bit/s: median delay in seconds", talk.median().as_secs_f64(), 10.0, talk.describe()),
+    ])
+}
+
+fn at_75_bits_per_second() -> Result<Vec<Bound>> {
+    let mut pair = Pair::start(Profile::Hf, Shape { bits_per_second: 75, round_trip: Duration::from_secs(20) })?;
+    let join = pair.join(5, Duration::from_mins(30))?;
+    let traffic = pair.link().traffic();
+    let talk = pair.converse(5, Duration::from_mins(1), Text::Prose, Duration::from_mins(10))?;
+    Ok(vec![
+        information("75 bit/s: seconds to join", join.as_secs_f64(), describe(traffic)),
+        information("75 bit/s: median delay in seconds", talk.median().as_secs_f64(), talk.describe()),
+    ])
+}
+
+fn outage_of_ordinary_link() -> Result<Vec<Bound>> {
+    let (seconds, figures) = recovery(Profile::Default)?;
+    Ok(vec![at_most("XML: seconds from end of outage to first late message", seconds, 10.0, figures)])
+}
+
+fn outage_of_compact_link() -> Result<Vec<Bound>> {
+    let (seconds, figures) = recovery(Profile::Slow)?;
+    Ok(vec![information("Slow: seconds from end of outage to first late message", seconds, figures)])
+}
+
+/// Cuts the link silently while both sites keep talking. Returns the seconds from the link's return until both sites
+/// have a late message, and a description. The variable `OUTAGE_SECONDS` overrides the outage's length.
+fn recovery(profile: Profile) -> Result<(f64, String)> {
+    const MESSAGES_PER_SITE: u32 = 5;
+    let outage = match std::env::var("OUTAGE_SECONDS") {
+        Ok(seconds) => Duration::from_secs(seconds.parse().context("OUTAGE_SECONDS must be a whole number")?),
+        Err(_) => Duration::from_mins(10),
+    };
+    let mut pair = Pair::start(profile, FAST)?;
+    pair.join(USERS_PER_SITE, Duration::from_mins(5))?;
+    pair.converse(2, Duration::ZERO, Text::Prose, Duration::from_secs(30))?;
+    pair.link().cut();
+    let mut late = Vec::new();
+    for _ in 0..MESSAGES_PER_SITE {
+        late.push([pair.send(0, Text::Prose)?, pair.send(1, Text::Prose)?]);
+        sleep(outage / MESSAGES_PER_SITE);
+    }
+    pair.link().restore();
+    let restored_at = Instant::now();
+    let mut delays = Vec::new();
+    for messages in &late {
+        let [down, up] = messages.each_ref().map(|message| pair.wait_for(message, Duration::from_mins(5)));
+        delays.push(down?.max(up?) - restored_at);
+    }
+    let last = delays.iter().max().context("no message was sent")?;
+    Ok((delays[0].as_secs_f64(), format!("outage of {outage:?}, last late message after {last:.1?}")))
+}
+
+fn describe(traffic: Traffic) -> String {
+    let Traffic { packets, ip_bytes, payload_bytes } = traffic;
+    format!("{payload_bytes} bytes of payload, {ip_bytes} in {packets} packets, MTU {}", ShapedLink::MTU)
+}
+
+fn at_most(label: &'static str, value: f64, limit: f64, figures: String) -> Bound {
+    Bound { label, ratio: value, limit: Limit::AtMost(limit), figures }
+}
+
+fn information(label: &'static str, value: f64, figures: String) -> Bound {
+    Bound { label, ratio: value, limit: Limit::Informational, figures }
+}
