@@ -72,9 +72,10 @@ pub struct FederationPeerSpec {
     pub flavour: FlavourSpec,
 
     /// The type of network link to the peer. Normal (default): an ordinary internet connection. Slow: a radio or
-    /// satellite link of a few kilobits per second. A slow link carries only joins, leaves and messages, without
-    /// presence show and status, typing notifications or avatars, and its timers have longer defaults. Set the same
-    /// profile on both sites.
+    /// satellite link of a few kilobits per second. HF: a radio link of 75 to 2,400 bit/s, with round trips of up to
+    /// 30s. Slow and HF links carry only joins, leaves and messages, without presence show and status, typing
+    /// notifications or avatars, and their timers have longer defaults. Two Warren sites in S2S mode use a compact
+    /// encoding on them instead of XML. Set the same profile on both sites.
     #[serde(default)]
     pub profile: LinkProfile,
 
@@ -133,12 +134,13 @@ pub struct FederationPeerSpec {
     pub jid_exposure: Option<JidExposureSpec>,
 }
 
-/// Normal: an ordinary internet connection. Slow: a link of a few kilobits per second.
+/// Normal: an ordinary internet connection. Slow: a link of a few kilobits per second. HF: 75 to 2,400 bit/s.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum LinkProfile {
     #[default]
     Normal,
     Slow,
+    HF,
 }
 
 /// How a peer must authenticate.
@@ -281,15 +283,15 @@ pub enum FlavourSpec {
 #[serde(rename_all = "camelCase")]
 pub struct PeerTimersSpec {
     /// How long to wait for the peer to acknowledge a stanza before the peering becomes Suspect. 100ms to 10m. Default
-    /// 10s, or 60s with profile Slow.
+    /// 10s, or 60s with profile Slow, or 5m with HF.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ack_timeout: Option<DurationText>,
     /// How long remote occupants remain in a room after the peering is lost. 0s to 24h. Default 60s, or 10m with
-    /// profile Slow.
+    /// profile Slow, or 30m with HF.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peering_grace: Option<DurationText>,
     /// The initial delay before a join or resync without a response is retried. The delay doubles with each retry, up
-    /// to 16 times this value. 100ms to 10m. Default 5s, or 60s with profile Slow.
+    /// to 16 times this value. 100ms to 10m. Default 5s, or 60s with profile Slow, or 3m with HF.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry: Option<DurationText>,
 }

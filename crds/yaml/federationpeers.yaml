@@ -225,12 +225,14 @@ spec:
                 default: Normal
                 description: |-
                   The type of network link to the peer. Normal (default): an ordinary internet connection. Slow: a radio or
-                  satellite link of a few kilobits per second. A slow link carries only joins, leaves and messages, without
-                  presence show and status, typing notifications or avatars, and its timers have longer defaults. Set the same
-                  profile on both sites.
+                  satellite link of a few kilobits per second. HF: a radio link of 75 to 2,400 bit/s, with round trips of up to
+                  30s. Slow and HF links carry only joins, leaves and messages, without presence show and status, typing
+                  notifications or avatars, and their timers have longer defaults. Two Warren sites in S2S mode use a compact
+                  encoding on them instead of XML. Set the same profile on both sites.
                 enum:
                 - Normal
                 - Slow
+                - HF
                 type: string
               remoteKick:
                 description: |-
@@ -377,7 +379,7 @@ spec:
                   ackTimeout:
                     description: |-
                       How long to wait for the peer to acknowledge a stanza before the peering becomes Suspect. 100ms to 10m. Default
-                      10s, or 60s with profile Slow.
+                      10s, or 60s with profile Slow, or 5m with HF.
                     maxLength: 32
                     maximum: 0.0
                     minimum: 0.0
@@ -387,7 +389,7 @@ spec:
                   peeringGrace:
                     description: |-
                       How long remote occupants remain in a room after the peering is lost. 0s to 24h. Default 60s, or 10m with
-                      profile Slow.
+                      profile Slow, or 30m with HF.
                     maxLength: 32
                     maximum: 0.0
                     minimum: 0.0
@@ -397,7 +399,7 @@ spec:
                   retry:
                     description: |-
                       The initial delay before a join or resync without a response is retried. The delay doubles with each retry, up
-                      to 16 times this value. 100ms to 10m. Default 5s, or 60s with profile Slow.
+                      to 16 times this value. 100ms to 10m. Default 5s, or 60s with profile Slow, or 3m with HF.
                     maxLength: 32
                     maximum: 0.0
                     minimum: 0.0

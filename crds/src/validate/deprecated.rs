@@ -58,7 +58,7 @@ pub(super) fn federation(spec: &FederationSpec, finding: &mut Findings) {
     let Some(uplink) = &spec.uplink else { return };
     let remedy = "use spec.federation.uplink.join: WhenOccupied (the default) or Always";
     field("spec.federation.uplink.sync", uplink.sync, &SyncSpec::WhenOccupied, remedy, finding);
-    let remedy = "use spec.profile of the FederationPeer: Normal (the default) or Slow";
+    let remedy = "use spec.profile of the FederationPeer: Normal (the default), Slow or HF";
     field("spec.federation.uplink.profile", uplink.profile, &LinkProfile::Normal, remedy, finding);
 }
 

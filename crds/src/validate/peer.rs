@@ -39,8 +39,12 @@ pub(super) fn check(
     };
     let streams = streams(object, context, finding);
     let remote = remote_policy(spec.remote_kick, spec.remote_moderation, None);
-    let slow = spec.profile == LinkProfile::Slow;
-    let timers = timers(spec.timers.as_ref(), if slow { PeerTimers::SLOW } else { PeerTimers::default() }, finding);
+    let default_timers = match spec.profile {
+        LinkProfile::Normal => PeerTimers::default(),
+        LinkProfile::Slow => PeerTimers::SLOW,
+        LinkProfile::HF => PeerTimers::HF,
+    };
+    let timers = timers(spec.timers.as_ref(), default_timers, finding);
     let limits = limits(spec.limits.as_ref(), finding);
     let (domain, vouch, rooms, their_rooms) = (peer_domain?, vouch?, local_rooms?, remote_rooms?);
     let (suspended, shares_archive) = (spec.suspended, spec.shares_archive);
@@ -51,7 +55,8 @@ pub(super) fn check(
         their_rooms,
         flavour,
         timers,
-        slow,
+        slow: spec.profile != LinkProfile::Normal,
+        hf: spec.profile == LinkProfile::HF,
         limits,
         suspended,
         shares_archive,

@@ -127,3 +127,14 @@ fn slow_profile_lengthens_only_unset_timers() {
     assert!(config.slow);
     assert_eq!(config.timers, PeerTimers { retry: Duration::from_mins(5), ..PeerTimers::SLOW });
 }
+
+#[test]
+fn hf_profile_is_stored_as_slow_for_nodes_that_do_not_know_it() {
+    let mut declared = site(minimal_room());
+    let spec = json!({"domain": "talk.denmark.lit", "vouch": {"any": true}, "profile": "HF"});
+    declared.peers[0].spec = serde_json::from_value(spec).unwrap();
+    let validated = validate(&declared);
+    let config = &validated.peers[0].body;
+    assert_eq!((config.profile(), config.timers), (warren_model::LinkProfile::Hf, PeerTimers::HF));
+    assert_eq!(serde_json::to_value(config).unwrap()["slow"], true);
+}

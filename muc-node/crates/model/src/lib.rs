@@ -32,8 +32,8 @@ pub use limits::{PeerLimits, ServiceLimits};
 pub use network::IpNetwork;
 pub use object::{Address, Body, BodySummary, Kind as ObjectKind, Object, ObjectName, ObjectSummary};
 pub use peer::{
-    AuthMethod, Endpoint, FlavourHint, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemoteKick, RemoteModeration,
-    RemotePolicy, Vouch,
+    AuthMethod, Endpoint, FlavourHint, LinkProfile, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemoteKick,
+    RemoteModeration, RemotePolicy, Vouch,
 };
 pub use query::{ArchiveRef, Backlog, LaneRow, LoadLimits, Query, QueryResult, RoomSummary, RowSize, WrittenRange};
 pub use rows::{

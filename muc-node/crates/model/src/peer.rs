@@ -10,6 +10,7 @@ use crate::defaults::legacy;
 
 /// One allow-listed remote domain (`FederationPeer`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "nodes of earlier releases read the serialised form")]
 pub struct PeerConfig {
     /// The remote room service's domain.
     pub domain: Box<str>,
@@ -32,6 +33,10 @@ pub struct PeerConfig {
     /// messages and the presences of occupants who join or leave.
     #[serde(default)]
     pub slow: bool,
+    /// Whether the slow connection is an HF radio link. Set only together with `slow`, so that a node that does not know
+    /// this field treats the peer as slow.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hf: bool,
     /// Limits on the peer's traffic.
     #[serde(default)]
     pub limits: PeerLimits,
@@ -48,6 +53,29 @@ pub struct PeerConfig {
     /// How to connect to the peer and authenticate it in S2S mode.
     #[serde(default)]
     pub streams: PeerStreams,
+}
+
+impl PeerConfig {
+    /// The type of network link to the peer.
+    pub fn profile(&self) -> LinkProfile {
+        match (self.slow, self.hf) {
+            (false, _) => LinkProfile::Normal,
+            (true, false) => LinkProfile::Slow,
+            (true, true) => LinkProfile::Hf,
+        }
+    }
+}
+
+/// The type of network link to a peer, ordered from the fastest to the slowest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LinkProfile {
+    /// An ordinary internet connection.
+    #[default]
+    Normal,
+    /// A few kilobits per second or more.
+    Slow,
+    /// HF radio: 75 to 2,400 bit/s, with round trips of up to 30 s.
+    Hf,
 }
 
 /// The local effect of actions by a peer's moderators.
@@ -157,6 +185,13 @@ impl PeerTimers {
         ack_timeout: Duration::from_mins(1),
         peering_grace: Duration::from_mins(10),
         retry: Duration::from_mins(1),
+    };
+
+    /// The timeouts for HF radio, on which a single message can take a minute.
+    pub const HF: Self = Self {
+        ack_timeout: Duration::from_mins(5),
+        peering_grace: Duration::from_mins(30),
+        retry: Duration::from_mins(3),
     };
 }
 
