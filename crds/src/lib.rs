@@ -15,6 +15,7 @@ pub mod build;
 #[cfg(test)]
 #[allow(clippy::needless_pass_by_value, reason = "callers pass json! literals")]
 mod cel;
+pub mod clients;
 mod deprecated;
 pub mod manifests;
 pub mod peer;

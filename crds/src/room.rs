@@ -4,6 +4,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::clients::{GroupEntry, WebhookSpec};
 pub use crate::deprecated::{CollisionSpec, LinkProfile, SyncSpec};
 use crate::peer::{RemoteKick, RemoteModeration};
 use crate::service::ArchiveSpec;
@@ -80,6 +81,24 @@ pub struct FederatedRoomSpec {
     /// Owners, admins, members and banned users.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affiliations: Option<AffiliationsSpec>,
+
+    /// Affiliations for the members of groups. They apply to the users who connect directly (spec.clients of the
+    /// MucService). At most 64 entries.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub groups: Vec<GroupEntry>,
+
+    /// Whether the room appears in the bookmarks of its members who connect directly, so that their clients join it
+    /// automatically. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bookmark: Option<bool>,
+
+    /// HTTP endpoints that post messages to the room. They require spec.clients in the MucService. At most 16 entries.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    pub webhooks: Vec<WebhookSpec>,
 
     /// The room's peerings with rooms on other sites. If unset, the room is not federated unless spec.rooms of a
     /// FederationPeer allows that peer to join it. In that case, a semi-anonymous room must still set jidExposure.

@@ -52,7 +52,13 @@ impl Secrets {
     }
 
     /// Looks up `reference` in `namespace`, and reports a missing Secret or key as a problem with `field`.
-    fn find(&self, namespace: &str, field: &str, reference: &SecretKeyRef, finding: &mut Findings) -> Option<&[u8]> {
+    pub(crate) fn find(
+        &self,
+        namespace: &str,
+        field: &str,
+        reference: &SecretKeyRef,
+        finding: &mut Findings,
+    ) -> Option<&[u8]> {
         let SecretKeyRef { name, key } = reference;
         let Some(secret) = self.0.get(&(namespace.to_owned(), name.clone())) else {
             finding

@@ -6,6 +6,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::clients::ClientsSpec;
 use crate::deprecated::LabelsSpec;
 pub use crate::deprecated::{ServiceDeletion, StatusDetail};
 use crate::status::MucServiceStatus;
@@ -52,6 +53,9 @@ use crate::workload::{NetworkingSpec, PodTemplate, ResourcesSpec, StoreSpec, Tls
     validation = Rule::new(
         "!has(self.store) || !has(self.store.sqlite) || !has(self.replicas) || self.replicas <= 1"
     ).message("SQLite supports only one pod: set replicas: 1, or use store.postgres"),
+    validation = Rule::new("has(self.transport) || has(self.clients)").message("set transport, clients or both"),
+    validation = Rule::new("!has(self.clients) || self.clients.domain in self.homeDomains")
+        .message("clients.domain must be one of homeDomains"),
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MucServiceSpec {
@@ -66,8 +70,15 @@ pub struct MucServiceSpec {
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub home_domains: Vec<String>,
 
-    /// How the service connects to the XMPP network. Set exactly one of component and s2s.
+    /// How the service connects to the XMPP network. Set exactly one of component and s2s. Required unless clients is
+    /// set. Without a transport, the service neither federates nor serves the users of other servers.
+    #[serde(default, skip_serializing_if = "Transport::is_unset")]
     pub transport: Transport,
+
+    /// Lets users connect to the service directly, with a browser or an XMPP client, so that they need no account on
+    /// another server. Default: the service accepts no clients.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clients: Option<ClientsSpec>,
 
     /// Restricts which FederatedRooms may use this service. Default: only those in the service's namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -313,7 +324,7 @@ pub struct ArchiveSpec {
 }
 
 /// How the service connects to the XMPP network. Exactly one field must be set.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("has(self.component) != has(self.s2s)")
     .message("set exactly one of component and s2s"))]
@@ -325,6 +336,13 @@ pub struct Transport {
     /// S2S mode: the service has its own server-to-server streams to all other servers (RFC 6120).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub s2s: Option<S2sSpec>,
+}
+
+impl Transport {
+    /// Whether the manifest omits the transport.
+    pub fn is_unset(&self) -> bool {
+        self.component.is_none() && self.s2s.is_none()
+    }
 }
 
 /// Settings for server-to-server streams.

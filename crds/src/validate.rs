@@ -3,6 +3,8 @@
 //! Validation reports every problem instead of stopping at the first. It returns the valid objects with their
 //! references resolved, so `build` cannot fail.
 
+mod accounts;
+mod clients;
 mod common;
 mod deprecated;
 mod peer;
@@ -27,6 +29,7 @@ use crate::room::FederatedRoom;
 use crate::secrets::Secrets;
 use crate::service::MucService;
 
+pub use accounts::scram_credentials;
 pub use room_list::{Localparts, RoomListCheck};
 pub use service::database;
 pub(crate) use service::kubernetes_only_fields;

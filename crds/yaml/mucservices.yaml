@@ -138,6 +138,359 @@ spec:
                     nullable: true
                     type: integer
                 type: object
+              clients:
+                description: |-
+                  Lets users connect to the service directly, with a browser or an XMPP client, so that they need no account on
+                  another server. Default: the service accepts no clients.
+                nullable: true
+                properties:
+                  accountsSecretRef:
+                    description: |-
+                      The Secret key that lists local accounts, one on each line, as name:password or name(group,group):password. At
+                      most 500 accounts. Only salted hashes of the passwords are stored in the database.
+                    nullable: true
+                    properties:
+                      key:
+                        description: >-
+                          The key in the Secret's `data` or `stringData`. The value must be text without
+                          a trailing line break.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: The name of the Secret, in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                  allowedOrigins:
+                    default: []
+                    description: |-
+                      The origins of other websites that may open WebSockets, such as `https://intranet.example.org`. At most 64
+                      entries. Default: only publicUrl may.
+                    items:
+                      maxLength: 512
+                      minLength: 1
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                  domain:
+                    description: >-
+                      The domain of the users' addresses. It must be one of homeDomains, and no other
+                      XMPP server may serve it.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$
+                    type: string
+                  guests:
+                    description: |-
+                      Who may log in without an account. Disabled (default): no guests. Invited: guests with an invitation link. Open:
+                      any client that can reach the service.
+                    enum:
+                    - Disabled
+                    - Invited
+                    - Open
+                    - null
+                    nullable: true
+                    type: string
+                  limits:
+                    description: >-
+                      Limits for connections, accounts and webhooks. Sizes in bytes may be
+                      quantities, such as 256Ki.
+                    nullable: true
+                    properties:
+                      accountDataBytes:
+                        description: |-
+                          The maximum size of one account's bookmarks, profile and other stored data. 1024 to 16777216. Default 1048576
+                          (1Mi).
+                        maxLength: 32
+                        maximum: 16777216.0
+                        minimum: 1024.0
+                        nullable: true
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      inputBytesPerSecond:
+                        description: >-
+                          The rate at which a node reads from one connection. 1024 to 1000000000. Default
+                          65536.
+                        maxLength: 32
+                        maximum: 1000000000.0
+                        minimum: 1024.0
+                        nullable: true
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      loginFailuresPerMinute:
+                        description: >-
+                          The rate limit for failed logins, for each address and for each account. 1 to
+                          1000000. Default 10.
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      maxConnections:
+                        description: >-
+                          The maximum number of authenticated connections on one node. 1 to 1000000.
+                          Default 20000.
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      maxOfflineMessages:
+                        description: >-
+                          The maximum number of invitations and mentions that are stored for an offline
+                          user. 1 to 10000. Default 100.
+                        format: int32
+                        maximum: 10000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      maxRoomsPerSession:
+                        description: >-
+                          The maximum number of rooms that one session may be in. 1 to 100000. Default
+                          1000.
+                        format: int32
+                        maximum: 100000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      maxSessionsPerAccount:
+                        description: >-
+                          The maximum number of sessions of one account on one node. 1 to 1000. Default
+                          16.
+                        format: int32
+                        maximum: 1000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      maxUnauthenticated:
+                        description: >-
+                          The maximum number of connections on one node that have not logged in yet. 1 to
+                          1000000. Default 2048.
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      maxUnauthenticatedPerAddress:
+                        description: >-
+                          The maximum number of those connections from one address. 1 to 1000000. Default
+                          64.
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      outputQueueBytes:
+                        description: |-
+                          The maximum size of the output that a client has not read or acknowledged. A client that exceeds it is
+                          disconnected. 65536 to 1000000000. Default 8388608 (8Mi).
+                        maxLength: 32
+                        maximum: 1000000000.0
+                        minimum: 65536.0
+                        nullable: true
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      webhookBodyBytes:
+                        description: >-
+                          The maximum size of the body of a webhook request. 1024 to 16777216. Default
+                          262144.
+                        maxLength: 32
+                        maximum: 16777216.0
+                        minimum: 1024.0
+                        nullable: true
+                        pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                        x-kubernetes-int-or-string: true
+                      webhookPostsPerMinute:
+                        description: The rate limit for one webhook on one node. 1 to 1000000. Default 60.
+                        format: int32
+                        maximum: 1000000.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                    type: object
+                  loginTimeout:
+                    description: The time that a connection has to log in. 1s to 10m. Default 30s.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
+                  oidc:
+                    description: The OpenID Connect provider through which users log in.
+                    nullable: true
+                    properties:
+                      caSecretRef:
+                        description: "The Secret key that holds the CA certificates (PEM) for verifying the provider. Default: the public CAs."
+                        nullable: true
+                        properties:
+                          key:
+                            description: >-
+                              The key in the Secret's `data` or `stringData`. The value must be text without
+                              a trailing line break.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: The name of the Secret, in the same namespace.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      clientId:
+                        description: The client id that the provider assigned to this service.
+                        maxLength: 512
+                        minLength: 1
+                        type: string
+                      clientSecretRef:
+                        description: "The Secret key that holds the client secret. Default: the service is a public client."
+                        nullable: true
+                        properties:
+                          key:
+                            description: >-
+                              The key in the Secret's `data` or `stringData`. The value must be text without
+                              a trailing line break.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: The name of the Secret, in the same namespace.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      groupsClaim:
+                        description: The claim that lists the user's groups. Default groups.
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      issuer:
+                        description: >-
+                          The issuer URL, exactly as it appears in the provider's tokens. It must use
+                          HTTPS, except on a loopback address.
+                        maxLength: 1024
+                        minLength: 1
+                        type: string
+                      outageGrace:
+                        description: >-
+                          How long logins stay valid while the provider is unreachable. 0s to 24h.
+                          Default 1h.
+                        maxLength: 32
+                        maximum: 0.0
+                        minimum: 0.0
+                        nullable: true
+                        pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                        x-kubernetes-int-or-string: true
+                      refreshInterval:
+                        description: >-
+                          How often each user's account and groups are checked with the provider. 1s to
+                          24h. Default 5m.
+                        maxLength: 32
+                        maximum: 0.0
+                        minimum: 0.0
+                        nullable: true
+                        pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                        x-kubernetes-int-or-string: true
+                      scopes:
+                        description: "The scopes to request, in addition to openid. At most 32 entries. Default: profile and `offline_access`."
+                        items:
+                          maxLength: 256
+                          minLength: 1
+                          type: string
+                        maxItems: 32
+                        nullable: true
+                        type: array
+                      usernameClaim:
+                        description: The claim that holds the user's name. Default `preferred_username`.
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    required:
+                    - clientId
+                    - issuer
+                    type: object
+                  proxy:
+                    description: The load balancers and reverse proxies that report the address of each client.
+                    nullable: true
+                    properties:
+                      protocol:
+                        description: >-
+                          Whether connections from trustedNetworks start with a PROXY protocol header.
+                          Default false.
+                        nullable: true
+                        type: boolean
+                      trustedNetworks:
+                        default: []
+                        description: |-
+                          The networks of the proxies, in CIDR notation. The PROXY protocol and X-Forwarded-For are accepted only from
+                          them. At most 256 entries.
+                        items:
+                          maxLength: 64
+                          minLength: 1
+                          type: string
+                        maxItems: 256
+                        type: array
+                    type: object
+                  publicUrl:
+                    description: |-
+                      The address at which browsers reach the service, without a path, such as `https://chat.example.org`. It is the
+                      base of the web client, the WebSocket endpoint, the OIDC redirect and the webhooks. Required with oidc.
+                    maxLength: 512
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  reconnectGrace:
+                    description: |-
+                      How long users remain in their rooms after their node has stopped, or their connection was lost and cannot be
+                      resumed. A user who rejoins within this time is not seen to leave. 0s to 24h. Default 60s.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
+                  requireTls:
+                    description: Whether clients must negotiate TLS before they log in. Default true.
+                    nullable: true
+                    type: boolean
+                  resumeTimeout:
+                    description: |-
+                      How long a client can resume its session after losing the connection (XEP-0198). 0s to 24h, where 0s disables
+                      resumption. Default 60s.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
+                  sessionLifetime:
+                    description: How long a browser stays logged in. 1m to 365d. Default 7d.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
+                required:
+                - domain
+                type: object
               contacts:
                 description: >-
                   Contact addresses that the service publishes to clients and other servers
@@ -845,9 +1198,9 @@ spec:
                 - secretName
                 type: object
               transport:
-                description: >-
-                  How the service connects to the XMPP network. Set exactly one of component and
-                  s2s.
+                description: |-
+                  How the service connects to the XMPP network. Set exactly one of component and s2s. Required unless clients is
+                  set. Without a transport, the service neither federates nor serves the users of other servers.
                 properties:
                   component:
                     description: |-
@@ -987,11 +1340,14 @@ spec:
             required:
             - domain
             - homeDomains
-            - transport
             type: object
             x-kubernetes-validations:
             - message: "SQLite supports only one pod: set replicas: 1, or use store.postgres"
               rule: "!has(self.store) || !has(self.store.sqlite) || !has(self.replicas) || self.replicas <= 1"
+            - message: set transport, clients or both
+              rule: has(self.transport) || has(self.clients)
+            - message: clients.domain must be one of homeDomains
+              rule: "!has(self.clients) || self.clients.domain in self.homeDomains"
           status:
             default:
               conditions:

@@ -24,6 +24,7 @@ use crate::admin::status::Sample;
 use crate::clock;
 use crate::cluster::{Cluster, ClusterEvent};
 use crate::control::{AdminResult, Call, Calls};
+use crate::direct::{Endpoint, Hub};
 use crate::link::{Link, LinkOptions};
 use crate::store::{Store, WriterDied};
 
@@ -60,6 +61,8 @@ pub struct Driver {
     /// acknowledges a received stanza (XEP-0198) once that stanza is dropped, so dropping the node first would
     /// acknowledge stanzas that were never handled.
     link: Option<Link>,
+    /// The channel to the threads that serve direct clients.
+    direct: Endpoint,
     node: Node,
     store: Store,
     store_results: UnboundedReceiver<Input>,
@@ -112,6 +115,7 @@ impl Driver {
     ) -> Result<Self, Fatal> {
         let (store, store_results) = store;
         let mut driver = Self {
+            direct: Endpoint::new(node.gateway()),
             node,
             store,
             store_results,
@@ -136,6 +140,11 @@ impl Driver {
         };
         driver.execute()?;
         Ok(driver)
+    }
+
+    /// The handle through which the threads that serve direct clients connect to the loop.
+    pub fn hub(&self) -> Hub {
+        self.direct.hub()
     }
 
     /// Attaches the cluster, if the store is shared with other nodes.
@@ -312,6 +321,7 @@ impl Driver {
         // (when the metrics are due). The periodic check picks up changes that were applied through another node.
         if std::mem::take(&mut self.config_changed) || self.metrics_at <= now.mono {
             self.reconcile_link(now)?;
+            self.direct.publish_settings(&self.node);
         }
         self.drive_link(now)?;
         if self.node.next_deadline().is_some_and(|at| at <= now.mono) {

@@ -24,6 +24,7 @@ mod clock;
 pub mod cluster;
 pub mod cmd;
 pub mod control;
+pub mod direct;
 pub mod driver;
 mod entropy;
 pub mod inspect;

@@ -84,15 +84,16 @@ macro_rules! either {
 
 impl Link {
     /// Creates the link for a service. It connects on the first [`Link::tick`], and reconnects whenever the connection
-    /// is lost.
-    pub fn new(service: &ServiceConfig, options: &LinkOptions, now: Now) -> Self {
+    /// is lost. Returns `None` if the service has no transport.
+    pub fn new(service: &ServiceConfig, options: &LinkOptions, now: Now) -> Option<Self> {
         match &service.transport {
             Transport::Component(server) => {
                 let mut link = ComponentLink::new(service, server, options.retry_max, options.seed);
                 link.start(now);
-                Self::Component(Box::new(link))
+                Some(Self::Component(Box::new(link)))
             }
-            Transport::S2s(policy) => Self::S2s(Box::new(Streams::new(service, policy, options, now))),
+            Transport::S2s(policy) => Some(Self::S2s(Box::new(Streams::new(service, policy, options, now)))),
+            Transport::None => None,
         }
     }
 

@@ -221,6 +221,8 @@ pub fn service_secrets(service: &MucService) -> BTreeSet<SecretName> {
     let component = spec.transport.component.as_ref().map(|c| &c.secret_ref.name);
     let postgres = spec.store.as_ref().and_then(|store| store.postgres.as_ref());
     let s2s = spec.transport.s2s.as_ref().filter(|_| spec.store.is_some());
+    let clients = spec.clients.as_ref();
+    let oidc = clients.and_then(|clients| clients.oidc.as_ref());
     let namespace = service.metadata.namespace.clone().unwrap_or_default();
     let given = [
         component,
@@ -228,6 +230,9 @@ pub fn service_secrets(service: &MucService) -> BTreeSet<SecretName> {
         postgres.and_then(|postgres| Some(&postgres.ca_secret_ref.as_ref()?.name)),
         s2s.and_then(|s2s| Some(&s2s.tls.as_ref()?.secret_name)),
         s2s.and_then(|s2s| Some(&s2s.ca_secret_ref.as_ref()?.name)),
+        clients.and_then(|clients| Some(&clients.accounts_secret_ref.as_ref()?.name)),
+        oidc.and_then(|oidc| Some(&oidc.client_secret_ref.as_ref()?.name)),
+        oidc.and_then(|oidc| Some(&oidc.ca_secret_ref.as_ref()?.name)),
     ];
     let given = given.into_iter().flatten().cloned();
     given.chain(certificate_name(service)).map(|name| (namespace.clone(), name)).collect()
@@ -239,8 +244,10 @@ pub fn peer_secret(peer: &FederationPeer) -> Option<SecretName> {
     Some((peer.metadata.namespace.clone().unwrap_or_default(), reference.name.clone()))
 }
 
-/// The Secret that a room refers to.
-pub fn room_secret(room: &FederatedRoom) -> Option<SecretName> {
-    let reference = room.spec.config.as_ref()?.password_secret_ref.as_ref()?;
-    Some((room.metadata.namespace.clone().unwrap_or_default(), reference.name.clone()))
+/// The Secrets that a room refers to.
+pub fn room_secrets(room: &FederatedRoom) -> BTreeSet<SecretName> {
+    let password = room.spec.config.as_ref().and_then(|config| config.password_secret_ref.as_ref());
+    let tokens = room.spec.webhooks.iter().map(|webhook| &webhook.token_secret_ref);
+    let namespace = room.metadata.namespace.clone().unwrap_or_default();
+    password.into_iter().chain(tokens).map(|reference| (namespace.clone(), reference.name.clone())).collect()
 }

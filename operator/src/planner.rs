@@ -25,7 +25,7 @@ use warren_model::{Generation, ObjectKind, ObjectName};
 use self::rooms::Rooms;
 use crate::build::{Item, build_rooms, build_sites, object_name, unreadable_item};
 use crate::changes::Batch;
-use crate::dereference::{Snapshot, Source, room_secret};
+use crate::dereference::{Snapshot, Source, room_secrets};
 use crate::validate::{add_warnings, validate_rooms, validate_sites};
 use crate::workload::PodDefaults;
 
@@ -125,7 +125,7 @@ impl Planner {
         if room.is_some_and(|room| self.rooms.get(name).is_some() || has_outdated_status(room)) {
             update.edited_rooms.insert(name.clone());
         }
-        self.snapshot.set_references(source, name, room.and_then(room_secret).into_iter().collect());
+        self.snapshot.set_references(source, name, room.map(room_secrets).unwrap_or_default());
         self.rooms.set(name, room.cloned());
     }
 

@@ -9,16 +9,16 @@ use jid::NodePart;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use warren_model::Retention;
+use warren_model::{IpNetwork, Retention};
 
 use crate::problem::{Findings, Reason};
 use crate::service::ArchiveSpec;
 use crate::types::{DurationText, format_duration};
 
 const MS: u64 = 1;
-const SECOND: u64 = 1_000 * MS;
-const MINUTE: u64 = 60 * SECOND;
-const DAY: u64 = 24 * 60 * MINUTE;
+pub(super) const SECOND: u64 = 1_000 * MS;
+pub(super) const MINUTE: u64 = 60 * SECOND;
+pub(super) const DAY: u64 = 24 * 60 * MINUTE;
 
 /// The valid range of a response timeout, in milliseconds.
 pub(super) const TIMEOUT_RANGE_MS: RangeInclusive<u64> = 100 * MS..=10 * MINUTE;
@@ -146,11 +146,11 @@ pub(super) fn invalid_host_remedy(host: &str) -> Option<String> {
     })
 }
 
-/// Converts `spec.limits` to `M`, the `warren_model` type with the same fields.
+/// Converts the limits in `field` to `M`, the `warren_model` type with the same fields.
 ///
 /// Each value is also checked against the range in the schema of `S`. An API server checks that range for integers, but
 /// not for a size that is written as a string, such as `1Mi`.
-pub(super) fn limits<S, M>(spec: Option<&S>, finding: &mut Findings) -> M
+pub(super) fn limits<S, M>(field: &str, spec: Option<&S>, finding: &mut Findings) -> M
 where
     S: Serialize + JsonSchema,
     M: DeserializeOwned + Default,
@@ -166,14 +166,14 @@ where
             };
             let in_range = (min..=max).contains(&value);
             if !in_range {
-                let (field, remedy) = (format!("spec.limits.{name}"), format!("write {min} to {max}"));
+                let (field, remedy) = (format!("{field}.{name}"), format!("write {min} to {max}"));
                 finding.refuse(field, Reason::InvalidObject, "the value is out of bounds", remedy);
             }
             in_range
         });
     }
     serde_json::from_value(values).unwrap_or_else(|error| {
-        finding.refuse("spec.limits", Reason::InvalidObject, error.to_string(), "write a number within its bounds");
+        finding.refuse(field, Reason::InvalidObject, error.to_string(), "write a number within its bounds");
         M::default()
     })
 }
@@ -189,6 +189,24 @@ pub(super) fn domains(field: &str, values: &[String], finding: &mut Findings) ->
         }
     }
     all
+}
+
+/// Validates a list of networks in CIDR notation.
+pub(super) fn networks(field: &str, values: &[String], finding: &mut Findings) -> Vec<IpNetwork> {
+    let mut networks = Vec::new();
+    for (i, value) in values.iter().enumerate() {
+        if let Ok(network) = value.parse() {
+            networks.push(network);
+        } else {
+            finding.refuse(
+                format!("{field}[{i}]"),
+                Reason::InvalidObject,
+                format!("{value:?} is not an IP network"),
+                "write it in CIDR notation, such as 10.0.0.0/8 or fc00::/7",
+            );
+        }
+    }
+    networks
 }
 
 /// Validates a localpart and returns it normalised by nodeprep.

@@ -45,7 +45,7 @@ pub(super) fn check(
         LinkProfile::HF => PeerTimers::HF,
     };
     let timers = timers(spec.timers.as_ref(), default_timers, finding);
-    let limits = limits(spec.limits.as_ref(), finding);
+    let limits = limits("spec.limits", spec.limits.as_ref(), finding);
     let (domain, vouch, rooms, their_rooms) = (peer_domain?, vouch?, local_rooms?, remote_rooms?);
     let (suspended, shares_archive) = (spec.suspended, spec.shares_archive);
     Some(PeerConfig {

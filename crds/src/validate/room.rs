@@ -10,7 +10,7 @@ use warren_model::{
 
 use super::common::{FAILOVER_RANGE_MS, HISTORY_AGE_RANGE_MS, domain, duration, localpart, retention, unset};
 use super::users::{Domains, affiliations};
-use super::{AcceptedRoom, ValidationContext, deprecated, name, namespace, peer, resource, service};
+use super::{AcceptedRoom, ValidationContext, clients, deprecated, name, namespace, peer, resource, service};
 use crate::peer::{FederationPeer, FlavourSpec};
 use crate::problem::{Findings, Reason, Resource};
 use crate::room::{
@@ -78,6 +78,7 @@ pub(super) fn check(
         affiliations_authoritative: policy == AffiliationPolicy::Authoritative,
         federation,
         owners: OwnersConfig::default(),
+        clients: clients::room(spec, host, namespace(&object.metadata), context.secrets, finding),
     };
     let jid = BareJid::new(&format!("{}@{}", local?, host?.spec.domain)).ok()?;
     Some(AcceptedRoom { jid, config, destroy_on_delete: spec.deletion_policy == DeletionPolicy::Destroy })

@@ -1,15 +1,13 @@
 //! Checks of `MucService`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use warren_model::{
-    ComponentConfig, Contacts, IpNetwork, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset,
-};
+use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
 
 use super::common::{
     GRACE_RANGE_MS, PING_RANGE_MS, SUSPECT_RANGE_MS, TIMEOUT_RANGE_MS, domain, domains, duration, invalid_host_remedy,
-    limits, retention, unset,
+    limits, networks, retention, unset,
 };
-use super::{Declared, ValidationContext, deprecated, namespace, users, workload};
+use super::{Declared, ValidationContext, clients, deprecated, namespace, users, workload};
 use crate::problem::{Findings, Reason};
 use crate::service::{
     ComponentSpec, ContactsSpec, Mechanism, MucService, MucServiceSpec, NamespacesFrom, RoomCreation, S2sSpec,
@@ -40,24 +38,40 @@ pub(super) fn check(
             "list the domains of the users' addresses",
         );
     }
-    let transport = transport(&spec.transport, namespace(&object.metadata), context, finding);
+    let ns = namespace(&object.metadata);
+    let transport = if spec.transport.is_unset() && spec.clients.is_some() {
+        if context.peers.in_namespace(ns).next().is_some() {
+            let message =
+                "the service has no transport, so it cannot federate with the FederationPeers in its namespace";
+            finding.warn("spec.transport", Reason::InvalidObject, message, "write transport.s2s, or delete the peers");
+        }
+        Some(warren_model::Transport::None)
+    } else {
+        transport(&spec.transport, ns, context, finding)
+    };
+    let clients =
+        spec.clients.as_ref().and_then(|spec| clients::service(spec, &home_domains, ns, context.secrets, finding));
     if spec.networking.is_some() && spec.transport.s2s.is_none() {
         finding.refuse(
             "spec.networking",
             Reason::InvalidObject,
-            "in component mode, the service accepts no connections from other servers",
+            if spec.transport.component.is_some() {
+                "in component mode, the service accepts no connections from other servers"
+            } else {
+                "without a transport, the service accepts no connections from other servers"
+            },
             "delete the field, or write transport.s2s",
         );
     }
     deprecated::service(spec, finding);
-    workload::check(spec, namespace(&object.metadata), context, finding);
+    workload::check(spec, ns, context, finding);
     let timers = timers(spec.timers.as_ref(), finding);
     Some(ServiceConfig {
         domain: service_domain?,
         home_domains,
         transport: transport?,
         timers,
-        limits: limits(spec.limits.as_ref(), finding),
+        limits: limits("spec.limits", spec.limits.as_ref(), finding),
         room_creation: match spec.room_creation.unwrap_or_default() {
             RoomCreation::Nobody => warren_model::RoomCreation::Nobody,
             RoomCreation::HomeUsers => warren_model::RoomCreation::HomeUsers,
@@ -71,6 +85,7 @@ pub(super) fn check(
             .maintenance_until
             .as_ref()
             .map(|Time(until)| UnixMs(u64::try_from(until.as_millisecond()).unwrap_or_default())),
+        clients,
     })
 }
 
@@ -161,7 +176,7 @@ fn transport(
         (given, _) => {
             let given = if given.is_some() { "both are" } else { "neither is" };
             let message = format!("exactly one of component and s2s is needed, and {given} given");
-            let remedy = "write component, with host, port and secretRef, or s2s: {}";
+            let remedy = "write component, with host, port and secretRef, or s2s: {}; a service with spec.clients may omit the transport";
             finding.refuse("spec.transport", Reason::InvalidObject, message, remedy);
             None
         }
@@ -175,25 +190,11 @@ fn s2s(spec: &S2sSpec, finding: &mut Findings) -> S2sConfig {
         external: allows(Mechanism::External),
         dialback: allows(Mechanism::Dialback),
         blocked: domains("spec.transport.s2s.blocked", &spec.blocked, finding),
-        denied_networks: spec.denied_networks.as_deref().map(|networks| denied_networks(networks, finding)),
+        denied_networks: spec
+            .denied_networks
+            .as_deref()
+            .map(|denied| networks("spec.transport.s2s.deniedNetworks", denied, finding)),
     }
-}
-
-fn denied_networks(values: &[String], finding: &mut Findings) -> Vec<IpNetwork> {
-    let mut networks = Vec::new();
-    for (i, value) in values.iter().enumerate() {
-        if let Ok(network) = value.parse() {
-            networks.push(network);
-        } else {
-            finding.refuse(
-                format!("spec.transport.s2s.deniedNetworks[{i}]"),
-                Reason::InvalidObject,
-                format!("{value:?} is not an IP network"),
-                "write it in CIDR notation, such as 10.0.0.0/8 or fc00::/7",
-            );
-        }
-    }
-    networks
 }
 
 /// Returns the fields set in `spec` that have no effect outside Kubernetes.

@@ -1,5 +1,6 @@
 //! Tests of validation on typed resources, as the operator receives them from an API server.
 
+mod clients;
 mod streams;
 mod workload;
 

@@ -63,8 +63,12 @@ impl Driver {
                 return Ok(());
             }
         }
-        if self.link.replace(Link::new(&service, options, now)).is_some() {
+        if std::mem::replace(&mut self.link, Link::new(&service, options, now)).is_some() {
             tracing::info!("the transport settings changed; reconnecting");
+        }
+        if self.link.is_none() {
+            // A node without a transport has nothing to connect to, and is ready at once.
+            self.health.set_link_online(true);
         }
         self.link_config = Some(service);
         Ok(())

@@ -148,6 +148,12 @@ spec:
                     nullable: true
                     type: integer
                 type: object
+              bookmark:
+                description: |-
+                  Whether the room appears in the bookmarks of its members who connect directly, so that their clients join it
+                  automatically. Default false.
+                nullable: true
+                type: boolean
               config:
                 description: The room's access, moderation and history settings.
                 nullable: true
@@ -460,6 +466,38 @@ spec:
                   rule: >-
                     self.required.all(r, self.downlinks.exists(d, d.peer == r) || (has(self.uplink)
                     && self.uplink.candidates.exists(c, c.peer == r)))
+              groups:
+                description: |-
+                  Affiliations for the members of groups. They apply to the users who connect directly (spec.clients of the
+                  MucService). At most 64 entries.
+                items:
+                  description: The affiliation that the members of a group have in a room.
+                  properties:
+                    affiliation:
+                      description: |-
+                        Owner: has full control of the room. Admin: may ban users and grant membership. Member: may enter a members-only
+                        room.
+                      enum:
+                      - Owner
+                      - Admin
+                      - Member
+                      type: string
+                    name:
+                      description: >-
+                        The name of the group, as the OIDC provider or the local account lists it. 1 to
+                        256 characters.
+                      maxLength: 256
+                      minLength: 1
+                      type: string
+                  required:
+                  - affiliation
+                  - name
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               localpart:
                 description: "The part of the room's address before the @. 1 to 256 characters. Immutable. Default: metadata.name."
                 maxLength: 256
@@ -499,6 +537,58 @@ spec:
                 maxLength: 256
                 nullable: true
                 type: string
+              webhooks:
+                description: >-
+                  HTTP endpoints that post messages to the room. They require spec.clients in the
+                  MucService. At most 16 entries.
+                items:
+                  description: An HTTP endpoint that posts messages to a room.
+                  properties:
+                    name:
+                      description: >-
+                        The last part of the webhook's URL, /hooks/ROOM/NAME. 1 to 63 lower-case
+                        letters, digits and hyphens.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    nick:
+                      description: "The nickname under which the messages appear. 1 to 64 characters. Default: the name."
+                      maxLength: 64
+                      minLength: 1
+                      nullable: true
+                      type: string
+                    tokenSecretRef:
+                      description: |-
+                        The Secret key that holds the token that callers must present: at least 16 random characters. Only a hash of it
+                        is stored in the database.
+                      properties:
+                        key:
+                          description: >-
+                            The key in the Secret's `data` or `stringData`. The value must be text without
+                            a trailing line break.
+                          maxLength: 253
+                          minLength: 1
+                          type: string
+                        name:
+                          description: The name of the Secret, in the same namespace.
+                          maxLength: 253
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - key
+                      - name
+                      type: object
+                  required:
+                  - name
+                  - tokenSecretRef
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
             required:
             - serviceRef
             type: object

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use warren_model::{
-    Address, BodySummary, Generation, ObjectKind, ObjectName, ObjectSummary, PeerConfig, ServiceConfig,
+    Address, BodySummary, ClientRoom, Generation, ObjectKind, ObjectName, ObjectSummary, PeerConfig, ServiceConfig,
 };
 
 /// The effect of an accepted request to create or update a configuration object.
@@ -226,6 +226,14 @@ impl Registry {
     pub fn always_joining(&self) -> impl Iterator<Item = &BareJid> {
         self.objects().filter_map(|object| match (&object.address, &object.body) {
             (Address::Room(jid), BodySummary::Room { joins_always: true, .. }) => Some(jid),
+            _ => None,
+        })
+    }
+
+    /// The declared rooms that have groups, a bookmark or webhooks, sorted by JID.
+    pub fn client_rooms(&self) -> impl Iterator<Item = (&BareJid, &Arc<ClientRoom>)> {
+        self.addresses.iter().filter_map(|(address, object)| match (address, &object.body) {
+            (Address::Room(jid), BodySummary::Room { clients: Some(room), .. }) => Some((jid, room)),
             _ => None,
         })
     }

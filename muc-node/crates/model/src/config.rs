@@ -2,10 +2,15 @@
 
 use std::fmt;
 
+mod clients;
 mod federation;
 mod room;
 mod service;
 
+pub use clients::{
+    ClientLimits, ClientsConfig, DeclaredAccount, Guests, OidcConfig, ProxyConfig, RoomClients, ScramCredentials,
+    ScramKeys, Webhook,
+};
 pub use federation::{FederationConfig, OutagePolicy, RemoteMembers, Uplink};
 pub use room::{
     Affiliation, Anonymity, Hat, History, OccupantIdSalt, OwnersConfig, PrivateMessages, Retention, RoomConfig,

@@ -22,15 +22,16 @@ pub mod write;
 pub use ban::{Ban, ServiceBans};
 pub use cluster::{Assignment, Claim, ClusterView, NodeRow, NodeState, Owner};
 pub use config::{
-    Affiliation, Anonymity, ComponentConfig, Contacts, FederationConfig, Hat, History, OutagePolicy, OwnersConfig,
-    PrivateMessages, RemoteMembers, Retention, RoomConfig, RoomCreation, S2sConfig, ServiceConfig, ServiceTimers,
-    Staff, Transport, Uplink, UserCreated,
+    Affiliation, Anonymity, ClientLimits, ClientsConfig, ComponentConfig, Contacts, DeclaredAccount, FederationConfig,
+    Guests, Hat, History, OidcConfig, OutagePolicy, OwnersConfig, PrivateMessages, ProxyConfig, RemoteMembers,
+    Retention, RoomClients, RoomConfig, RoomCreation, S2sConfig, ScramCredentials, ScramKeys, ServiceConfig,
+    ServiceTimers, Staff, Transport, Uplink, UserCreated, Webhook,
 };
 pub use defaults::{Defaults, Unset};
 pub use ids::{Batch, Epoch, Generation, Incarnation, Lane, Path, RoomId, RoomInstance, Secret, Seq, Shard, WriteId};
 pub use limits::{PeerLimits, ServiceLimits};
 pub use network::IpNetwork;
-pub use object::{Address, Body, BodySummary, Kind as ObjectKind, Object, ObjectName, ObjectSummary};
+pub use object::{Address, Body, BodySummary, ClientRoom, Kind as ObjectKind, Object, ObjectName, ObjectSummary};
 pub use peer::{
     AuthMethod, Endpoint, FlavourHint, LinkProfile, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemoteKick,
     RemoteModeration, RemotePolicy, Vouch,

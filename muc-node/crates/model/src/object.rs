@@ -1,12 +1,14 @@
 //! Configuration objects: the validated form of a `MucService`, `FederationPeer` or `FederatedRoom` resource.
 //! `crds::build` produces them, and the `control` crate delivers them to a node, which stores them.
 
+use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use crate::config::{RoomConfig, ServiceConfig, Uplink};
+use crate::config::{Affiliation, RoomClients, RoomConfig, ServiceConfig, Uplink};
 use crate::ids::{Generation, Shard};
 use crate::peer::PeerConfig;
 
@@ -158,7 +160,27 @@ pub enum BodySummary {
         destroy_on_delete: bool,
         /// Whether this room stays joined to one of the rooms in `joins` even while it has no local occupants.
         joins_always: bool,
+        /// The room's groups, bookmark and webhooks, if it has any.
+        clients: Option<Arc<ClientRoom>>,
     },
+}
+
+/// The settings of a declared room that the gateway needs even while the room is not loaded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientRoom {
+    /// The room's display name.
+    pub title: Box<str>,
+    /// The room's groups, bookmark and webhooks.
+    pub clients: RoomClients,
+    /// The declared affiliations if the room bookmarks itself for its members, and otherwise empty.
+    pub affiliations: BTreeMap<BareJid, Affiliation>,
+}
+
+impl From<&RoomConfig> for ClientRoom {
+    fn from(config: &RoomConfig) -> Self {
+        let affiliations = if config.clients.bookmark { config.affiliations.clone() } else { BTreeMap::new() };
+        Self { title: (*config.title).into(), clients: config.clients.clone(), affiliations }
+    }
 }
 
 impl From<&Object> for ObjectSummary {
@@ -171,6 +193,7 @@ impl From<&Object> for ObjectSummary {
                 joins: config.uplink().into_iter().flat_map(Uplink::candidates).cloned().collect(),
                 destroy_on_delete: *destroy_on_delete,
                 joins_always: config.joins_always(),
+                clients: (!config.clients.is_empty()).then(|| Arc::new(ClientRoom::from(config))),
             },
         };
         Self {

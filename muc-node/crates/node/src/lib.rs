@@ -32,6 +32,7 @@ use warren_control::Registry;
 use warren_egress::Egress;
 use warren_model::{Batch, Completion, Incarnation, Now, QueryResult, Routed, Shard};
 use warren_room::{PeeringHealth, ReadId, Room, Site};
+use warren_xmpp::direct::GatewayId;
 
 pub use admission::MAX_FANOUT_BYTES;
 pub use cluster::{Entry, Frame, RoomSizes, change_owners};
@@ -306,6 +307,11 @@ impl Node {
     /// How many stanzas were delayed since the start, by rate limit.
     pub fn delayed(&self) -> &BTreeMap<&'static str, u64> {
         self.admission.delayed()
+    }
+
+    /// The id of this node's gateway, which serves the clients that connect directly.
+    pub fn gateway(&self) -> GatewayId {
+        GatewayId::of(self.cluster.me())
     }
 
     /// The domain that this node serves.

@@ -11,6 +11,7 @@ pub mod adhoc;
 pub mod broadcast;
 mod canon;
 pub mod codec;
+pub mod direct;
 pub mod error;
 mod escape;
 pub mod form;

@@ -46,6 +46,7 @@ impl World {
             unset: warren_model::Unset::default(),
             staff: warren_model::Staff::default(),
             maintenance_until: None,
+            clients: None,
         };
         // One stanza per second is low enough that a few active users exceed it.
         let rate_limit = (self.plan.rate_limiting_site == Some(site)).then_some(1);

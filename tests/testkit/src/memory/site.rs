@@ -389,6 +389,7 @@ pub fn service(domain: &str, home: &str) -> ServiceConfig {
         unset: warren_model::Unset::default(),
         staff: Staff::default(),
         maintenance_until: None,
+        clients: None,
     }
 }
 

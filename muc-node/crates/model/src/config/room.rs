@@ -7,7 +7,7 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use super::{FederationConfig, Redacted, Uplink};
+use super::{FederationConfig, Redacted, RoomClients, Uplink};
 use crate::defaults::legacy;
 use crate::{Role, UnixMs, Unset};
 
@@ -158,6 +158,9 @@ pub struct RoomConfig {
     /// to users can name the resource.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resource: Option<Box<str>>,
+    /// The groups, bookmark and webhooks that the room's `FederatedRoom` declares.
+    #[serde(default, skip_serializing_if = "RoomClients::is_empty")]
+    pub clients: RoomClients,
 }
 
 impl RoomConfig {
@@ -199,6 +202,7 @@ impl fmt::Debug for RoomConfig {
             .field("federation", &self.federation)
             .field("owners", &self.owners)
             .field("resource", &self.resource)
+            .field("clients", &self.clients)
             .finish()
     }
 }

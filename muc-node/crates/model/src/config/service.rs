@@ -7,7 +7,7 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use super::{Redacted, Retention};
+use super::{ClientsConfig, Redacted, Retention};
 use crate::defaults::legacy;
 use crate::{IpNetwork, ServiceLimits, UnixMs, Unset};
 
@@ -47,6 +47,9 @@ pub struct ServiceConfig {
     /// The end of the announced maintenance window, during which the service may be unavailable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance_until: Option<UnixMs>,
+    /// Direct client access, if the nodes accept clients themselves.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clients: Option<ClientsConfig>,
 }
 
 /// The administrators and contact addresses of a service.
@@ -97,6 +100,8 @@ pub enum Transport {
     Component(ComponentConfig),
     /// S2S mode: the service has server-to-server streams with every remote server.
     S2s(S2sConfig),
+    /// The service serves only its direct clients, and exchanges no stanzas with other servers.
+    None,
 }
 
 /// The security policy for server-to-server streams (RFC 6120).

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jid::BareJid;
 use warren_model::{
     Affiliation, Anonymity, Epoch, Generation, LogRow, Now, OutagePolicy, RemoteMembers, RemotePolicy, Role,
-    RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated,
+    RoomClients, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated,
 };
 
 use super::{Outbox, RoomLog};
@@ -132,7 +132,7 @@ impl RoomInfo {
         config: &RoomConfig,
     ) -> Option<RoomConfig> {
         let config = if uid.is_empty() {
-            let mut retained = RoomConfig { resource: None, ..config.clone() };
+            let mut retained = RoomConfig { resource: None, clients: RoomClients::default(), ..config.clone() };
             retained.owners.user_created.get_or_insert_default();
             retained
         } else if self.is_new() {

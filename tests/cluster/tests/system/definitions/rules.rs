@@ -21,6 +21,7 @@ const NAME_TOO_LONG: &str = "metadata.name must be at most 63 characters long, b
 const VOUCH: &str = "set exactly one of domains and any: true";
 const ROOMS: &str = "set exactly one of localparts and all: true";
 const TRANSPORT: &str = "set exactly one of component and s2s";
+const CLIENT_DOMAIN: &str = "clients.domain must be one of homeDomains";
 const STORE: &str = "set exactly one of sqlite and postgres";
 const ONE_POD: &str = "SQLite supports only one pod: set replicas: 1, or use store.postgres";
 const REQUIRED: &str = "each peer in required must also be in uplink.candidates or downlinks";
@@ -42,6 +43,10 @@ fn just_fits() -> Value {
 
 fn on_sqlite() -> Value {
     json!({"spec": {"store": {"sqlite": {"claimName": "rooms"}}, "tls": {"secretName": "certificates"}, "replicas": 1}})
+}
+
+fn only_clients() -> Value {
+    json!({"spec": {"transport": null, "homeDomains": ["wonderland.lit"], "clients": {"domain": "wonderland.lit"}}})
 }
 
 const fn create(
@@ -80,6 +85,14 @@ pub const CASES: &[RuleCase] = &[
         TRANSPORT,
         empty_patch,
         || json!({"spec": {"transport": {"component": null}}}),
+    ),
+    create("MucService", "spec", "set transport, clients or both", only_clients, || json!({"spec": {"clients": null}})),
+    create(
+        "MucService",
+        "spec",
+        CLIENT_DOMAIN,
+        only_clients,
+        || json!({"spec": {"clients": {"domain": "denmark.lit"}}}),
     ),
     create("MucService", "spec.store", STORE, on_sqlite, || json!({"spec": {"store": {"sqlite": null}}})),
     create(

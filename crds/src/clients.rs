@@ -1,0 +1,217 @@
+//! The fields for direct client access: `MucService.spec.clients`, and the groups and webhooks of a `FederatedRoom`.
+
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::types::{DOMAIN, DurationText, SecretKeyRef};
+use crate::units;
+
+/// The pattern for the name of a webhook, which is part of its URL.
+const WEBHOOK_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
+
+/// Direct client access: the nodes accept XMPP clients and browsers themselves.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientsSpec {
+    /// The domain of the users' addresses. It must be one of homeDomains, and no other XMPP server may serve it.
+    #[schemars(length(min = 1, max = 253), regex(pattern = DOMAIN))]
+    pub domain: String,
+    /// The address at which browsers reach the service, without a path, such as `https://chat.example.org`. It is the
+    /// base of the web client, the WebSocket endpoint, the OIDC redirect and the webhooks. Required with oidc.
+    #[schemars(length(min = 1, max = 512))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub public_url: Option<String>,
+    /// The origins of other websites that may open WebSockets, such as `https://intranet.example.org`. At most 64
+    /// entries. Default: only publicUrl may.
+    #[serde(default)]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 512)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub allowed_origins: Vec<String>,
+    /// Whether clients must negotiate TLS before they log in. Default true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub require_tls: Option<bool>,
+    /// The load balancers and reverse proxies that report the address of each client.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<ProxySpec>,
+    /// The Secret key that lists local accounts, one on each line, as name:password or name(group,group):password. At
+    /// most 500 accounts. Only salted hashes of the passwords are stored in the database.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accounts_secret_ref: Option<SecretKeyRef>,
+    /// The OpenID Connect provider through which users log in.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub oidc: Option<OidcSpec>,
+    /// Who may log in without an account. Disabled (default): no guests. Invited: guests with an invitation link. Open:
+    /// any client that can reach the service.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guests: Option<GuestsSpec>,
+    /// Limits for connections, accounts and webhooks. Sizes in bytes may be quantities, such as 256Ki.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limits: Option<ClientLimitsSpec>,
+    /// The time that a connection has to log in. 1s to 10m. Default 30s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login_timeout: Option<DurationText>,
+    /// How long a client can resume its session after losing the connection (XEP-0198). 0s to 24h, where 0s disables
+    /// resumption. Default 60s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resume_timeout: Option<DurationText>,
+    /// How long a browser stays logged in. 1m to 365d. Default 7d.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub session_lifetime: Option<DurationText>,
+    /// How long users remain in their rooms after their node has stopped, or their connection was lost and cannot be
+    /// resumed. A user who rejoins within this time is not seen to leave. 0s to 24h. Default 60s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reconnect_grace: Option<DurationText>,
+}
+
+/// The load balancers and reverse proxies in front of the client listeners.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ProxySpec {
+    /// Whether connections from trustedNetworks start with a PROXY protocol header. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<bool>,
+    /// The networks of the proxies, in CIDR notation. The PROXY protocol and X-Forwarded-For are accepted only from
+    /// them. At most 256 entries.
+    #[serde(default)]
+    #[schemars(length(max = 256), inner(length(min = 1, max = 64)))]
+    pub trusted_networks: Vec<String>,
+}
+
+/// An OpenID Connect provider. Register publicUrl followed by /oidc/callback as the redirect URI.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OidcSpec {
+    /// The issuer URL, exactly as it appears in the provider's tokens. It must use HTTPS, except on a loopback address.
+    #[schemars(length(min = 1, max = 1024))]
+    pub issuer: String,
+    /// The client id that the provider assigned to this service.
+    #[schemars(length(min = 1, max = 512))]
+    pub client_id: String,
+    /// The Secret key that holds the client secret. Default: the service is a public client.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub client_secret_ref: Option<SecretKeyRef>,
+    /// The Secret key that holds the CA certificates (PEM) for verifying the provider. Default: the public CAs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_secret_ref: Option<SecretKeyRef>,
+    /// The claim that holds the user's name. Default `preferred_username`.
+    #[schemars(length(min = 1, max = 256))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub username_claim: Option<String>,
+    /// The claim that lists the user's groups. Default groups.
+    #[schemars(length(min = 1, max = 256))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub groups_claim: Option<String>,
+    /// The scopes to request, in addition to openid. At most 32 entries. Default: profile and `offline_access`.
+    #[schemars(length(max = 32), inner(length(min = 1, max = 256)))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scopes: Option<Vec<String>>,
+    /// How often each user's account and groups are checked with the provider. 1s to 24h. Default 5m.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refresh_interval: Option<DurationText>,
+    /// How long logins stay valid while the provider is unreachable. 0s to 24h. Default 1h.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outage_grace: Option<DurationText>,
+}
+
+/// Who may log in without an account. Disabled: no guests. Invited: guests with an invitation link. Open: any client.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum GuestsSpec {
+    #[default]
+    Disabled,
+    Invited,
+    Open,
+}
+
+/// Limits for direct clients. Each node counts separately. Each field maps to the field of the same name in
+/// `warren_model::ClientLimits`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientLimitsSpec {
+    /// The maximum number of authenticated connections on one node. 1 to 1000000. Default 20000.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_connections: Option<i32>,
+    /// The maximum number of connections on one node that have not logged in yet. 1 to 1000000. Default 2048.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_unauthenticated: Option<i32>,
+    /// The maximum number of those connections from one address. 1 to 1000000. Default 64.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_unauthenticated_per_address: Option<i32>,
+    /// The maximum number of sessions of one account on one node. 1 to 1000. Default 16.
+    #[schemars(range(min = 1, max = 1000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_sessions_per_account: Option<i32>,
+    /// The maximum number of rooms that one session may be in. 1 to 100000. Default 1000.
+    #[schemars(range(min = 1, max = 100_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_rooms_per_session: Option<i32>,
+    /// The rate at which a node reads from one connection. 1024 to 1000000000. Default 65536.
+    #[schemars(range(min = 1024, max = 1_000_000_000), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
+    pub input_bytes_per_second: Option<i32>,
+    /// The maximum size of the output that a client has not read or acknowledged. A client that exceeds it is
+    /// disconnected. 65536 to 1000000000. Default 8388608 (8Mi).
+    #[schemars(range(min = 65_536, max = 1_000_000_000), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
+    pub output_queue_bytes: Option<i32>,
+    /// The rate limit for failed logins, for each address and for each account. 1 to 1000000. Default 10.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login_failures_per_minute: Option<i32>,
+    /// The maximum size of one account's bookmarks, profile and other stored data. 1024 to 16777216. Default 1048576
+    /// (1Mi).
+    #[schemars(range(min = 1024, max = 16_777_216), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
+    pub account_data_bytes: Option<i32>,
+    /// The maximum number of invitations and mentions that are stored for an offline user. 1 to 10000. Default 100.
+    #[schemars(range(min = 1, max = 10_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_offline_messages: Option<i32>,
+    /// The maximum size of the body of a webhook request. 1024 to 16777216. Default 262144.
+    #[schemars(range(min = 1024, max = 16_777_216), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
+    pub webhook_body_bytes: Option<i32>,
+    /// The rate limit for one webhook on one node. 1 to 1000000. Default 60.
+    #[schemars(range(min = 1, max = 1_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub webhook_posts_per_minute: Option<i32>,
+}
+
+/// The affiliation that the members of a group have in a room.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct GroupEntry {
+    /// The name of the group, as the OIDC provider or the local account lists it. 1 to 256 characters.
+    #[schemars(length(min = 1, max = 256))]
+    pub name: String,
+    /// Owner: has full control of the room. Admin: may ban users and grant membership. Member: may enter a members-only
+    /// room.
+    pub affiliation: GroupAffiliation,
+}
+
+/// An affiliation that a group can grant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum GroupAffiliation {
+    Owner,
+    Admin,
+    Member,
+}
+
+/// An HTTP endpoint that posts messages to a room.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WebhookSpec {
+    /// The last part of the webhook's URL, /hooks/ROOM/NAME. 1 to 63 lower-case letters, digits and hyphens.
+    #[schemars(length(min = 1, max = 63), regex(pattern = WEBHOOK_NAME))]
+    pub name: String,
+    /// The nickname under which the messages appear. 1 to 64 characters. Default: the name.
+    #[schemars(length(min = 1, max = 64))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nick: Option<String>,
+    /// The Secret key that holds the token that callers must present: at least 16 random characters. Only a hash of it
+    /// is stored in the database.
+    pub token_secret_ref: SecretKeyRef,
+}

@@ -1,0 +1,245 @@
+//! Checks of the fields for direct client access.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use sha2::{Digest, Sha256};
+use url::{Host, Url};
+use warren_model::{Affiliation, ClientsConfig, Guests, OidcConfig, ProxyConfig, RoomClients, Webhook};
+
+use super::accounts;
+use super::common::{DAY, GRACE_RANGE_MS, MINUTE, SECOND, domain, duration, limits, networks};
+use crate::clients::{ClientsSpec, GroupAffiliation, GroupEntry, GuestsSpec, OidcSpec, ProxySpec, WebhookSpec};
+use crate::problem::{Findings, Reason};
+use crate::room::FederatedRoomSpec;
+use crate::secrets::Secrets;
+use crate::service::MucService;
+
+const LOGIN_TIMEOUT_RANGE_MS: RangeInclusive<u64> = SECOND..=10 * MINUTE;
+const SESSION_LIFETIME_RANGE_MS: RangeInclusive<u64> = MINUTE..=365 * DAY;
+const REFRESH_INTERVAL_RANGE_MS: RangeInclusive<u64> = SECOND..=DAY;
+/// A token is stored as an unsalted hash, so it must be too long to guess.
+const MIN_TOKEN_CHARS: usize = 16;
+
+/// Validates `spec.clients` of a service in the namespace `ns`.
+pub(super) fn service(
+    spec: &ClientsSpec,
+    home_domains: &BTreeSet<Box<str>>,
+    ns: &str,
+    secrets: &Secrets,
+    finding: &mut Findings,
+) -> Option<ClientsConfig> {
+    let domain = domain("spec.clients.domain", &spec.domain, finding);
+    if domain.as_ref().is_some_and(|domain| !home_domains.contains(domain)) {
+        let message = format!("{} is not one of the home domains", spec.domain);
+        let remedy = "add it to spec.homeDomains, so that no peer may vouch for its users";
+        finding.refuse("spec.clients.domain", Reason::InvalidObject, message, remedy);
+    }
+    if spec.oidc.is_some() && spec.public_url.is_none() {
+        let message = "oidc needs publicUrl, because the provider redirects browsers to it";
+        let remedy = "write the address at which browsers reach the service, such as https://chat.example.org";
+        finding.refuse("spec.clients.publicUrl", Reason::InvalidObject, message, remedy);
+    }
+    let default = ClientsConfig::new(domain.clone().unwrap_or_default());
+    let mut timer =
+        |name: &str, value, default, bounds| duration(&format!("spec.clients.{name}"), value, default, bounds, finding);
+    let config = ClientsConfig {
+        login_timeout: timer(
+            "loginTimeout",
+            spec.login_timeout.as_ref(),
+            default.login_timeout,
+            &LOGIN_TIMEOUT_RANGE_MS,
+        ),
+        resume_timeout: timer("resumeTimeout", spec.resume_timeout.as_ref(), default.resume_timeout, &GRACE_RANGE_MS),
+        session_lifetime: timer(
+            "sessionLifetime",
+            spec.session_lifetime.as_ref(),
+            default.session_lifetime,
+            &SESSION_LIFETIME_RANGE_MS,
+        ),
+        reconnect_grace: timer(
+            "reconnectGrace",
+            spec.reconnect_grace.as_ref(),
+            default.reconnect_grace,
+            &GRACE_RANGE_MS,
+        ),
+        public_url: spec.public_url.as_ref().and_then(|url| origin("spec.clients.publicUrl", url, finding)),
+        allowed_origins: (spec.allowed_origins.iter().enumerate())
+            .filter_map(|(i, url)| origin(&format!("spec.clients.allowedOrigins[{i}]"), url, finding))
+            .collect(),
+        require_tls: spec.require_tls.unwrap_or(default.require_tls),
+        proxy: spec.proxy.as_ref().map(|spec| proxy(spec, finding)).unwrap_or_default(),
+        accounts: (spec.accounts_secret_ref.as_ref())
+            .map(|reference| accounts::resolve(reference, &spec.domain, ns, secrets, finding))
+            .unwrap_or_default(),
+        oidc: spec.oidc.as_ref().map(|spec| oidc(spec, ns, secrets, finding)),
+        guests: match spec.guests.unwrap_or_default() {
+            GuestsSpec::Disabled => Guests::Disabled,
+            GuestsSpec::Invited => Guests::Invited,
+            GuestsSpec::Open => Guests::Open,
+        },
+        limits: limits("spec.clients.limits", spec.limits.as_ref(), finding),
+        domain: domain?,
+    };
+    Some(config)
+}
+
+/// Validates a web origin, and returns it in the form that browsers send (RFC 6454 section 6.2).
+fn origin(field: &str, value: &str, finding: &mut Findings) -> Option<String> {
+    let url = Url::parse(value).ok().filter(|url| matches!(url.scheme(), "http" | "https") && !value.contains('*'));
+    let Some(url) = url else {
+        let remedy = "write a scheme and a host without wildcards, such as https://chat.example.org";
+        finding.refuse(field, Reason::InvalidObject, format!("{value:?} is not an HTTP or HTTPS URL"), remedy);
+        return None;
+    };
+    let origin = url.origin().ascii_serialization();
+    if url.as_str().strip_suffix('/') != Some(&origin) {
+        let message = "the URL must not have a path, a query or credentials";
+        finding.refuse(field, Reason::InvalidObject, message, format!("write {origin}"));
+        return None;
+    }
+    Some(origin)
+}
+
+fn proxy(spec: &ProxySpec, finding: &mut Findings) -> ProxyConfig {
+    const FIELD: &str = "spec.clients.proxy.trustedNetworks";
+    let protocol = spec.protocol.unwrap_or_default();
+    if protocol && spec.trusted_networks.is_empty() {
+        let message = "the PROXY protocol is enabled, but no proxy is trusted";
+        finding.refuse(FIELD, Reason::InvalidObject, message, "list the networks of the load balancers");
+    }
+    ProxyConfig { protocol, trusted_networks: networks(FIELD, &spec.trusted_networks, finding) }
+}
+
+fn oidc(spec: &OidcSpec, ns: &str, secrets: &Secrets, finding: &mut Findings) -> OidcConfig {
+    let field = |name: &str| format!("spec.clients.oidc.{name}");
+    if !Url::parse(&spec.issuer).is_ok_and(|url| is_valid_issuer(&url)) {
+        let message = "the issuer must be an HTTPS URL without a query, a fragment or credentials";
+        let remedy = "copy the value of \"issuer\" from the provider's /.well-known/openid-configuration";
+        finding.refuse(field("issuer"), Reason::InvalidObject, message, remedy);
+    }
+    let default = OidcConfig::new(&spec.issuer, &spec.client_id);
+    let mut scopes = spec.scopes.clone().unwrap_or(default.scopes);
+    for (i, scope) in scopes.iter().enumerate().filter(|(_, scope)| !scope.bytes().all(|b| b.is_ascii_graphic())) {
+        let message = format!("{scope:?} is not a scope");
+        finding.refuse(field(&format!("scopes[{i}]")), Reason::InvalidObject, message, "write one scope in each item");
+    }
+    if !scopes.iter().any(|scope| scope == "openid") {
+        scopes.insert(0, "openid".to_owned());
+    }
+    OidcConfig {
+        client_secret: (spec.client_secret_ref.as_ref())
+            .and_then(|reference| secrets.resolve(ns, &field("clientSecretRef"), reference, finding)),
+        ca: (spec.ca_secret_ref.as_ref())
+            .and_then(|reference| secrets.resolve_ca_bundle(ns, &field("caSecretRef"), reference, finding)),
+        username_claim: spec.username_claim.clone().unwrap_or(default.username_claim),
+        groups_claim: spec.groups_claim.clone().unwrap_or(default.groups_claim),
+        scopes,
+        refresh_interval: duration(
+            &field("refreshInterval"),
+            spec.refresh_interval.as_ref(),
+            default.refresh_interval,
+            &REFRESH_INTERVAL_RANGE_MS,
+            finding,
+        ),
+        outage_grace: duration(
+            &field("outageGrace"),
+            spec.outage_grace.as_ref(),
+            default.outage_grace,
+            &GRACE_RANGE_MS,
+            finding,
+        ),
+        ..default
+    }
+}
+
+fn is_valid_issuer(url: &Url) -> bool {
+    let is_loopback = match url.host() {
+        Some(Host::Domain(name)) => name == "localhost",
+        Some(Host::Ipv4(address)) => address.is_loopback(),
+        Some(Host::Ipv6(address)) => address.is_loopback(),
+        None => false,
+    };
+    let is_secure = url.scheme() == "https" || url.scheme() == "http" && is_loopback;
+    is_secure && url.query().or(url.fragment()).or(url.password()).is_none() && url.username().is_empty()
+}
+
+/// Validates the groups, bookmark and webhooks of a room in the namespace `ns`. `host` is the room's service.
+pub(super) fn room(
+    spec: &FederatedRoomSpec,
+    host: Option<&MucService>,
+    ns: &str,
+    secrets: &Secrets,
+    finding: &mut Findings,
+) -> RoomClients {
+    let bookmark = spec.bookmark.unwrap_or_default();
+    if host.is_some_and(|host| host.spec.clients.is_none()) {
+        let fields = [
+            ("spec.groups", !spec.groups.is_empty()),
+            ("spec.bookmark", bookmark),
+            ("spec.webhooks", !spec.webhooks.is_empty()),
+        ];
+        for (field, _) in fields.into_iter().filter(|(_, given)| *given) {
+            let message = "the field has no effect, because the service accepts no direct clients";
+            finding.warn(
+                field,
+                Reason::InvalidObject,
+                message,
+                "set spec.clients in the MucService, or delete the field",
+            );
+        }
+    }
+    RoomClients {
+        groups: groups(&spec.groups, finding),
+        bookmark,
+        webhooks: webhooks(&spec.webhooks, ns, secrets, finding),
+    }
+}
+
+fn groups(entries: &[GroupEntry], finding: &mut Findings) -> BTreeMap<Box<str>, Affiliation> {
+    let mut groups = BTreeMap::new();
+    for (i, GroupEntry { name, affiliation }) in entries.iter().enumerate() {
+        let field = format!("spec.groups[{i}].name");
+        let affiliation = match affiliation {
+            GroupAffiliation::Owner => Affiliation::Owner,
+            GroupAffiliation::Admin => Affiliation::Admin,
+            GroupAffiliation::Member => Affiliation::Member,
+        };
+        if !accounts::is_group_name(name) {
+            let remedy = "write 1 to 256 bytes, without control characters or surrounding white space";
+            finding.refuse(field, Reason::InvalidObject, format!("{name:?} is not a group name"), remedy);
+        } else if groups.insert(name.as_str().into(), affiliation).is_some() {
+            finding.refuse(field, Reason::InvalidObject, format!("{name} is listed twice"), "delete one of them");
+        }
+    }
+    groups
+}
+
+fn webhooks(specs: &[WebhookSpec], ns: &str, secrets: &Secrets, finding: &mut Findings) -> BTreeMap<Box<str>, Webhook> {
+    let mut webhooks = BTreeMap::new();
+    for (i, spec) in specs.iter().enumerate() {
+        let field = |name: &str| format!("spec.webhooks[{i}].{name}");
+        let given = spec.nick.as_ref().unwrap_or(&spec.name);
+        let nick = jid::ResourcePart::new(given).ok().filter(|nick| nick.as_str().trim() == nick.as_str());
+        if nick.is_none() {
+            let remedy = "remove control characters and surrounding white space";
+            finding.refuse(field("nick"), Reason::InvalidObject, format!("{given:?} is not a nickname"), remedy);
+        }
+        let token = secrets.resolve(ns, &field("tokenSecretRef"), &spec.token_secret_ref, finding);
+        if token
+            .as_ref()
+            .is_some_and(|token| token.len() < MIN_TOKEN_CHARS || !token.bytes().all(|b| b.is_ascii_graphic()))
+        {
+            let message = format!("the token must have at least {MIN_TOKEN_CHARS} ASCII characters, and no spaces");
+            let remedy = "generate one with `openssl rand -hex 24`";
+            finding.refuse(field("tokenSecretRef.key"), Reason::InvalidObject, message, remedy);
+        }
+        let (Some(nick), Some(token)) = (nick, token) else { continue };
+        let webhook = Webhook { nick: nick.as_str().into(), token_sha256: Sha256::digest(token).into() };
+        if webhooks.insert(spec.name.as_str().into(), webhook).is_some() {
+            let message = format!("{} is listed twice", spec.name);
+            finding.refuse(field("name"), Reason::InvalidObject, message, "rename one of them");
+        }
+    }
+    webhooks
+}

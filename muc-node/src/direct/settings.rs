@@ -1,0 +1,48 @@
+//! Publishes the configuration of direct client access to the threads that serve clients.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jid::BareJid;
+use tokio::sync::watch;
+use warren_control::Registry;
+use warren_model::{ClientRoom, ClientsConfig, ServiceConfig};
+
+/// The configuration of a service that accepts direct clients.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClientSettings {
+    /// The whole service.
+    pub service: ServiceConfig,
+    /// The value of `service.clients`.
+    pub clients: ClientsConfig,
+    /// The declared rooms that have groups, a bookmark or webhooks.
+    pub rooms: BTreeMap<BareJid, Arc<ClientRoom>>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Publisher {
+    settings: watch::Sender<Option<Arc<ClientSettings>>>,
+}
+
+impl Publisher {
+    pub(super) fn subscribe(&self) -> watch::Receiver<Option<Arc<ClientSettings>>> {
+        self.settings.subscribe()
+    }
+
+    /// Publishes the settings of the service `domain` if they have changed. An unchanged registry is not copied.
+    pub(super) fn update(&mut self, registry: &Registry, domain: &str) {
+        let service = registry.service(domain).and_then(|service| Some((service, service.clients.as_ref()?)));
+        self.settings.send_if_modified(|published| {
+            let Some((service, clients)) = service else { return published.take().is_some() };
+            let is_current = published.as_ref().is_some_and(|published| {
+                published.service == *service && published.rooms.iter().eq(registry.client_rooms())
+            });
+            if !is_current {
+                let rooms = registry.client_rooms().map(|(jid, room)| (jid.clone(), room.clone()));
+                let (service, clients) = (service.clone(), clients.clone());
+                *published = Some(Arc::new(ClientSettings { service, clients, rooms: rooms.collect() }));
+            }
+            !is_current
+        });
+    }
+}
