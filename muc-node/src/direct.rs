@@ -158,6 +158,11 @@ impl Port {
         self.batches.try_recv().ok()
     }
 
+    /// Whether no batch is waiting.
+    pub fn is_empty(&self) -> bool {
+        self.batches.is_empty()
+    }
+
     /// Returns a sender for this port's events.
     pub fn sender(&self) -> Sender {
         self.sender.clone()

@@ -8,6 +8,7 @@
 //!
 //! - [`driver`] is the event loop, which owns the node. Start reading there.
 //! - [`link`] connects the node to the XMPP network, with a component connection or with S2S streams.
+//! - [`c2s`] serves the clients that connect to the node directly.
 //! - [`store`] opens the database and runs its threads. The other commands use it without a node.
 //! - [`control`] carries configuration changes from the manifests or the operator to the node.
 //! - [`cluster`] coordinates the nodes that share a database. It renews this node's lease, tracks which node owns each
@@ -20,6 +21,7 @@
 
 pub mod admin;
 mod args;
+pub mod c2s;
 mod clock;
 pub mod cluster;
 pub mod cmd;

@@ -36,6 +36,7 @@ pub struct Health {
     store_wait: Mutex<Option<String>>,
     manifests: AtomicBool,
     link: AtomicBool,
+    client_listeners_down: AtomicBool,
     stopping: AtomicBool,
     /// The shards (groups of rooms) that this node owns.
     shards: ShardBitmap,
@@ -95,6 +96,11 @@ impl Health {
         self.link.store(online, Ordering::Relaxed);
     }
 
+    /// Records whether a listener for direct clients should be open, but is not.
+    pub fn set_client_listeners_down(&self, down: bool) {
+        self.client_listeners_down.store(down, Ordering::Relaxed);
+    }
+
     /// Records that the node is shutting down.
     pub fn set_stopping(&self) {
         self.stopping.store(true, Ordering::Relaxed);
@@ -141,6 +147,7 @@ impl Health {
             (&self.store_open, true, "store: not open yet"),
             (&self.manifests, true, "manifests: not applied yet"),
             (&self.link, true, "link: no stream to the XMPP server, and no way to a node that has one"),
+            (&self.client_listeners_down, false, "clients: a listener is not open"),
             (&self.stopping, false, "stopping"),
         ];
         conditions

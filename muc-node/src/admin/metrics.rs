@@ -16,6 +16,7 @@ use prometheus_client::registry::{Registry, Unit};
 use self::collector::StatusCollector;
 use super::health::Health;
 use super::status::Sample;
+use crate::c2s::ClientMetrics;
 use crate::link::Link;
 use crate::store::Store;
 use warren_model::ServiceLimits;
@@ -48,6 +49,7 @@ pub struct Metrics {
     rooms: Gauge,
     shards: Gauge,
     occupants: Gauge,
+    clients: ClientMetrics,
 }
 
 impl Metrics {
@@ -85,8 +87,14 @@ impl Metrics {
         to.register("shards_owned", "Shards that this node owns, out of 4096", self.shards.clone());
         to.register("rooms_loaded", "Rooms in memory", self.rooms.clone());
         to.register("occupants", "Sessions in the rooms in memory", self.occupants.clone());
+        self.clients.register(to);
         to.register_collector(Box::new(StatusCollector(health)));
         Exporter(registry)
+    }
+
+    /// The metrics of direct clients.
+    pub fn clients(&self) -> ClientMetrics {
+        self.clients.clone()
     }
 
     /// Counts a received stanza.

@@ -29,6 +29,7 @@ use crate::admin::health::Health;
 use crate::admin::metrics::Metrics;
 use crate::admin::{self, Admin};
 use crate::args::{TlsArgs, parse_domain, parse_duration};
+use crate::c2s::{C2s, C2sArgs};
 use crate::cluster::Cluster;
 use crate::cluster::member::{Member, MemberArgs, Registration};
 use crate::cluster::mesh::listener::MeshArgs;
@@ -74,6 +75,8 @@ pub struct ServeArgs {
     reconnect_max: Duration,
     #[command(flatten)]
     s2s: S2sArgs,
+    #[command(flatten)]
+    c2s: C2sArgs,
     #[command(flatten)]
     control: ControlArgs,
     #[command(flatten)]
@@ -202,8 +205,14 @@ async fn start_node(
         bail!("--mesh requires a shared store (postgres://…); a SQLite store supports only one node");
     }
     args.mesh.security(&args.tls)?;
+    args.c2s.validate()?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), store = %args.store, "starting");
-    admin::status::monitor::start(health, args.s2s.certificate_files(), args.tls.files())?;
+    admin::status::monitor::start(
+        health,
+        args.s2s.certificate_files(),
+        args.tls.files(),
+        args.c2s.certificate_files(),
+    )?;
     if let AdminAddr(Some(addr)) = args.admin {
         let admin = Admin { health: health.clone(), metrics: metrics.exporter(health.clone()) };
         let addr = admin::start(addr, admin)?;
@@ -273,6 +282,8 @@ async fn start_node(
     let mut driver = Driver::new(node, requests, threads, calls, health.clone(), metrics.clone())?;
     driver.set_first_call(first);
     driver.set_cluster(cluster);
+    health.set_client_listeners_down(service.clients.is_some());
+    C2s::start(&args.c2s, driver.hub(), health.clone(), metrics.clients())?;
     api.set_running(&domain);
     Ok(Started { api, driver, control, plan, secrets, _listening: listening })
 }

@@ -481,7 +481,7 @@ impl Open {
 
 /// Raises the soft limit on open files to the hard limit, because every stream needs a socket. The usual default of
 /// 1,024 exists only for compatibility with old programs.
-fn raise_open_file_limit() {
+pub(crate) fn raise_open_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
         tracing::warn!(%error, "cannot raise the open file limit, which allows only {:?} connections", limit.current);

@@ -1,1 +1,34 @@
-//! State machines for the client-to-server streams of direct users, without I/O.
+//! State machines for the client-to-server streams of direct users, without I/O, clocks or randomness.
+//!
+//! A connection passes through two of them:
+//!
+//! - [`Negotiation`] runs one connection through STARTTLS and SASL.
+//! - [`Gateway`] then serves many authenticated connections. It binds sessions, routes their stanzas, queues their
+//!   output and implements stream management (XEP-0198).
+//!
+//! A *stream* is the XML stream of one connection. A *session* is a bound resource. A session outlives its stream while
+//! the client may resume it.
+
+mod directory;
+mod gateway;
+mod inbound;
+mod io;
+mod login;
+mod negotiation;
+mod outgoing;
+mod queue;
+mod routing;
+mod session;
+mod settings;
+mod slab;
+mod stream;
+mod wire;
+
+pub use gateway::Gateway;
+pub use io::{Flow, Output, StreamId};
+pub use login::{Login, SaslStep};
+pub use negotiation::{Authenticated, Negotiation, Offer, Step};
+pub use outgoing::recipient;
+pub use session::EndReason;
+pub use settings::Settings;
+pub use wire::Framing;

@@ -91,6 +91,7 @@ fn encode_conditions(to: &mut DescriptorEncoder<'_>, snapshot: &Snapshot) -> fmt
         ("manifests", snapshot.has_manifest_reload_failed()),
         ("s2s-certificate", has_failed(Purpose::S2s)),
         ("control-certificate", has_failed(Purpose::Control)),
+        ("clients-certificate", has_failed(Purpose::Clients)),
     ];
     let reloads = reloads.map(|(what, failed)| ([("what", what)], u32::from(failed)));
     gauges(to, ("reload_failed", None), "1 if the last reload failed, so that earlier contents are in use", reloads)?;

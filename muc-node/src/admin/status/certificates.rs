@@ -33,6 +33,8 @@ pub(crate) enum Purpose {
     S2s,
     /// Mutual TLS with the operator and the other nodes.
     Control,
+    /// Connections of direct clients.
+    Clients,
 }
 
 impl Purpose {
@@ -41,6 +43,7 @@ impl Purpose {
         match self {
             Self::S2s => "s2s",
             Self::Control => "control",
+            Self::Clients => "clients",
         }
     }
 }

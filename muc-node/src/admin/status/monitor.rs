@@ -15,12 +15,17 @@ use crate::clock;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Starts the thread, which runs until `health` is dropped. `s2s` and `control` are the files of the two certificates.
+/// Starts the thread, which runs until `health` is dropped. The other arguments are the files of the certificates.
 ///
 /// # Errors
 /// If the thread cannot start.
-pub(crate) fn start(health: &Arc<Health>, s2s: Option<Files>, control: Option<Files>) -> anyhow::Result<()> {
-    let files = [(Purpose::S2s, s2s), (Purpose::Control, control)];
+pub(crate) fn start(
+    health: &Arc<Health>,
+    s2s: Option<Files>,
+    control: Option<Files>,
+    clients: Option<Files>,
+) -> anyhow::Result<()> {
+    let files = [(Purpose::S2s, s2s), (Purpose::Control, control), (Purpose::Clients, clients)];
     let mut watchers: Vec<_> = files.into_iter().filter_map(|(purpose, it)| Some(Watcher::new(purpose, it?))).collect();
     let health = Arc::downgrade(health);
     let run = move || {

@@ -1,0 +1,518 @@
+//! The authenticated streams of one worker thread, and their sessions.
+//!
+//! The caller owns the sockets. It passes input to [`Gateway::receive`], and calls [`Gateway::write`] for each stream
+//! that [`Gateway::take_writable`] names. After each call it handles [`Gateway::poll_output`]. All streams of an account
+//! on a node must go to the same gateway, because resumption and the session limit apply within it.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_xmpp::direct::{self, ConnectionId, Delivery, GatewayId};
+use warren_xmpp::{
+    Condition, El, ErrorType, Event, Head, IqType, Nonza, Refusal, Stanza, StanzaWriter, StreamCondition, StreamFault,
+    error_reply, ns,
+};
+use xmpp_parsers::bind::BindResponse;
+use xmpp_parsers::ns::{BIND, CSI};
+
+use crate::directory::Directory;
+use crate::io::{Flow, Output, StreamId};
+use crate::negotiation::Authenticated;
+use crate::outgoing::{Outgoing, Usage, recipient};
+use crate::routing::{Route, iq_result, route};
+use crate::session::{EndReason, Session, parse_count, send_failed, unsupported_element};
+use crate::settings::Settings;
+use crate::slab::Slab;
+use crate::stream::{Liveness, Stream};
+
+/// How often timeouts and queue limits are checked.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a requested acknowledgement is checked while its stanzas are unhandled.
+const ACK_POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// The gateway stops reading from a stream while this much output other than stanzas is unwritten.
+const MAX_CONTROL_BYTES: usize = 16 << 10;
+
+/// Serves authenticated client streams.
+pub struct Gateway {
+    settings: Arc<Settings>,
+    id: GatewayId,
+    port: u8,
+    /// The limit on `usage`.
+    max_queue_memory: usize,
+    usage: Usage,
+    streams: Slab<Stream>,
+    sessions: Slab<Session>,
+    directory: Directory,
+    generation: u32,
+    writable: Vec<StreamId>,
+    /// The slots of the sessions that have requested an acknowledgement.
+    awaiting_ack: BTreeSet<usize>,
+    outputs: VecDeque<Output>,
+    swept_at: Duration,
+    ticked_at: Duration,
+}
+
+impl Gateway {
+    /// Creates the gateway for the worker at `port` of the node `id`. Its output queues may use `max_queue_memory`
+    /// bytes in total.
+    pub fn new(settings: Arc<Settings>, id: GatewayId, port: u8, max_queue_memory: usize) -> Self {
+        Self {
+            settings,
+            id,
+            port,
+            max_queue_memory,
+            usage: Usage::default(),
+            streams: Slab::default(),
+            sessions: Slab::default(),
+            directory: Directory::default(),
+            generation: 0,
+            writable: Vec::new(),
+            awaiting_ack: BTreeSet::new(),
+            outputs: VecDeque::new(),
+            swept_at: Duration::ZERO,
+            ticked_at: Duration::ZERO,
+        }
+    }
+
+    /// Applies new settings to all streams. A change of the users' domain ends them.
+    pub fn configure(&mut self, settings: Arc<Settings>) {
+        if settings.domain != self.settings.domain {
+            self.end_all(EndReason::Revoked, &StreamFault::new(StreamCondition::HostGone, "the domain has changed"));
+        }
+        for index in self.streams.indexes() {
+            if let Some(stream) = self.streams.get_mut(index) {
+                stream.wire.set_limits(settings.decoder_limits());
+            }
+        }
+        self.settings = settings;
+    }
+
+    /// Takes over an authenticated stream. It may be closed at once.
+    pub fn attach(&mut self, authenticated: Authenticated, now: Duration) -> StreamId {
+        let account = authenticated.login.account.clone();
+        let is_revoked = self.directory.is_revoked(&authenticated.login, authenticated.connected_at)
+            || account.domain().as_str() != &*self.settings.domain;
+        let id = StreamId(self.streams.insert(Stream::new(authenticated, now)));
+        self.directory.add_stream(&account, id);
+        // Each session may have a second stream, with which its client is about to resume it.
+        let max_streams = 2 * self.settings.limits.max_sessions_per_account as usize;
+        if is_revoked {
+            let fault = StreamFault::new(StreamCondition::NotAuthorized, "this login has been revoked");
+            self.end_stream(id, EndReason::Revoked, Some(&fault));
+        } else if self.directory.streams(&account).len() > max_streams {
+            self.outputs.push_back(Output::Refused("maxSessionsPerAccount"));
+            let fault = StreamFault::new(StreamCondition::PolicyViolation, "this account has too many connections");
+            self.end_stream(id, EndReason::StreamError, Some(&fault));
+        } else {
+            // The client may have sent its new header without waiting for the result of SASL.
+            self.receive(id, &[], now);
+        }
+        id
+    }
+
+    /// Whether the caller may read from a stream.
+    pub fn flow(&mut self, id: StreamId, now: Duration) -> Flow {
+        let Some(stream) = self.streams.get_mut(id.0) else { return Flow::Backlog };
+        let session = stream.session.and_then(|slot| self.sessions.get_mut(slot));
+        if stream.wire.output_len() > MAX_CONTROL_BYTES || session.as_deref().is_some_and(Session::has_backlog) {
+            Flow::Backlog
+        } else if stream.is_throttled(&self.settings, now) || session.is_some_and(Session::is_window_full) {
+            // The response to a probe may be among the unread input.
+            stream.record_activity(now);
+            Flow::Throttled
+        } else {
+            Flow::Open
+        }
+    }
+
+    /// Counts bytes that were read from a stream's connection, including any WebSocket framing, for its rate limit.
+    pub fn record_read(&mut self, id: StreamId, bytes: usize, now: Duration) {
+        if let Some(stream) = self.streams.get_mut(id.0) {
+            stream.record_read(bytes, &self.settings, now);
+        }
+    }
+
+    /// Handles XML from a client.
+    pub fn receive(&mut self, id: StreamId, xml: &[u8], now: Duration) {
+        let Some(stream) = self.streams.get_mut(id.0) else { return };
+        stream.wire.feed(xml);
+        while let Some(stream) = self.streams.get_mut(id.0) {
+            let handled = match stream.wire.next() {
+                Ok(Some(event)) => self.handle(id, event, now),
+                Ok(None) => return self.writable.extend((stream.wire.output_len() > 0).then_some(id)),
+                Err(fault) => Err(fault),
+            };
+            if let Err(fault) = handled {
+                self.end_stream(id, EndReason::StreamError, Some(&fault));
+            }
+        }
+    }
+
+    /// Reports that a stream's connection has failed or was closed. A resumable session remains.
+    pub fn connection_lost(&mut self, id: StreamId, now: Duration) {
+        let Some(stream) = self.remove_stream(id) else { return };
+        self.outputs.push_back(Output::Close(id, Vec::new()));
+        if let Some(slot) = stream.session
+            && self.sessions.get_mut(slot).is_some_and(|session| !session.detach(now))
+        {
+            self.end_session(slot, EndReason::ConnectionLost, None);
+        }
+    }
+
+    /// Ends a stream with a stream error, for a fault below the XML layer.
+    pub fn fail(&mut self, id: StreamId, fault: &StreamFault) {
+        self.end_stream(id, EndReason::StreamError, Some(fault));
+    }
+
+    /// Queues the node's output. Deliveries for other ports and for ended sessions are skipped.
+    pub fn deliver(&mut self, deliveries: &[Delivery]) {
+        for delivery in deliveries {
+            match delivery {
+                Delivery::Multicast { template, recipients } => {
+                    let stanza = Outgoing::template(template, &self.usage);
+                    recipients.iter().for_each(|connection| self.deliver_to(*connection, &stanza));
+                }
+                Delivery::Unicast { connection, stanzas } if connection.port() == self.port => {
+                    for stanza in direct::split_stanzas(stanzas) {
+                        self.deliver_to(*connection, &Outgoing::stanza(stanza, &self.usage));
+                    }
+                }
+                Delivery::Resync => {
+                    let text = "messages from another node were lost: reconnect to receive them from the archive";
+                    self.end_all(EndReason::Resync, &StreamFault::new(StreamCondition::Reset, text));
+                }
+                Delivery::Unicast { .. } | Delivery::Offline { .. } | Delivery::Published(_) => {}
+            }
+        }
+        self.enforce_memory_limit();
+    }
+
+    fn deliver_to(&mut self, connection: ConnectionId, stanza: &Rc<Outgoing>) {
+        if let Some(session) = self.sessions.get_mut(connection.slot() as usize)
+            && session.id() == connection
+        {
+            self.writable.extend(session.push(Rc::clone(stanza)));
+        }
+    }
+
+    /// Queues a stanza from the account service: for one session, or for all sessions of a bare JID.
+    pub fn send(&mut self, stanza: &[u8]) {
+        let Some(to) = recipient(stanza) else { return };
+        let stanza = Outgoing::stanza(stanza, &self.usage);
+        for slot in self.directory.sessions(&to.to_bare()) {
+            if let Some(session) = self.sessions.get_mut(*slot).filter(|it| to.is_bare() || to == *it.jid()) {
+                self.writable.extend(session.push(Rc::clone(&stanza)));
+            }
+        }
+        self.enforce_memory_limit();
+    }
+
+    /// Moves the streams that have output to `streams`. It may include streams that have ended.
+    pub fn take_writable(&mut self, streams: &mut Vec<StreamId>) {
+        streams.append(&mut self.writable);
+    }
+
+    /// Whether [`Gateway::take_writable`] has a stream.
+    pub fn has_writable(&self) -> bool {
+        !self.writable.is_empty()
+    }
+
+    /// Appends a stream's output until `out` is about `stop` bytes long. Returns whether more remains. If so, the
+    /// stream is not reported as writable again, and the caller must call again once the connection accepts more.
+    pub fn write(&mut self, id: StreamId, out: &mut Vec<u8>, stop: usize, now: Duration) -> bool {
+        let Some(stream) = self.streams.get_mut(id.0) else { return false };
+        out.extend(std::mem::take(stream.wire.output()));
+        let session = stream.session.and_then(|slot| self.sessions.get_mut(slot));
+        let has_more = session.is_some_and(|session| session.write(stream, out, stop, now));
+        out.extend(std::mem::take(stream.wire.output()));
+        has_more
+    }
+
+    /// The next action for the caller.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    /// Ends the streams and sessions that logged in with `credential`, or all of the account's if it is `None`.
+    pub fn revoke(&mut self, account: &BareJid, credential: Option<u64>, text: String, now: Duration) {
+        self.directory.revoke(account.clone(), credential, 2 * self.settings.login_timeout, now);
+        let fault = StreamFault::new(StreamCondition::NotAuthorized, text);
+        for id in self.directory.streams(account).to_vec() {
+            if self.streams.get(id.0).is_some_and(|stream| stream.login().is_revoked_by(account, credential)) {
+                self.end_stream(id, EndReason::Revoked, Some(&fault));
+            }
+        }
+        for slot in self.directory.sessions(account).to_vec() {
+            if self.sessions.get(slot).is_some_and(|session| session.login().is_revoked_by(account, credential)) {
+                self.end_session(slot, EndReason::Revoked, Some(&fault));
+            }
+        }
+    }
+
+    /// Ends all streams with a stream error, and all sessions.
+    pub fn end_all(&mut self, reason: EndReason, fault: &StreamFault) {
+        self.streams.indexes().for_each(|index| self.end_stream(StreamId(index), reason, Some(fault)));
+        self.sessions.indexes().for_each(|slot| self.end_session(slot, reason, Some(fault)));
+    }
+
+    /// The number of sessions, including those that wait for resumption.
+    pub fn session_count(&self) -> usize {
+        self.sessions.len()
+    }
+
+    /// The memory that the output queues use, in bytes.
+    pub fn queue_memory(&self) -> usize {
+        self.usage.bytes()
+    }
+
+    /// When [`Gateway::tick`] is due.
+    pub fn next_deadline(&self) -> Option<Duration> {
+        if self.awaiting_ack.is_empty() {
+            (self.streams.len() + self.sessions.len() > 0).then_some(self.swept_at + SWEEP_INTERVAL)
+        } else {
+            Some(self.ticked_at + ACK_POLL_INTERVAL)
+        }
+    }
+
+    /// Runs the timers. It may be called early, which sends acknowledgements together with other output.
+    pub fn tick(&mut self, now: Duration) {
+        self.ticked_at = now;
+        self.awaiting_ack.retain(|slot| {
+            let session = self.sessions.get_mut(*slot).filter(|it| it.is_ack_requested() && it.stream().is_some());
+            session.map(|session| self.writable.extend(session.poll_ack())).is_some()
+        });
+        if now < self.swept_at + SWEEP_INTERVAL {
+            return;
+        }
+        self.swept_at = now;
+        self.streams.indexes().for_each(|index| self.sweep_stream(StreamId(index), now));
+        for slot in self.sessions.indexes() {
+            match self.sessions.get_mut(slot).map(|session| session.sweep(&self.settings, now)) {
+                Some(Ok(stream)) => self.writable.extend(stream),
+                Some(Err(reason)) => self.end_session(slot, reason, Some(&slow_client())),
+                None => {}
+            }
+        }
+        self.enforce_memory_limit();
+    }
+
+    fn sweep_stream(&mut self, id: StreamId, now: Duration) {
+        let Some(stream) = self.streams.get_mut(id.0) else { return };
+        if stream.is_bind_overdue(&self.settings, now) {
+            let fault = StreamFault::new(StreamCondition::ConnectionTimeout, "no resource was bound in time");
+            return self.fail(id, &fault);
+        }
+        if stream.silent_for(now) >= SWEEP_INTERVAL {
+            stream.wire.shrink();
+        }
+        match (stream.liveness(now), stream.session) {
+            (Liveness::Dead, _) => self.connection_lost(id, now),
+            (Liveness::NeedsProbe, Some(slot)) => {
+                stream.record_probe(now);
+                let Some(session) = self.sessions.get_mut(slot) else { return };
+                if !session.probe() {
+                    let ping = StanzaWriter::new(IqType::Get).from(&self.settings.domain).id(Some("keepalive"));
+                    let ping = ping.leaf("ping", ns::PING, &[]).finish();
+                    self.writable.extend(session.push(Outgoing::template(&ping, &self.usage)));
+                }
+            }
+            (Liveness::NeedsProbe | Liveness::Alive, _) => {}
+        }
+    }
+
+    /// Frees queue memory if it exceeds its limit: first the stanzas retained for resumption, then the longest queues.
+    fn enforce_memory_limit(&mut self) {
+        if self.usage.bytes() <= self.max_queue_memory {
+            return;
+        }
+        let mut backlogs = Vec::new();
+        for slot in self.sessions.indexes() {
+            if let Some(session) = self.sessions.get_mut(slot) {
+                session.discard_unacked();
+                backlogs.push((session.unsent_bytes(), slot));
+            }
+        }
+        backlogs.sort_unstable();
+        // The margin keeps this scan from running for every delivery.
+        while self.usage.bytes() > self.max_queue_memory / 8 * 7
+            && let Some((_, slot)) = backlogs.pop()
+        {
+            self.end_session(slot, EndReason::SlowClient, Some(&slow_client()));
+        }
+    }
+
+    fn handle(&mut self, id: StreamId, event: Event, now: Duration) -> Result<(), StreamFault> {
+        let Some(stream) = self.streams.get_mut(id.0) else { return Ok(()) };
+        match (event, stream.session) {
+            (Event::Open(header), _) => stream.open(&header, &self.settings)?,
+            (Event::Close, _) => self.end_stream(id, EndReason::Closed, None),
+            (Event::Stanza(stanza), Some(slot)) => self.handle_stanza(slot, stanza),
+            (Event::Refused { head, reason }, Some(slot)) => self.refuse(slot, head, reason),
+            (Event::Nonza(nonza), Some(slot)) => {
+                let Some(session) = self.sessions.get_mut(slot) else { return Ok(()) };
+                self.writable.extend(session.handle_nonza(&nonza, stream, &self.settings, now)?);
+                self.awaiting_ack.extend(session.is_ack_requested().then_some(slot));
+            }
+            (Event::Stanza(iq), None) if iq.head.type_ == IqType::Set && iq.content.has("bind", BIND) => {
+                self.bind(id, &iq);
+            }
+            (Event::Nonza(nonza), None) => match (nonza.name(), nonza.ns()) {
+                ("resume", ns::STREAM_MANAGEMENT) => self.resume(id, &nonza, now),
+                // A client may still respond to a request from its previous stream.
+                ("a" | "r", ns::STREAM_MANAGEMENT) | (_, CSI) => {}
+                (_, ns::STREAM_MANAGEMENT) => send_failed(&mut stream.wire, Condition::UnexpectedRequest),
+                _ => return Err(unsupported_element()),
+            },
+            (Event::Stanza(_) | Event::Refused { .. }, None) => {
+                return Err(StreamFault::new(StreamCondition::NotAuthorized, "bind a resource before sending stanzas"));
+            }
+        }
+        Ok(())
+    }
+
+    fn bind(&mut self, id: StreamId, iq: &Stanza) {
+        let Some(login) = self.streams.get(id.0).map(|stream| stream.login().clone()) else { return };
+        let has_room = self.make_room_for_session(&login.account);
+        let Some(stream) = self.streams.get_mut(id.0) else { return };
+        let request = Head { from: None, to: None, ..iq.head.clone() };
+        let label = iq.content.find("bind", BIND).and_then(|it| Some(it.children().find("resource", BIND)?.text()));
+        self.generation = self.generation.wrapping_add(1);
+        let slot = self.sessions.next_index();
+        let connection = ConnectionId::new(self.port, u32::try_from(slot).unwrap_or(u32::MAX), self.generation);
+        let resource = direct::resource(&label.unwrap_or_default(), self.id, connection);
+        let Some(jid) = login.account.with_resource_str(&resource).ok().filter(|_| has_room) else {
+            self.outputs.push_back(Output::Refused("maxSessionsPerAccount"));
+            let text = "this account has too many sessions: close another client";
+            let error =
+                warren_xmpp::error::error_element(None, ErrorType::Wait, Condition::ResourceConstraint, Some(text));
+            let reply = StanzaWriter::new(IqType::Error).id(request.id.as_deref()).el(error).finish();
+            return Outgoing::stanza(&reply.bytes, &self.usage).write(stream.wire.framing(), &[], stream.wire.output());
+        };
+        self.sessions.insert(Session::new(connection, jid.clone(), login.clone(), id, self.usage.clone()));
+        stream.session = Some(slot);
+        self.directory.add_session(&login.account, slot);
+        self.reply(slot, &iq_result(&request, Some(El::typed(BindResponse { jid: jid.clone() }))));
+        self.outputs.push_back(Output::Node(direct::Event::Opened { connection, jid: jid.clone() }));
+        self.outputs.push_back(Output::Bound(jid, login));
+    }
+
+    /// Returns whether the account may have another session. At the limit, a session without a stream makes way.
+    fn make_room_for_session(&mut self, account: &BareJid) -> bool {
+        let slots = self.directory.sessions(account);
+        if slots.len() < self.settings.limits.max_sessions_per_account as usize {
+            return true;
+        }
+        let detached =
+            slots.iter().copied().find(|slot| self.sessions.get(*slot).is_some_and(|it| it.stream().is_none()));
+        detached.map(|slot| self.end_session(slot, EndReason::ConnectionLost, None)).is_some()
+    }
+
+    fn resume(&mut self, id: StreamId, request: &Nonza, now: Duration) {
+        let Some(stream) = self.streams.get_mut(id.0) else { return };
+        let previd = request.element().attr("previd").unwrap_or_default();
+        let mut slots = self.directory.sessions(&stream.login().account).iter().copied();
+        let slot = slots.find(|slot| self.sessions.get(*slot).is_some_and(|it| it.has_resumption_id(&previd)));
+        let found = slot.and_then(|slot| Some((slot, self.sessions.get_mut(slot)?)));
+        // The account service knows a session by its credential, so a session cannot change it.
+        let Some((slot, session)) = found.filter(|(_, session)| session.login() == stream.login()) else {
+            return send_failed(&mut stream.wire, Condition::ItemNotFound);
+        };
+        let previous = session.stream();
+        let replaced = StreamFault::new(StreamCondition::Conflict, "the client has reconnected");
+        if !parse_count(request).is_some_and(|h| session.resume(id, stream, h, now)) {
+            send_failed(&mut stream.wire, Condition::ItemNotFound);
+            return self.end_session(slot, EndReason::ConnectionLost, Some(&replaced));
+        }
+        stream.session = Some(slot);
+        if let Some(previous) = previous {
+            self.close(previous, Some(&replaced));
+        }
+    }
+
+    fn handle_stanza(&mut self, slot: usize, mut stanza: Stanza) {
+        let Some(session) = self.sessions.get_mut(slot) else { return };
+        stanza.ack_guard = session.track();
+        let connection = session.id();
+        match route(stanza, session.jid(), session.login(), &self.settings) {
+            Route::Rooms(stanza) => self.outputs.push_back(Output::Node(direct::Event::Stanza { connection, stanza })),
+            Route::Account(request) => self.outputs.push_back(Output::AccountRequest(request)),
+            Route::Availability { available, echo } => {
+                if session.set_available(available) {
+                    self.outputs.push_back(Output::Node(direct::Event::Available { connection, available }));
+                    self.outputs.extend(available.then(|| Output::Available(session.jid().clone())));
+                }
+                self.reply(slot, &echo);
+            }
+            Route::Handled(Some(reply)) => self.reply(slot, &reply),
+            Route::Handled(None) => {}
+        }
+    }
+
+    /// Responds to a stanza that the decoder has skipped.
+    fn refuse(&mut self, slot: usize, mut head: Head, reason: Refusal) {
+        let Some(session) = self.sessions.get_mut(slot) else { return };
+        drop(session.track());
+        head.from = Some(session.jid().clone().into());
+        self.outputs.push_back(Output::Refused(reason.name()));
+        let (type_, condition) = reason.condition();
+        if let Some(reply) = error_reply(&head, None, type_, condition, Some(&reason.to_string())) {
+            self.reply(slot, &reply);
+        }
+    }
+
+    fn reply(&mut self, slot: usize, stanza: &[u8]) {
+        if let Some(session) = self.sessions.get_mut(slot) {
+            self.writable.extend(session.push(Outgoing::stanza(stanza, &self.usage)));
+        }
+    }
+
+    /// Ends a stream together with its session.
+    fn end_stream(&mut self, id: StreamId, reason: EndReason, fault: Option<&StreamFault>) {
+        match self.streams.get(id.0).and_then(|stream| stream.session) {
+            Some(slot) => self.end_session(slot, reason, fault),
+            None => self.close(id, fault),
+        }
+    }
+
+    /// Ends a session, and its stream if it has one.
+    fn end_session(&mut self, slot: usize, reason: EndReason, fault: Option<&StreamFault>) {
+        let Some(mut session) = self.sessions.remove(slot) else { return };
+        let account = session.login().account.clone();
+        self.directory.remove_session(&account, slot);
+        let (connection, reconnecting) = (session.id(), reason.expects_reconnect());
+        self.outputs.push_back(Output::Node(direct::Event::Closed { connection, reconnecting }));
+        self.outputs.push_back(Output::Ended(session.jid().clone(), reason));
+        let mut others = self.directory.sessions(&account).iter().filter_map(|slot| self.sessions.get(*slot));
+        if reason != EndReason::Closed && !others.any(Session::is_available) {
+            self.outputs.extend(session.undelivered().map(Output::Undelivered));
+        }
+        let Some(id) = session.stream() else { return };
+        if let Some(stream) = self.streams.get_mut(id.0).filter(|_| reason != EndReason::SlowClient) {
+            session.write_final(&mut stream.wire);
+        }
+        self.close(id, fault);
+    }
+
+    /// Ends a stream, and leaves its session as it is.
+    fn close(&mut self, id: StreamId, fault: Option<&StreamFault>) {
+        let Some(mut stream) = self.remove_stream(id) else { return };
+        match fault {
+            Some(fault) => stream.fail(fault, &self.settings),
+            None => stream.wire.end(),
+        }
+        self.outputs.push_back(Output::Close(id, std::mem::take(stream.wire.output())));
+    }
+
+    fn remove_stream(&mut self, id: StreamId) -> Option<Stream> {
+        let stream = self.streams.remove(id.0)?;
+        self.directory.remove_stream(&stream.login().account, id);
+        Some(stream)
+    }
+}
+
+fn slow_client() -> StreamFault {
+    StreamFault::new(StreamCondition::ResourceConstraint, "the client does not read its messages fast enough")
+}

@@ -1,0 +1,177 @@
+//! Decides where a client's stanza goes, and responds to those that are for the server itself or out of scope.
+
+use bytes::Bytes;
+use jid::{BareJid, FullJid, Jid};
+use warren_xmpp::{
+    ChildRef, Condition, Content, El, ErrorType, Head, IqType, Kind, MessageType, PresenceType, Stanza, StanzaWriter,
+    error_reply, ns,
+};
+use xmpp_parsers::disco::{DiscoInfoResult, Identity, Item};
+
+use crate::login::Login;
+use crate::settings::Settings;
+
+/// The session establishment of RFC 3921, which older clients still request.
+pub(crate) const LEGACY_SESSION: &str = "urn:ietf:params:xml:ns:xmpp-session";
+
+/// The features of the users' domain.
+const SERVER_FEATURES: &[&str] = &[ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING];
+
+/// The destination of a client's stanza.
+pub(crate) enum Route {
+    /// The room service.
+    Rooms(Stanza),
+    /// The data of an account.
+    Account(Stanza),
+    /// The stanza is the session's own availability. The client receives `echo` (RFC 6121 section 4.2.2).
+    Availability { available: bool, echo: Bytes },
+    /// The stanza is handled, and this is the response, if there is one.
+    Handled(Option<Bytes>),
+}
+
+/// Routes a stanza from the session `jid`. Its `from` is replaced, whatever the client sent.
+pub(crate) fn route(mut stanza: Stanza, jid: &FullJid, login: &Login, settings: &Settings) -> Route {
+    stanza.head.from = Some(jid.clone().into());
+    if let Some(invitation) = to_mediated_invitation(&stanza, settings) {
+        (stanza.head, stanza.content) = invitation;
+    }
+    match stanza.head.to.as_ref().map_or(&*settings.domain, |to| to.domain().as_str()) {
+        domain if domain == &*settings.service => to_rooms(stanza, login),
+        domain if domain == &*settings.domain => match stanza.head.kind() {
+            Kind::Iq => local_iq(stanza, login, settings),
+            Kind::Presence => local_presence(stanza),
+            Kind::Message => {
+                let text = "this server offers only group chat: send a private message inside a room instead";
+                refuse(&stanza.head, Condition::ServiceUnavailable, text)
+            }
+        },
+        _ => {
+            let text = format!("accounts on this server can reach only the rooms at {}", settings.service);
+            refuse(&stanza.head, Condition::NotAllowed, &text)
+        }
+    }
+}
+
+/// Converts a direct invitation (XEP-0249) to a room of the service into a mediated one (XEP-0045 section 7.8.2). Users
+/// cannot message each other, but the room can deliver the invitation, and applies its own permissions.
+fn to_mediated_invitation(message: &Stanza, settings: &Settings) -> Option<(Head, Content)> {
+    let invitee = message.head.to.as_ref().filter(|to| to.domain().as_str() != &*settings.service)?;
+    let direct = message.content.find("x", ns::CONFERENCE)?;
+    let room = BareJid::new(&direct.attr("jid")?).ok().filter(|room| room.domain().as_str() == &*settings.service)?;
+    if message.head.kind() != Kind::Message || message.head.type_.is_error() {
+        return None;
+    }
+    let reason = direct.attr("reason").map(|reason| El::new("reason").text(&reason));
+    let x = El::ns("x", ns::MUC_USER).child(El::new("invite").attr("to", invitee.as_str()).children(reason));
+    let head = Head { type_: MessageType::Unspecified.into(), to: Some(room.into()), ..message.head.clone() };
+    Some((head, Content::empty().with(x)))
+}
+
+fn to_rooms(stanza: Stanza, login: &Login) -> Route {
+    let (Some(room), Some(to)) = (&login.room, &stanza.head.to) else { return Route::Rooms(stanza) };
+    let is_service_query =
+        |name, ns| to.node().is_none() && stanza.head.type_ == IqType::Get && stanza.content.has(name, ns);
+    if to.to_bare() == *room || is_service_query("query", ns::DISCO_INFO) || is_service_query("ping", ns::PING) {
+        Route::Rooms(stanza)
+    } else if is_service_query("query", ns::DISCO_ITEMS) {
+        result(&stanza.head, Some(disco_items(Some(room.clone().into()))))
+    } else {
+        refuse(&stanza.head, Condition::Forbidden, &format!("your invitation is only for the room {room}"))
+    }
+}
+
+fn local_presence(mut presence: Stanza) -> Route {
+    let head = &mut presence.head;
+    let available = head.type_ == PresenceType::Available;
+    if head.to.is_none() && (available || head.type_ == PresenceType::Unavailable) {
+        head.to.clone_from(&head.from);
+        Route::Availability { available, echo: presence.to_bytes() }
+    } else if head.type_ == PresenceType::Subscribe {
+        refuse(head, Condition::ServiceUnavailable, "this server offers only group chat, and has no contact lists")
+    } else {
+        Route::Handled(None)
+    }
+}
+
+fn local_iq(mut iq: Stanza, login: &Login, settings: &Settings) -> Route {
+    let head = &iq.head;
+    if head.type_.is_iq_response() {
+        return Route::Handled(None);
+    }
+    let Some(payload) = iq.content.iter().next().filter(|_| head.type_.is_iq_request() && head.id.is_some()) else {
+        return refuse(head, Condition::BadRequest, "an IQ request needs a type, an id and a payload");
+    };
+    let is_for_server = head.to.as_ref().is_some_and(|to| to.as_str() == &*settings.domain);
+    let is_for_own_account = head.to.as_ref().is_none_or(|to| *to == login.account);
+    if is_for_server || is_for_own_account {
+        match (payload.name, payload.ns) {
+            // There are no one-to-one messages to copy (XEP-0280), and rooms write to each session themselves. Some
+            // clients enable carbons without service discovery, and display the error if that fails.
+            ("ping", ns::PING) | ("session", LEGACY_SESSION) | ("enable" | "disable", ns::CARBONS) => {
+                return result(head, None);
+            }
+            ("bind", xmpp_parsers::ns::BIND) => {
+                return refuse(head, Condition::NotAllowed, "this stream already has a resource");
+            }
+            _ => {}
+        }
+    }
+    if is_for_server {
+        return server_iq(head, &payload, settings);
+    }
+    if head.to.as_ref().is_some_and(Jid::is_full) {
+        return refuse(head, Condition::ServiceUnavailable, "clients can reach each other only inside a room");
+    }
+    iq.head.to.get_or_insert_with(|| login.account.clone().into());
+    Route::Account(iq)
+}
+
+fn server_iq(head: &Head, payload: &ChildRef<'_>, settings: &Settings) -> Route {
+    let is_disco = head.type_ == IqType::Get && matches!(payload.ns, ns::DISCO_INFO | ns::DISCO_ITEMS);
+    match (payload.ns, payload.attr("node").as_deref()) {
+        _ if !is_disco => refuse(head, Condition::ServiceUnavailable, "this server offers only group chat"),
+        (ns::DISCO_INFO, None) => {
+            let info = DiscoInfoResult {
+                node: None,
+                identities: vec![Identity::new("server", "im", "en", "Warren")],
+                features: SERVER_FEATURES.iter().map(|feature| (*feature).to_owned()).collect(),
+                extensions: Vec::new(),
+            };
+            result(head, Some(El::typed(info)))
+        }
+        (_, None) => result(head, Some(disco_items(Jid::new(&settings.service).ok()))),
+        // Clients list the server's commands (XEP-0050) after login.
+        (ns::DISCO_ITEMS, Some(ns::COMMANDS)) => result(head, Some(disco_items(None).attr("node", ns::COMMANDS))),
+        (_, Some(_)) => refuse(head, Condition::ItemNotFound, "there is no such node"),
+    }
+}
+
+fn disco_items(item: Option<Jid>) -> El {
+    El::ns("query", ns::DISCO_ITEMS).children(item.map(|jid| El::typed(Item { jid, node: None, name: None })))
+}
+
+fn result(request: &Head, payload: Option<El>) -> Route {
+    Route::Handled(Some(iq_result(request, payload)))
+}
+
+/// The result for an IQ. Unlike [`warren_xmpp::result_reply`], it accepts a request without addresses.
+pub(crate) fn iq_result(request: &Head, payload: Option<El>) -> Bytes {
+    let mut writer = StanzaWriter::new(IqType::Result).id(request.id.as_deref());
+    if let Some(to) = &request.to {
+        writer = writer.from(to.as_str());
+    }
+    let template = payload.into_iter().fold(writer, StanzaWriter::el).finish();
+    request.from.as_ref().map_or_else(|| template.bytes.clone(), |from| template.to(from))
+}
+
+fn refuse(head: &Head, condition: Condition, text: &str) -> Route {
+    if head.type_ == PresenceType::Unavailable || head.type_ == MessageType::Headline {
+        return Route::Handled(None);
+    }
+    let type_ = match condition {
+        Condition::Forbidden => ErrorType::Auth,
+        Condition::BadRequest => ErrorType::Modify,
+        _ => ErrorType::Cancel,
+    };
+    Route::Handled(error_reply(head, None, type_, condition, Some(text)))
+}

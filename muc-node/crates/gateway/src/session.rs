@@ -1,0 +1,376 @@
+//! A bound resource: its output queue, its stream management state (XEP-0198) and its client state (XEP-0352).
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use jid::FullJid;
+use warren_xmpp::direct::ConnectionId;
+use warren_xmpp::{AckGuard, Condition, El, Nonza, Stanza, StreamCondition, StreamFault, escape_attr, ns};
+use xmpp_parsers::ns::CSI;
+use xmpp_parsers::sm;
+
+use crate::inbound::InboundWindow;
+use crate::io::StreamId;
+use crate::login::Login;
+use crate::outgoing::{Outgoing, Usage};
+use crate::queue::{Ack, OutputQueue};
+use crate::settings::Settings;
+use crate::stream::Stream;
+use crate::wire::Wire;
+
+/// An acknowledgement is requested once this much is unacknowledged, or after [`ACK_INTERVAL`]. A request after every
+/// write would double the number of system calls.
+const ACK_THRESHOLD_BYTES: usize = 64 << 10;
+const ACK_INTERVAL: Duration = Duration::from_secs(5);
+/// The most output that is held back from an inactive client.
+const MAX_HELD_BYTES: usize = 64 << 10;
+/// The gateway stops reading from a client while this much of its output is unsent. A client that requests faster than
+/// it reads is thus slowed down instead of disconnected.
+const PAUSE_THRESHOLD_BYTES: usize = 512 << 10;
+/// A queue may exceed its limit while the client keeps reading, up to this multiple.
+const BURST_FACTOR: usize = 4;
+/// How long a client whose queue exceeds its limit may read nothing.
+const STALL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most queued output that is still written when a stream ends.
+const MAX_FINAL_BYTES: usize = 256 << 10;
+
+/// Why a session ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EndReason {
+    /// The client closed its stream.
+    Closed,
+    /// The connection was lost, and the session was not resumable.
+    ConnectionLost,
+    /// The client did not resume the session in time.
+    Expired,
+    /// The output queue exceeded its limit.
+    SlowClient,
+    /// The client violated the protocol or a limit.
+    StreamError,
+    /// The account or credential was revoked, or direct access was switched off.
+    Revoked,
+    /// Output from the rooms was lost, so the client has to rejoin.
+    Resync,
+    /// The node is shutting down.
+    Shutdown,
+}
+
+impl EndReason {
+    /// All reasons.
+    pub const ALL: [Self; 8] = [
+        Self::Closed,
+        Self::ConnectionLost,
+        Self::Expired,
+        Self::SlowClient,
+        Self::StreamError,
+        Self::Revoked,
+        Self::Resync,
+        Self::Shutdown,
+    ];
+
+    /// The name in metrics and logs.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Closed => "closed",
+            Self::ConnectionLost => "connection-lost",
+            Self::Expired => "expired",
+            Self::SlowClient => "slow-client",
+            Self::StreamError => "stream-error",
+            Self::Revoked => "revoked",
+            Self::Resync => "resync",
+            Self::Shutdown => "shutdown",
+        }
+    }
+
+    /// Whether the client is expected to log in again, so that its occupants stay for the grace period.
+    pub(crate) fn expects_reconnect(self) -> bool {
+        matches!(self, Self::ConnectionLost | Self::SlowClient | Self::Resync | Self::Shutdown)
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Attachment {
+    Stream(StreamId),
+    /// The connection was lost at this time.
+    Detached(Duration),
+}
+
+/// The state of the server's acknowledgement request (`<r/>`).
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AckRequest {
+    /// The last request was answered at this time.
+    Answered(Duration),
+    Due,
+    Outstanding,
+}
+
+pub(crate) struct Session {
+    id: ConnectionId,
+    jid: FullJid,
+    /// `jid`, escaped for an attribute.
+    address: Box<[u8]>,
+    login: Login,
+    attachment: Attachment,
+    queue: OutputQueue,
+    inbound: InboundWindow,
+    ack_request: AckRequest,
+    resumption_id: Option<Box<str>>,
+    /// Since when the queue has exceeded its limit without a write.
+    stalled_since: Option<Duration>,
+    /// The stream has been reported as writable, and has not been written since.
+    scheduled: bool,
+    inactive: bool,
+    available: bool,
+}
+
+impl Session {
+    pub fn new(id: ConnectionId, jid: FullJid, login: Login, stream: StreamId, usage: Usage) -> Self {
+        Self {
+            id,
+            address: escape_attr(jid.as_str()).as_bytes().into(),
+            jid,
+            login,
+            attachment: Attachment::Stream(stream),
+            queue: OutputQueue::new(usage),
+            inbound: InboundWindow::default(),
+            ack_request: AckRequest::Answered(Duration::ZERO),
+            resumption_id: None,
+            stalled_since: None,
+            scheduled: false,
+            inactive: false,
+            available: false,
+        }
+    }
+
+    pub fn id(&self) -> ConnectionId {
+        self.id
+    }
+
+    pub fn jid(&self) -> &FullJid {
+        &self.jid
+    }
+
+    pub fn login(&self) -> &Login {
+        &self.login
+    }
+
+    pub fn stream(&self) -> Option<StreamId> {
+        match self.attachment {
+            Attachment::Stream(stream) => Some(stream),
+            Attachment::Detached(_) => None,
+        }
+    }
+
+    pub fn is_available(&self) -> bool {
+        self.available
+    }
+
+    /// Returns whether the availability changed.
+    pub fn set_available(&mut self, available: bool) -> bool {
+        std::mem::replace(&mut self.available, available) != available
+    }
+
+    /// Queues a stanza. Returns the stream if it has to be reported as writable.
+    pub fn push(&mut self, stanza: Rc<Outgoing>) -> Option<StreamId> {
+        let can_wait = self.inactive && !stanza.is_urgent() && self.queue.unsent_bytes() < MAX_HELD_BYTES;
+        self.queue.push(stanza);
+        if can_wait { None } else { self.schedule() }
+    }
+
+    fn schedule(&mut self) -> Option<StreamId> {
+        self.stream().filter(|_| !std::mem::replace(&mut self.scheduled, true))
+    }
+
+    /// Appends output until `out` is about `stop` bytes long. Returns whether stanzas remain.
+    pub fn write(&mut self, stream: &mut Stream, out: &mut Vec<u8>, stop: usize, now: Duration) -> bool {
+        self.queue.write(stream.wire.framing(), &self.address, out, stop);
+        let has_more = self.queue.unsent_bytes() > 0;
+        if has_more {
+            // The client is reading a backlog, and cannot respond to a probe that is behind it.
+            stream.record_activity(now);
+        }
+        if self.inbound.is_ack_due() {
+            self.send_ack(&mut stream.wire);
+        }
+        if self.is_request_due(ACK_INTERVAL, now) {
+            stream.wire.send(b"<r xmlns='urn:xmpp:sm:3'/>");
+            stream.record_probe(now);
+            self.ack_request = AckRequest::Outstanding;
+        }
+        (self.scheduled, self.stalled_since) = (has_more, None);
+        has_more
+    }
+
+    fn send_ack(&mut self, wire: &mut Wire) {
+        wire.send(format!("<a xmlns='urn:xmpp:sm:3' h='{}'/>", self.inbound.report()).as_bytes());
+    }
+
+    fn is_request_due(&self, interval: Duration, now: Duration) -> bool {
+        let unacked = self.queue.unacked_bytes();
+        match self.ack_request {
+            AckRequest::Answered(at) => unacked >= ACK_THRESHOLD_BYTES || (unacked > 0 && now >= at + interval),
+            AckRequest::Due => true,
+            AckRequest::Outstanding => false,
+        }
+    }
+
+    /// Moves the last output to `wire` before the stream ends. The acknowledgement tells the client what to resend.
+    pub fn write_final(&mut self, wire: &mut Wire) {
+        self.queue.write(wire.framing(), &self.address, wire.output(), MAX_FINAL_BYTES);
+        if self.queue.has_acks() {
+            self.send_ack(wire);
+        }
+    }
+
+    /// Registers a stanza from the client.
+    pub fn track(&mut self) -> AckGuard {
+        self.inbound.track()
+    }
+
+    /// Whether too many of the client's stanzas are unhandled.
+    pub fn is_window_full(&mut self) -> bool {
+        self.inbound.is_full()
+    }
+
+    /// Whether the client has to read before the gateway reads from it again.
+    pub fn has_backlog(&self) -> bool {
+        self.queue.unsent_bytes() >= PAUSE_THRESHOLD_BYTES
+    }
+
+    pub fn is_ack_requested(&self) -> bool {
+        self.inbound.is_ack_requested()
+    }
+
+    /// Returns the stream if a requested acknowledgement has become ready to write.
+    pub fn poll_ack(&mut self) -> Option<StreamId> {
+        if self.inbound.is_ack_due() { self.schedule() } else { None }
+    }
+
+    /// Handles an element of stream management or client state. Returns the stream if it has become writable.
+    pub fn handle_nonza(
+        &mut self,
+        nonza: &Nonza,
+        stream: &mut Stream,
+        settings: &Settings,
+        now: Duration,
+    ) -> Result<Option<StreamId>, StreamFault> {
+        let element = nonza.element();
+        match (element.name, element.ns, self.queue.has_acks()) {
+            ("r", ns::STREAM_MANAGEMENT, true) => {
+                self.inbound.request_ack();
+                return Ok(self.poll_ack());
+            }
+            ("a", ns::STREAM_MANAGEMENT, true) => {
+                if parse_count(nonza).map(|h| self.queue.acknowledge(h)).is_none_or(|ack| ack == Ack::TooHigh) {
+                    let text = "the acknowledgement does not match the number of stanzas sent";
+                    return Err(StreamFault::new(StreamCondition::UndefinedCondition, text));
+                }
+                self.ack_request = AckRequest::Answered(now);
+            }
+            ("enable", ns::STREAM_MANAGEMENT, false) => {
+                let wants_resumption = element.attr("resume").is_some_and(|it| it == "true" || it == "1");
+                self.enable_management(wants_resumption, stream, settings, now);
+            }
+            (_, ns::STREAM_MANAGEMENT, _) => send_failed(&mut stream.wire, Condition::UnexpectedRequest),
+            ("inactive", CSI, _) => self.inactive = true,
+            ("active", CSI, _) => {
+                self.inactive = false;
+                return Ok(self.schedule());
+            }
+            _ => return Err(unsupported_element()),
+        }
+        Ok(None)
+    }
+
+    fn enable_management(&mut self, wants_resumption: bool, stream: &mut Stream, settings: &Settings, now: Duration) {
+        // The client counts stanzas only after `<enabled/>`.
+        self.queue.write(stream.wire.framing(), &self.address, stream.wire.output(), usize::MAX);
+        self.queue.enable_acks();
+        self.inbound.enable_acks();
+        self.ack_request = AckRequest::Answered(now);
+        self.resumption_id = stream.resumption_id().filter(|_| wants_resumption && !settings.resume_timeout.is_zero());
+        let id = self.resumption_id.as_deref().map(|id| sm::StreamId(id.to_owned()));
+        let max = u32::try_from(settings.resume_timeout.as_secs()).ok().filter(|_| id.is_some());
+        stream.wire.send(&El::typed(sm::Enabled { resume: id.is_some(), id, location: None, max }).to_bytes());
+    }
+
+    /// Keeps the session without a stream. Returns false if it is not resumable.
+    pub fn detach(&mut self, now: Duration) -> bool {
+        self.attachment = Attachment::Detached(now);
+        self.resumption_id.is_some()
+    }
+
+    pub fn has_resumption_id(&self, id: &str) -> bool {
+        self.resumption_id.as_deref() == Some(id)
+    }
+
+    /// Moves the session to a new stream, whose client has received `h` stanzas. Returns false if the rest are no
+    /// longer retained.
+    pub fn resume(&mut self, id: StreamId, stream: &mut Stream, h: u32, now: Duration) -> bool {
+        let Some(previd) = self.resumption_id.as_deref().map(|id| sm::StreamId(id.to_owned())) else { return false };
+        if self.queue.acknowledge(h) != Ack::Current {
+            return false;
+        }
+        self.queue.rewind();
+        stream.wire.send(&El::typed(sm::Resumed { h: self.inbound.report_all(), previd }).to_bytes());
+        self.attachment = Attachment::Stream(id);
+        self.ack_request = AckRequest::Answered(now);
+        // A resumed stream starts in the active state (XEP-0352 section 5.2).
+        (self.inactive, self.scheduled, self.stalled_since) = (false, false, None);
+        true
+    }
+
+    /// Makes the next write request an acknowledgement. Returns false without stream management.
+    pub fn probe(&mut self) -> bool {
+        if self.queue.has_acks() {
+            self.ack_request = AckRequest::Due;
+        }
+        self.queue.has_acks()
+    }
+
+    /// Runs the periodic checks. Returns the stream if it has become writable, or the reason to end the session.
+    pub fn sweep(&mut self, settings: &Settings, now: Duration) -> Result<Option<StreamId>, EndReason> {
+        let (unsent, limit) = (self.queue.unsent_bytes(), settings.limits.output_queue_bytes as usize);
+        if matches!(self.attachment, Attachment::Detached(at) if now >= at + settings.resume_timeout) {
+            return Err(EndReason::Expired);
+        }
+        if unsent > limit.saturating_mul(BURST_FACTOR)
+            || (unsent > limit && now >= *self.stalled_since.get_or_insert(now) + STALL_TIMEOUT)
+        {
+            return Err(EndReason::SlowClient);
+        }
+        self.queue.shrink();
+        self.inbound.shrink();
+        // Wait longer than a write would, so that most requests travel with stanzas.
+        let is_due =
+            self.is_request_due(2 * ACK_INTERVAL, now) && (!self.inactive || self.ack_request == AckRequest::Due);
+        Ok(if is_due { self.schedule() } else { None })
+    }
+
+    pub fn unsent_bytes(&self) -> usize {
+        self.queue.unsent_bytes()
+    }
+
+    /// Frees the stanzas that are retained only for resumption.
+    pub fn discard_unacked(&mut self) {
+        self.queue.retain_unacked(0);
+    }
+
+    /// The invitations and mentions that the client may not have received.
+    pub fn undelivered(&self) -> impl Iterator<Item = Stanza> {
+        self.queue.iter().filter_map(Outgoing::as_account_message)
+    }
+}
+
+/// The attribute `h` of `<a/>` or `<resume/>`.
+pub(crate) fn parse_count(nonza: &Nonza) -> Option<u32> {
+    nonza.element().attr("h")?.parse().ok()
+}
+
+pub(crate) fn send_failed(wire: &mut Wire, condition: Condition) {
+    wire.send(&El::typed(sm::Failed { h: None, error: Some(condition) }).to_bytes());
+}
+
+pub(crate) fn unsupported_element() -> StreamFault {
+    StreamFault::new(StreamCondition::UnsupportedStanzaType, "this top-level element is not supported")
+}

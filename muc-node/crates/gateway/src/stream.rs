@@ -1,0 +1,126 @@
+//! An authenticated stream: its features, its input rate limit and the detection of a dead connection.
+
+use std::time::Duration;
+
+use warren_model::gcra::Gcra;
+use warren_xmpp::{El, StreamFault, StreamHeader};
+use xmpp_parsers::{bind, csi, sm};
+
+use crate::login::Login;
+use crate::negotiation::Authenticated;
+use crate::routing::LEGACY_SESSION;
+use crate::settings::Settings;
+use crate::wire::{Framing, Wire};
+
+/// The silence after which a TCP client is probed. It is long, because each probe wakes a phone's radio.
+const TCP_IDLE_TIME: Duration = Duration::from_mins(4);
+/// The same for a WebSocket. HTTP proxies commonly close a connection that is idle for 60 s.
+const WEBSOCKET_IDLE_TIME: Duration = Duration::from_secs(45);
+/// The time that a client has to respond to a probe.
+const PROBE_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// What is known about the client's connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Liveness {
+    Alive,
+    NeedsProbe,
+    Dead,
+}
+
+pub(crate) struct Stream {
+    pub wire: Wire,
+    /// The slot of the stream's session, once it is bound or resumed.
+    pub session: Option<usize>,
+    login: Login,
+    can_resume: bool,
+    seed: u128,
+    authenticated_at: Duration,
+    input: Gcra,
+    last_seen: Duration,
+    /// When the oldest probe that the client has not responded to was sent.
+    probed_at: Option<Duration>,
+}
+
+impl Stream {
+    pub fn new(authenticated: Authenticated, now: Duration) -> Self {
+        let Authenticated { wire, login, can_resume, seed, .. } = authenticated;
+        let input = Gcra::default();
+        Self {
+            wire,
+            session: None,
+            login,
+            can_resume,
+            seed,
+            authenticated_at: now,
+            input,
+            last_seen: now,
+            probed_at: None,
+        }
+    }
+
+    pub fn login(&self) -> &Login {
+        &self.login
+    }
+
+    /// The id with which the client can resume its session. It need not be secret, because resumption also requires a
+    /// login to the same account.
+    pub fn resumption_id(&self) -> Option<Box<str>> {
+        self.can_resume.then(|| format!("{:032x}", self.seed).into())
+    }
+
+    /// Responds to the client's header with the features that follow authentication.
+    pub fn open(&mut self, header: &StreamHeader, settings: &Settings) -> Result<(), StreamFault> {
+        self.wire.open(header, &settings.domain, self.seed)?;
+        let features = [
+            El::typed(bind::BindFeature { required: false }),
+            El::ns("session", LEGACY_SESSION).child(El::new("optional")),
+            El::typed(sm::StreamManagement { optional: false }),
+            El::typed(csi::Feature),
+        ];
+        self.wire.send_features(features, settings.max_stanza_bytes);
+        Ok(())
+    }
+
+    pub fn fail(&mut self, fault: &StreamFault, settings: &Settings) {
+        self.wire.fail(fault, &settings.domain, self.seed);
+    }
+
+    pub fn record_read(&mut self, bytes: usize, settings: &Settings, now: Duration) {
+        self.input.charge(bytes, settings.input_rate(), now);
+        self.record_activity(now);
+    }
+
+    pub fn is_throttled(&self, settings: &Settings, now: Duration) -> bool {
+        self.input.ready_at(settings.input_rate()) > now
+    }
+
+    /// Records evidence that the connection works.
+    pub fn record_activity(&mut self, now: Duration) {
+        (self.last_seen, self.probed_at) = (now, None);
+    }
+
+    /// Records that the client has been sent something that requires a response.
+    pub fn record_probe(&mut self, now: Duration) {
+        self.probed_at.get_or_insert(now);
+    }
+
+    pub fn is_bind_overdue(&self, settings: &Settings, now: Duration) -> bool {
+        self.session.is_none() && now >= self.authenticated_at + settings.login_timeout
+    }
+
+    pub fn silent_for(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.last_seen)
+    }
+
+    pub fn liveness(&self, now: Duration) -> Liveness {
+        let idle_time = match self.wire.framing() {
+            Framing::Tcp => TCP_IDLE_TIME,
+            Framing::WebSocket => WEBSOCKET_IDLE_TIME,
+        };
+        match self.probed_at {
+            Some(at) if now >= at + PROBE_TIMEOUT => Liveness::Dead,
+            None if self.silent_for(now) >= idle_time => Liveness::NeedsProbe,
+            _ => Liveness::Alive,
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! What client connections need from the account service.
+
+use std::net::IpAddr;
+
+use futures::future::BoxFuture;
+use jid::FullJid;
+use warren_gateway::{Login, SaslStep};
+use warren_xmpp::Stanza;
+
+/// Authenticates users and serves their account data.
+///
+/// No method may block, because most run on a worker that serves many connections. Responses go through
+/// [`C2s::send`](super::C2s::send).
+pub trait Accounts: Send + Sync {
+    /// The SASL mechanisms to offer, in order of preference. `secure` is true if the connection is encrypted, or if the
+    /// service does not require that.
+    fn mechanisms(&self, secure: bool) -> Vec<&'static str>;
+
+    /// Begins an exchange with one of the offered mechanisms, for a client at the address `from`.
+    fn start(&self, mechanism: &str, from: IpAddr) -> Box<dyn SaslExchange>;
+
+    /// Reports a new session.
+    fn bound(&self, session: &FullJid, login: &Login);
+
+    /// Reports a session's initial presence, after which it can receive stored messages.
+    fn available(&self, session: &FullJid);
+
+    /// Reports the end of a session.
+    fn ended(&self, session: &FullJid);
+
+    /// Responds to a session's IQ request for the bare JID in its `to`. The stanza should be dropped only after the
+    /// response, because its `ack_guard` limits the number of pending requests.
+    fn request(&self, stanza: Stanza);
+
+    /// Stores a message for the bare JID in its `to`, because a session ended without acknowledging it.
+    fn undeliverable(&self, message: Stanza);
+
+    /// Adds account data, such as the avatar's hash, to an available presence for a room.
+    fn stamp_presence(&self, presence: &mut Stanza);
+}
+
+/// The server side of one SASL exchange.
+pub trait SaslExchange: Send {
+    /// Handles the client's next message. `data` is `None` if the client sent no initial response. The future runs on
+    /// the login runtime, and must hash passwords on another thread.
+    fn step(&mut self, data: Option<Vec<u8>>) -> BoxFuture<'_, SaslStep>;
+}

@@ -1,0 +1,124 @@
+//! Opens and closes the client listeners as the configuration changes, and accepts their connections.
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use socket2::SockRef;
+use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+
+use super::login::{self, Security};
+use super::{C2sArgs, Shared};
+use crate::admin::health::Health;
+
+/// The length of the kernel's accept queue. All clients of a failed node arrive at once.
+const BACKLOG: i32 = 4096;
+const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause after a failed accept, which usually means that the process has no free file descriptor.
+const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
+struct Listener {
+    name: &'static str,
+    flag: &'static str,
+    addr: SocketAddr,
+    security: Security,
+    task: Option<JoinHandle<()>>,
+    /// The last attempt to bind has failed, and has been logged.
+    has_failed: bool,
+}
+
+impl Listener {
+    fn reconcile(&mut self, is_wanted: bool, shared: &Arc<Shared>) {
+        let Self { name, flag, addr, .. } = *self;
+        if !is_wanted {
+            self.has_failed = false;
+            if let Some(task) = self.task.take() {
+                task.abort();
+                tracing::info!(%addr, "closed the {name} listener");
+            }
+        } else if self.task.is_none() {
+            let bound = bind(addr);
+            let had_failed = std::mem::replace(&mut self.has_failed, bound.is_err());
+            match bound {
+                Ok((listener, addr)) => {
+                    tracing::info!(%addr, "the {name} listener is up");
+                    self.task = Some(tokio::spawn(accept(listener, self.security, shared.clone())));
+                }
+                Err(_) if had_failed => {}
+                Err(error) => {
+                    tracing::error!(%addr, %error, "cannot bind the {name} listener; free the port or change {flag}");
+                }
+            }
+        }
+    }
+}
+
+/// Keeps the listeners open while the service accepts direct clients. Returns after the event loop has ended.
+pub(super) async fn run(args: C2sArgs, shared: Arc<Shared>, health: Arc<Health>) {
+    let (mut settings, mut stopping) = (shared.hub.settings(), shared.hub.stopping());
+    let flags = [
+        ("client", "--c2s", args.c2s, Security::StartTls),
+        ("direct TLS client", "--c2s-tls", args.c2s_tls, Security::DirectTls),
+    ];
+    let mut listeners: Vec<_> = flags
+        .into_iter()
+        .filter_map(|(name, flag, addr, security)| {
+            Some(Listener { name, flag, addr: addr.0?, security, task: None, has_failed: false })
+        })
+        .collect();
+    let (mut lacked_certificate, mut has_failed) = (false, false);
+    loop {
+        tokio::select! {
+            changed = settings.changed() => if changed.is_err() { return },
+            Ok(()) = stopping.changed() => {}
+            () = sleep(BIND_RETRY_INTERVAL), if has_failed => {}
+        }
+        let require_tls = settings.borrow_and_update().as_ref().map(|settings| settings.clients.require_tls);
+        let lacks_certificate = require_tls == Some(true) && shared.certificate.is_none();
+        if lacks_certificate && !lacked_certificate && !listeners.is_empty() {
+            tracing::warn!(
+                "XMPP clients can connect only by WebSocket, because spec.clients.requireTls is true and there is no \
+                 certificate: add --c2s-cert and --c2s-key, or set --c2s off"
+            );
+        }
+        lacked_certificate = lacks_certificate;
+        if require_tls.is_some() {
+            crate::link::s2s::raise_open_file_limit();
+        }
+        let is_wanted = require_tls.is_some() && !lacks_certificate && !*stopping.borrow_and_update();
+        listeners.iter_mut().for_each(|listener| listener.reconcile(is_wanted, &shared));
+        has_failed = listeners.iter().any(|listener| listener.has_failed);
+        health.set_client_listeners_down(has_failed);
+    }
+}
+
+fn bind(addr: SocketAddr) -> io::Result<(TcpListener, SocketAddr)> {
+    let listener = warren_tls::bind(addr)?;
+    SockRef::from(&listener).listen(BACKLOG)?;
+    let addr = listener.local_addr()?;
+    Ok((TcpListener::from_std(listener)?, addr))
+}
+
+async fn accept(listener: TcpListener, security: Security, shared: Arc<Shared>) {
+    let mut is_failing = false;
+    loop {
+        match listener.accept().await {
+            Ok((socket, peer)) => {
+                is_failing = false;
+                tokio::spawn(login::serve_tcp(shared.clone(), socket, peer.ip(), security));
+                // Let the new task evict another connection before the next one takes a file descriptor.
+                tokio::task::yield_now().await;
+            }
+            Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
+            Err(error) => {
+                if !std::mem::replace(&mut is_failing, true) {
+                    tracing::warn!(%error, "cannot accept client connections; check the open file limit (ulimit -n)");
+                }
+                sleep(ACCEPT_RETRY_INTERVAL).await;
+            }
+        }
+    }
+}
