@@ -168,6 +168,10 @@ pub struct RoomSettings {
     #[x_kube(merge_strategy = ListMerge::Set)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub presence_broadcast: Option<Vec<RoleSpec>>,
+    /// Whether the room announces that a federated site is unreachable or back, and how many messages arrived late. If
+    /// unset, the owners choose in their clients, and the notices are on until they do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outage_notices: Option<bool>,
 }
 
 /// The role of an occupant (XEP-0045 5.1).

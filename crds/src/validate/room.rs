@@ -68,6 +68,7 @@ pub(super) fn check(
         anonymity,
         max_occupants,
         presence_broadcast: settings.presence_broadcast.map(|roles| roles.into_iter().map(role).collect()),
+        outage_notices: settings.outage_notices,
         password,
         history: history(settings.history.as_ref(), &retention, finding),
         retention,

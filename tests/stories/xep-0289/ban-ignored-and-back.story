@@ -22,8 +22,11 @@ hamlet sends
 ophelia receives
   <presence from='elsinore@talk.denmark.lit/Hamlet'><x xmlns='http://jabber.org/protocol/muc#user'>
     <item affiliation='none' role='participant'/></x></presence>
-  <message type='groupchat' from='elsinore@talk.denmark.lit'>
-    <body>Hamlet is in this room, but rabbithole@rooms.wonderland.lit does not receive this user's messages (Banned from rabbithole@rooms.wonderland.lit: Mad).</body></message>
+  <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
+    <body>Hamlet is in this room, but rabbithole@rooms.wonderland.lit does not receive this user's messages (Banned from rabbithole@rooms.wonderland.lit: Mad).</body>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
 alice receives
-  <message type='groupchat' from='rabbithole@rooms.wonderland.lit'><body>hamlet@denmark.lit remains in elsinore@talk.denmark.lit, but this room does not receive that user's messages.</body></message>
+  <message type='groupchat' from='rabbithole@rooms.wonderland.lit/rooms.wonderland.lit'>
+    <body>hamlet@denmark.lit remains in elsinore@talk.denmark.lit, but this room does not receive that user's messages.</body>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'/></message>
 swallow

@@ -32,13 +32,17 @@ alice receives
   <presence type='unavailable' from='rabbithole@rooms.wonderland.lit/Hamlet'><x xmlns='http://jabber.org/protocol/muc#user'>
     <item affiliation='outcast' role='none' jid='hamlet@denmark.lit/castle'><actor nick='Alice'/><reason>Mad</reason></item>
     <status code='301'/></x></presence>
-  <message type='groupchat' from='rabbithole@rooms.wonderland.lit'><body>hamlet@denmark.lit remains in elsinore@talk.denmark.lit, but this room does not receive that user's messages.</body></message>
+  <message type='groupchat' from='rabbithole@rooms.wonderland.lit/rooms.wonderland.lit'>
+    <body>hamlet@denmark.lit remains in elsinore@talk.denmark.lit, but this room does not receive that user's messages.</body>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'/></message>
 hamlet receives
-  <message type='groupchat' from='elsinore@talk.denmark.lit'>
-    <body>Hamlet was banned from rabbithole@rooms.wonderland.lit by Alice (Mad) but remains here. That room does not receive this user's messages.</body></message>
+  <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
+    <body>Hamlet was banned from rabbithole@rooms.wonderland.lit by Alice (Mad) but remains here. That room does not receive this user's messages.</body>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
 ophelia receives
-  <message type='groupchat' from='elsinore@talk.denmark.lit'>
-    <body>Hamlet was banned from rabbithole@rooms.wonderland.lit by Alice (Mad) but remains here. That room does not receive this user's messages.</body></message>
+  <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
+    <body>Hamlet was banned from rabbithole@rooms.wonderland.lit by Alice (Mad) but remains here. That room does not receive this user's messages.</body>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
 hamlet sends
   <message type='groupchat' to='elsinore@talk.denmark.lit' id='m1'><body>Mad?</body></message>
 hamlet receives

@@ -20,6 +20,7 @@ alice receives
     <item affiliation='none' role='none' jid='hamlet@denmark.lit/castle'><actor nick='Alice'/><reason>Mad</reason></item>
     <status code='321'/></x></presence>
 hamlet receives
-  <message type='groupchat' from='elsinore@talk.denmark.lit'>
-    <body>Your messages are not delivered to rabbithole@rooms.wonderland.lit. That room is members-only.</body></message>
+  <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
+    <body>Your messages are not delivered to rabbithole@rooms.wonderland.lit. That room is members-only.</body>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
 ophelia receives nothing

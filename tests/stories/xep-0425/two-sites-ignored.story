@@ -30,8 +30,9 @@ alice receives
     <apply-to xmlns='urn:xmpp:fasten:0' id='{one}'><moderated xmlns='urn:xmpp:message-moderate:0' by='rabbithole@rooms.wonderland.lit/Alice'>
       <retract xmlns='urn:xmpp:message-retract:0'/><reason>Rude</reason></moderated></apply-to>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{two}'/></message>
-  <message type='groupchat' from='rabbithole@rooms.wonderland.lit'>
-    <body>elsinore@talk.denmark.lit keeps messages that moderators remove from this room.</body></message>
+  <message type='groupchat' from='rabbithole@rooms.wonderland.lit/rooms.wonderland.lit'>
+    <body>elsinore@talk.denmark.lit keeps messages that moderators remove from this room.</body>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'/></message>
 hamlet receives nothing
 ophelia receives nothing
 hamlet sends

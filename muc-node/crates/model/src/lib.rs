@@ -39,7 +39,7 @@ pub use peer::{
 pub use query::{ArchiveRef, Backlog, LaneRow, LoadLimits, Query, QueryResult, RoomSummary, RowSize, WrittenRange};
 pub use rows::{
     AffiliationRow, Direction, Flavour, FmucKeyRow, LogKind, LogRow, Notify, OccupantRow, PeeringRow, PeeringState,
-    PeeringStatus, Role, RoomRow, RoomRows, Routed, Row, Undelivered,
+    PeeringStatus, RecordRow, Role, RoomRow, RoomRows, Routed, Row, Undelivered,
 };
 pub use time::{Now, UnixMs};
 pub use write::{Completion, RoomWrite};

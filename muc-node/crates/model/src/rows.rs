@@ -242,6 +242,15 @@ pub struct PeeringRow {
     pub away_until: UnixMs,
 }
 
+/// A piece of a room's state that needs no columns of its own, such as the progress of an outage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordRow {
+    /// Identifies the record within its room. It is a short prefix followed by one bare JID.
+    pub key: Box<str>,
+    /// The value, which is opaque to the store.
+    pub body: Vec<u8>,
+}
+
 /// What a log row records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[repr(u8)]
@@ -260,8 +269,8 @@ pub enum LogKind {
     Role = 6,
     /// A change of configuration.
     Config = 7,
-    /// A message that a local user sent to a replica room. A replica lets a room on another site (its primary) order
-    /// all messages, so it shows this message only after the primary has sent it back.
+    /// A message that is not shown yet. Either a local user sent it to a replica room, which waits for its primary to
+    /// send it back, or a peer relayed it for a user whom the peer's `vouch` setting does not cover.
     Waiting = 8,
 }
 
@@ -379,6 +388,10 @@ pub enum Row {
     Peering(PeeringRow),
     /// Removes a peering.
     PeeringGone(BareJid),
+    /// Inserts or replaces a record (key: key).
+    Record(RecordRow),
+    /// Removes the record with this key.
+    RecordGone(Box<str>),
     /// Appends to the log. The whole transaction fails if the position already exists.
     Log(LogRow),
     /// Inserts or replaces a log row. Unlike with [`Row::Log`], the store does not track whether the row reaches the
@@ -422,6 +435,9 @@ pub struct RoomRows {
     pub affiliations: Vec<AffiliationRow>,
     /// Peerings.
     pub peerings: Vec<PeeringRow>,
+    /// The records, ordered by key.
+    #[serde(default)]
+    pub records: Vec<RecordRow>,
     /// The newest messages, oldest first.
     pub history: Vec<LogRow>,
     /// The subject's row, if there is one.
@@ -446,6 +462,7 @@ impl RoomRows {
             occupants: Vec::new(),
             affiliations: Vec::new(),
             peerings: Vec::new(),
+            records: Vec::new(),
             history: Vec::new(),
             subject: None,
             fmuc_keys: Vec::new(),

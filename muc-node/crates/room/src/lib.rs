@@ -9,6 +9,7 @@
 //! - `feature`: one file for each feature that users see
 //! - `federation`: the exchange with rooms on other sites
 //! - `render`: turns log rows and occupants into stanzas
+//! - `notice`: messages from the room itself
 //! - `catchup`: resends room log rows that a domain or a federated room may have missed
 
 mod broadcast;
@@ -22,6 +23,7 @@ pub mod ids;
 pub mod invariants;
 mod io;
 mod load;
+mod notice;
 pub mod payload;
 mod render;
 mod room;

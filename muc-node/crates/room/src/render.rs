@@ -13,6 +13,7 @@ use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, Te
 use crate::feature::fast_reconnect::{self, JoinMode};
 use crate::feature::join::HistoryLimits;
 use crate::feature::{affiliation_versions, hats};
+use crate::notice;
 use crate::payload::{Leave, Message, NickChange, Payload};
 use crate::state::{DecodedRow, Occupant, Occupants, RoomInfo, RoomView};
 
@@ -198,7 +199,7 @@ impl RoomView<'_> {
     pub(crate) fn render_message(self, logged: &DecodedRow, message: &Message, history: bool) -> Template {
         let row = &logged.row;
         let mut writer = StanzaWriter::new(MessageType::Groupchat)
-            .from_parts(self.info.jid().as_str(), Some(&*row.nick).filter(|nick| !nick.is_empty()))
+            .from_parts(self.info.jid().as_str(), notice::sender_nick(self.info, logged))
             .id(message.id.as_deref())
             .lang(message.lang.as_deref());
         let has_remote_delay = row.ingress.is_some() && contains(&message.content, ns::DELAY.as_bytes());

@@ -12,7 +12,7 @@ use warren_model::{
 /// | `Room` | inserts or replaces; `low` never decreases | its id is not the item's room; the address belongs to another room |
 /// | `RoomGone` | frees the address and deletes the room; a large archive is left to [`Work::Purge`] | never |
 /// | `Tombstone` | inserts or replaces by address, and prunes the shard's tombstones | never |
-/// | `Occupant`, `Affiliation`, `Peering` | inserts or replaces by key | the room is not stored |
+/// | `Occupant`, `Affiliation`, `Peering`, `Record` | inserts or replaces by key | the room is not stored |
 /// | `…Gone` | deletes, if present | never |
 /// | `Presence` | replaces the bytes, if the session exists | never |
 /// | `Vcard` | replaces the bytes, if the room exists | never |
@@ -193,6 +193,8 @@ impl Work {
                 | Row::Affiliation(_)
                 | Row::AffiliationGone(_)
                 | Row::PeeringGone(_)
+                | Row::Record(_)
+                | Row::RecordGone(_)
                 | Row::Delivered(_) => {}
             }
         }
@@ -207,6 +209,7 @@ fn estimated_row_bytes(row: &Row) -> usize {
         Row::Presence { presence, .. } => presence.len() + 64,
         Row::Log(l) | Row::UpsertLog(l) => l.payload.len() + 96,
         Row::Vcard(vcard) => vcard.len(),
+        Row::Record(r) => r.key.len() + r.body.len(),
         _ => 32,
     }
 }

@@ -140,6 +140,10 @@ pub struct RoomConfig {
     /// [`OwnersConfig::shown_roles`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub presence_broadcast: Option<BTreeSet<Role>>,
+    /// Whether the room announces outages and late messages, if the room's `FederatedRoom` sets that. This overrides
+    /// [`OwnersConfig::outage_notices_disabled`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage_notices: Option<bool>,
     /// The affiliations that the room's `FederatedRoom` lists.
     #[serde(default)]
     pub affiliations: BTreeMap<BareJid, Affiliation>,
@@ -167,6 +171,11 @@ impl RoomConfig {
     /// The roles whose presence is broadcast to the other occupants. `None` means all roles.
     pub fn broadcast_roles(&self) -> Option<&BTreeSet<Role>> {
         self.presence_broadcast.as_ref().or(self.owners.shown_roles.as_ref())
+    }
+
+    /// Whether the room announces outages and late messages.
+    pub fn announces_outages(&self) -> bool {
+        self.outage_notices.unwrap_or(!self.owners.outage_notices_disabled)
     }
 
     /// The upstream rooms that this room joins, if any.
@@ -197,6 +206,7 @@ impl fmt::Debug for RoomConfig {
             .field("archive_disabled", &self.archive_disabled)
             .field("unset", &self.unset)
             .field("presence_broadcast", &self.presence_broadcast)
+            .field("outage_notices", &self.outage_notices)
             .field("affiliations", &self.affiliations)
             .field("affiliations_authoritative", &self.affiliations_authoritative)
             .field("federation", &self.federation)
@@ -229,6 +239,10 @@ pub struct OwnersConfig {
     /// this, so use [`RoomConfig::broadcast_roles`] to get the effective value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shown_roles: Option<BTreeSet<Role>>,
+    /// The room's owners have switched off the notices about outages. A `FederatedRoom` can override this, so use
+    /// [`RoomConfig::announces_outages`] to get the effective value.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub outage_notices_disabled: bool,
     /// The room's language, as an `xml:lang` tag.
     pub language: String,
     /// The room's hats (XEP-0317), keyed by URI.

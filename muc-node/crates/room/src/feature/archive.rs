@@ -22,6 +22,7 @@ use super::settings::{ControlledBy, Kind as Values, Setting, flag};
 use super::{Feature, Incoming};
 use crate::federation::FederationState;
 use crate::io::ReadId;
+use crate::notice;
 use crate::payload::{Message, Payload};
 use crate::render::{DELAY_THRESHOLD, Item, StanzaChunks, delay};
 use crate::room::{Parts, Room};
@@ -430,7 +431,8 @@ fn render_archive_result(
 /// Wraps a logged message in `<forwarded/>` (XEP-0297). `full` adds the author's real JID.
 pub(super) fn render_forwarded(view: RoomView<'_>, id: &str, logged: &DecodedRow, message: &Message, full: bool) -> El {
     let row = &logged.row;
-    let from = if row.nick.is_empty() { view.info.jid().to_string() } else { view.info.occupant_jid(&row.nick) };
+    let nick = notice::sender_nick(view.info, logged);
+    let from = nick.map_or_else(|| view.info.jid().to_string(), |nick| view.info.occupant_jid(nick));
     let mut stanza = El::ns("message", ns::CLIENT)
         .attr("from", from)
         .attr("type", "groupchat")

@@ -203,8 +203,7 @@ fn admit(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
         }
     }
     let current_nick = incoming.sender.clone();
-    if let Err((kind, condition, text)) = nick::check_nick_available(&room.occupants, &room.affiliations, &user, &nick)
-    {
+    if let Err((kind, condition, text)) = nick::check_nick_available(room.view(), &user, &nick) {
         return room.outbox.refuse(head, kind, condition, text);
     }
     let is_only_session =

@@ -8,10 +8,11 @@ use warren_xmpp::{Condition, ErrorType, PresenceType, ns};
 
 use super::{Feature, Incoming, join, leave, sanitize_presence};
 use crate::confusables::is_visible;
+use crate::notice;
 use crate::payload::{NickChange, Payload};
 use crate::render::{Reflection, nick_presences};
 use crate::room::Room;
-use crate::state::{Affiliations, Entry, Nick, Occupants, Outbox, Refusal, RoomInfo};
+use crate::state::{Entry, Nick, Outbox, Refusal, RoomInfo, RoomView};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
@@ -20,9 +21,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if !incoming.is(PresenceType::Available) || old == new || incoming.stanza.content.has("x", ns::MUC) {
         return false;
     }
-    if let Err((kind, condition, text)) =
-        check_nick_available(&room.occupants, &room.affiliations, &incoming.from.to_bare(), new)
-    {
+    if let Err((kind, condition, text)) = check_nick_available(room.view(), &incoming.from.to_bare(), new) {
         room.outbox.refuse(&incoming.stanza.head, kind, condition, text);
     } else if room.features.nick_rate.charge(incoming, &room.info, &mut room.outbox) {
         if let Some(occupant) = room.occupants.get_mut(old) {
@@ -70,12 +69,8 @@ impl NickRate {
 }
 
 /// Checks that the nick is visible, and that no other user occupies or has reserved it or a confusable one.
-pub(super) fn check_nick_available(
-    occupants: &Occupants,
-    affiliations: &Affiliations,
-    user: &BareJid,
-    nick: &str,
-) -> Result<(), Refusal> {
+pub(super) fn check_nick_available(view: RoomView<'_>, user: &BareJid, nick: &str) -> Result<(), Refusal> {
+    let RoomView { info, occupants, affiliations, .. } = view;
     if !is_visible(nick) {
         return Err((ErrorType::Modify, Condition::NotAcceptable, "a nick needs a visible character"));
     }
@@ -84,6 +79,9 @@ pub(super) fn check_nick_available(
     }
     if affiliations.reserved_by(nick).any(|holder| holder != user) {
         return Err((ErrorType::Cancel, Condition::Conflict, "this nick is reserved by another user"));
+    }
+    if notice::is_reserved_nick(info, nick) {
+        return Err((ErrorType::Cancel, Condition::Conflict, "this nick is reserved for the notices of the room"));
     }
     Ok(())
 }

@@ -127,7 +127,7 @@ pub(super) fn validate_nick_reservation(view: RoomView<'_>, user: &BareJid, nick
         return Err((ErrorType::Modify, Condition::BadRequest, "the nick is missing or invalid"));
     };
     let nick = occupant_jid.resource().as_str().to_owned();
-    nick::check_nick_available(view.occupants, view.affiliations, user, &nick)?;
+    nick::check_nick_available(view, user, &nick)?;
     if view.affiliations.reserved_skeletons() >= 2 * MAX_RESERVED_NICKS {
         return Err(TOO_MANY_RESERVED_NICKS);
     }

@@ -229,7 +229,7 @@ pub(super) fn repeat_lookups(room: &mut Room) {
 
 /// Completes a lookup. `rows` holds the message and those after it, and is empty if the message was not found.
 fn on_message_lookup(room: &mut Room, purpose: LookupPurpose, rows: &[Arc<DecodedRow>]) {
-    // A message without a nick comes from the room itself. It announces a moderation, and so cannot be retracted.
+    // A message without a nick comes from the room itself. It is a notice, and cannot be retracted.
     let is_retractable = |logged: &&Arc<DecodedRow>| {
         !logged.row.nick.is_empty()
             && matches!(&logged.payload, Payload::Message(message) if message.retracted.is_none())

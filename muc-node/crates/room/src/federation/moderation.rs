@@ -11,8 +11,8 @@ use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Sta
 use super::wire::{self, Fmuc, MucUser};
 use super::{Federation, nicks};
 use crate::feature::{MAX_REASON_CHARS, Moderation, affiliation, leave, moderation_notice};
+use crate::notice::{self, NoticeKind};
 use crate::payload::{Cause, Leave};
-use crate::state::RoomInfo;
 
 impl Federation<'_> {
     /// Handles a peer's moderation (removal) of a message. Returns the stanza rewritten as this room's own moderation
@@ -108,8 +108,7 @@ impl Federation<'_> {
                 // The peer names no actor if the user was already banned there before joining this room.
                 None => format!("{nick} is in this room, but {peer} does not receive this user's messages{suffix}."),
             };
-            let text = federation_notice(&self.room.info, &text);
-            self.room.broadcast(None, text);
+            self.room.broadcast(None, notice::transient(&self.room.info, NoticeKind::Blocked, peer, &text));
         }
         true
     }
@@ -139,8 +138,7 @@ impl Federation<'_> {
             self.ban_from_on_demand_room(peer, &user, reason);
         } else if self.record_blocked_user(peer, &user) {
             let text = format!("Your messages are not delivered to {peer}. {reason}.");
-            let bytes = federation_notice(&self.room.info, &text).to(&user);
-            self.room.outbox.send(&user, bytes);
+            notice::send(&self.room.info, &mut self.room.outbox, &user, NoticeKind::Blocked, peer, &text);
         }
         true
     }
@@ -194,7 +192,7 @@ impl Federation<'_> {
         } else {
             format!("{} remains in {peer}, but this room does not receive that user's messages.", about.to_bare())
         };
-        let text = federation_notice(&self.room.info, &text);
+        let text = notice::transient(&self.room.info, NoticeKind::Blocked, peer, &text);
         self.room.broadcast(None, Variants { audience: Audience::Moderators, ..text.into() });
         true
     }
@@ -204,13 +202,7 @@ impl Federation<'_> {
         let now = self.now.mono;
         if self.room.federation.peering_mut(peer).is_some_and(|peering| peering.allow_notice("truncated", now)) {
             let text = format!("Some messages are missing because {peer} deleted them before this room received them.");
-            self.room.broadcast(None, federation_notice(&self.room.info, &text));
+            notice::post(self.room, NoticeKind::Gap, peer, &text);
         }
     }
-}
-
-/// Builds a groupchat message from the room itself that is not logged.
-fn federation_notice(info: &RoomInfo, text: &str) -> warren_xmpp::Template {
-    let writer = StanzaWriter::new(MessageType::Groupchat).from(info.jid().as_str());
-    writer.el(El::new("body").text(text)).finish()
 }

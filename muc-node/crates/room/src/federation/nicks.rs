@@ -5,8 +5,8 @@
 
 use jid::{BareJid, Jid, ResourcePart, ResourceRef};
 
-use crate::confusables;
 use crate::state::{Nick, RoomView};
+use crate::{confusables, notice};
 
 /// The maximum length of a nickname (RFC 7622 3.4). Servers drop stanzas from a longer one.
 const MAX_NICK_BYTES: usize = 1023;
@@ -29,6 +29,7 @@ pub(super) fn local_nick_for(
     let bare = user.map(Jid::to_bare);
     let is_free = |nick: &str| {
         confusables::is_visible(nick)
+            && !notice::is_reserved_nick(view.info, nick)
             && view.occupants.confusable_with(nick).all(|holder| Some(&holder.nick) == current_nick)
             && view.affiliations.reserved_by(nick).all(|holder| Some(holder) == bare.as_ref())
     };

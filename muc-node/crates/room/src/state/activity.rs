@@ -29,11 +29,11 @@ static CORRECTION: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(ns::CORRE
 pub(super) struct Activity(VecDeque<UnixMs>);
 
 impl Activity {
-    /// Records a message if it has a body and is not a correction. Returns whether it was recorded.
+    /// Records a message if an occupant sent it, it has a body and it is not a correction. Returns whether it was recorded.
     pub(super) fn record(&mut self, logged: &DecodedRow) -> bool {
         let Payload::Message(message) = &logged.payload else { return false };
         let contains = |finder: &Finder<'_>| finder.find(&message.content).is_some();
-        if content_len(logged) == 0 || !contains(&BODY) || contains(&CORRECTION) {
+        if logged.row.nick.is_empty() || content_len(logged) == 0 || !contains(&BODY) || contains(&CORRECTION) {
             return false;
         }
         if self.0.len() == MAX_SAMPLES {

@@ -1,6 +1,6 @@
 //! Conformance cases for a room's rows.
 
-use warren_model::{Affiliation, LogKind, LogRow, PeeringState, Role, RoomId, RoomWrite, Row, Seq, UnixMs};
+use warren_model::{Affiliation, LogKind, LogRow, PeeringState, RecordRow, Role, RoomId, RoomWrite, Row, Seq, UnixMs};
 
 use super::rows::{ALL, NOW, affiliation, bare, jid, key, message, occupant, peering, room, trim, work};
 use super::{commit, positions, read_all, rejected_at, take_over, with_room};
@@ -36,6 +36,7 @@ pub(super) fn all_row_types_round_trip(store: &mut dyn Backend) {
         occupants: vec![foreign.clone(), occupant("a@b.example/c", "A", 8), occupant("b@b.example/c", "A", 8)],
         affiliations: vec![no_reason, affiliation("é@montague.example", Affiliation::Owner)],
         peerings: vec![bare_peering, peering("room@far.example")],
+        records: vec![record("ban é@montague.example", &[0, 0xff]), record("outage a@far.example", &[])],
         history: vec![message(1), message(3)],
         subject: Some(subject.clone()),
         fmuc_keys: vec![key("😀", u64::MAX, 1), key("😀", 0, 3)],
@@ -46,6 +47,7 @@ pub(super) fn all_row_types_round_trip(store: &mut dyn Backend) {
     changes.extend(written.occupants.iter().rev().cloned().map(Row::Occupant));
     changes.extend(written.affiliations.iter().rev().cloned().map(Row::Affiliation));
     changes.extend(written.peerings.iter().rev().cloned().map(Row::Peering));
+    changes.extend(written.records.iter().rev().cloned().map(Row::Record));
     changes.extend([message(3), subject, message(1)].map(Row::Log));
     changes.extend(written.fmuc_keys.iter().rev().cloned().map(Row::FmucKey));
     let mut item = work(1 << 62, changes);
@@ -56,6 +58,10 @@ pub(super) fn all_row_types_round_trip(store: &mut dyn Backend) {
     assert_eq!(store.load_room(&bare(address), ALL).expect("load"), Some(written.clone()));
     let mut reader = store.reader().expect("reader");
     assert_eq!(reader.load_room(&bare(address), ALL).expect("load"), Some(written));
+}
+
+fn record(key: &str, body: &[u8]) -> RecordRow {
+    RecordRow { key: key.into(), body: body.to_vec() }
 }
 
 pub(super) fn rows_are_replaced_and_removed_by_key(store: &mut dyn Backend) {
@@ -74,6 +80,8 @@ pub(super) fn rows_are_replaced_and_removed_by_key(store: &mut dyn Backend) {
         Row::Affiliation(affiliation("b@b.example", Affiliation::Admin)),
         Row::Peering(peering("x@far.example")),
         Row::Peering(peering("y@far.example")),
+        Row::Record(record("x", b"old")),
+        Row::Record(record("y", b"old")),
         Row::Room(changed.clone()),
     ];
     commit(store, lane, &[work(1, rows)]);
@@ -85,6 +93,9 @@ pub(super) fn rows_are_replaced_and_removed_by_key(store: &mut dyn Backend) {
         Row::AffiliationGone(bare("nobody@b.example")),
         Row::PeeringGone(bare("y@far.example")),
         Row::PeeringGone(bare("nobody@far.example")),
+        Row::Record(record("x", b"new")),
+        Row::RecordGone("y".into()),
+        Row::RecordGone("unknown".into()),
         Row::Presence { jid: jid("a@b.example/1"), nick: "A".into(), presence: b"new".to_vec() },
         Row::Presence { jid: jid("a@b.example/1"), nick: "Other".into(), presence: b"new".to_vec() },
         Row::Vcard(b"old".to_vec()),
@@ -104,6 +115,7 @@ pub(super) fn rows_are_replaced_and_removed_by_key(store: &mut dyn Backend) {
     assert_eq!(rows.occupants, [promoted], "a deferred presence update does not recreate a session");
     assert_eq!(rows.affiliations, [affiliation("a@b.example", Affiliation::Admin)]);
     assert_eq!(rows.peerings, [peering("x@far.example")]);
+    assert_eq!(rows.records, [record("x", b"new")]);
     assert_eq!(rows.vcard, b"new");
     changed.low = Seq(9);
     assert_eq!(rows.room, changed, "`low` never decreases");

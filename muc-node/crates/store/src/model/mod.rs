@@ -11,7 +11,7 @@ use jid::{BareJid, Jid};
 use warren_model::fault::injected;
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
-    RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
+    RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
 };
 
 use crate::types::{Spans, lane_after};
@@ -64,6 +64,7 @@ struct Room {
     occupants: BTreeMap<(String, Box<str>), OccupantRow>,
     affiliations: BTreeMap<String, AffiliationRow>,
     peerings: BTreeMap<String, PeeringRow>,
+    records: BTreeMap<Box<str>, RecordRow>,
     log: BTreeMap<Seq, Arc<LogRow>>,
     /// The ids of messages from other sites, for deduplication. The key is the issuing room, the id and the message
     /// digest. The digest is an `i64`, as in SQL, so that all backends sort these records in the same order.
@@ -81,6 +82,7 @@ impl Room {
             occupants: BTreeMap::new(),
             affiliations: BTreeMap::new(),
             peerings: BTreeMap::new(),
+            records: BTreeMap::new(),
             log: BTreeMap::new(),
             keys: BTreeMap::new(),
             routed: BTreeMap::new(),
@@ -262,6 +264,7 @@ impl Model {
                 Row::Occupant(_)
                 | Row::Affiliation(_)
                 | Row::Peering(_)
+                | Row::Record(_)
                 | Row::Log(_)
                 | Row::UpsertLog(_)
                 | Row::FmucKey(_)
@@ -387,6 +390,12 @@ impl Model {
             }
             Row::PeeringGone(peer) => {
                 room.peerings.remove(peer.as_str());
+            }
+            Row::Record(r) => {
+                room.records.insert(r.key.clone(), r.clone());
+            }
+            Row::RecordGone(key) => {
+                room.records.remove(key);
             }
             Row::Log(l) => {
                 room.log.insert(l.seq, Arc::new(l.clone()));

@@ -75,6 +75,7 @@ impl Model {
             occupants,
             affiliations: room.affiliations.values().cloned().collect(),
             peerings: room.peerings.values().cloned().collect(),
+            records: room.records.values().cloned().collect(),
             history,
             subject: room.log.get(&room.row.subject_seq).map(|row| (**row).clone()),
             fmuc_keys: keys.split_off(keys.len().saturating_sub(window.keys)),

@@ -16,7 +16,7 @@ use jid::BareJid;
 use sha2::{Digest, Sha256};
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
-    RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard,
+    RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard,
 };
 
 use crate::types::Spans;
@@ -40,6 +40,8 @@ pub struct Segment<'a> {
     pub affiliations: BTreeMap<(RoomId, &'a str), Change<&'a AffiliationRow>>,
     /// Keyed by room and peer.
     pub peerings: BTreeMap<(RoomId, &'a str), Change<&'a PeeringRow>>,
+    /// Keyed by room and the record's key.
+    pub records: BTreeMap<(RoomId, &'a str), Change<&'a RecordRow>>,
     /// Appended log rows, in order.
     pub log: Vec<(RoomId, &'a LogRow)>,
     /// Log rows that replace any existing row at their position.
@@ -203,11 +205,13 @@ impl<'a> Segment<'a> {
             Row::Occupant(o) => self.presences.contains_key(&(room, o.jid.as_str(), &*o.nick)),
             Row::AffiliationGone(jid) => written(self.affiliations.get(&(room, jid.as_str())).map(Change::is_write)),
             Row::PeeringGone(peer) => written(self.peerings.get(&(room, peer.as_str())).map(Change::is_write)),
+            Row::RecordGone(key) => written(self.records.get(&(room, &**key)).map(Change::is_write)),
             Row::Log(l) => self.past.contains_key(&(room, l.seq)),
             Row::Vcard(_)
             | Row::Tombstone(_)
             | Row::Affiliation(_)
             | Row::Peering(_)
+            | Row::Record(_)
             | Row::UpsertLog(_)
             | Row::FmucKey(_)
             | Row::Delivered(_) => false,
@@ -243,6 +247,12 @@ impl<'a> Segment<'a> {
             Row::PeeringGone(peer) => {
                 self.peerings.insert((room, peer.as_str()), Change::Delete);
             }
+            Row::Record(r) => {
+                self.records.insert((room, &r.key), Change::Write(r));
+            }
+            Row::RecordGone(key) => {
+                self.records.insert((room, key), Change::Delete);
+            }
             Row::Log(l) => self.log.push((room, l)),
             Row::UpsertLog(l) => {
                 self.past.insert((room, l.seq), l);
@@ -258,6 +268,7 @@ impl<'a> Segment<'a> {
             Row::Occupant(_)
                 | Row::Affiliation(_)
                 | Row::Peering(_)
+                | Row::Record(_)
                 | Row::Log(_)
                 | Row::UpsertLog(_)
                 | Row::FmucKey(_)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use warren_model::{AffiliationRow, FmucKeyRow, Lane, LogRow, OccupantRow, PeeringRow, RoomId};
+use warren_model::{AffiliationRow, FmucKeyRow, Lane, LogRow, OccupantRow, PeeringRow, RecordRow, RoomId};
 
 use super::group::{Change, Key, RoomChange, Segment, session_key};
 use super::session::{Call, Param};
@@ -27,6 +27,9 @@ const DELETE_AFFILIATIONS: &str = "DELETE FROM affiliation USING unnest($1::int8
 const DELETE_PEERINGS: &str = "DELETE FROM peering USING unnest($1::int8[], $2::text[]) AS w(room, peer) \
     WHERE peering.room = w.room AND peering.peer = w.peer";
 
+const DELETE_RECORDS: &str = "DELETE FROM room_record USING unnest($1::int8[], $2::text[]) AS w(room, key) \
+    WHERE room_record.room = w.room AND room_record.key = w.key";
+
 const DELIVERED: &str = "DELETE FROM undelivered USING unnest($1::int8[], $2::text[]) AS w(room, remote) \
     WHERE undelivered.room = w.room AND undelivered.remote = w.remote";
 
@@ -49,6 +52,7 @@ static OCCUPANT: Sql =
     Sql::new(|| insert::<OccupantRow>(&[ROOM, KEY, ("domain", "text")]) + &OccupantRow::or_replace("room, key"));
 static AFFILIATION: Sql = Sql::new(|| insert::<AffiliationRow>(&[ROOM]) + &AffiliationRow::or_replace("room, jid"));
 static PEERING: Sql = Sql::new(|| insert::<PeeringRow>(&[ROOM]) + &PeeringRow::or_replace("room, peer"));
+static RECORD: Sql = Sql::new(|| insert::<RecordRow>(&[ROOM]) + &RecordRow::or_replace("room, key"));
 static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&[ROOM, KEY]) + "ON CONFLICT DO NOTHING");
 /// Appends room log entries, each labelled with the number of the commit that wrote it (`batch`). The statement reads
 /// that number from the writing node's row in the `lane` table, where this transaction has already incremented it. The
@@ -122,6 +126,7 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
     push_occupants(segment, out);
     push_by_address(&segment.affiliations, DELETE_AFFILIATIONS, &AFFILIATION, out);
     push_by_address(&segment.peerings, DELETE_PEERINGS, &PEERING, out);
+    push_by_address(&segment.records, DELETE_RECORDS, &RECORD, out);
     out.extend(log(&LOG, lane, segment.log.iter().copied()));
     out.extend(log(&PAST, lane, segment.past.iter().map(|((room, _), entry)| (*room, *entry))));
     let keys = segment.keys.iter().map(|((room, digest, _), id)| row([room.value(), key(*digest)], *id));
@@ -159,7 +164,7 @@ fn push_occupants<'a>(segment: &Segment<'a>, out: &mut Vec<Call<'a>>) {
     out.extend(bind_arrays(PRESENCE, presences));
 }
 
-/// Appends the statements for a table that is keyed by room and address.
+/// Appends the statements for a table that is keyed by room and one text, such as an address.
 fn push_by_address<'a>(
     changes: &BTreeMap<(RoomId, &'a str), Change<&'a impl Table>>,
     delete: &'static str,

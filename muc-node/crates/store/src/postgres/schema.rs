@@ -53,6 +53,10 @@ const STEPS: &[Step] = &[
     Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID)
         .with_shims(&[Shim::Column { table: "affiliation", expression: "true AS legacy_jid" }]),
     Step::new("add service-wide bans", SERVICE_BANS).with_shims(&[crate::sql::service_ban::SHIM]),
+    Step::new("add room records", ROOM_RECORDS).with_shims(&[Shim::Table {
+        table: "room_record",
+        query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
+    }]),
 ];
 
 fn latest_schema() -> u32 {
@@ -271,6 +275,13 @@ CREATE TABLE IF NOT EXISTS undelivered (
     remote text COLLATE "C" NOT NULL,
     seq int8 NOT NULL,
     PRIMARY KEY (room, remote)
+)"#;
+const ROOM_RECORDS: &str = r#"
+CREATE TABLE IF NOT EXISTS room_record (
+    room int8 NOT NULL,
+    key text COLLATE "C" NOT NULL,
+    body bytea NOT NULL,
+    PRIMARY KEY (room, key)
 )"#;
 /// A shared dialback secret, so that any node can verify a key that another node sent. Superseded by [`DIALBACK`].
 const SERVICE_SECRET: &str = "ALTER TABLE service ADD COLUMN IF NOT EXISTS secret bytea";

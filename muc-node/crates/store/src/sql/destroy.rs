@@ -22,7 +22,8 @@ pub const PURGE_ROWS: usize = 500;
 
 /// The tables from which one statement can delete all of a room's rows. A room has few rows in them, because it has a
 /// limited number of occupants, affiliations and peers.
-const BOUNDED_TABLES: [&str; 6] = ["occupant", "affiliation", "peering", "routed", "undelivered", "legacy_room"];
+const BOUNDED_TABLES: [&str; 7] =
+    ["occupant", "affiliation", "peering", "room_record", "routed", "undelivered", "legacy_room"];
 /// Tables that grow with the archive. Both have an index on `(room, seq)`.
 const ARCHIVE_TABLES: [&str; 2] = ["log", "fmuc_key"];
 

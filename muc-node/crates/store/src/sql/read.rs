@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use jid::BareJid;
 use warren_model::{
     AffiliationRow, Defaults, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow,
-    PeeringState, RoomId, RoomRow, RoomRows, Routed, Seq,
+    PeeringState, RecordRow, RoomId, RoomRow, RoomRows, Routed, Seq,
 };
 
 use super::tables::Table;
@@ -139,6 +139,7 @@ fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: LoadLimits) -> Resu
         Statement::new(OccupantRow::select("ORDER BY join_seq, jid, nick"), [id()]),
         Statement::new(AffiliationRow::select("ORDER BY jid"), [id()]),
         Statement::new(PeeringRow::select("ORDER BY peer"), [id()]),
+        Statement::new(RecordRow::select("ORDER BY key"), [id()]),
         Statement::new(
             LogRow::select(
                 "AND kind = 1 AND seq >= (SELECT min(seq) FROM (SELECT seq, sum(bytes) OVER (ORDER BY seq DESC) AS total \
@@ -161,13 +162,15 @@ fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: LoadLimits) -> Resu
         Statement::new("SELECT remote, seq FROM undelivered WHERE room = ?1 ORDER BY remote", [id()]),
         plain("COMMIT"),
     ];
-    let [occupants, affiliations, peerings, history, subject, keys, routed, undelivered, _] = select(db, statements)?;
+    let [occupants, affiliations, peerings, records, history, subject, keys, routed, undelivered, _] =
+        select(db, statements)?;
     let rows = RoomRows {
         vcard,
         legacy_head,
         occupants: decode_all(occupants, Table::read)?,
         affiliations: decode_all(affiliations, Table::read)?,
         peerings: decode_all(peerings, Table::read)?,
+        records: decode_all(records, Table::read)?,
         history: decode_all(history, Table::read)?,
         subject: decode_first(subject, Table::read)?,
         fmuc_keys: decode_all(keys.into_iter().rev(), Table::read)?,

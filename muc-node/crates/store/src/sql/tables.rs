@@ -1,7 +1,7 @@
 //! The column lists of the per-room tables. Statements that read or write whole rows are generated from these lists, so
 //! a new field only needs an entry here and a migration for each database.
 
-use warren_model::{AffiliationRow, FmucKeyRow, LogRow, OccupantRow, PeeringRow};
+use warren_model::{AffiliationRow, FmucKeyRow, LogRow, OccupantRow, PeeringRow, RecordRow};
 
 use super::{Columns, Corrupt, Field, Value};
 
@@ -62,6 +62,7 @@ tables! {
     occupant: OccupantRow { jid, nick, role, peering, peer_nick, peer_affiliation, join_seq, seq, presence }
     affiliation: AffiliationRow { jid, value, reason, managed, nick, notify, last_nick, legacy_jid }
     peering: PeeringRow { peer, direction, flavour, state, peer_session, rx_last, tx_acked, since, away_until }
+    room_record: RecordRow { key, body }
     log: LogRow { seq, epoch, kind, at, sent_at as eff, jid, nick, ingress, id, payload }
     fmuc_key: FmucKeyRow { origin, id, digest, seq, at }
 }

@@ -44,6 +44,10 @@ const STEPS: &[Step] = &[
     Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID)
         .with_shims(&[Shim::Column { table: "affiliation", expression: "1 AS legacy_jid" }]),
     Step::new("add service-wide bans", SERVICE_BANS).with_shims(&[crate::sql::service_ban::SHIM]),
+    Step::new("add room records", ROOM_RECORDS).with_shims(&[Shim::Table {
+        table: "room_record",
+        query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
+    }]),
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -183,6 +187,15 @@ CREATE INDEX IF NOT EXISTS tombstone_shard ON tombstone (shard);
 ";
 
 const SERVICE_BANS: &str = "CREATE TABLE IF NOT EXISTS service_ban (jid TEXT PRIMARY KEY, reason TEXT);";
+
+const ROOM_RECORDS: &str = "
+CREATE TABLE IF NOT EXISTS room_record (
+    room INTEGER NOT NULL REFERENCES room (id) ON DELETE CASCADE,
+    key TEXT NOT NULL,
+    body BLOB NOT NULL,
+    PRIMARY KEY (room, key)
+) WITHOUT ROWID;
+";
 
 const ROUTED: &str = "
 CREATE TABLE routed (

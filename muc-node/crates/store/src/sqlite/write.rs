@@ -5,8 +5,8 @@ use std::sync::LazyLock;
 
 use rusqlite::{Connection, OptionalExtension, Params, params, params_from_iter};
 use warren_model::{
-    AffiliationRow, Batch, Epoch, FmucKeyRow, Lane, LogRow, OccupantRow, Path, PeeringRow, RoomId, RoomWrite, Routed,
-    Row, Shard, UnixMs,
+    AffiliationRow, Batch, Epoch, FmucKeyRow, Lane, LogRow, OccupantRow, Path, PeeringRow, RecordRow, RoomId,
+    RoomWrite, Routed, Row, Shard, UnixMs,
 };
 
 use crate::sql::tables::{Table, names};
@@ -20,6 +20,7 @@ static OCCUPANT: Sql =
     Sql::new(|| insert::<OccupantRow>(&["room", "domain"]) + &OccupantRow::or_replace("room, jid, nick"));
 static AFFILIATION: Sql = Sql::new(|| insert::<AffiliationRow>(&["room"]) + &AffiliationRow::or_replace("room, jid"));
 static PEERING: Sql = Sql::new(|| insert::<PeeringRow>(&["room"]) + &PeeringRow::or_replace("room, peer"));
+static RECORD: Sql = Sql::new(|| insert::<RecordRow>(&["room"]) + &RecordRow::or_replace("room, key"));
 static LOG: Sql = Sql::new(|| insert::<LogRow>(&["room", "lane", "batch"]));
 static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq"));
 static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&["room"]) + "ON CONFLICT DO NOTHING");
@@ -244,6 +245,8 @@ impl GroupWriter<'_> {
             Row::PeeringGone(peer) => {
                 self.run("DELETE FROM peering WHERE room = ?1 AND peer = ?2", params![id, peer.as_str()])
             }
+            Row::Record(r) => self.insert(&RECORD, [Value::Int(id)], r),
+            Row::RecordGone(key) => self.run("DELETE FROM room_record WHERE room = ?1 AND key = ?2", params![id, key]),
             Row::Log(l) => {
                 self.insert(&LOG, [id, self.lane, self.batch].map(Value::Int), l)?;
                 self.spans.extend(room, l.seq);

@@ -52,6 +52,9 @@ fn row(id: u64) -> impl Strategy<Value = Row> {
         1 => prop::sample::select(vec!["p@far.example", "q@far.example"]).prop_map(|p| Row::Peering(peering(p))),
         1 => prop::sample::select(vec!["p@far.example", "q@far.example"])
             .prop_map(|p| Row::PeeringGone(peering(p).peer)),
+        1 => ("[ab]", any::<u8>())
+            .prop_map(|(key, byte)| Row::Record(warren_model::RecordRow { key: key.into(), body: vec![byte] })),
+        1 => "[ab]".prop_map(|key| Row::RecordGone(key.into())),
         8 => (1..16u64, any::<bool>()).prop_map(|(seq, join)| {
             let mut l = message(seq);
             if join {

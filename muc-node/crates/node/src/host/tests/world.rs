@@ -446,6 +446,11 @@ impl World {
                 rows.peerings.push(row);
             }
             Row::PeeringGone(peer) => rows.peerings.retain(|old| old.peer != peer),
+            Row::Record(row) => {
+                rows.records.retain(|old| old.key != row.key);
+                rows.records.push(row);
+            }
+            Row::RecordGone(key) => rows.records.retain(|old| old.key != key),
             other => panic!("the mock store does not support {other:?}"),
         }
     }

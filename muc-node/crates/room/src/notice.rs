@@ -1,0 +1,161 @@
+//! Notices: messages in which the room itself informs its occupants, for example about an outage.
+//!
+//! A logged notice is a message row without a nick, a JID or an ingress. No release sends such a row to a peer, and all
+//! releases remove the `<notice/>` element from the messages of users and peers.
+//!
+//! Clients receive a notice from a reserved nick, which is the domain of the service. Gajim does not store a message
+//! from the room's bare JID, so its users would see the notice only if they had the room open at that moment.
+
+use jid::{BareJid, Jid};
+use serde_bytes::ByteBuf;
+use warren_model::{LogKind, UnixMs};
+use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
+
+use crate::confusables::skeletons;
+use crate::payload::{Message, Payload};
+use crate::room::Room;
+use crate::state::{DecodedRow, Entry, Outbox, RoomInfo};
+
+/// The subject of a notice. Clients receive it as the `type` attribute of `<notice/>`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NoticeKind {
+    /// A site is unreachable.
+    Unreachable,
+    /// Outages recur, or messages keep arriving late.
+    Unstable,
+    /// The upstream room refuses to federate.
+    Refused,
+    /// The condition that an earlier notice announced has ended.
+    Restored,
+    /// Messages have arrived late, and no outage was announced.
+    Late,
+    /// The federation with a site has ended during an announced outage.
+    Closed,
+    /// Messages are missing, because another site deleted them before it could send them.
+    Gap,
+    /// Another site has not shown the recipient's messages, or has shown them after all.
+    Unheard,
+    /// Another site does not admit a user who is in this room.
+    Blocked,
+    /// The sites with which the room is shared.
+    Shared,
+}
+
+impl NoticeKind {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Unreachable => "unreachable",
+            Self::Unstable => "unstable",
+            Self::Refused => "refused",
+            Self::Restored => "restored",
+            Self::Late => "late",
+            Self::Closed => "closed",
+            Self::Gap => "gap",
+            Self::Unheard => "unheard",
+            Self::Blocked => "blocked",
+            Self::Shared => "shared",
+        }
+    }
+}
+
+/// Appends a notice about the room `peer` to the room log, and broadcasts it.
+pub(crate) fn post(room: &mut Room, kind: NoticeKind, peer: &BareJid, text: &str) {
+    let message = Message {
+        id: Some(room.log.generate_message_id(&room.info)),
+        content: ByteBuf::from(content(kind, Some(peer), text).bytes().to_vec()),
+        ..Message::default()
+    };
+    let logged = room.append(Entry::new(LogKind::Message, Payload::Message(message.clone())));
+    let stanza = room.view().render_message(&logged, &message, false);
+    room.broadcast(Some(logged.row.seq), stanza);
+}
+
+/// Renders a notice about the room `peer` that is not logged.
+pub(crate) fn transient(info: &RoomInfo, kind: NoticeKind, peer: &BareJid, text: &str) -> Template {
+    let writer = StanzaWriter::new(MessageType::Groupchat).from_parts(info.jid().as_str(), Some(nick(info)));
+    writer.raw(content(kind, Some(peer), text).bytes()).finish()
+}
+
+/// Sends a notice about the room `peer` to one client, without logging it.
+pub(crate) fn send(info: &RoomInfo, outbox: &mut Outbox, to: &Jid, kind: NoticeKind, peer: &BareJid, text: &str) {
+    outbox.send(to, transient(info, kind, peer, text).to(to));
+}
+
+/// The child elements of a notice.
+pub(crate) fn content(kind: NoticeKind, peer: Option<&BareJid>, text: &str) -> Content {
+    let marker = El::ns("notice", ns::WARREN_FMUC).attr("type", kind.as_str());
+    Content::from_iter([El::new("body").text(text), marker.attr_opt("peer", peer.map(|peer| peer.as_str()))])
+}
+
+/// Whether a log row is a notice.
+pub(crate) fn is_notice(logged: &DecodedRow) -> bool {
+    let (row, Payload::Message(message)) = (&logged.row, &logged.payload) else { return false };
+    row.nick.is_empty()
+        && row.ingress.is_none()
+        && Content::parse(&message.content).is_ok_and(|content| content.has("notice", ns::WARREN_FMUC))
+}
+
+/// The nick under which clients see a logged message, or `None` if it comes from the room's bare JID.
+pub(crate) fn sender_nick<'a>(info: &'a RoomInfo, logged: &'a DecodedRow) -> Option<&'a str> {
+    if logged.row.nick.is_empty() { is_notice(logged).then(|| nick(info)) } else { Some(&logged.row.nick) }
+}
+
+fn nick(info: &RoomInfo) -> &str {
+    info.jid().domain().as_str()
+}
+
+/// Whether `candidate` is confusable with the nick of the notices, so that no occupant may use it.
+pub(crate) fn is_reserved_nick(info: &RoomInfo, candidate: &str) -> bool {
+    let reserved = skeletons(nick(info));
+    skeletons(candidate).iter().any(|skeleton| reserved.contains(skeleton))
+}
+
+/// Formats a number of messages, such as "1 message".
+pub(crate) fn count_messages(count: u64) -> String {
+    format!("{count} message{}", if count == 1 { "" } else { "s" })
+}
+
+/// Formats a time, such as "12:00:05 UTC". The date is included unless it is that of `now`.
+pub(crate) fn time(at: UnixMs, now: UnixMs) -> String {
+    format!("{} UTC", clock_time(at, date(at) != date(now)))
+}
+
+/// Formats a period, such as "between 12:00:05 and 12:01:40 UTC", or "at 12:00:05 UTC" if it lies within one second.
+/// The dates are included unless both are that of `now`.
+pub(crate) fn period(first: UnixMs, last: UnixMs, now: UnixMs) -> String {
+    if first.0 / 1000 == last.0 / 1000 {
+        return format!("at {}", time(first, now));
+    }
+    let with_date = date(first) != date(now) || date(last) != date(now);
+    format!("between {} and {} UTC", clock_time(first, with_date), clock_time(last, with_date))
+}
+
+fn date(at: UnixMs) -> u64 {
+    const MS_PER_DAY: u64 = 24 * 60 * 60 * 1000;
+    at.0 / MS_PER_DAY
+}
+
+fn clock_time(at: UnixMs, with_date: bool) -> String {
+    let stamp = UnixMs(at.0 - at.0 % 1000).to_string();
+    let (day, time) = stamp.trim_end_matches('Z').split_once('T').unwrap_or_default();
+    if with_date { format!("{day} {time}") } else { time.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn period_includes_dates_unless_it_lies_within_today() {
+        let at = |stamp: &str| stamp.parse::<UnixMs>().unwrap();
+        let now = at("2026-03-02T12:30:00Z");
+        for (first, last, expected) in [
+            ("2026-03-02T12:00:05.100Z", "2026-03-02T12:00:05.900Z", "at 12:00:05 UTC"),
+            ("2026-03-02T12:00:05Z", "2026-03-02T12:01:40Z", "between 12:00:05 and 12:01:40 UTC"),
+            ("2026-03-01T23:59:00Z", "2026-03-01T23:59:00Z", "at 2026-03-01 23:59:00 UTC"),
+            ("2026-03-01T23:59:00Z", "2026-03-02T00:01:00Z", "between 2026-03-01 23:59:00 and 2026-03-02 00:01:00 UTC"),
+        ] {
+            assert_eq!(period(at(first), at(last), now), expected);
+        }
+    }
+}
