@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use warren_admin::PeeringState;
 use warren_model::{Now, ServiceConfig};
 use warren_node::Input;
 
@@ -18,6 +19,8 @@ const STALL_TIMEOUT: Duration = Duration::from_millis(250);
 /// The longest time without a ping to a peer site. Together with the default `timers.suspectAfter` of 35 s, the status
 /// shows the outage of a quiet peer within a minute.
 const PEER_PROBE_INTERVAL: Duration = Duration::from_secs(15);
+/// The interval while a peering is down, so that its room learns soon when the peer's site is back.
+const LOST_PEER_PROBE_INTERVAL: Duration = Duration::from_secs(3);
 const MAX_READS_PER_TURN: usize = MAX_UNCOMMITTED_BYTES / CHUNK_BYTES / 2;
 
 impl Driver {
@@ -115,13 +118,19 @@ impl Driver {
         Some(self.link.as_ref()?.blocked_since()? + STALL_TIMEOUT)
     }
 
-    /// Pings the peer sites that have a joined peering, because a quiet room would not notice an outage. A site on a slow
-    /// link is skipped, because its bandwidth is scarce.
+    /// Pings the peer sites that have an active peering, because a quiet room would notice neither an outage nor its
+    /// end. A site on a slow link is pinged only while a peering is down, because its bandwidth is scarce.
     pub(super) fn probe_peers(&mut self, sample: &Sample, now: Now) {
-        for peer in sample.peers.iter().map(|peer| &peer.summary).filter(|peer| peer.joined > 0) {
-            if self.node.site().peers.get(&*peer.domain).is_some_and(|config| !config.slow) {
-                self.node.probe(&peer.domain, PEER_PROBE_INTERVAL, now);
-            }
+        for (peer, states) in sample.peers.iter().map(|peer| (&peer.summary, &peer.states)) {
+            let Some(config) = self.node.site().peers.get(&*peer.domain) else { continue };
+            let is_lost = states.contains_key(&PeeringState::Unreachable);
+            let interval = match (config.slow, is_lost) {
+                (false, true) => LOST_PEER_PROBE_INTERVAL,
+                (false, false) if peer.joined > 0 => PEER_PROBE_INTERVAL,
+                (true, true) => config.timers.ack_timeout,
+                _ => continue,
+            };
+            self.node.probe(&peer.domain, interval, now);
         }
     }
 

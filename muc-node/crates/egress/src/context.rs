@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::Event;
 use crate::one_way::Latency;
 use crate::outage::Notice;
+use crate::peer::Profile;
 use crate::settings::{Settings, Stats};
 
 /// The settings, connection state, pending events and counters that all paths share. A *path* is the queue and state
@@ -26,6 +27,8 @@ pub(crate) struct Context {
     pub shared_latencies: BTreeMap<Box<str>, Latency>,
     /// The notices that are due for the occupants at each domain. `Egress::queue_notices` takes them.
     pub notices: Vec<(Box<str>, Notice)>,
+    /// The federated sites, by domain.
+    pub peers: BTreeMap<Box<str>, Profile>,
     ping_id_prefix: String,
     last_id: u64,
     last_write: u64,
@@ -56,6 +59,7 @@ impl Context {
             reading_paused_at: Duration::ZERO,
             shared_latencies: BTreeMap::new(),
             notices: Vec::new(),
+            peers: BTreeMap::new(),
             ping_id_prefix: prefix,
             last_id: 0,
             last_write: 0,

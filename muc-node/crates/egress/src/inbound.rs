@@ -35,6 +35,9 @@ impl Egress {
         let ordinary = ping.is_none() && !error;
         let Some(route) = self.table.route(slot) else { return consumed };
         route.note_arrival(now.mono);
+        if ordinary && from.node().is_some() {
+            route.peer.record_room_stanza(now.mono);
+        }
         if ordinary && !route.phase.is_unhealthy() && !route.awaits_stanza() {
             return consumed;
         }

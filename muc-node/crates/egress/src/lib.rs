@@ -10,7 +10,7 @@
 //! - A room *releases* its output to this crate after the store has committed it.
 //! - A *gap* is the range of a room's rows that a domain may have missed. A *replay* resends them from the room log.
 //!
-//! The design has five main points:
+//! The design has six main points:
 //!
 //! - **One queue item per path.** A room releases one [`Broadcast`], which is queued once on each path. Each member's
 //!   `to` attribute is inserted when the stanza is written. Joins and leaves pass through the same queue, so a
@@ -21,6 +21,7 @@
 //! - **A domain that ignores pings** but sends stanzas gets at-most-once delivery (`silence.rs`).
 //! - **A domain from which nothing arrives,** although our S2S stream to it works, is reported as one-way, and its
 //!   occupants are notified (`one_way.rs`, `outage.rs`).
+//! - **Paths to federated sites follow their link** (`peer.rs`), and their rooms take turns (`fair_queue.rs`).
 //! - **Egress never removes occupants.** It reports a path as [`PathState::Up`], `Suspect` or `Down`, and the rooms act
 //!   on that.
 //!
@@ -43,6 +44,7 @@
 
 mod confirmation;
 mod context;
+mod fair_queue;
 mod gaps;
 mod ghost_check;
 mod group;
@@ -55,6 +57,7 @@ mod one_way;
 mod outage;
 mod output;
 mod path;
+mod peer;
 mod queue;
 mod release;
 mod replies;
@@ -74,6 +77,7 @@ pub use context::is_ping_of;
 pub use link::Egress;
 pub use one_way::Latency;
 pub use outage::{Outage, OutageKind};
+pub use peer::LinkReport;
 pub use settings::{FaultInjection, Settings, Stats};
 
 #[cfg(doc)]
@@ -105,6 +109,16 @@ pub enum Event {
         path: Path,
         /// The room.
         room: BareJid,
+    },
+    /// A connection to a federated site on a slow link has ended. Stanzas in both directions may be lost.
+    PeerInterrupted {
+        /// The path to that site.
+        path: Path,
+    },
+    /// A federated site responds again after an outage that was too short to change the state of its path.
+    PeerRecovered {
+        /// The path to that site.
+        path: Path,
     },
 }
 

@@ -172,6 +172,7 @@ impl Egress {
         self.replies = Replies::default();
         self.table.update_all(now.mono, |route, cx| {
             route.one_way.stream_ended();
+            route.peer.disconnect();
             route.reset(cx);
         });
         self.finish_update();

@@ -82,12 +82,14 @@ impl Egress {
     }
 
     /// Pings `remote` unless it was pinged within `interval`. Egress otherwise pings only after output, so it would not
-    /// notice the outage of a domain to which nothing is sent. A domain that ignores pings is skipped.
+    /// notice the outage of a domain to which nothing is sent. A domain that ignores pings is skipped, and so is a
+    /// compact connection.
     pub fn probe(&mut self, remote: &str, interval: Duration, now: Now) {
         let slot = self.table.find_or_create(remote, now.mono);
         self.table.update(slot, now.mono, |route, cx| {
             route.last_used = now.mono;
-            if !cx.link_up || route.silence.is_active() || route.last_ping.is_some_and(|at| now.mono < at + interval) {
+            let is_exempt = route.silence.is_active() || route.peer.is_compact();
+            if !cx.link_up || is_exempt || route.last_ping.is_some_and(|at| now.mono < at + interval) {
                 return;
             }
             match route.phase {
@@ -168,7 +170,8 @@ impl Route {
 
     /// When to repeat an unanswered ping.
     fn retry_at(&self) -> Option<Duration> {
-        self.one_way.retry_at(self.last_ping).filter(|_| !self.ping_due && self.phase != Phase::Cold)
+        let at = self.one_way.retry_at(self.last_ping).filter(|_| !self.ping_due && self.phase != Phase::Cold)?;
+        Some(self.pace_ping(at))
     }
 
     /// When [`Route::tick_one_way`] is due.

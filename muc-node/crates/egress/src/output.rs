@@ -75,6 +75,7 @@ impl Route {
                 true
             }
             Item::Peer { bytes, .. } => {
+                self.peer.record_write(now);
                 cx.stats.deliveries += 1;
                 rest = append_up_to(bytes, out, stop);
                 true
@@ -156,7 +157,7 @@ impl Route {
             probed.get_or_insert(now);
         }
         if self.phase.is_unhealthy() || matches!(self.phase, Phase::Opening { .. }) {
-            self.next_probe = now + self.probe_backoff;
+            self.next_probe = now + self.probe_backoff.min(self.peer_probe_interval(now).unwrap_or(Duration::MAX));
             self.probe_backoff = (self.probe_backoff * 2).min(cx.settings.max_probe_interval);
         }
     }

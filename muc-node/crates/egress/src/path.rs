@@ -32,6 +32,7 @@ use crate::gaps::{Gaps, Stage};
 use crate::group::Group;
 use crate::lag::LagMonitor;
 use crate::one_way::OneWayMonitor;
+use crate::peer::PeerLink;
 use crate::queue::{Item, Queue, Size};
 use crate::silence::Silence;
 use crate::watermark::Watermark;
@@ -94,6 +95,7 @@ pub(crate) struct Route {
     pub silence: Silence,
     pub lag: LagMonitor,
     pub one_way: OneWayMonitor,
+    pub peer: PeerLink,
     /// Rooms whose occupants at this domain still need a ghost check, which tests whether their clients are connected.
     pub ghost_checks: BTreeSet<RoomId>,
     /// The number of the last store commit whose log entries are all confirmed as delivered to this domain. `None`
@@ -132,6 +134,7 @@ impl Route {
     pub(crate) fn new(path: Path, cx: &mut Context, now: Duration) -> Self {
         let mut new = Self {
             one_way: OneWayMonitor::new(cx.shared_latencies.get(&path.remote).copied()),
+            peer: PeerLink::new(cx.peers.get(&path.remote).copied()),
             path,
             phase: Phase::Cold,
             reported: PathState::Up,
@@ -226,6 +229,7 @@ impl Route {
         }
         if self.phase == Phase::Open
             && !self.silence.is_active()
+            && !self.peer.is_compact()
             && self.chain.is_idle()
             && self.queue.is_empty()
             && now.saturating_sub(self.last_used) > cx.settings.cold_after
@@ -284,18 +288,20 @@ impl Route {
     pub(crate) fn tick(&mut self, cx: &mut Context, now: Duration) {
         self.tick_silence(cx, now);
         self.tick_one_way(cx, now);
-        let timers = &cx.settings.timers;
+        let is_probe_due = now >= self.pace_ping(self.next_probe);
         match self.phase {
-            Phase::Opening { since } if now >= since + timers.suspect_after => self.mark_suspect(cx, now),
+            Phase::Opening { since } if self.opening_deadline(cx, since).is_some_and(|timeout| now >= timeout) => {
+                self.mark_suspect(cx, now);
+            }
             Phase::Open if self.response_deadline(cx).is_some_and(|timeout| now >= timeout) => {
                 self.mark_suspect(cx, now);
             }
             Phase::Open if self.next_ping(cx).is_some_and(|at| now >= at) => self.ping_due = true,
-            Phase::Suspect { probed: Some(probed) } if now >= probed + timers.suspect_after => {
+            Phase::Suspect { probed: Some(probed) } if now >= self.ping_timeout_at(cx, probed) => {
                 self.mark_down(cx);
                 self.ping_due |= now >= self.next_probe;
             }
-            Phase::Opening { .. } | Phase::Suspect { .. } | Phase::Down if now >= self.next_probe => {
+            Phase::Opening { .. } | Phase::Suspect { .. } | Phase::Down if is_probe_due => {
                 self.ping_due = true;
             }
             _ => {}
@@ -306,24 +312,25 @@ impl Route {
         if !cx.link_up {
             return None;
         }
-        let timers = &cx.settings.timers;
         let ping = |at: Duration| (!self.ping_due).then_some(at);
+        let probe = ping(self.pace_ping(self.next_probe));
         let first = match self.phase {
             Phase::Cold => [None, None],
-            Phase::Opening { since } => [Some(since + timers.suspect_after), ping(self.next_probe)],
+            Phase::Opening { since } => [self.opening_deadline(cx, since), probe],
             Phase::Open => [self.response_deadline(cx), self.next_ping(cx).and_then(ping)],
-            Phase::Suspect { probed } => [probed.map(|probed| probed + timers.suspect_after), ping(self.next_probe)],
-            Phase::Down => [ping(self.next_probe), None],
+            Phase::Suspect { probed } => [probed.map(|probed| self.ping_timeout_at(cx, probed)), probe],
+            Phase::Down => [probe, None],
         };
         let others = [self.expires_at(cx), self.silence.deadline(cx), self.one_way_deadline(cx)];
         first.into_iter().chain(others).flatten().min()
     }
 
-    /// When to ping a reachable domain if nothing more is written. There are two reasons to ping:
+    /// When to ping a reachable domain if nothing more is written. There are three reasons to ping:
     ///
     /// - Output needs confirmation. The ping is due `ping_idle` after the last write.
     /// - An error stanza has suggested an outage. This ping waits until no other ping is outstanding. Egress tracks
     ///   only a limited number of pings, so a flood of errors could otherwise displace the pings that confirm delivery.
+    /// - A federated site has not responded to the last ping.
     pub(crate) fn next_ping(&self, cx: &Context) -> Option<Duration> {
         if self.silence.is_active() {
             // The domain has never responded to a ping. At first, the cause may be an outage, so ping often to notice
@@ -340,19 +347,20 @@ impl Route {
         }
         let idle = self.chain.needs_ping().then_some(self.unconfirmed_writes.1 + cx.settings.timers.ping_idle);
         let verification = self.verify_at.filter(|_| self.chain.oldest_ping_time().is_none());
-        idle.into_iter().chain(verification).min()
+        idle.into_iter().chain(verification).chain(self.repeat_ping_at()).min()
     }
 
     /// When the oldest outstanding ping times out. Every response restarts the timeout, because a server whose
     /// responses arrive late but steadily is slow, not dead. For example, Debian's Prosody reads only 30 kB/s.
     fn response_deadline(&self, cx: &Context) -> Option<Duration> {
         let oldest = self.chain.oldest_ping_time().filter(|_| !self.silence.is_active());
-        oldest.map(|sent| sent.max(self.last_response) + cx.settings.timers.suspect_after)
+        oldest.map(|sent| self.ping_timeout_at(cx, sent.max(self.last_response)))
     }
 
     /// When to discard all state for this remote domain, or `None` while it is still in use.
     pub(crate) fn expires_at(&self, cx: &Context) -> Option<Duration> {
         let is_unused = self.groups.is_empty()
+            && !self.peer.is_compact()
             && (self.gaps.is_empty() || self.phase == Phase::Down)
             && self.queue.is_empty()
             && (self.phase.is_unhealthy() || self.silence.is_active() || self.chain.is_idle());
@@ -495,7 +503,7 @@ impl Route {
     pub(crate) fn probe_soon(&mut self, cx: &Context, now: Duration) {
         let earliest = self.last_ping.map_or(now, |last| last + cx.settings.timers.ping_interval);
         self.next_probe = self.next_probe.min(earliest);
-        self.ping_due |= now >= self.next_probe;
+        self.ping_due |= now >= self.pace_ping(self.next_probe);
     }
 
     pub(crate) fn set_phase(&mut self, cx: &mut Context, phase: Phase) {

@@ -1,6 +1,6 @@
 //! The output queue for one remote domain. It preserves the order of each room's output. A room with large output moves
 //! to a separate bulk queue, so that it does not delay the other rooms. The two queues take turns, even in the middle
-//! of a broadcast.
+//! of a broadcast. Stanzas for federated rooms have a third queue, in which each room takes its own turns.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use warren_model::{RoomId, Seq};
 use warren_xmpp::broadcast::{Broadcast, GroupChange};
 
 use crate::confirmation::Row;
+use crate::fair_queue::FairQueue;
 use crate::splice;
 
 /// An item in a path's queue.
@@ -131,6 +132,9 @@ pub(crate) struct Queue {
     /// preserves their order. When this queue becomes empty, all rooms use `items` again.
     bulk: VecDeque<Entry>,
     bulk_rooms: BTreeSet<RoomId>,
+    /// The stanzas for federated rooms, and the unlogged stanzas that a room has queued behind them. This queue is
+    /// written while the other two are empty.
+    peers: FairQueue<Entry>,
     /// Whether the next item comes from the bulk queue.
     bulk_turn: bool,
     /// The bytes written from `items` since the bulk queue's last turn.
@@ -143,11 +147,16 @@ pub(crate) struct Queue {
 
 impl Queue {
     pub(crate) fn is_empty(&self) -> bool {
-        self.items.is_empty() && self.bulk.is_empty()
+        self.len() == 0
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.items.len() + self.bulk.len()
+        self.items.len() + self.bulk.len() + self.peers.len()
+    }
+
+    /// Whether a stanza of this room for a federated room is queued.
+    pub(crate) fn has_peer_stanza(&self, room: RoomId) -> bool {
+        self.peers.contains(room)
     }
 
     pub(crate) fn size(&self) -> Size {
@@ -165,13 +174,19 @@ impl Queue {
         };
         let size = Size { wire, memory };
         self.size.add(size);
-        self.items.push_back(Entry { item, size });
+        match item {
+            Item::Peer { room, .. } => self.peers.push(room, Entry { item, size }),
+            Item::Send { room, row: None, .. } if self.peers.contains(room) => {
+                self.peers.push(room, Entry { item, size })
+            }
+            _ => self.items.push_back(Entry { item, size }),
+        }
         self.select_next();
     }
 
     pub(crate) fn pop(&mut self) -> Option<Item> {
         let side = if self.bulk_turn { &mut self.bulk } else { &mut self.items };
-        let entry = side.pop_front()?;
+        let entry = side.pop_front().or_else(|| self.peers.pop())?;
         self.size.remove(entry.size);
         self.bytes_since_bulk = if self.bulk_turn { 0 } else { self.bytes_since_bulk.saturating_add(entry.size.wire) };
         self.cursors[usize::from(self.bulk_turn)] = 0;
@@ -181,7 +196,7 @@ impl Queue {
 
     pub(crate) fn front(&self) -> Option<&Item> {
         let side = if self.bulk_turn { &self.bulk } else { &self.items };
-        side.front().map(|entry| &entry.item)
+        side.front().or_else(|| self.peers.front()).map(|entry| &entry.item)
     }
 
     /// Chooses the queue that is written next. Only a bulk item may be interrupted after it has been partly written.
@@ -222,7 +237,11 @@ impl Queue {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Item> {
-        self.bulk.iter().chain(&self.items).map(|entry| &entry.item)
+        self.entries().map(|entry| &entry.item)
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.bulk.iter().chain(&self.items).chain(self.peers.iter())
     }
 
     /// Removes and returns the items that match `take`. Both the removed and the remaining items keep their order.
@@ -244,6 +263,10 @@ impl Queue {
                 }
             }
         }
+        for entry in self.peers.extract(|entry| take(&entry.item)) {
+            self.size.remove(entry.size);
+            taken.push(entry.item);
+        }
         self.select_next();
         taken
     }
@@ -261,7 +284,7 @@ impl Queue {
     /// Recomputes the size from the entries, to verify [`Queue::size`].
     pub(crate) fn recompute_size(&self) -> Size {
         let mut sum = Size::default();
-        self.bulk.iter().chain(&self.items).for_each(|entry| sum.add(entry.size));
+        self.entries().for_each(|entry| sum.add(entry.size));
         sum
     }
 }

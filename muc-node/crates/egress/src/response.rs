@@ -18,6 +18,7 @@ impl Route {
     /// Handles the remote domain's response to the ping `id`.
     pub(crate) fn handle_ping_response(&mut self, cx: &mut Context, id: u64, now: Duration) {
         self.note_response(cx);
+        self.report_peer_recovery(cx, id);
         if let Some(sent) = self.chain.sent_at(id) {
             self.check_lag(cx, now.saturating_sub(sent), now);
         }
@@ -55,7 +56,7 @@ impl Route {
     }
 
     fn check_lag(&mut self, cx: &mut Context, delay: Duration, now: Duration) {
-        if self.lag.record(delay, now) {
+        if !self.peer.is_slow() && self.lag.record(delay, now) {
             cx.stats.lag_warnings += 1;
             tracing::warn!(
                 domain = %self.path.remote,

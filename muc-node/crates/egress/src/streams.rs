@@ -3,6 +3,7 @@
 use warren_model::Now;
 
 use crate::link::Egress;
+use crate::path::Phase;
 
 impl Egress {
     /// The domains that have room output or a ping to write. The domain that has waited longest comes first.
@@ -67,7 +68,12 @@ impl Egress {
         if let Some(slot) = self.table.find(remote) {
             self.table.update(slot, now.mono, |route, cx| {
                 route.one_way.stream_ended();
+                route.report_peer_interruption(cx);
                 route.responses_lost(cx);
+                // Reconnect even without output, because no ping would reveal an outage of an idle compact link.
+                if route.peer.disconnect() && route.phase == Phase::Cold {
+                    route.open(cx, now.mono);
+                }
                 if !clean {
                     route.check_for_ghosts();
                 }
@@ -83,6 +89,7 @@ impl Egress {
         self.replies.drop_domain(remote);
         if let Some(slot) = self.table.find(remote) {
             self.table.update(slot, now.mono, |route, cx| {
+                route.peer.disconnect();
                 route.clear(cx);
                 route.chain.stream_ended();
                 route.one_way.connect_failed();

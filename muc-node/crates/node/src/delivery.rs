@@ -6,9 +6,10 @@ use warren_egress::{Egress, Event};
 use warren_model::{Now, Routed};
 use warren_room::{Effect, JoinRefusal, PeeringEvent};
 use warren_store::Work;
+use warren_xmpp::broadcast::PathState;
 
 use crate::cluster::ownership;
-use crate::host::{Out, RoomHost};
+use crate::host::Out;
 use crate::{Node, Request, admin, inbound, service};
 
 /// Drains room outputs and egress events until both queues are empty.
@@ -17,7 +18,7 @@ pub(crate) fn drain(node: &mut Node, now: Now) {
         if let Some(out) = node.host.poll() {
             handle_host_output(node, out, now);
         } else if let Some(event) = node.egress.poll() {
-            handle_egress_event(&mut node.host, event, now);
+            handle_egress_event(node, event, now);
         } else {
             return;
         }
@@ -79,12 +80,19 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
     }
 }
 
-fn handle_egress_event(host: &mut RoomHost, event: Event, now: Now) {
+fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
+    let host = &mut node.host;
     match event {
         Event::Path { path, state } => {
             tracing::info!(%path, ?state, "path state changed");
-            host.set_path_state(&path.remote, state, now);
+            if state == PathState::Up && node.config.site().peers.contains_key(&path.remote) {
+                host.recover_peer(&path.remote, &node.egress, now);
+            } else {
+                host.set_path_state(&path.remote, state, now);
+            }
         }
+        Event::PeerRecovered { path } => host.recover_peer(&path.remote, &node.egress, now),
+        Event::PeerInterrupted { path } => host.interrupt_peer(&path.remote, now),
         Event::Replay { path, rooms } => {
             tracing::info!(%path, rooms = rooms.len(), "replaying unconfirmed output");
             for (_, room, after) in rooms {

@@ -70,6 +70,9 @@ pub enum Input {
     Acknowledged(Box<str>, u64),
     /// No stream to this domain could be opened.
     Unreachable(Box<str>),
+    /// The state of the connection to this domain, which is a peer on a slow link. The caller reports a compact
+    /// connection before it writes to it, and afterwards reports progress about once a second.
+    LinkReport(Box<str>, warren_egress::LinkReport),
     /// The caller is not reading from the S2S streams, because of back-pressure. It repeats this input every second
     /// until reading resumes.
     ReadingPaused,

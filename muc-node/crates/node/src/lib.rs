@@ -40,6 +40,7 @@ pub use config::{Outcome, RoomReview};
 pub use io::{Input, Request, Settings};
 pub use link::home_shard;
 pub use stored::{StoredState, build_registry};
+pub use warren_egress::LinkReport;
 
 use admin::AdminState;
 use admission::Admission;
@@ -100,6 +101,7 @@ impl Node {
             monitor: Monitor::default(),
             requests: std::mem::take(requests),
         };
+        node.egress.set_peers(node.config.site().peers.values(), now);
         if settings.standalone {
             node.cluster.preloader().wake_occupied(stored.occupied, node.config.registry(), &mut node.host, now);
         } else {
@@ -125,6 +127,7 @@ impl Node {
             }
             Input::Acknowledged(remote, write) => self.egress.acknowledged(&remote, write),
             Input::Unreachable(remote) => self.egress.unreachable(&remote, now),
+            Input::LinkReport(remote, report) => self.egress.report_link(&remote, report, now),
             Input::ReadingPaused => self.egress.reading_paused(now),
             Input::Stanza(stanza) => inbound::handle_stanza(self, stanza, Source::Link, now),
             Input::Read(read, result) => self.handle_read_result(read, result, now),
@@ -442,6 +445,7 @@ impl Node {
     fn tick(&mut self, now: Now) {
         self.cluster.handover().freeze_postponed(&mut self.host, &self.egress, now);
         if self.host.next_deadline().is_some_and(|at| at <= now.mono) {
+            self.host.poll_peer_links(&self.egress, now);
             self.host.tick(now);
         }
         if self.egress.next_deadline().is_some_and(|at| at <= now.mono) {

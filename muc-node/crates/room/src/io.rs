@@ -10,7 +10,7 @@ use warren_model::{
     ServiceLimits, Staff, UnixMs,
 };
 use warren_xmpp::Stanza;
-use warren_xmpp::broadcast::{Output, PathState};
+use warren_xmpp::broadcast::{LinkActivity, Output, PathState};
 
 use crate::federation::PeeringEvent;
 
@@ -73,6 +73,19 @@ pub enum Input {
         remote: Box<str>,
         /// The new state of the route to that domain.
         state: PathState,
+    },
+    /// The link to a federated site is delaying stanzas. The caller reports this just before an [`Input::Tick`], and
+    /// before the site's path is reported as up.
+    LinkActivity {
+        /// The site's domain.
+        remote: Box<str>,
+        /// The delays.
+        activity: LinkActivity,
+    },
+    /// A connection to a federated site has ended, and stanzas in both directions may be lost.
+    LinkInterrupted {
+        /// The site's domain.
+        remote: Box<str>,
     },
     /// Asks the room to resend its log to the occupants of the domain `remote`, because the rows after the position
     /// `after` may have been lost. The room then resumes live delivery.

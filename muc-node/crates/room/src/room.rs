@@ -161,6 +161,8 @@ impl Room {
                 self.federation().on_path_change(&remote, state);
                 self.federation().end_if_upstream_unavailable();
             }
+            Input::LinkActivity { remote, activity } => self.federation().on_link_activity(&remote, activity),
+            Input::LinkInterrupted { remote } => self.federation().on_link_interrupted(&remote),
             Input::Replay { remote, after } => {
                 self.delivery.start_catchup(Target::Path(remote), after, &self.info, &self.log, &mut self.outbox);
             }

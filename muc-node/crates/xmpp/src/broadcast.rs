@@ -6,6 +6,7 @@
 //! room resends log entries to a domain because their delivery was not confirmed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
@@ -25,6 +26,15 @@ pub enum PathState {
     /// Pings keep failing. Unless the domain recovers within the grace period (`domainGrace`), its users are removed
     /// from their rooms.
     Down,
+}
+
+/// How the link to a federated site delays the stanzas of one room. The times are monotonic, and zero means never.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LinkActivity {
+    /// One round trip after the link last carried stanzas of any room. Only slow links report this.
+    pub busy_until: Duration,
+    /// When the room's stanzas were last seen to be queued, or one large stanza to occupy the link.
+    pub blocked_until: Duration,
 }
 
 /// Identifies one client session of an occupant while the room is in memory. The id is not stored: a reloaded room

@@ -351,6 +351,36 @@ impl MemorySite {
         })
     }
 
+    /// Takes the next stanza for one domain, as a transport in S2S mode would. Before changing the domain, the caller
+    /// must take all stanzas of a response to a join.
+    pub fn next_output_to(&mut self, remote: &str, now: Now) -> Result<Option<Outgoing>> {
+        let mut bytes = Vec::new();
+        for Member { node, decoder, .. } in self.running.iter_mut().flat_map(|running| &mut running.nodes) {
+            loop {
+                match decoder.next() {
+                    // One write may yield several stanzas, such as the response to a join.
+                    Ok(Some(Event::Stanza(stanza))) => return Ok(Some(stanza)),
+                    Ok(None) if node.write_to(remote, &mut bytes, 1, now) == 0 => break,
+                    Ok(None) => decoder.feed(&std::mem::take(&mut bytes)),
+                    other => bail!("{} wrote something other than a stanza: {other:?}", self.domain),
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    /// Pings a domain, as the driver does for a peer.
+    pub fn probe(&mut self, remote: &str, now: Now) {
+        for member in self.running.iter_mut().flat_map(|running| &mut running.nodes) {
+            member.node.probe(remote, Duration::ZERO, now);
+        }
+    }
+
+    /// The size of the output that the nodes have queued.
+    pub fn queued_bytes(&self) -> usize {
+        self.running.iter().flat_map(|running| &running.nodes).map(|member| member.node.egress().queued_bytes()).sum()
+    }
+
     /// Drains the output of all nodes and parses it into stanzas.
     pub fn output(&mut self, now: Now) -> Result<Vec<Outgoing>> {
         let Some(running) = &mut self.running else { return Ok(Vec::new()) };

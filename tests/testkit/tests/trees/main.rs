@@ -7,6 +7,8 @@
 
 #![allow(clippy::unwrap_used)] // Clippy exempts only `#[test]` functions, not their helpers.
 
+mod link;
+mod link_timers;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};

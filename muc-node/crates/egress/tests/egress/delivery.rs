@@ -185,7 +185,7 @@ impl Sim {
                         })?;
                     }
                 }
-                Event::Path { .. } => {}
+                Event::Path { .. } | Event::PeerInterrupted { .. } | Event::PeerRecovered { .. } => {}
             }
         }
         Ok(())

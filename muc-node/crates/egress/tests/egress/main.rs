@@ -7,6 +7,7 @@ mod delivery;
 mod gateways;
 mod multicast;
 mod one_way;
+mod peers;
 mod replays;
 mod states;
 mod streams;

@@ -220,6 +220,8 @@ impl World {
                     format!("{} replay {}", path.remote, rooms.join(" "))
                 }
                 Event::Delivered { path, room } => format!("{} has all of {room}", path.remote),
+                Event::PeerInterrupted { path } => format!("{} interrupted", path.remote),
+                Event::PeerRecovered { path } => format!("{} recovered", path.remote),
             })
             .collect()
     }

@@ -4,6 +4,7 @@
 //! A stanza that exceeds a limit is delayed, and the client's later stanzas to the same room wait behind it. A stanza is refused
 //! only if it would wait too long or the queue is full. Peer sites have their own limits, in [`peers`].
 
+mod backlog;
 mod limits;
 mod peers;
 mod queue;
@@ -69,6 +70,11 @@ impl Admission {
         }
         let (user, domain) = (bare(stanza.head.from.as_ref()), sender_domain(&stanza));
         if let Some(peer) = site.peers.get(domain).filter(|peer| !peer.suspended) {
+            if let Some(limit) = self.peers.delaying_limit(&stanza, peer, now) {
+                *self.delayed.entry(limit).or_default() += 1;
+                self.peers.delay(stanza, peer);
+                return Ok(None);
+            }
             if let Err((limit, error)) = self.peers.admit(&stanza, peer, now) {
                 self.count_refusal(limit);
                 return Err(Refused(error));
@@ -122,6 +128,9 @@ impl Admission {
 
     /// The next delayed stanza whose turn has come.
     pub(crate) fn release(&mut self, limits: &ServiceLimits, now: Duration) -> Option<Stanza> {
+        if let Some(stanza) = self.peers.release(now) {
+            return Some(stanza);
+        }
         let fanout = &self.fanout;
         self.queue.pop(now, |stanza| {
             let user = bare(stanza.head.from.as_ref());
@@ -136,7 +145,7 @@ impl Admission {
 
     /// When [`Self::release`] should be called next.
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        self.queue.deadline()
+        self.queue.deadline().into_iter().chain(self.peers.deadline()).min()
     }
 
     /// Estimates the bytes that a room with `sessions` joined clients will send because of a stanza. Refuses a message
@@ -181,7 +190,7 @@ impl Admission {
 
     /// Bytes of delayed stanzas.
     pub(crate) fn delayed_bytes(&self) -> usize {
-        self.queue.bytes()
+        self.queue.bytes() + self.peers.delayed_bytes()
     }
 
     /// The number of delayed stanzas since the start, by limit.

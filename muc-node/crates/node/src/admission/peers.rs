@@ -9,6 +9,9 @@
 //! A resync sends the whole occupant list at once, and starts over if any of it is dropped. The burst allowance
 //! therefore doubles each time that the peer is muted again, until the list fits. The mute gets longer accordingly,
 //! which keeps the sustained rate at the limit.
+//!
+//! The missed messages of a resync are delayed instead of dropped (see [`super::backlog`]). They may use only a quarter
+//! of the burst allowance, which leaves the rest to the live traffic of the peer's other rooms.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,6 +24,7 @@ use warren_room::{Room, Site, is_peer_join};
 use warren_xmpp::error::error_element;
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
 
+use super::backlog::{Backlog, is_catch_up};
 use super::limits::BURST;
 use crate::host::RoomHost;
 
@@ -29,6 +33,9 @@ use crate::host::RoomHost;
 const MAX_BURST: Duration = Duration::from_mins(4);
 /// A peer's increased burst allowance returns to normal this long after the peer was last muted for exceeding a limit.
 const BURST_RESET: Duration = Duration::from_mins(10);
+
+const BYTES_LIMIT: &str = "peer.bytesPerSecond";
+const STANZAS_LIMIT: &str = "peer.stanzasPerSecond";
 
 /// The rate limiters of the peers that have limits.
 #[derive(Debug, Default)]
@@ -41,9 +48,74 @@ struct Peer {
     muted: bool,
     /// When the peer was last muted for exceeding a limit, and the burst allowance that it was granted at that time.
     last_mute: Option<(Duration, Duration)>,
+    backlog: Backlog,
+    /// The limits that applied to the last stanza. The backlog is released at these rates.
+    limits: PeerLimits,
+}
+
+impl Peer {
+    /// The limit that delays the backlog longest, and when it permits the next stanza.
+    fn backlog_ready_at(&self) -> (&'static str, Duration) {
+        let ready_at = |limiter: Gcra, limit| backlog_rate(limit).map_or(Duration::ZERO, |rate| limiter.ready_at(rate));
+        let bytes = ready_at(self.bytes, self.limits.bytes_per_second);
+        let stanzas = ready_at(self.stanzas, self.limits.stanzas_per_second);
+        if bytes > stanzas { (BYTES_LIMIT, bytes) } else { (STANZAS_LIMIT, stanzas) }
+    }
+
+    fn release(&mut self, now: Duration) -> Option<Stanza> {
+        if self.backlog_ready_at().1 > now {
+            return None;
+        }
+        let stanza = self.backlog.pop()?;
+        if let Some(rate) = backlog_rate(self.limits.bytes_per_second) {
+            self.bytes.charge(stanza.content.bytes().len(), rate, now);
+        }
+        if let Some(rate) = backlog_rate(self.limits.stanzas_per_second) {
+            self.stanzas.charge(1, rate, now);
+        }
+        Some(stanza)
+    }
+}
+
+fn backlog_rate(per_second: Option<u32>) -> Option<Rate> {
+    per_second.map(|units| Rate::per_second(units.into()).with_burst(BURST / 4))
 }
 
 impl PeerRates {
+    /// If the stanza must be passed to [`Self::delay`], returns the name of the limit that it waits for.
+    pub(super) fn delaying_limit(
+        &mut self,
+        stanza: &Stanza,
+        config: &PeerConfig,
+        now: Duration,
+    ) -> Option<&'static str> {
+        let peer = self.0.get_mut(&config.domain).filter(|_| stanza.head.kind() != Kind::Iq)?;
+        peer.limits = config.limits;
+        let (limit, ready_at) = peer.backlog_ready_at();
+        // A muted peer has lost stanzas, so its resync must not complete.
+        let waits = peer.backlog.precedes(stanza) || ready_at > now && !peer.muted && is_catch_up(stanza);
+        (waits && !peer.backlog.is_full()).then_some(limit)
+    }
+
+    /// Queues a stanza for [`Self::release`].
+    pub(super) fn delay(&mut self, stanza: Stanza, config: &PeerConfig) {
+        self.0.entry(config.domain.clone()).or_default().backlog.push(stanza);
+    }
+
+    /// The next delayed stanza that its peer's limits permit.
+    pub(super) fn release(&mut self, now: Duration) -> Option<Stanza> {
+        self.0.values_mut().find_map(|peer| peer.release(now))
+    }
+
+    /// When [`Self::release`] should be called next.
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.0.values().filter(|peer| !peer.backlog.is_empty()).map(|peer| peer.backlog_ready_at().1).min()
+    }
+
+    pub(super) fn delayed_bytes(&self) -> usize {
+        self.0.values().map(|peer| peer.backlog.bytes()).sum()
+    }
+
     /// Counts a stanza against the peer's limits. If it exceeds one, returns that limit's name and the error for the
     /// sender.
     pub(super) fn admit(
@@ -56,7 +128,7 @@ impl PeerRates {
         if stanzas_per_second.is_none() && bytes_per_second.is_none() {
             return Ok(());
         }
-        let Peer { stanzas, bytes, muted, last_mute } = self.0.entry(config.domain.clone()).or_default();
+        let Peer { stanzas, bytes, muted, last_mute, .. } = self.0.entry(config.domain.clone()).or_default();
         let granted = last_mute.filter(|(at, _)| now < *at + BURST_RESET).map(|(_, burst)| burst);
         // A peer that uses up its burst allowance is muted: all its stanzas are dropped for a while. IQs may use only
         // half of the allowance, so IQs alone never cause a mute.
@@ -64,8 +136,8 @@ impl PeerRates {
         let burst = if is_iq || *muted { BURST / 2 } else { granted.unwrap_or(BURST) };
         let rate = |per_second: Option<u32>| per_second.map(|units| Rate::per_second(units.into()).with_burst(burst));
         let limiters = [
-            ("peer.bytesPerSecond", bytes, rate(bytes_per_second), stanza.content.bytes().len()),
-            ("peer.stanzasPerSecond", stanzas, rate(stanzas_per_second), 1),
+            (BYTES_LIMIT, bytes, rate(bytes_per_second), stanza.content.bytes().len()),
+            (STANZAS_LIMIT, stanzas, rate(stanzas_per_second), 1),
         ];
         let ready = limiters.iter().filter_map(|(name, limiter, rate, _)| Some((*name, limiter.ready_at((*rate)?))));
         if let Some((limit, ready_at)) = ready.max_by_key(|(_, at)| *at).filter(|(_, at)| *at > now) {

@@ -150,6 +150,7 @@ fn update_site(node: &mut Node, now: Now) {
     if node.config.site.timers != previous.timers {
         node.egress.set_timers(node.config.site.timers, now);
     }
+    node.egress.set_peers(node.config.site.peers.values(), now);
     node.host.set_site(&node.config.site, now);
     link::reconcile(node, now);
     node.cluster.preloader().wake_joining(&node.config.registry, &mut node.host, now);

@@ -234,13 +234,14 @@ impl HostedRoom {
     /// Reports a change in the reachability of the domain `remote` to the room. It is reported only if the room uses
     /// that domain, or was last told that the domain is suspect or unreachable.
     pub(super) fn handle_path_change(&mut self, remote: &str, state: PathState, cx: &mut Cx<'_>) {
-        let State::Live(room) = &self.state else { return };
-        if self.frozen {
-            return;
-        }
-        if self.reported_paths.contains_key(remote) || room.remote_domains().any(|known| known == remote) {
+        if self.accepts_input() && self.uses_path(remote) {
             self.report_path(remote, state, cx);
         }
+    }
+
+    pub(super) fn uses_path(&self, remote: &str) -> bool {
+        self.reported_paths.contains_key(remote)
+            || self.room().is_some_and(|room| room.remote_domains().any(|known| known == remote))
     }
 
     pub(super) fn report_path(&mut self, remote: &str, state: PathState, cx: &mut Cx<'_>) {

@@ -36,6 +36,7 @@ mod lazy;
 mod lifecycle;
 mod ownership;
 mod parked;
+mod peer_links;
 mod queued_input;
 mod refuse;
 mod shared;
@@ -59,6 +60,7 @@ pub(crate) use io::{Out, Received};
 
 use deadlines::Deadlines;
 use hosted::{Cx, HostedRoom, RoomKey, State};
+use peer_links::Recoveries;
 use queued_input::{InputKind, QueuedInput};
 use shared::Shared;
 use window::{OutputSize, WaitingRooms};
@@ -76,6 +78,7 @@ pub(crate) struct RoomHost {
     last_key: u64,
     deadlines: Deadlines,
     waiting: WaitingRooms,
+    recoveries: Recoveries,
     queued_bytes: usize,
     fenced: bool,
     out: VecDeque<Out>,
@@ -92,6 +95,7 @@ impl RoomHost {
             last_key: 0,
             deadlines: Deadlines::default(),
             waiting: WaitingRooms::default(),
+            recoveries: Recoveries::default(),
             queued_bytes: 0,
             fenced: false,
             out: VecDeque::new(),
@@ -261,7 +265,8 @@ impl RoomHost {
 
     /// When [`Self::tick`] is due, in monotonic time.
     pub(crate) fn next_deadline(&self) -> Option<Duration> {
-        if self.can_resume() { Some(Duration::ZERO) } else { self.deadlines.first() }
+        let rooms = if self.can_resume() { Some(Duration::ZERO) } else { self.deadlines.first() };
+        rooms.into_iter().chain(self.recoveries.deadline()).min()
     }
 
     /// Reports the transport's backlog, which decides whether deferred stanzas may resume. Call this after the

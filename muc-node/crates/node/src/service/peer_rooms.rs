@@ -21,7 +21,8 @@ const MAX_ROOMS_PER_PEER: usize = 2000;
 const MAX_ROOMS_PER_SLOW_PEER: usize = 50;
 /// Longer room names are truncated.
 const MAX_NAME_CHARS: usize = 256;
-/// The normal interval between two queries to a peer.
+/// The normal interval between two queries to a peer. On a low-bandwidth connection, a list is refreshed only if a user
+/// has requested it, so that an idle link stays silent.
 const POLL_INTERVAL: Duration = Duration::from_mins(10);
 /// The shorter interval between two queries to a peer. It applies if a user has requested the room list since the last
 /// query, or if the peer has not responded. It is not used on low-bandwidth connections.
@@ -29,7 +30,7 @@ const FAST_POLL_INTERVAL: Duration = Duration::from_mins(1);
 /// A peer's room list is ignored if it arrives less than this long after the previous one, so that a peer cannot keep
 /// the node busy with parsing.
 const MIN_UPDATE_INTERVAL: Duration = Duration::from_secs(10);
-/// A cached list that is older than this is no longer shown.
+/// A cached list is no longer shown if it is older than this and the peer has not responded to the last query.
 const CACHE_TTL: Duration = Duration::from_hours(1);
 /// The IQ id of the disco#items queries.
 const QUERY_ID: &str = "rooms";
@@ -100,8 +101,9 @@ impl PeerRoomLists {
         now: Now,
     ) -> impl Iterator<Item = (&'a BareJid, &'a str)> {
         let allowed = may_see_peer_rooms(request, site);
-        let recent =
-            move |list: &&PeerRoomList| allowed && list.received_at.is_some_and(|at| now.mono < at + CACHE_TTL);
+        let recent = move |list: &&PeerRoomList| {
+            allowed && list.received_at.is_some_and(|at| now.mono < at + CACHE_TTL || Some(at) >= list.queried_at)
+        };
         let rooms = self.0.values().filter(recent).flat_map(|list| &list.rooms);
         let joined_already: BTreeSet<&BareJid> = registry.uplinks().map(|(upstream, _)| upstream).collect();
         rooms.filter(move |room| !joined_already.contains(&room.remote_jid)).map(|room| (&room.local_jid, &*room.name))
@@ -123,7 +125,8 @@ impl PeerRoomList {
     fn is_due(&self, slow: bool, now: Duration) -> bool {
         let responded = self.received_at >= self.queried_at;
         let interval = if slow || responded && !self.requested { POLL_INTERVAL } else { FAST_POLL_INTERVAL };
-        self.queried_at.is_none_or(|at| at + interval <= now)
+        let is_wanted = !slow || !responded || self.requested;
+        self.queried_at.is_none_or(|at| is_wanted && at + interval <= now)
     }
 }
 
@@ -290,6 +293,7 @@ mod tests {
             ..PeerRoomList::default()
         };
         assert!(PeerRoomList::default().is_due(true, at(0)));
+        assert!(!queried(Some(101), false).is_due(true, at(100_000)), "an idle slow link stays silent");
         for (list, slow, due) in [
             (queried(Some(101), false), false, 700),
             (queried(Some(101), true), false, 160),

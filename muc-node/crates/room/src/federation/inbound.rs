@@ -93,6 +93,12 @@ impl Federation<'_> {
         {
             return;
         }
+        if fmuc.id.is_some()
+            && stanza.content.has("delay", ns::DELAY)
+            && let Some(peering) = self.room.federation.peering_mut(peer)
+        {
+            peering.record_catch_up(self.now.mono);
+        }
         let syncing = state == Some(PeeringState::Syncing);
         let kind = if subject_only(&stanza.content) { LogKind::Subject } else { LogKind::Message };
         if self.room.federation.is_forwarded_by_replica(peer, fmuc)

@@ -23,6 +23,7 @@
 //! - `tree`: cycle detection, and occupants whose route changes
 //! - `outbound`, `inbound`: sending and receiving log entries
 //! - `resync`: resending the entries that a peer has missed
+//! - `link`: delays and interruptions of the link to a peer's site
 //! - `render`: serialisation of entries and occupants for peers
 //! - `dispatch`: classification of incoming stanzas
 //! - `remote_occupants`: presence of the peers' users
@@ -44,6 +45,7 @@ mod dispatch;
 mod downstream;
 mod health;
 mod inbound;
+mod link;
 mod maintenance;
 mod moderation;
 mod nicks;
@@ -150,7 +152,7 @@ impl<'a> Federation<'a> {
             timers: self.policy().peer_timers(peer),
             allowed,
             needed: self.topology().needs_uplink_to(peer),
-            head: self.room.log.head(),
+            sent_through: self.room.delivery.sent_to_peer_through(peer).unwrap_or(self.room.log.head()),
             next_transfer_at: throttle::next_transfer_at(&self.room.outbox, peer),
         };
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
@@ -167,6 +169,7 @@ impl<'a> Federation<'a> {
                 Action::SendLeft if self.topology().is_openfire(peer) => self.flush_pending_leaves(peer, true),
                 Action::SendLeft => self.send_left(peer),
                 Action::StopCatchUp => self.room.delivery.stop_catchup(&Target::Peer(peer.clone())),
+                Action::ContinueCatchUp => self.resume_peer_catchup(peer),
                 Action::ShowAway => self.show_peer_occupants_away(peer),
                 Action::RemoveOccupants(cause) => self.remove_peer_occupants(peer, cause),
                 Action::Close => self.close_peering(peer),

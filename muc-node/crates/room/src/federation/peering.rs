@@ -7,6 +7,7 @@
 mod deadlines;
 mod event;
 mod health;
+mod link;
 mod parts;
 mod plain;
 mod sequence;
@@ -21,6 +22,7 @@ use jid::{BareJid, Jid};
 use smallvec::SmallVec;
 use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, Seq, UnixMs};
+use warren_xmpp::broadcast::LinkActivity;
 
 use health::Health;
 use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
@@ -35,7 +37,8 @@ pub(super) use sequence::SequenceCheck;
 pub(super) use sync::JoinRequest;
 
 /// How much longer this room waits for the response to its pending join after the peer asks it to join again. The peer
-/// may have sent that request before the join arrived, in which case it will still respond.
+/// may have sent that request before the join arrived, in which case it will still respond. On a slow link, the room
+/// waits for a tenth of `ackTimeout` instead.
 const CROSSED_JOIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The assumed throughput to a peer that is configured as having a slow link, in bytes per second. The value leaves
@@ -54,6 +57,7 @@ pub(super) struct Peering {
     roster: RosterSync,
     options: PeerOptions,
     health: Health,
+    link: LinkActivity,
     /// The chain of upstream rooms up to the root of the federation tree, as listed in the last `<path/>` element
     /// exchanged with the peer. An upstream room sends that element, and a downstream room receives it.
     path_to_root: Vec<BareJid>,
@@ -95,6 +99,7 @@ impl Peering {
             roster: RosterSync::default(),
             options: PeerOptions::default(),
             health: Health::new(&row),
+            link: LinkActivity::default(),
             path_to_root: Vec::new(),
             echo_times: VecDeque::new(),
             notified_blocked_users: BTreeMap::new(),
@@ -116,6 +121,7 @@ impl Peering {
             }
             Event::Lost(loss) => self.on_lost(loss, context, &mut actions),
             Event::Reachable => self.on_reachable(context, &mut actions),
+            Event::Interrupted => self.on_interrupted(context, &mut actions),
             Event::RejoinRequested => self.on_rejoin_requested(context, &mut actions),
             Event::Rejected => {
                 actions.push(Action::StopCatchUp);
@@ -135,7 +141,7 @@ impl Peering {
             Event::Tick => self.on_tick(context, &mut actions),
         }
         if before == PeeringState::Up && self.row.state != before {
-            self.assume_delivered(context.head);
+            self.assume_delivered(context.sent_through);
         }
         if self.row.state != before {
             // Save first, because no stanza may be sent before the new state is committed. The room holds back an
@@ -169,7 +175,7 @@ impl Peering {
     /// If the peer is Openfire, this room also resends its occupants and subject. Openfire may have sent a join that
     /// was lost during the reload, and would otherwise wait for the response forever.
     fn keep_plain_downlink(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
-        self.assume_delivered(context.head);
+        self.assume_delivered(context.sent_through);
         if self.is_openfire() {
             actions.push(Action::Resume);
         }
@@ -232,7 +238,12 @@ impl Peering {
     fn on_reachable(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         if self.reconnect.retry_at.is_some() && self.row.state != PeeringState::Rejected {
             self.reconnect.attempts = 0;
-            self.retry(context, actions);
+            if self.is_link_blocked(context.now.mono) {
+                // The last attempt is still queued, and will be sent now.
+                self.reconnect.schedule_retry(context);
+            } else {
+                self.retry(context, actions);
+            }
         }
     }
 
@@ -241,8 +252,10 @@ impl Peering {
         if self.row.state == PeeringState::Joining {
             // This room's join may have crossed the peer's request in transit and still get a response, or it may be
             // lost. Wait briefly before sending another.
-            let soon = context.now.mono + CROSSED_JOIN_TIMEOUT;
-            self.reconnect.retry_at = Some(self.reconnect.retry_at.map_or(soon, |at| at.min(soon)));
+            let soon = context.now.mono + CROSSED_JOIN_TIMEOUT.max(context.timers.ack_timeout / 10);
+            if self.retry_deadline(context.timers).is_none_or(|at| soon < at) {
+                (self.reconnect.retry_at, self.reconnect.retry_since) = (Some(soon), context.now.mono);
+            }
             return;
         }
         // Join again even if the peer is still responding to the previous join. The peer's request shows that it has
@@ -276,9 +289,8 @@ impl Peering {
 
     fn on_tick(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         let (now, timers) = (context.now.mono, context.timers);
-        let ack_overdue =
-            self.send.awaiting_ack_since().is_some_and(|since| has_elapsed(since, timers.ack_timeout, now));
-        let stuck = self.awaiting_progress_since().is_some_and(|since| has_elapsed(since, timers.ack_timeout * 2, now));
+        let ack_overdue = self.ack_deadline(timers).is_some_and(|at| at <= now);
+        let stuck = self.progress_deadline(timers).is_some_and(|at| at <= now);
         if stuck && self.row.state == PeeringState::Leaving {
             self.become_idle(actions, context.now);
         } else if ack_overdue || stuck {
@@ -286,7 +298,8 @@ impl Peering {
         } else if self.receive.ack_at.is_some_and(|at| at <= now) {
             actions.push(Action::Acknowledge);
         }
-        if self.reconnect.retry_at.is_some_and(|at| at <= now) {
+        self.poll_next_page(now, actions);
+        if self.retry_deadline(timers).is_some_and(|at| at <= now) {
             if self.row.state == PeeringState::Joining || self.row.direction == Direction::Downlink {
                 self.health.record_unanswered_join();
             }
@@ -387,6 +400,7 @@ impl Peering {
         self.send.unacked.clear();
         self.roster.stale.clear();
         self.receive.ack_at = None;
+        self.send.next_page_at = None;
         self.send.bulk_transfer = Gcra::default();
     }
 }

@@ -355,8 +355,8 @@ fn replica_timeouts(info: &RoomInfo) -> (Duration, Duration) {
     (timeout, timeout * REFLECTION_TIMEOUT_FACTOR)
 }
 
-/// Finds the oldest message that the primary room has not sent back yet. Returns the primary's address and the time at
-/// which this room sent that message.
+/// Finds the oldest message that the primary room has not sent back yet. Returns the primary's address and the time
+/// from which its silence counts.
 ///
 /// Returns `None` if that message is a subject, which may never come back because the primary can drop it in favour of
 /// a later one. Also returns `None` while missed log entries are being resent to the primary, because pending messages
@@ -366,7 +366,8 @@ fn oldest_unreflected(topology: Topology<'_>, delivery: &Delivery) -> Option<(Ba
     let is_live_primary = |(peer, peering): &(&BareJid, &Peering)| {
         topology.is_primary(peer) && peering.is_warren() && topology.state.is_up(peer) && !delivery.is_syncing(peer)
     };
-    topology.state.peerings().find(is_live_primary).map(|(peer, _)| (peer.clone(), since))
+    let (peer, peering) = topology.state.peerings().find(is_live_primary)?;
+    Some((peer.clone(), peering.silent_since(since, topology.policy().peer_timers(peer))))
 }
 
 pub(super) fn replica_deadline(topology: Topology<'_>, delivery: &Delivery) -> Option<Duration> {

@@ -10,7 +10,7 @@ use warren_xmpp::{El, ns};
 use super::peering::Peering;
 use super::{Federation, wire};
 use crate::payload::Payload;
-use crate::state::{CATCHUP_PAGE_ROWS, Catchup, DecodedRow, Target};
+use crate::state::{Catchup, DecodedRow, Target};
 
 impl Federation<'_> {
     /// Sends one page of the log entries that a peer has missed. Then requests the next page from the store, or
@@ -28,7 +28,10 @@ impl Federation<'_> {
         self.charge_bulk_transfer(peer, mark);
         if has_more {
             self.room.delivery.pause_catchup(catchup);
-            return self.resume_peer_catchup(peer);
+            return match self.room.federation.peering_mut(peer) {
+                Some(peering) if !peering.is_warren() => peering.await_page_written(self.now.mono),
+                _ => self.resume_peer_catchup(peer),
+            };
         }
         for logged in catchup.buffered() {
             self.send_resync_row(peer, logged, logged.row.seq > head_at_start);
@@ -37,9 +40,10 @@ impl Federation<'_> {
     }
 
     /// Continues resending missed log entries to the peer by requesting the next page from the store. Does nothing
-    /// while more than a page of stanzas is unacknowledged.
+    /// while more than the last page is unacknowledged, so at most two pages are in memory or in transit.
     pub(super) fn resume_peer_catchup(&mut self, peer: &BareJid) {
-        if self.room.federation.peering(peer).is_none_or(|peering| peering.unacknowledged() <= CATCHUP_PAGE_ROWS) {
+        let Some(window) = self.room.delivery.last_page_rows(peer) else { return };
+        if self.room.federation.peering(peer).is_none_or(|peering| peering.unacknowledged() <= window) {
             let is_target = |target: &Target| matches!(target, Target::Peer(to) if to == peer);
             self.room.delivery.resume_catchup(is_target, &self.room.info, &self.room.log, &mut self.room.outbox);
         }

@@ -15,7 +15,10 @@ use super::{DecodedRow, Outbox, RoomInfo, RoomLog};
 use crate::io::{Effect, ReadId};
 
 /// The number of room log rows that a [`Catchup`] reads from the store at a time.
-pub(crate) const CATCHUP_PAGE_ROWS: usize = 256;
+const CATCHUP_PAGE_ROWS: usize = 256;
+/// The page size for a peer on a slow link, where the room's later stanzas wait for the queued pages. A peer
+/// acknowledges at once after this many stanzas, so a smaller page would stall.
+const SLOW_LINK_PAGE_ROWS: usize = 64;
 /// The number of erased leaves and nick changes that a room remembers.
 const MAX_ERASED_DEPARTURES: usize = 64;
 
@@ -47,6 +50,7 @@ pub(crate) struct Catchup {
     /// The rows appended since the current page was requested.
     tail: Vec<Arc<DecodedRow>>,
     rows_sent: usize,
+    last_page_rows: usize,
 }
 
 impl Catchup {
@@ -66,6 +70,7 @@ impl Catchup {
         let Some(last) = page.last() else { return false };
         self.cursor = last.seq;
         self.rows_sent += page.len();
+        self.last_page_rows = page.len();
         self.cursor < self.head_at_read
     }
 
@@ -79,8 +84,9 @@ impl Catchup {
     }
 
     fn read_page(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
-        self.read =
-            Some(outbox.query_store(Query::Page { room: info.id(), after: self.cursor, max: CATCHUP_PAGE_ROWS }));
+        let is_slow = matches!(&self.target, Target::Peer(peer) if info.has_slow_link(peer));
+        let max = if is_slow { SLOW_LINK_PAGE_ROWS } else { CATCHUP_PAGE_ROWS };
+        self.read = Some(outbox.query_store(Query::Page { room: info.id(), after: self.cursor, max }));
         self.head_at_read = log.head();
     }
 }
@@ -145,6 +151,7 @@ impl Delivery {
             head_at_read: head,
             tail: Vec::new(),
             rows_sent: 0,
+            last_page_rows: 0,
         };
         catchup.read_page(info, log, outbox);
         self.catchups.push(catchup);
@@ -223,7 +230,21 @@ impl Delivery {
 
     /// Whether the room is currently resending its log to the federated room `peer`.
     pub(crate) fn is_syncing(&self, peer: &BareJid) -> bool {
-        self.catchups.iter().any(|catchup| matches!(&catchup.target, Target::Peer(room) if room == peer))
+        self.peer_catchup(peer).is_some()
+    }
+
+    /// The position of the last row that the catch-up to `peer` has sent, if one is in progress.
+    pub(crate) fn sent_to_peer_through(&self, peer: &BareJid) -> Option<Seq> {
+        self.peer_catchup(peer).map(|catchup| catchup.cursor)
+    }
+
+    /// The size of the last page that the catch-up to `peer` has sent, if one is in progress.
+    pub(crate) fn last_page_rows(&self, peer: &BareJid) -> Option<usize> {
+        self.peer_catchup(peer).map(|catchup| catchup.last_page_rows)
+    }
+
+    fn peer_catchup(&self, peer: &BareJid) -> Option<&Catchup> {
+        self.catchups.iter().find(|catchup| matches!(&catchup.target, Target::Peer(room) if room == peer))
     }
 
     /// Cancels the catch-up of a target, if there is one.

@@ -17,7 +17,7 @@ mod reply_throttle;
 mod view;
 
 pub(crate) use affiliations::{Affiliations, MentionIndex, entry_bytes, mask_ban, mention_key};
-pub(crate) use delivery::{CATCHUP_PAGE_ROWS, Catchup, Delivery, Target};
+pub(crate) use delivery::{Catchup, Delivery, Target};
 pub use history::HISTORY_WINDOW;
 pub(crate) use history::content_len;
 pub use hooks::FaultInjection;

@@ -14,15 +14,34 @@ const MAX_MAINTENANCE_DURATION: Duration = Duration::from_hours(24);
 impl Peering {
     /// When the next [`super::Event::Tick`] is due. `has_occupants` is true if the room has occupants from this peer.
     pub(in crate::federation) fn deadline(&self, timers: PeerTimers, has_occupants: bool) -> Option<Duration> {
-        let ack = self.send.awaiting_ack_since().map(|since| since + timers.ack_timeout);
         let grace = self.occupant_removal_deadline(timers).filter(|_| has_occupants);
-        let progress = self.awaiting_progress_since().map(|since| since + timers.ack_timeout * 2);
         let deferred = self.send.deferred.as_ref().map(|(at, _)| *at);
         let refusal = self.health.deadline(timers);
-        [ack, grace, progress, self.receive.ack_at, self.reconnect.retry_at, deferred, refusal]
-            .into_iter()
-            .flatten()
-            .min()
+        let timeouts = [self.ack_deadline(timers), self.progress_deadline(timers), self.retry_deadline(timers), grace];
+        timeouts.into_iter().chain([self.receive.ack_at, self.send.next_page_at, deferred, refusal]).flatten().min()
+    }
+
+    /// When the oldest unacknowledged stanza counts as lost.
+    pub(super) fn ack_deadline(&self, timers: PeerTimers) -> Option<Duration> {
+        let since = self.send.awaiting_ack_since()?.max(self.receive.catch_up_at);
+        Some(self.silent_since(since, timers) + timers.ack_timeout)
+    }
+
+    /// When a sync or a leave that makes no progress times out.
+    pub(super) fn progress_deadline(&self, timers: PeerTimers) -> Option<Duration> {
+        Some(self.silent_since(self.awaiting_progress_since()?, timers) + timers.ack_timeout * 2)
+    }
+
+    /// When to join again, or to ask the peer to. The wait for the response to an earlier attempt follows the link.
+    pub(super) fn retry_deadline(&self, timers: PeerTimers) -> Option<Duration> {
+        let (at, since) = (self.reconnect.retry_at?, self.reconnect.retry_since);
+        let awaits_response = matches!(self.row.state, PeeringState::Joining | PeeringState::Down);
+        Some(if awaits_response { at + self.silent_since(since, timers).saturating_sub(since) } else { at })
+    }
+
+    /// Records that a missed message has arrived from the peer.
+    pub(in crate::federation) fn record_catch_up(&mut self, now: Duration) {
+        self.receive.catch_up_at = now;
     }
 
     /// When the peer's occupants will be removed if the peering has not recovered by then. Returns `None` while the

@@ -22,6 +22,8 @@ pub(in crate::federation) enum Event {
     Lost(Loss),
     /// The peer can be reached.
     Reachable,
+    /// A connection to the peer's site has ended, and stanzas in transit may be lost.
+    Interrupted,
     /// The upstream peer asked this room to join again.
     RejoinRequested,
     /// The peer rejected the join.
@@ -53,6 +55,8 @@ pub(in crate::federation) enum Action {
     SendLeft,
     /// Stop resending missed log entries to the peer.
     StopCatchUp,
+    /// Send the next page of missed log entries to the peer.
+    ContinueCatchUp,
     /// Answer the peer's join, which had been postponed by the rate limit on large transfers.
     SendDeferred,
     /// Keep the peer's occupants and show them as away, because the peer's site is in maintenance.
@@ -73,8 +77,8 @@ pub(in crate::federation) struct PeeringContext {
     /// Whether this room needs to be joined to the peer. That is so if this room is configured to stay joined while
     /// empty, or if it has an occupant who joined here or in a downstream room.
     pub needed: bool,
-    /// The position of the newest log entry.
-    pub head: Seq,
+    /// The position of the newest log entry or, during a catch-up, of the last one that was sent to the peer.
+    pub sent_through: Seq,
     /// The earliest time at which the rate limit permits another large transfer to the peer, such as an occupant list
     /// or history.
     pub next_transfer_at: Duration,

@@ -20,6 +20,8 @@ pub(super) struct Reconnect {
     /// The end of the maintenance that the peer's site has announced, in monotonic time.
     pub away_until: Duration,
     pub retry_at: Option<Duration>,
+    /// When the wait for `retry_at` began.
+    pub retry_since: Duration,
     pub attempts: u32,
     /// Whether the peering had been up for at least the configured `peeringGrace` when it was lost. If so, this room
     /// waits longer before it fails over to another upstream room.
@@ -30,6 +32,7 @@ impl Reconnect {
     /// Schedules the next attempt with exponential backoff, up to 16 times the initial delay.
     pub(super) fn schedule_retry(&mut self, context: &PeeringContext) {
         self.retry_at = Some(context.now.mono + context.timers.retry * 2_u32.pow(self.attempts.min(4)));
+        self.retry_since = context.now.mono;
         self.attempts += 1;
     }
 }
@@ -52,6 +55,8 @@ pub(super) struct SendState {
     /// The last position in this room's log that the peer is known to have. After an outage, entries are resent from
     /// the next position.
     pub resync_after: Seq,
+    /// When to check whether the catch-up to a peer without Warren's extensions may send its next page.
+    pub next_page_at: Option<Duration>,
     /// A response to the peer's join that the rate limit on large transfers has postponed, and the time at which to
     /// send it.
     pub deferred: Option<(Duration, DeferredResponse)>,
@@ -76,6 +81,8 @@ impl SendState {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReceiveState {
     pub last_at: Duration,
+    /// When the last message of the peer's catch-up arrived. The peer's acknowledgements queue behind such messages.
+    pub catch_up_at: Duration,
     /// The number of stanzas accepted from the peer since this room last sent an acknowledgement.
     pub accepted_since_ack: u32,
     /// When to send a standalone acknowledgement, unless other traffic carries one first.

@@ -15,6 +15,10 @@ use super::Peering;
 const MAX_UNACKED: usize = 4096;
 /// The number of accepted stanzas that triggers an immediate acknowledgement.
 const ACK_EVERY_STANZAS: u32 = 64;
+/// The longest wait for other traffic that could carry an acknowledgement. It is shorter than the `ackTimeout` of the
+/// `Slow` profile, so that the two sites need not use the same profile for a slow link.
+const MAX_ACK_DELAY: Duration = Duration::from_secs(30);
+
 /// How a received stanza relates to the last one accepted from the same peer. `Gap` means that a stanza between them
 /// was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +59,7 @@ impl Peering {
     /// Schedules the acknowledgement of an accepted stanza. Returns true if it must be sent immediately.
     pub(in crate::federation) fn schedule_ack(&mut self, timers: PeerTimers, now: Duration) -> bool {
         self.receive.accepted_since_ack += 1;
-        self.receive.ack_at.get_or_insert(now + timers.ack_timeout / 4);
+        self.receive.ack_at.get_or_insert(now + MAX_ACK_DELAY.min(timers.ack_timeout / 4));
         self.receive.accepted_since_ack >= ACK_EVERY_STANZAS
     }
 

@@ -1,0 +1,79 @@
+//! A queue in which rooms take turns, so that the backlog of one room does not delay the others.
+//!
+//! As in FQ-CoDel (RFC 8290), a room that had nothing queued is served before the rooms that have a standing queue.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use warren_model::RoomId;
+
+/// One FIFO queue for each room. A turn is one item.
+#[derive(Clone, Debug)]
+pub(crate) struct FairQueue<T> {
+    /// Contains no empty queue. Each room is listed in either `sparse` or `backlogged`.
+    rooms: BTreeMap<RoomId, VecDeque<T>>,
+    /// The rooms that have not had a turn since their queue was empty.
+    sparse: VecDeque<RoomId>,
+    backlogged: VecDeque<RoomId>,
+    len: usize,
+}
+
+impl<T> Default for FairQueue<T> {
+    fn default() -> Self {
+        Self { rooms: BTreeMap::new(), sparse: VecDeque::new(), backlogged: VecDeque::new(), len: 0 }
+    }
+}
+
+impl<T> FairQueue<T> {
+    pub(crate) fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(crate) fn contains(&self, room: RoomId) -> bool {
+        self.rooms.contains_key(&room)
+    }
+
+    pub(crate) fn push(&mut self, room: RoomId, item: T) {
+        let queue = self.rooms.entry(room).or_default();
+        if queue.is_empty() {
+            self.sparse.push_back(room);
+        }
+        queue.push_back(item);
+        self.len += 1;
+    }
+
+    pub(crate) fn front(&self) -> Option<&T> {
+        self.rooms.get(self.sparse.front().or(self.backlogged.front())?)?.front()
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<T> {
+        let room = self.sparse.pop_front().or_else(|| self.backlogged.pop_front())?;
+        let queue = self.rooms.get_mut(&room)?;
+        let item = queue.pop_front()?;
+        if queue.is_empty() {
+            self.rooms.remove(&room);
+        } else {
+            self.backlogged.push_back(room);
+        }
+        self.len -= 1;
+        Some(item)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.rooms.values().flatten()
+    }
+
+    /// Removes and returns the items that match `take`.
+    pub(crate) fn extract(&mut self, mut take: impl FnMut(&T) -> bool) -> Vec<T> {
+        let mut taken = Vec::new();
+        for queue in self.rooms.values_mut() {
+            let (matching, kept): (VecDeque<T>, _) = std::mem::take(queue).into_iter().partition(&mut take);
+            *queue = kept;
+            taken.extend(matching);
+        }
+        self.rooms.retain(|_, queue| !queue.is_empty());
+        self.sparse.retain(|room| self.rooms.contains_key(room));
+        self.backlogged.retain(|room| self.rooms.contains_key(room));
+        self.len -= taken.len();
+        taken
+    }
+}

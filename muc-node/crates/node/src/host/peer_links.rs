@@ -1,0 +1,97 @@
+//! Tells the rooms about the links to federated sites (*peers*): their delays, their interruptions and their recovery.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use warren_egress::Egress;
+use warren_model::Now;
+use warren_room::Input;
+use warren_xmpp::broadcast::{LinkActivity, PathState};
+
+use super::RoomHost;
+use super::hosted::{Cx, HostedRoom, RoomKey};
+
+/// After an outage, this many rooms rejoin their peers in each [`RECOVERY_INTERVAL`]. Each rejoin causes commits and
+/// store reads on both sites, so thousands at once would delay live messages and time out.
+const ROOMS_PER_RECOVERY_STEP: usize = 50;
+const RECOVERY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The rooms that have not been told yet that a peer is reachable again, each with the peer's domain.
+#[derive(Debug, Default)]
+pub(super) struct Recoveries {
+    rooms: VecDeque<(RoomKey, Box<str>)>,
+    next_step: Duration,
+}
+
+impl Recoveries {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        (!self.rooms.is_empty()).then_some(self.next_step)
+    }
+}
+
+impl RoomHost {
+    /// Records that the peer `remote` is reachable again, and starts to notify the rooms that use it.
+    pub(crate) fn recover_peer(&mut self, remote: &str, egress: &Egress, now: Now) {
+        self.shared.set_path_state(remote, PathState::Up);
+        let users = self.rooms.iter().filter(|(_, hosted)| hosted.uses_path(remote));
+        self.recoveries.rooms.retain(|(_, other)| **other != *remote);
+        self.recoveries.rooms.extend(users.map(|(key, _)| (*key, remote.into())));
+        self.run_recovery_step(egress, now);
+    }
+
+    /// Tells the rooms that a connection to the peer `remote` has ended.
+    pub(crate) fn interrupt_peer(&mut self, remote: &str, now: Now) {
+        self.for_each_room(now, |hosted, cx| {
+            if hosted.accepts_input() && hosted.uses_path(remote) {
+                hosted.feed_room(Input::LinkInterrupted { remote: remote.into() }, None, cx);
+            }
+        });
+    }
+
+    /// Reports the delays on the peers' links to the rooms whose timers are due, and continues a recovery. Call this
+    /// just before [`RoomHost::tick`]. Other rooms need no report, so a busy link costs them nothing.
+    pub(crate) fn poll_peer_links(&mut self, egress: &Egress, now: Now) {
+        self.run_recovery_step(egress, now);
+        if self.shared.site.peers.is_empty() {
+            return;
+        }
+        for key in self.deadlines.due(now.mono) {
+            self.visit(key, now, |hosted, cx| hosted.report_link_activity(egress, cx));
+        }
+    }
+
+    fn run_recovery_step(&mut self, egress: &Egress, now: Now) {
+        if self.recoveries.deadline().is_none_or(|at| now.mono < at) {
+            return;
+        }
+        for _ in 0..ROOMS_PER_RECOVERY_STEP {
+            let Some((key, remote)) = self.recoveries.rooms.pop_front() else { return };
+            // The peer has failed again, and the rooms know.
+            if self.shared.paths.contains_key(&remote) {
+                continue;
+            }
+            self.visit(key, now, |hosted, cx| {
+                hosted.report_link_activity(egress, cx);
+                hosted.handle_path_change(&remote, PathState::Up, cx);
+                hosted.update_idle_timer(cx.now.mono);
+            });
+        }
+        self.recoveries.next_step = now.mono + RECOVERY_INTERVAL;
+    }
+}
+
+impl HostedRoom {
+    fn report_link_activity(&mut self, egress: &Egress, cx: &mut Cx<'_>) {
+        let Some(room) = self.room().filter(|_| self.accepts_input()) else { return };
+        let reports: Vec<_> = room
+            .peerings()
+            .map(|(peer, ..)| peer.domain().as_str())
+            .map(|remote| (remote, egress.link_activity(remote, room.id(), cx.now)))
+            .filter(|(_, activity)| *activity != LinkActivity::default())
+            .map(|(remote, activity)| Input::LinkActivity { remote: remote.into(), activity })
+            .collect();
+        for report in reports {
+            self.feed_room(report, None, cx);
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Tests that timers and priorities follow the link between two sites, and that a catch-up starts promptly.
+
+use std::time::Duration;
+
+use warren_model::{PeerConfig, PeerLimits, PeerTimers};
+use warren_node::Input;
+
+use crate::link::{DOMAINS, DOWNSTREAM, Shape, Sites, UPSTREAM};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MINUTE: Duration = Duration::from_mins(1);
+const HOUR: Duration = Duration::from_hours(1);
+const JOIN: &str = "<peering";
+const RESYNC: &str = "<resync";
+
+/// Uses the `Slow` timers, which are far too short for these links unless they follow the traffic.
+fn slow_sites(bits_per_second: usize, round_trip_seconds: u64, rooms: &[&str]) -> Sites {
+    let peer = PeerConfig { slow: true, timers: PeerTimers::SLOW, ..PeerConfig::default() };
+    let shape = Shape { bits_per_second, round_trip: Duration::from_secs(round_trip_seconds) };
+    with_one_user_each(
+        Sites::new(&peer, Some(shape), &rooms.iter().map(ToString::to_string).collect::<Vec<_>>()),
+        rooms,
+    )
+}
+
+fn with_one_user_each(mut sites: Sites, rooms: &[impl AsRef<str>]) -> Sites {
+    for room in rooms {
+        sites.join(UPSTREAM, room.as_ref(), 0);
+        sites.join(DOWNSTREAM, room.as_ref(), 0);
+    }
+    sites
+}
+
+fn settle(sites: &mut Sites, rooms: usize) {
+    sites.run_until(HOUR, |sites| sites.count_sent(DOWNSTREAM, "<synced") >= rooms);
+    sites.run(2 * MINUTE);
+}
+
+fn has_received(site: usize, body: &str) -> impl Fn(&Sites) -> bool {
+    move |sites| sites.received[site].iter().any(|received| received == body)
+}
+
+fn resyncs(sites: &Sites) -> (usize, usize) {
+    (sites.count_sent(DOWNSTREAM, JOIN), sites.count_sent(UPSTREAM, RESYNC))
+}
+
+#[test]
+fn cold_join_at_75_bits_per_second_sends_nothing_twice_and_then_idles_silently() {
+    let mut sites = slow_sites(75, 30, &["tea"]);
+    for user in 1..20 {
+        sites.join(UPSTREAM, "tea", user);
+        sites.join(DOWNSTREAM, "tea", user);
+    }
+    settle(&mut sites, 1);
+    assert_eq!(resyncs(&sites), (1, 0));
+    for site in [UPSTREAM, DOWNSTREAM] {
+        assert_eq!(sites.count_sent(site, "<ping"), 0);
+        assert_eq!(sites.count_sent(site, &format!("from='u7@{}", crate::link::HOMES[site])), 1);
+    }
+    let counts = sites.sent.each_ref().map(Vec::len);
+    assert!(counts.iter().all(|count| *count <= 23), "20 occupants and the control stanzas, but got {counts:?}");
+    sites.run(HOUR);
+    assert_eq!(sites.sent.each_ref().map(Vec::len), counts);
+}
+
+#[test]
+fn messages_carry_their_chat_state_and_share_acknowledgements() {
+    let mut sites = slow_sites(2400, 4, &["tea"]);
+    settle(&mut sites, 1);
+    sites.sent = Default::default();
+    for n in 0..60 {
+        sites.send(UPSTREAM, "tea", &n.to_string());
+        sites.run(SECOND);
+    }
+    sites.run(MINUTE);
+    assert_eq!((sites.sent[UPSTREAM].len(), sites.count_sent(UPSTREAM, "<active")), (60, 60));
+    assert_eq!(sites.sent[DOWNSTREAM].len(), 4, "one acknowledgement every 15 s");
+}
+
+#[test]
+fn backlog_of_one_room_does_not_delay_another() {
+    let mut sites = slow_sites(300, 4, &["busy", "quiet"]);
+    settle(&mut sites, 2);
+    for n in 0..400 {
+        sites.send(UPSTREAM, "busy", &n.to_string());
+    }
+    sites.run(MINUTE);
+    sites.send(UPSTREAM, "quiet", "live");
+    sites.run_until(8 * SECOND, has_received(DOWNSTREAM, "live"));
+    sites.run_until(HOUR, has_received(DOWNSTREAM, "399"));
+    assert_eq!((sites.received[DOWNSTREAM].len(), resyncs(&sites)), (401, (2, 0)));
+}
+
+#[test]
+fn stanza_that_occupies_the_link_for_an_hour_causes_no_resync() {
+    let mut sites = slow_sites(75, 30, &["tea"]);
+    settle(&mut sites, 1);
+    let long = "x".repeat(250_000);
+    sites.send(UPSTREAM, "tea", &long);
+    // The acknowledgement of this message waits behind the long one.
+    sites.send(DOWNSTREAM, "tea", "short");
+    assert!(sites.run_until(2 * HOUR, |sites| sites.received[DOWNSTREAM].len() == 2) > 50 * MINUTE);
+    sites.run(10 * MINUTE);
+    assert_eq!(resyncs(&sites), (1, 0));
+}
+
+#[test]
+fn silent_room_is_noticed_on_an_idle_and_on_a_busy_link() {
+    for (is_busy, limit) in [(false, 2 * MINUTE), (true, 12 * MINUTE)] {
+        let mut sites = slow_sites(300, 4, &["silent", "other"]);
+        settle(&mut sites, 2);
+        sites.muted_room = Some(format!("silent@{}", DOMAINS[DOWNSTREAM]));
+        sites.send(UPSTREAM, "silent", "anyone?");
+        let end = sites.now.mono + limit;
+        while sites.count_sent(UPSTREAM, RESYNC) == 0 {
+            assert!(sites.now.mono < end, "busy: {is_busy}");
+            if is_busy {
+                sites.send(UPSTREAM, "other", "chatter");
+            }
+            sites.run(5 * SECOND);
+        }
+    }
+}
+
+#[test]
+fn closed_connection_causes_one_immediate_resync() {
+    let mut sites = slow_sites(300, 4, &["tea"]);
+    settle(&mut sites, 1);
+    sites.disconnect();
+    sites.run(10 * MINUTE);
+    assert_eq!(resyncs(&sites), (1, 0), "nothing was in transit");
+    sites.send(UPSTREAM, "tea", "down");
+    sites.send(DOWNSTREAM, "tea", "up");
+    sites.run(SECOND);
+    sites.disconnect();
+    sites.run_until(50 * SECOND, |sites| sites.received.iter().all(|bodies| bodies.len() == 2));
+    sites.run(10 * MINUTE);
+    assert_eq!(resyncs(&sites), (2, 1));
+}
+
+#[test]
+fn catch_up_on_a_slow_link_reads_only_ahead_of_the_acknowledgements() {
+    let mut sites = slow_sites(2400, 4, &["tea"]);
+    settle(&mut sites, 1);
+    sites.disconnect();
+    for site in [UPSTREAM, DOWNSTREAM, UPSTREAM, DOWNSTREAM] {
+        sites.handle(site, Input::Unreachable(DOMAINS[1 - site].into()));
+    }
+    for n in 0..1000 {
+        sites.send(DOWNSTREAM, "tea", &n.to_string());
+    }
+    sites.run_until(HOUR, |sites| {
+        assert!(sites.sites[DOWNSTREAM].queued_bytes() < 200 << 10, "more than two pages are queued");
+        sites.received[UPSTREAM].len() == 1000
+    });
+    assert_eq!((sites.count_sent(DOWNSTREAM, "<body"), sites.count_sent(DOWNSTREAM, JOIN)), (1000, 2));
+}
+
+/// Cuts an ordinary link silently for `outage`, during which both sites send a message in each room.
+fn after_outage(peer: &PeerConfig, rooms: usize, messages: usize, outage: Duration) -> Sites {
+    let rooms: Vec<_> = (0..rooms).map(|n| format!("room{n}")).collect();
+    let mut sites = with_one_user_each(Sites::new(peer, None, &rooms), &rooms);
+    settle(&mut sites, rooms.len());
+    sites.is_cut = true;
+    for site in [UPSTREAM, DOWNSTREAM] {
+        for room in &rooms {
+            (0..messages).for_each(|n| sites.send(site, room, &format!("{site}-{n}")));
+        }
+        sites.sites[site].probe(DOMAINS[1 - site], sites.now);
+    }
+    sites.run(outage);
+    (sites.is_cut, sites.sent) = (false, Default::default());
+    sites
+}
+
+#[test]
+fn late_messages_arrive_within_three_seconds_of_the_links_return() {
+    for seconds in [17, 27, 87, 600, 611] {
+        let mut sites = after_outage(&PeerConfig::default(), 1, 1, seconds * SECOND);
+        sites.run_until(3 * SECOND + SECOND / 2, |sites| sites.received.iter().all(|bodies| bodies.len() == 2));
+    }
+}
+
+#[test]
+fn many_rooms_rejoin_in_steps() {
+    let mut sites = after_outage(&PeerConfig::default(), 120, 1, 100 * SECOND);
+    sites.run_until(3 * SECOND, |sites| sites.count_sent(DOWNSTREAM, JOIN) > 0);
+    assert!(sites.count_sent(DOWNSTREAM, JOIN) < 120);
+    sites.run_until(5 * SECOND, |sites| sites.received.iter().all(|bodies| bodies.len() == 240));
+}
+
+#[test]
+fn catch_up_slows_down_to_the_receivers_rate_limit() {
+    let limits = PeerLimits { stanzas_per_second: Some(10), ..PeerLimits::default() };
+    let mut sites = after_outage(&PeerConfig { limits, ..PeerConfig::default() }, 1, 700, 100 * SECOND);
+    sites.run(10 * SECOND);
+    let before = resyncs(&sites);
+    let time = sites.run_until(3 * MINUTE, |sites| sites.received.iter().all(|bodies| bodies.len() == 1400));
+    assert!(time > 100 * SECOND, "the limit must apply, but the catch-up took {time:?}");
+    assert_eq!(resyncs(&sites), before);
+    assert_eq!([UPSTREAM, DOWNSTREAM].map(|site| sites.count_sent(site, "<body")), [700, 700]);
+}
