@@ -5,4 +5,5 @@ mod erase;
 mod process;
 mod rooms;
 mod service_bans;
+mod webhooks;
 mod world;

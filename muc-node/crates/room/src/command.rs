@@ -39,6 +39,37 @@ pub enum RoomCommand {
     /// Performs one step of erasing a user's data from the room. Results in [`Response::Erasing`] or
     /// [`Response::Erased`].
     Erase(Box<EraseStep>),
+    /// Sends a message as one of the room's webhooks. Results in [`Response::Posted`].
+    Post(Post),
+}
+
+/// A message from a webhook whose token the caller has checked.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Post {
+    /// The webhook's name in the room's FederatedRoom.
+    pub webhook: String,
+    /// The domain of the site's direct users, in which the webhook has its address.
+    pub domain: String,
+    /// The `id` attribute of the message. It must be unique, because the room ignores a repeated post.
+    pub id: String,
+    /// The body.
+    pub text: String,
+}
+
+impl Post {
+    /// The maximum length of [`Self::text`].
+    pub const MAX_TEXT_CHARS: usize = 4096;
+}
+
+/// What a room has done with a [`Post`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PostOutcome {
+    /// The message is in the room log.
+    Stored,
+    /// The room is a replica. It has stored the message, and shows it after the primary room has accepted it.
+    Forwarded,
+    /// The room is a replica that refuses messages while its primary room is unreachable.
+    PrimaryUnreachable,
 }
 
 /// The result of a command.
@@ -54,6 +85,8 @@ pub enum Response {
     Erasing(Box<EraseStep>),
     /// The erasure is complete.
     Erased(Report),
+    /// The outcome of a webhook's post.
+    Posted(PostOutcome),
 }
 
 /// An occupant, as the administrator sees it.

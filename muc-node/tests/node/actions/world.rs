@@ -141,6 +141,11 @@ impl World {
         self.settle();
     }
 
+    pub fn declare_at_peer(&mut self, room: &str, config: RoomConfig) {
+        self.sites[1].declare(&bare(room), Some(config), self.now).unwrap();
+        self.settle();
+    }
+
     pub fn store(&mut self) -> &mut warren_store::Memory {
         self.sites[0].store()
     }

@@ -6,7 +6,7 @@ use warren_model::{Ban, ServiceBans};
 use warren_room::Site;
 use warren_xmpp::form::exceeds_chars;
 
-use super::{Command, Error, RoomCommand};
+use super::{Command, Error, Post, RoomCommand};
 
 const MAX_REASON_CHARS: usize = 1024;
 const MAX_ANNOUNCEMENT_CHARS: usize = 4096;
@@ -50,6 +50,7 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
             Err(Error::Invalid("the announcement is empty: give a text".to_owned()))
         }
         RoomCommand::Announce(text) => check_text("announcement", text, MAX_ANNOUNCEMENT_CHARS),
+        RoomCommand::Post(post) => check_text("message", &post.text, Post::MAX_TEXT_CHARS),
         RoomCommand::Occupants | RoomCommand::Bans | RoomCommand::Unban(_) | RoomCommand::Erase(_) => Ok(()),
     }
 }

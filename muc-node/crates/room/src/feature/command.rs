@@ -6,7 +6,7 @@ use warren_model::{Affiliation, Ban, Role};
 use warren_xmpp::{Content, El};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
-use super::{create, erase, role, service};
+use super::{create, erase, role, service, webhook};
 use crate::command::{Error, Impact, OccupantSummary, Response, RoomCommand};
 use crate::room::Room;
 use crate::state::{Nick, Occupant, RoomInfo, RoomView, entry_bytes};
@@ -31,6 +31,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
             Response::Done(Impact::on_room(room.occupants.any_local(), 0))
         }
         RoomCommand::Erase(step) => erase::run(room, step)?,
+        RoomCommand::Post(post) => Response::Posted(webhook::post(room, post)?),
     };
     if room.occupants.session_count() < sessions_before && !room.lifecycle.is_closed() {
         create::destroy_if_abandoned(room);

@@ -45,6 +45,7 @@ mod subject;
 pub(crate) mod transient;
 mod vcard;
 mod voice_request;
+pub(crate) mod webhook;
 
 use std::sync::Arc;
 use std::time::Duration;

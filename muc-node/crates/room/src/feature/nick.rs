@@ -6,7 +6,7 @@ use warren_model::gcra::{Keyed, Rate};
 use warren_model::{LogKind, Row};
 use warren_xmpp::{Condition, ErrorType, PresenceType, ns};
 
-use super::{Feature, Incoming, join, leave, sanitize_presence};
+use super::{Feature, Incoming, join, leave, sanitize_presence, webhook};
 use crate::confusables::is_visible;
 use crate::notice;
 use crate::payload::{NickChange, Payload};
@@ -79,6 +79,9 @@ pub(super) fn check_nick_available(view: RoomView<'_>, user: &BareJid, nick: &st
     }
     if affiliations.reserved_by(nick).any(|holder| holder != user) {
         return Err((ErrorType::Cancel, Condition::Conflict, "this nick is reserved by another user"));
+    }
+    if webhook::reserves_nick(info, nick) {
+        return Err((ErrorType::Cancel, Condition::Conflict, "this nick is reserved for a webhook: choose another"));
     }
     if notice::is_reserved_nick(info, nick) {
         return Err((ErrorType::Cancel, Condition::Conflict, "this nick is reserved for the notices of the room"));

@@ -17,6 +17,7 @@ use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, Loss, admission, nicks};
 use crate::feature::{
     Moderation, is_reserved_element, is_transient_message, message, retract, sanitize_message, subject_only, transient,
+    webhook,
 };
 use crate::ids::may_be_issued_by;
 use crate::io::Effect;
@@ -281,11 +282,14 @@ impl Federation<'_> {
         };
         // Only a room can moderate a message, not an occupant.
         let moderation = Moderation::parse(&stanza.content).filter(|_| from.is_bare() && kind == LogKind::Message);
+        // A webhook's message has a delay element even if it is new, and clients do not notify of delayed messages.
+        // The entry's time still marks the message as delayed if it is late.
+        let is_from_webhook = fmuc.from.as_ref().is_some_and(webhook::is_webhook);
         let content = normalize_delay(&stanza.content).filter(|child| {
             (moderation.is_some() || !is_reserved_element(child))
                 && !matches!(child.ns, ns::FMUC | ns::OCCUPANT_ID | ns::MUC | ns::MUC_USER | ns::ADDRESSES)
                 && !child.is("stanza-id", ns::SID)
-                && (child.ns != ns::DELAY || is_plausible(child))
+                && (child.ns != ns::DELAY || !is_from_webhook && is_plausible(child))
         });
         let head_id = stanza.head.id.as_deref();
         // The digest identifies duplicates, so it must be equal on all sites. Each site rewrites the moderator's

@@ -5,6 +5,7 @@
 
 use jid::{BareJid, Jid, ResourcePart, ResourceRef};
 
+use crate::feature::webhook;
 use crate::state::{Nick, RoomView};
 use crate::{confusables, notice};
 
@@ -30,6 +31,7 @@ pub(super) fn local_nick_for(
     let is_free = |nick: &str| {
         confusables::is_visible(nick)
             && !notice::is_reserved_nick(view.info, nick)
+            && !webhook::reserves_nick(view.info, nick)
             && view.occupants.confusable_with(nick).all(|holder| Some(&holder.nick) == current_nick)
             && view.affiliations.reserved_by(nick).all(|holder| Some(holder) == bare.as_ref())
     };

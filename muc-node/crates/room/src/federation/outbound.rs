@@ -13,7 +13,7 @@ use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns
 use super::downstream::peer_occupant_jid;
 use super::peering::{Event, Peering};
 use super::{Federation, Loss, render, wire};
-use crate::feature::Moderation;
+use crate::feature::{Moderation, webhook};
 use crate::payload::{Leave, Message, NickChange, Payload, RoleChange};
 use crate::render::Item;
 use crate::state::{DecodedRow, Nick};
@@ -128,6 +128,8 @@ impl Federation<'_> {
         }
         let id = self.room.info.position_id(row);
         let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc);
+        // A peer takes the author of an undelayed message for an occupant, which a webhook is not.
+        let delayed = delayed || user.as_ref().is_some_and(webhook::is_webhook);
         let bytes = render::message(&self.room.info, peer, logged, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
     }

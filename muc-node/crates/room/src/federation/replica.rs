@@ -167,12 +167,21 @@ impl Federation<'_> {
         });
     }
 
+    fn can_forward_to_primary(&self) -> bool {
+        self.topology().is_primary_reachable() && !self.room.federation.replica.is_full()
+    }
+
+    /// Whether this replica would refuse a message now, because of its outage policy.
+    pub(crate) fn refuses_new_messages(&self) -> bool {
+        !self.can_forward_to_primary() && self.room.info.outage_policy() == Some(OutagePolicy::Refuse)
+    }
+
     fn enqueue_for_primary(&mut self, mut message: PendingMessage) {
-        let can_forward = self.topology().is_primary_reachable() && !self.room.federation.replica.is_full();
+        let can_forward = self.can_forward_to_primary();
         // The message may already be queued, because a downstream replica resends messages that have not come back to
         // it.
         let duplicate = self.room.federation.replica.position(&message.origin, &message.id);
-        if !can_forward && self.room.info.outage_policy() == Some(OutagePolicy::Refuse) {
+        if self.refuses_new_messages() {
             // Drop the queued copy too, or it could appear after its author's next message.
             duplicate.and_then(|at| self.room.federation.replica.pending.remove(at));
             return self.reject_pending_message(

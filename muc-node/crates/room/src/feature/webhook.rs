@@ -1,0 +1,82 @@
+//! Messages that a room's webhooks post.
+//!
+//! A webhook is never an occupant, so a post causes no presence. Its nick is reserved, and its messages are logged
+//! under an address in the users' domain, for which this site vouches to its peers.
+
+use jid::Jid;
+use warren_model::LogKind;
+use warren_xmpp::{Content, El, Head, MessageType, Stanza};
+
+use super::{message, nick};
+use crate::command::{Error, Post, PostOutcome};
+use crate::confusables::skeletons;
+use crate::payload::Payload;
+use crate::room::Room;
+use crate::state::{Nick, RoomInfo};
+
+/// The start of a webhook's localpart. No account's name contains `#`.
+const LOCALPART_PREFIX: &str = "webhook#";
+
+/// Whether `user` is the address of a webhook of this site or of a peer.
+pub(crate) fn is_webhook(user: &Jid) -> bool {
+    user.node().is_some_and(|localpart| localpart.as_str().starts_with(LOCALPART_PREFIX))
+}
+
+/// Whether `nick` is, or looks like, the nick of one of the room's webhooks.
+pub(crate) fn reserves_nick(info: &RoomInfo, nick: &str) -> bool {
+    info.config().clients.webhooks.values().any(|webhook| {
+        let reserved = skeletons(&webhook.nick);
+        skeletons(nick).iter().any(|skeleton| reserved.contains(skeleton))
+    })
+}
+
+/// Logs and broadcasts a post. A replica forwards it to the primary room instead.
+pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
+    let Some(webhook) = room.info.config().clients.webhooks.get(&*post.webhook) else {
+        return Err(Error::NotFound(format!("{} has no webhook {}", room.info.jid(), post.webhook)));
+    };
+    let nick = Nick::from(&*webhook.nick);
+    let author = Jid::new(&format!("{LOCALPART_PREFIX}{}@{}/webhook", post.webhook, post.domain))
+        .map_err(|error| Error::Invalid(format!("the webhook has no valid address: {error}")))?;
+    if is_in_history(room, &author, &post.id) {
+        return Ok(PostOutcome::Stored);
+    }
+    if room.info.is_replica() && room.federation().refuses_new_messages() {
+        return Ok(PostOutcome::PrimaryUnreachable);
+    }
+    rename_lookalikes(room, &nick);
+
+    let head = Head { id: Some(post.id.as_str().into()), ..Head::new(MessageType::Groupchat) };
+    let content = Content::empty().with(El::new("body").text(&post.text));
+    if room.info.is_replica() {
+        room.federation().forward_to_primary(Stanza::new(head, content), &author, &nick, LogKind::Message);
+        return Ok(if is_in_history(room, &author, &post.id) { PostOutcome::Stored } else { PostOutcome::Forwarded });
+    }
+    let logged = message::log_local_message(room, (&head, &content), &author, &nick, LogKind::Message, None);
+    message::publish(room, &logged, &content);
+    Ok(PostOutcome::Stored)
+}
+
+/// Whether the post is among the newest messages. A node repeats a post if the room's owner dies before it responds.
+fn is_in_history(room: &Room, author: &Jid, id: &str) -> bool {
+    room.log.history().iter().rev().any(|logged| {
+        matches!(&logged.payload, Payload::Message(message) if message.id.as_deref() == Some(id))
+            && logged.row.jid.as_ref() == Some(author)
+    })
+}
+
+/// Renames the occupants who took the webhook's nick, or a similar one, before the webhook was declared.
+fn rename_lookalikes(room: &mut Room, reserved: &str) {
+    let mut lookalikes: Vec<_> =
+        room.occupants.confusable_with(reserved).map(|occupant| (occupant.nick.clone(), occupant.bare())).collect();
+    lookalikes.sort();
+    lookalikes.dedup();
+    for (old, user) in lookalikes {
+        let is_free = |candidate: &String| {
+            room.occupants.get(candidate).is_none() && nick::check_nick_available(room.view(), &user, candidate).is_ok()
+        };
+        if let Some(new) = (1..u32::MAX).map(|n| format!("User {n}")).find(is_free) {
+            nick::change_nick(room, &old, &Nick::from(new));
+        }
+    }
+}
