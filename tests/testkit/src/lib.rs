@@ -1,6 +1,7 @@
 //! Shared test support: the scenario runner, real XMPP servers on loopback, test clients and fault-injecting proxies.
 
 pub mod acceptor;
+pub mod direct;
 pub mod figure;
 mod log_entry;
 pub mod loopback;

@@ -1,0 +1,219 @@
+//! Runs a `muc-node` process that serves direct clients on loopback, with local accounts and no transport.
+
+use std::ffi::OsString;
+use std::fmt::Write;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+
+use super::{Connector, DirectClient};
+use crate::node::{get, program};
+use crate::peers::{Ca, Child, Port, RunDir};
+
+/// The domain of the accounts.
+pub const DOMAIN: &str = "wonderland.lit";
+/// The domain of the rooms.
+pub const SERVICE: &str = "rooms.wonderland.lit";
+/// A declared room that is open to all.
+pub const ROOM: &str = "rabbithole@rooms.wonderland.lit";
+/// The password of every account.
+pub const PASSWORD: &str = "curiouser-and-curiouser";
+
+/// The time allowed for startup and for shutdown. It is generous because of busy machines.
+const TIMEOUT: Duration = Duration::from_secs(40);
+
+/// The configuration of a [`DirectNode`]. The default has the accounts `alice`, `hatter` and `hare`, and requires TLS.
+#[derive(Clone, Debug)]
+pub struct DirectConfig {
+    /// The accounts' names, each optionally followed by groups in parentheses.
+    pub accounts: Vec<String>,
+    /// Further lines of `spec.clients`, in YAML without indentation, such as `guests: Open`.
+    pub clients: Vec<String>,
+    /// Further lines of the MucService's `spec`.
+    pub service: Vec<String>,
+    /// Further manifests.
+    pub manifests: String,
+    /// The URL of a shared store. The default is a new SQLite file.
+    pub store: Option<String>,
+    /// Further flags of `serve`.
+    pub args: Vec<OsString>,
+}
+
+impl Default for DirectConfig {
+    fn default() -> Self {
+        Self {
+            accounts: ["alice", "hatter", "hare"].map(str::to_owned).into(),
+            clients: Vec::new(),
+            service: Vec::new(),
+            manifests: String::new(),
+            store: None,
+            args: Vec::new(),
+        }
+    }
+}
+
+impl DirectConfig {
+    /// Adds a line to `spec.clients`.
+    #[must_use]
+    pub fn clients(mut self, line: &str) -> Self {
+        self.clients.push(line.to_owned());
+        self
+    }
+
+    /// Adds a line to the MucService's `spec`.
+    #[must_use]
+    pub fn service(mut self, line: &str) -> Self {
+        self.service.push(line.to_owned());
+        self
+    }
+
+    /// Makes the node a member, called `name`, of the cluster on the PostgreSQL database at `url`.
+    #[must_use]
+    pub fn shared_store(mut self, url: &str, name: &str, ttl: &str) -> Self {
+        self.store = Some(url.to_owned());
+        self.args.extend(["--name", name, "--ttl", ttl, "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(Into::into));
+        self
+    }
+
+    /// Starts the node and waits until it is ready.
+    pub async fn start(self) -> Result<DirectNode> {
+        let dir = RunDir::new()?;
+        let ca = Ca::new(&dir.path().join("ca"))?;
+        ca.issue_server_only(&[DOMAIN])?;
+        let ports = [Port::reserve()?, Port::reserve()?, Port::reserve()?];
+        self.write_manifests(dir.path())?;
+        let child = self.spawn(dir.path(), &ca, &ports)?;
+        let mut node = DirectNode { child, config: self, ports, ca, dir };
+        node.wait_until_ready().await?;
+        Ok(node)
+    }
+
+    fn write_manifests(&self, dir: &Path) -> Result<()> {
+        let block = |indent: &str, lines: &[String], suffix: &str| {
+            lines
+                .iter()
+                .try_fold(String::new(), |mut text, line| writeln!(text, "{indent}{line}{suffix}").map(|()| text))
+        };
+        let accounts = block("    ", &self.accounts, &format!(":{PASSWORD}"))?;
+        let (service, clients) = (block("  ", &self.service, "")?, block("    ", &self.clients, "")?);
+        let head = |kind, name| {
+            format!("---\napiVersion: warren.chat/v1alpha1\nkind: {kind}\nmetadata: {{name: {name}}}\nspec:\n")
+        };
+        let text = [
+            format!(
+                "apiVersion: v1\nkind: Secret\nmetadata: {{name: accounts}}\nstringData:\n  accounts: |\n{accounts}"
+            ),
+            head("MucService", "rooms"),
+            format!("  domain: {SERVICE}\n  homeDomains: [{DOMAIN}]\n{service}  clients:\n    domain: {DOMAIN}\n"),
+            format!("    accountsSecretRef: {{name: accounts, key: accounts}}\n{clients}"),
+            head("FederatedRoom", "rabbithole"),
+            format!("  serviceRef: {{name: rooms}}\n---\n{}", self.manifests),
+        ];
+        Ok(std::fs::write(dir.join("site.yaml"), text.concat())?)
+    }
+
+    fn spawn(&self, dir: &Path, ca: &Ca, ports: &[Port; 3]) -> Result<Child> {
+        let store = self.store.clone().unwrap_or_else(|| format!("sqlite:{}", dir.join("rooms.sqlite").display()));
+        let mut node = program("muc-node", ["--log-format", "text", "serve", "--store", &store])?;
+        for (flag, port) in ["--admin", "--c2s", "--c2s-tls"].into_iter().zip(ports) {
+            node.args.extend([flag.into(), port.addr().to_string().into()]);
+        }
+        let file = |extension| ca.dir().join(format!("{DOMAIN}.{extension}"));
+        let files = [("--manifests", dir.join("site.yaml")), ("--c2s-cert", file("crt")), ("--c2s-key", file("key"))];
+        node.args.extend(files.into_iter().flat_map(|(flag, path)| [flag.into(), path.into_os_string()]));
+        node.args.extend_from_slice(&self.args);
+        Child::start(node)
+    }
+}
+
+/// A running node. It is killed when this value is dropped.
+#[derive(Debug)]
+pub struct DirectNode {
+    child: Child,
+    config: DirectConfig,
+    /// The ports for the admin listener, STARTTLS and direct TLS.
+    ports: [Port; 3],
+    ca: Ca,
+    dir: RunDir,
+}
+
+impl DirectNode {
+    async fn wait_until_ready(&mut self) -> Result<()> {
+        let until = Instant::now() + TIMEOUT;
+        while !matches!(self.get("/ready").await, Ok((200, _))) {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+            ensure!(self.child.is_alive() && Instant::now() < until, "muc-node is not ready\n{}", self.child.report());
+        }
+        Ok(())
+    }
+
+    /// The address of the listener that offers STARTTLS.
+    pub fn addr(&self) -> SocketAddr {
+        self.ports[1].addr()
+    }
+
+    /// The address of the direct TLS listener.
+    pub fn tls_addr(&self) -> SocketAddr {
+        self.ports[2].addr()
+    }
+
+    /// The CA that has issued the node's certificate.
+    pub fn ca(&self) -> &Ca {
+        &self.ca
+    }
+
+    /// The path of the SQLite store.
+    pub fn store(&self) -> PathBuf {
+        self.dir.path().join("rooms.sqlite")
+    }
+
+    /// The node's process.
+    pub fn child(&mut self) -> &mut Child {
+        &mut self.child
+    }
+
+    /// A connector that uses STARTTLS.
+    pub fn connector(&self) -> Result<Connector> {
+        Connector::starttls(self.addr(), DOMAIN, self.ca.pem())
+    }
+
+    /// Logs a configured account in over STARTTLS.
+    pub async fn login(&self, name: &str) -> Result<DirectClient> {
+        self.connector()?.login(name, PASSWORD).await.with_context(|| self.child.report())
+    }
+
+    /// Sends a GET request to the admin listener, and returns the status and body.
+    pub async fn get(&self, path: &str) -> Result<(u16, String)> {
+        get(self.ports[0].addr(), path).await
+    }
+
+    /// The value of a time series, such as `warren_client_logins_total{result="success"}`.
+    pub async fn metric(&self, series: &str) -> Result<u64> {
+        let (_, text) = self.get("/metrics").await?;
+        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
+        value.with_context(|| format!("there is no series {series}"))
+    }
+
+    /// Changes the manifests, and sends SIGHUP to reload them.
+    pub fn reconfigure(&mut self, change: impl FnOnce(&mut DirectConfig)) -> Result<()> {
+        change(&mut self.config);
+        self.config.write_manifests(self.dir.path())?;
+        self.child.signal("HUP")
+    }
+
+    /// Sends SIGTERM and waits for a graceful shutdown.
+    pub async fn stop(&mut self) -> Result<()> {
+        self.child.signal("TERM")?;
+        let status = self.child.wait(TIMEOUT).await?;
+        ensure!(status.success(), "muc-node ended with {status}\n{}", self.child.report());
+        Ok(())
+    }
+
+    /// Restarts a stopped or killed node with the same store and ports, and waits until it is ready.
+    pub async fn start_again(&mut self) -> Result<()> {
+        self.child = self.config.spawn(self.dir.path(), &self.ca, &self.ports)?;
+        self.wait_until_ready().await
+    }
+}
