@@ -263,6 +263,11 @@ impl Endpoint {
         Some(event)
     }
 
+    /// Whether [`Endpoint::poll`] has an event.
+    pub fn has_events(&self) -> bool {
+        self.next_event.is_some() || !self.events.is_empty()
+    }
+
     /// Waits for an event if `reading` is true, and for [`Endpoint::is_writable`] if `writing` is true. Cancel-safe.
     pub async fn wait(&mut self, reading: bool, writing: bool) {
         if reading && self.next_event.is_some() {

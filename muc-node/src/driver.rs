@@ -4,6 +4,7 @@
 //! the XMPP network and timers. It writes only afterwards, so that the output is batched. The loop blocks only in
 //! [`Driver::wait`] and is cancel-safe between turns.
 
+mod direct;
 mod execute;
 mod link;
 
@@ -63,6 +64,8 @@ pub struct Driver {
     link: Option<Link>,
     /// The channel to the threads that serve direct clients.
     direct: Endpoint,
+    /// Whether the current turn reads from the clients before the link.
+    clients_first: bool,
     node: Node,
     store: Store,
     store_results: UnboundedReceiver<Input>,
@@ -116,6 +119,7 @@ impl Driver {
         let (store, store_results) = store;
         let mut driver = Self {
             direct: Endpoint::new(node.gateway()),
+            clients_first: false,
             node,
             store,
             store_results,
@@ -217,7 +221,7 @@ impl Driver {
 
     /// Whether all output that can currently be written has been written.
     pub(crate) fn is_flushed(&self) -> bool {
-        self.link.as_ref().is_none_or(|link| link.is_flushed(&self.node))
+        !self.node.direct_ready() && self.link.as_ref().is_none_or(|link| link.is_flushed(&self.node))
     }
 
     /// Whether the link is closed and will not reconnect.
@@ -273,7 +277,9 @@ impl Driver {
         let reading = self.read_allowance(now) > 0;
         let due = self.deadline(reading, until).saturating_sub(now);
         // Each iteration of the loop writes a limited amount, so output may be left over for the next one.
-        let more = self.node.ready() && self.link.as_ref().is_some_and(Link::is_writable);
+        let has_direct_output = self.node.direct_ready();
+        let more = (self.node.ready() && self.link.as_ref().is_some_and(Link::is_writable))
+            || (has_direct_output && self.direct.is_writable());
         if more || due.is_zero() {
             // Do not sleep, but let the runtime poll its sockets and other tasks.
             tokio::task::yield_now().await;
@@ -288,6 +294,7 @@ impl Driver {
         tokio::select! {
             answer = self.store_results.recv() => self.next_store_result = Some(answer.ok_or(Fatal::StoreChannelClosed)?),
             () = link => {}
+            () = self.direct.wait(reading, has_direct_output) => {}
             Some(call) = self.calls.recv() => self.next_control_call = Some(call),
             event = next_event(self.cluster.as_mut()) => self.next_cluster_event = Some(event),
             () = sleep_until(Instant::now() + due) => {}
@@ -322,11 +329,21 @@ impl Driver {
         if std::mem::take(&mut self.config_changed) || self.metrics_at <= now.mono {
             self.reconcile_link(now)?;
             self.direct.publish_settings(&self.node);
+            self.health.set_link_optional(self.can_serve_without_link());
+        }
+        // The link and the clients share one read allowance, so they take turns at using it first.
+        self.clients_first = !self.clients_first;
+        if self.clients_first {
+            self.read_direct(now)?;
         }
         self.drive_link(now)?;
+        if !self.clients_first {
+            self.read_direct(now)?;
+        }
         if self.node.next_deadline().is_some_and(|at| at <= now.mono) {
             self.handle(Input::Tick, now)?;
         }
+        self.write_direct(now)?;
         let submitted = self.store.submit_queued();
         self.check_submission(submitted)?;
         if let Some(cluster) = &mut self.cluster {

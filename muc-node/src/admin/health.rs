@@ -36,6 +36,8 @@ pub struct Health {
     store_wait: Mutex<Option<String>>,
     manifests: AtomicBool,
     link: AtomicBool,
+    /// The node is ready even without its link.
+    link_optional: AtomicBool,
     client_listeners_down: AtomicBool,
     stopping: AtomicBool,
     /// The shards (groups of rooms) that this node owns.
@@ -101,6 +103,11 @@ impl Health {
         self.client_listeners_down.store(down, Ordering::Relaxed);
     }
 
+    /// Records whether the node is ready even while it is not connected to the XMPP network.
+    pub fn set_link_optional(&self, optional: bool) {
+        self.link_optional.store(optional, Ordering::Relaxed);
+    }
+
     /// Records that the node is shutting down.
     pub fn set_stopping(&self) {
         self.stopping.store(true, Ordering::Relaxed);
@@ -143,10 +150,11 @@ impl Health {
 
     /// The reasons why the node is not ready. Empty if it is ready.
     pub fn unready_reasons(&self) -> Vec<&'static str> {
+        let link = if self.link_optional.load(Ordering::Relaxed) { &self.link_optional } else { &self.link };
         let conditions = [
             (&self.store_open, true, "store: not open yet"),
             (&self.manifests, true, "manifests: not applied yet"),
-            (&self.link, true, "link: no stream to the XMPP server, and no way to a node that has one"),
+            (link, true, "link: no stream to the XMPP server, and no way to a node that has one"),
             (&self.client_listeners_down, false, "clients: a listener is not open"),
             (&self.stopping, false, "stopping"),
         ];

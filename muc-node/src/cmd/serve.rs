@@ -368,7 +368,7 @@ async fn join_cluster(
         Peers::start(PeerOptions { routes: api.mesh_routes(), ..options }).context("cannot start the mesh")?;
     let address = bound.address;
     tracing::info!(address, "the mesh listener is up");
-    let home = warren_node::home_shard(&service.domain, matches!(service.transport, Transport::S2s(_)));
+    let home = warren_node::home_shard(&service.domain, !matches!(service.transport, Transport::Component(_)));
     let registration = Registration { me, name: name.to_owned(), address, ttl, home };
     let member_health = health.clone();
     let domain = service.domain.clone();

@@ -29,6 +29,8 @@ pub(crate) struct Context {
     pub notices: Vec<(Box<str>, Notice)>,
     /// The federated sites, by domain.
     pub peers: BTreeMap<Box<str>, Profile>,
+    /// The domain of the users who connect directly.
+    pub direct_domain: Option<Box<str>>,
     ping_id_prefix: String,
     last_id: u64,
     last_write: u64,
@@ -60,6 +62,7 @@ impl Context {
             shared_latencies: BTreeMap::new(),
             notices: Vec::new(),
             peers: BTreeMap::new(),
+            direct_domain: None,
             ping_id_prefix: prefix,
             last_id: 0,
             last_write: 0,

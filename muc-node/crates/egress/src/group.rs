@@ -4,6 +4,7 @@
 use jid::Jid;
 use warren_model::Seq;
 use warren_xmpp::broadcast::{GroupChange, Member, SessionId};
+use warren_xmpp::direct::SessionAddress;
 use warren_xmpp::writer::escape_into;
 
 /// One client session that receives a room's broadcasts. It takes 24 bytes, because its address is stored separately,
@@ -46,6 +47,8 @@ impl Recipient {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Group {
     recipients: Vec<Recipient>,
+    /// The location of each recipient that is a direct user, in the order of `recipients`.
+    session_addresses: Vec<Option<SessionAddress>>,
     arena: Vec<u8>,
     /// The number of unused bytes in the arena. The arena is compacted when they exceed half of it.
     garbage: usize,
@@ -66,6 +69,11 @@ impl Group {
     pub(crate) fn address(&self, recipient: &Recipient) -> &[u8] {
         let offset = recipient.offset as usize;
         self.arena.get(offset..offset + recipient.len as usize).unwrap_or_default()
+    }
+
+    /// The gateway and the connection of the recipient at `index`, if a gateway has assigned its resource.
+    pub(crate) fn session_address(&self, index: usize) -> Option<SessionAddress> {
+        *self.session_addresses.get(index)?
     }
 
     pub(crate) fn apply(&mut self, version: Seq, change: &GroupChange) {
@@ -94,8 +102,10 @@ impl Group {
         if member.annotated {
             flags |= ANNOTATED;
         }
+        let session_address = SessionAddress::parse(member.jid.as_str().as_bytes());
         match self.find(member.session) {
             Ok(index) => {
+                self.session_addresses[index] = session_address;
                 let recipient = self.recipients[index];
                 // Usually only the flags differ.
                 let (offset, len) = if self.address(&recipient) == escaped(&member.jid) {
@@ -113,6 +123,7 @@ impl Group {
                 };
             }
             Err(position) => {
+                self.session_addresses.insert(position, session_address);
                 let (offset, len) = self.store(&member.jid);
                 self.recipients.insert(
                     position,
@@ -127,6 +138,7 @@ impl Group {
         if let Ok(index) = self.find(session) {
             self.garbage += self.recipients[index].len as usize;
             self.recipients.remove(index);
+            self.session_addresses.remove(index);
             self.compact();
         }
     }

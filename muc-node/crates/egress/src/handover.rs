@@ -78,7 +78,7 @@ impl Egress {
     pub fn node_lost(&mut self, now: Now) {
         self.start_link_timeout(now);
         self.ghost_checks.open_window(now.mono, self.table.cx.settings.ghost_check_window);
-        self.table.update_all(now.mono, |route, cx| {
+        self.table.update_linked(now.mono, |route, cx| {
             if route.chain.oldest_ping_time().is_some() && !route.silence.is_active() {
                 route.responses_lost(cx);
             }
@@ -110,7 +110,7 @@ impl Route {
     }
 
     fn request_confirmation(&mut self, cx: &Context, is_selected: &impl Fn(&BareJid) -> bool) -> bool {
-        if !cx.link_up || self.phase.is_unhealthy() {
+        if !self.is_connected(cx) || self.phase.is_unhealthy() {
             return false;
         }
         // A domain that ignores pings will never confirm anything, so do not wait for it.

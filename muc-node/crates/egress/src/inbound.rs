@@ -31,7 +31,7 @@ impl Egress {
             None
         };
         let consumed = if ping.is_some() { Consumed::Yes } else { Consumed::No };
-        let Some(slot) = self.table.find(from.domain().as_str()) else { return consumed };
+        let Some(slot) = self.table.find_linked(from.domain().as_str()) else { return consumed };
         let ordinary = ping.is_none() && !error;
         let Some(route) = self.table.route(slot) else { return consumed };
         route.note_arrival(now.mono);

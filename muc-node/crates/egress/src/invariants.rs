@@ -71,7 +71,7 @@ fn room_awaiting_replay_queues_no_rows(route: &Route) -> Result<(), String> {
 /// Rooms resend log entries only to a reachable domain. While the node is disconnected from the XMPP network, no path
 /// is open and no ping is outstanding.
 fn phase_matches_link_and_replays(egress: &Egress, route: &Route) -> Result<(), String> {
-    let link = egress.table.cx.link_up;
+    let link = route.is_connected(&egress.table.cx);
     ensure(link || (route.chain.is_idle() && !matches!(route.phase, Phase::Open | Phase::Opening { .. })), || {
         format!("{:?} without a link", route.phase)
     })?;
@@ -125,7 +125,7 @@ fn path_is_scheduled(egress: &Egress, route: &Route, slot: usize) -> Result<(), 
     let deadline = route.deadline(&table.cx);
     let timer_in_time = deadline.is_none_or(|deadline| timer.is_some_and(|timer| timer <= deadline));
     ensure(timer_in_time && timer == route.timer, || format!("due at {deadline:?}, timer {timer:?}"))?;
-    let needs_opening = route.phase == Phase::Cold && table.cx.link_up && !route.queue.is_empty();
+    let needs_opening = route.phase == Phase::Cold && route.is_connected(&table.cx) && !route.queue.is_empty();
     ensure(!needs_opening, || "output is queued, but the path is not being opened".into())
 }
 

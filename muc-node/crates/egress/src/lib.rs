@@ -4,7 +4,8 @@
 //! This crate uses these terms:
 //!
 //! - The *link* is the node's transport to the XMPP network: the component connection (XEP-0114), or the set of S2S
-//!   streams. It carries one *path* for each remote domain, with its own queue and state.
+//!   streams. It carries one *path* for each remote domain, with its own queue and state. The path to the
+//!   users who connect directly is the only one that does not use the link (`direct.rs`).
 //! - A *row* is an entry of a room log. Output that is not logged, such as a typing notification, is *transient*.
 //! - A *group* is the set of a room's client sessions (its *members*) at one remote domain.
 //! - A room *releases* its output to this crate after the store has committed it.
@@ -44,6 +45,7 @@
 
 mod confirmation;
 mod context;
+mod direct;
 mod fair_queue;
 mod gaps;
 mod ghost_check;
@@ -74,10 +76,12 @@ use warren_model::{Path, RoomId, Seq};
 use warren_xmpp::broadcast::PathState;
 
 pub use context::is_ping_of;
+pub use direct::{Copies, DirectOutput, DirectRow};
 pub use link::Egress;
 pub use one_way::Latency;
 pub use outage::{Outage, OutageKind};
 pub use peer::LinkReport;
+pub use replies::recipient_of;
 pub use settings::{FaultInjection, Settings, Stats};
 
 #[cfg(doc)]

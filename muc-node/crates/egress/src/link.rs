@@ -14,7 +14,7 @@ use warren_xmpp::broadcast::{PathState, SessionId};
 
 use crate::ghost_check::GhostChecks;
 use crate::path::{Phase, Route};
-use crate::replies::Replies;
+use crate::replies::{Replies, destination};
 use crate::settings::{Settings, Stats};
 use crate::table::Table;
 use crate::{Event, invariants};
@@ -31,6 +31,8 @@ pub struct Egress {
     /// Stanzas that need no delivery confirmation, such as the service's IQ responses. They take turns with the rooms'
     /// output.
     pub(crate) replies: Replies,
+    /// Such stanzas for the users who connect directly.
+    pub(crate) direct_replies: Replies,
     /// When the link went down. `None` while it is up, and before the first call that supplies the time.
     down_since: Option<Duration>,
     /// The index in `Table::routes` at which the next call of `watermarks` starts.
@@ -62,6 +64,7 @@ impl Egress {
             ghost_checks: GhostChecks::default(),
             partial: Bytes::new(),
             replies: Replies::default(),
+            direct_replies: Replies::default(),
             down_since: None,
             next_watermark: 0,
         }
@@ -114,6 +117,8 @@ impl Egress {
     pub fn queue_reply(&mut self, stanza: Bytes) {
         if stanza.len() > Limits::MAX_OUTGOING_BYTES {
             self.table.cx.stats.too_large += 1;
+        } else if self.direct_domain().is_some_and(|domain| domain == destination(&stanza)) {
+            self.direct_replies.push(stanza);
         } else if self.table.cx.link_up {
             self.replies.push(stanza);
         }
@@ -135,7 +140,7 @@ impl Egress {
         self.table.cx.link_up = true;
         self.table.cx.link_lost = false;
         self.ghost_checks.open_window(now.mono, self.table.cx.settings.ghost_check_window);
-        self.table.update_all(now.mono, |route, cx| {
+        self.table.update_linked(now.mono, |route, cx| {
             // The path became Suspect only because the node was disconnected, so let it start over.
             if route.phase != Phase::Cold {
                 route.reset(cx);
@@ -154,7 +159,7 @@ impl Egress {
         }
         self.down_since = Some(now.mono);
         if std::mem::take(&mut self.table.cx.link_lost) {
-            self.table.update_all(now.mono, Route::reset);
+            self.table.update_linked(now.mono, Route::reset);
         }
         self.finish_update();
     }
@@ -170,7 +175,7 @@ impl Egress {
         self.table.cx.link_up = false;
         self.partial = Bytes::new();
         self.replies = Replies::default();
-        self.table.update_all(now.mono, |route, cx| {
+        self.table.update_linked(now.mono, |route, cx| {
             route.one_way.stream_ended();
             route.peer.disconnect();
             route.reset(cx);
@@ -196,7 +201,7 @@ impl Egress {
             && now.mono >= down_since + self.table.cx.settings.timers.suspect_after
         {
             self.table.cx.link_lost = true;
-            self.table.update_all(now.mono, Route::link_lost);
+            self.table.update_linked(now.mono, Route::link_lost);
         }
         // The timers may have made a domain ready for ghost checks, which test whether its occupants' clients are still
         // connected. `finish_update` schedules those checks, so it must run first.

@@ -16,7 +16,12 @@ use crate::splice;
 impl Route {
     /// Whether [`Route::write`] would write.
     pub(crate) fn ready(&self, cx: &Context) -> bool {
-        cx.link_up && (self.ping_due || (!self.queue.is_empty() && self.can_write_queue()))
+        cx.link_up && !self.is_direct && self.has_output()
+    }
+
+    /// Whether a ping is due or a queued item may be written.
+    pub(crate) fn has_output(&self) -> bool {
+        self.ping_due || (!self.queue.is_empty() && self.can_write_queue())
     }
 
     /// Whether queued items may be written. They wait until a first ping has shown whether the remote domain is
@@ -42,7 +47,13 @@ impl Route {
         None
     }
 
-    fn write_item(&mut self, cx: &mut Context, out: &mut Vec<u8>, stop: usize, now: Duration) -> Option<Bytes> {
+    pub(crate) fn write_item(
+        &mut self,
+        cx: &mut Context,
+        out: &mut Vec<u8>,
+        stop: usize,
+        now: Duration,
+    ) -> Option<Bytes> {
         let mut cursor = self.queue.cursor();
         let (mut rest, mut starts_interval) = (None, false);
         let silent = self.silence.delivers_on_write();
@@ -122,6 +133,12 @@ impl Route {
             self.queue.set_cursor(cursor);
             return None;
         }
+        self.finish_item(cx, now);
+        rest
+    }
+
+    /// Removes the front item after it has been written completely.
+    pub(crate) fn finish_item(&mut self, cx: &Context, now: Duration) {
         if let Some(item) = self.queue.pop() {
             self.apply(item);
         }
@@ -136,10 +153,10 @@ impl Route {
         {
             self.ping_due = true;
         }
-        rest
     }
 
-    fn write_ping(&mut self, cx: &mut Context, out: &mut Vec<u8>, now: Duration) {
+    /// Writes a ping, and returns its number.
+    pub(crate) fn write_ping(&mut self, cx: &mut Context, out: &mut Vec<u8>, now: Duration) -> u64 {
         let (n, id) = cx.next_ping_id();
         out.extend_from_slice(&splice::ping(&self.path, &id));
         self.one_way.record_ping(n, out.len(), now);
@@ -160,6 +177,7 @@ impl Route {
             self.next_probe = now + self.probe_backoff.min(self.peer_probe_interval(now).unwrap_or(Duration::MAX));
             self.probe_backoff = (self.probe_backoff * 2).min(cx.settings.max_probe_interval);
         }
+        n
     }
 
     /// Applies a change to a room's recipients, or the removal of a room, when the item reaches the front of the queue.
@@ -194,6 +212,9 @@ impl Route {
     /// Schedules a ghost check (a test whether the client is still connected) for every occupant at this domain,
     /// including occupants whose join is still queued.
     pub(crate) fn check_for_ghosts(&mut self) {
+        if self.is_direct {
+            return;
+        }
         self.queue.flag_changes_for_ghost_check();
         for (room, group) in &mut self.groups {
             group.mark_all();

@@ -85,6 +85,8 @@ impl Phase {
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Route {
     pub path: Path,
+    /// The domain is that of the direct users: see [`crate::direct`].
+    pub is_direct: bool,
     pub phase: Phase,
     /// The state that was last reported to the rooms.
     pub reported: PathState,
@@ -135,6 +137,7 @@ impl Route {
         let mut new = Self {
             one_way: OneWayMonitor::new(cx.shared_latencies.get(&path.remote).copied()),
             peer: PeerLink::new(cx.peers.get(&path.remote).copied()),
+            is_direct: cx.direct_domain.as_ref() == Some(&path.remote),
             path,
             phase: Phase::Cold,
             reported: PathState::Up,
@@ -162,10 +165,15 @@ impl Route {
             in_ghost_check: false,
             timer: None,
         };
-        if cx.link_lost {
+        if cx.link_lost && !new.is_direct {
             new.link_lost(cx);
         }
         new
+    }
+
+    /// Whether the path's transport can carry output.
+    pub(crate) fn is_connected(&self, cx: &Context) -> bool {
+        self.is_direct || cx.link_up
     }
 
     // ---- Room output ----
@@ -223,7 +231,7 @@ impl Route {
                 _ => {}
             }
         }
-        if item.is_transient() && self.phase.is_unhealthy() && !cx.link_up {
+        if item.is_transient() && self.phase.is_unhealthy() && !self.is_connected(cx) {
             cx.stats.transient_dropped += 1;
             return;
         }
@@ -309,7 +317,7 @@ impl Route {
     }
 
     pub(crate) fn deadline(&self, cx: &Context) -> Option<Duration> {
-        if !cx.link_up {
+        if !self.is_connected(cx) {
             return None;
         }
         let ping = |at: Duration| (!self.ping_due).then_some(at);
@@ -352,8 +360,9 @@ impl Route {
 
     /// When the oldest outstanding ping times out. Every response restarts the timeout, because a server whose
     /// responses arrive late but steadily is slow, not dead. For example, Debian's Prosody reads only 30 kB/s.
+    /// Pings to the direct users never time out, because one unreachable node must not interrupt the users of the others.
     fn response_deadline(&self, cx: &Context) -> Option<Duration> {
-        let oldest = self.chain.oldest_ping_time().filter(|_| !self.silence.is_active());
+        let oldest = self.chain.oldest_ping_time().filter(|_| !self.is_direct && !self.silence.is_active());
         oldest.map(|sent| self.ping_timeout_at(cx, sent.max(self.last_response)))
     }
 
@@ -375,7 +384,7 @@ impl Route {
     pub(crate) fn open_if_needed(&mut self, cx: &mut Context, now: Duration) {
         let recovering = self.reported != PathState::Up || self.one_way.is_recovering();
         let needed = !self.queue.is_empty() || recovering || self.gaps.any_due();
-        if self.phase == Phase::Cold && cx.link_up && needed {
+        if self.phase == Phase::Cold && self.is_connected(cx) && needed {
             self.open(cx, now);
         }
     }

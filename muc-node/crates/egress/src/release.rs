@@ -175,8 +175,10 @@ impl Egress {
                 self.table.update(slot, now, |route, cx| route.room_reloaded(cx, room));
             }
         }
-        let ghost_check =
-            matches!(change, GroupChange::Reset(_)) && self.ghost_checks.covers(now, self.table.cx.link_up);
+        // The node checks the sessions of direct users itself.
+        let ghost_check = matches!(change, GroupChange::Reset(_))
+            && self.direct_domain() != Some(remote)
+            && self.ghost_checks.covers(now, self.table.cx.link_up);
         self.table.push(slot, Item::Group { room, version, change, ghost_check }, bytes, now);
     }
 

@@ -87,14 +87,18 @@ impl Replies {
     }
 }
 
-/// Extracts the domain from the `to` attribute of a stanza that this service serialised. The first match of `TO` is
-/// always the right attribute: quotes in attribute values are escaped, and the stanza's own attributes precede those of
-/// its children.
-fn destination(stanza: &[u8]) -> &str {
+/// The `to` attribute, still escaped, of a stanza that this service serialised.
+pub fn recipient_of(stanza: &[u8]) -> &[u8] {
+    // The first match is always the right attribute: quotes in attribute values are escaped, and the stanza's own
+    // attributes precede those of its children.
     const TO: &[u8] = b" to='";
     let begin = stanza.windows(TO.len()).position(|part| part == TO).map_or(stanza.len(), |at| at + TO.len());
-    let address = stanza[begin..].split(|byte| *byte == b'\'').next().unwrap_or_default();
-    let bare = address.split(|byte| *byte == b'/').next().unwrap_or_default();
+    stanza[begin..].split(|byte| *byte == b'\'').next().unwrap_or_default()
+}
+
+/// The domain of a stanza's recipient.
+pub(crate) fn destination(stanza: &[u8]) -> &str {
+    let bare = recipient_of(stanza).split(|byte| *byte == b'/').next().unwrap_or_default();
     let domain = bare.rsplit(|byte| *byte == b'@').next().unwrap_or_default();
     std::str::from_utf8(domain).unwrap_or_default()
 }

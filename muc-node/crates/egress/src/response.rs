@@ -146,7 +146,7 @@ impl Route {
 
     /// Pings a Suspect or Down domain early, because a stanza from it suggests that the outage is over.
     pub(crate) fn note_activity(&mut self, cx: &Context, now: Duration) {
-        if self.phase.is_unhealthy() && cx.link_up {
+        if self.phase.is_unhealthy() && self.is_connected(cx) {
             self.probe_soon(cx, now);
         }
     }

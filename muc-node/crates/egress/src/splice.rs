@@ -55,7 +55,7 @@ pub(crate) fn broadcast(
 
 /// The sessions in `group` that receive the broadcast, starting at index `first`. Each comes with its offset from
 /// `first`.
-fn recipients<'a>(
+pub(crate) fn recipients<'a>(
     group: &'a Group,
     broadcast: &Broadcast,
     first: usize,
@@ -174,7 +174,7 @@ impl<'a> Run<'a> {
     }
 }
 
-fn variant<'a>(broadcast: &'a Broadcast, recipient: &Recipient) -> &'a Template {
+pub(crate) fn variant<'a>(broadcast: &'a Broadcast, recipient: &Recipient) -> &'a Template {
     let variants = broadcast.annotated.as_ref().filter(|_| recipient.annotated()).unwrap_or(&broadcast.variants);
     match (&variants.own, &variants.full) {
         (Some((sessions, own)), _) if sessions.contains(&recipient.session) => own,

@@ -29,7 +29,7 @@ impl Egress {
         {
             out.extend_from_slice(&reply);
         }
-        if let Some(slot) = self.table.find(remote) {
+        if let Some(slot) = self.table.find_linked(remote) {
             self.table.ring.retain(|other| *other != slot);
             self.table.update(slot, now.mono, |route, cx| {
                 route.in_ring = false;
@@ -65,7 +65,7 @@ impl Egress {
     /// egress tests whether the occupants' clients are still connected.
     pub fn stream_lost(&mut self, remote: &str, clean: bool, now: Now) {
         self.start_link_timeout(now);
-        if let Some(slot) = self.table.find(remote) {
+        if let Some(slot) = self.table.find_linked(remote) {
             self.table.update(slot, now.mono, |route, cx| {
                 route.one_way.stream_ended();
                 route.report_peer_interruption(cx);
@@ -87,7 +87,7 @@ impl Egress {
     pub fn unreachable(&mut self, remote: &str, now: Now) {
         self.start_link_timeout(now);
         self.replies.drop_domain(remote);
-        if let Some(slot) = self.table.find(remote) {
+        if let Some(slot) = self.table.find_linked(remote) {
             self.table.update(slot, now.mono, |route, cx| {
                 route.peer.disconnect();
                 route.clear(cx);

@@ -100,6 +100,20 @@ impl Table {
         }
     }
 
+    /// Like [`Table::update_all`], but skips the path to the direct users, which does not use the link.
+    pub(crate) fn update_linked(&mut self, now: Duration, mut f: impl FnMut(&mut Route, &mut Context)) {
+        self.update_all(now, |route, cx| {
+            if !route.is_direct {
+                f(route, cx);
+            }
+        });
+    }
+
+    /// Returns the slot of the path to `remote` if that path uses the link.
+    pub(crate) fn find_linked(&self, remote: &str) -> Option<usize> {
+        self.find(remote).filter(|_| self.cx.direct_domain.as_deref() != Some(remote))
+    }
+
     /// Queues an item on a path, and enforces the memory budget that all paths share.
     pub(crate) fn push(&mut self, slot: usize, item: Item, bytes: usize, now: Duration) {
         self.update(slot, now, |route, cx| route.push(cx, item, bytes, now));
@@ -154,7 +168,7 @@ impl Table {
         for (_, slot) in std::mem::replace(&mut self.timers, later) {
             if let Some((route, cx)) = self.route_and_context(slot) {
                 route.timer = None;
-                if cx.link_up {
+                if route.is_connected(cx) {
                     route.tick(cx, now);
                     if route.expires_at(cx).is_some_and(|end| now >= end) {
                         self.remove_path(slot);

@@ -6,13 +6,14 @@ use warren_egress::{Egress, Event};
 use warren_model::{Now, Routed};
 use warren_room::{Effect, JoinRefusal, PeeringEvent};
 use warren_store::Work;
+use warren_xmpp::broadcast::Output;
 use warren_xmpp::broadcast::PathState;
 
 use crate::cluster::ownership;
 use crate::host::Out;
 use crate::{Node, Request, admin, inbound, service};
 
-/// Drains room outputs and egress events until both queues are empty.
+/// Drains room outputs, egress events and the stanzas that the node sends for direct users, until none are left.
 pub(crate) fn drain(node: &mut Node, now: Now) {
     loop {
         if let Some(out) = node.host.poll() {
@@ -20,7 +21,13 @@ pub(crate) fn drain(node: &mut Node, now: Now) {
         } else if let Some(event) = node.egress.poll() {
             handle_egress_event(node, event, now);
         } else {
-            return;
+            let stanzas = node.direct.take_stanzas_for_rooms();
+            if stanzas.is_empty() {
+                return;
+            }
+            for stanza in stanzas {
+                inbound::handle_stanza(node, stanza, inbound::Source::Gateway, now);
+            }
         }
     }
 }
@@ -56,6 +63,9 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
             node.monitor.observe_release(&jid, &effects, input.as_ref(), node.config.site(), now);
             node.service.observe_effects(&jid, &effects, &node.host, &mut node.egress);
             for effect in effects {
+                if let Effect::Out(Output::Group { remote, change, .. }) = &effect {
+                    node.direct.observe_group((&jid, remote), change, &mut node.cluster, now.mono, &mut node.requests);
+                }
                 match effect {
                     Effect::Out(output) => node.egress.release(room, &jid, at, output, now),
                     Effect::LimitExceeded(limit) => node.admission.count_refusal(limit),

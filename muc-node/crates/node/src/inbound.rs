@@ -22,8 +22,10 @@ const BUSY_LINK_BYTES: usize = MAX_FANOUT_BYTES / 2;
 /// Where a stanza comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
-    /// The stanza has just arrived.
+    /// The stanza has just arrived from the XMPP network.
     Link,
+    /// The stanza has just arrived from a client of this node, or the node sends it on behalf of a direct user.
+    Gateway,
     /// The stanza has already waited for its rate limits.
     DelayQueue,
 }
@@ -31,6 +33,9 @@ pub(crate) enum Source {
 /// Takes a stanza to its room, to the node that owns the room, or to the service.
 pub(crate) fn handle_stanza(node: &mut Node, mut stanza: Stanza, source: Source, now: Now) {
     if source == Source::Link {
+        if node.direct.is_forged(&stanza, now.mono) {
+            return node.admission.count_refusal("clients.domain");
+        }
         // The response to a ping confirms that earlier output was delivered, so it must reach the node that sent the
         // ping.
         if let Some(pinger) = node.cluster.pinged_by(&stanza) {
@@ -39,6 +44,8 @@ pub(crate) fn handle_stanza(node: &mut Node, mut stanza: Stanza, source: Source,
         if node.egress.handle_stanza(&stanza, now) == Consumed::Yes {
             return;
         }
+    }
+    if source != Source::DelayQueue {
         if stanza.head.to.as_ref().is_none_or(|to| to.domain().as_str() != node.domain()) {
             return tracing::debug!(to = ?stanza.head.to, "ignoring a stanza for a domain that this node does not serve");
         }
@@ -142,5 +149,5 @@ pub(crate) fn flush_delayed(node: &mut Node, now: Now) {
 /// Whether so much output is unsent that rate-limited stanzas must stay queued. Always false in S2S mode, where one
 /// slow server must not delay the others.
 pub(crate) fn is_link_busy(egress: &Egress, config: &ConfigState) -> bool {
-    egress.queued_bytes() >= BUSY_LINK_BYTES && !config.uses_s2s()
+    egress.queued_bytes() >= BUSY_LINK_BYTES && !config.shares_rooms()
 }

@@ -78,6 +78,8 @@ pub enum Input {
     ReadingPaused,
     /// A stanza arrived from the XMPP network. The transport has authenticated `from`.
     Stanza(Stanza),
+    /// An event from this node's gateway, which serves the clients that connect directly.
+    Gateway(warren_xmpp::direct::Event),
     /// The result of a [`Request::Read`].
     Read(ReadId, Result<QueryResult, String>),
     /// The results of [`Request::Write`]s. The caller must pass all results of one group commit in a single input.

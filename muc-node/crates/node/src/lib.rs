@@ -13,6 +13,7 @@ mod checkpoint;
 mod cluster;
 mod config;
 mod delivery;
+mod direct;
 mod entropy;
 pub mod host;
 mod inbound;
@@ -32,11 +33,12 @@ use warren_control::Registry;
 use warren_egress::Egress;
 use warren_model::{Batch, Completion, Incarnation, Now, QueryResult, Routed, Shard};
 use warren_room::{PeeringHealth, ReadId, Room, Site};
-use warren_xmpp::direct::GatewayId;
+use warren_xmpp::direct::{Delivery, GatewayId};
 
 pub use admission::MAX_FANOUT_BYTES;
 pub use cluster::{Entry, Frame, RoomSizes, change_owners};
 pub use config::{Outcome, RoomReview};
+pub use direct::{GatewayFrame, Record, RowMark};
 pub use io::{Input, Request, Settings};
 pub use link::home_shard;
 pub use stored::{StoredState, build_registry};
@@ -47,6 +49,7 @@ use admission::Admission;
 use checkpoint::Checkpoint;
 use cluster::{ClusterState, ownership};
 use config::{CallHandler, ConfigState};
+use direct::DirectState;
 use entropy::Entropy;
 use host::{Epochs, RoomHost};
 use inbound::Source;
@@ -66,6 +69,7 @@ pub struct Node {
     host: RoomHost,
     egress: Egress,
     link: LinkState,
+    direct: DirectState,
     cluster: ClusterState,
     config: ConfigState,
     service: ServiceState,
@@ -92,6 +96,7 @@ impl Node {
             host: RoomHost::new(settings.host, epochs, config.site().clone()),
             egress: Egress::new(domain, warren_egress::Settings { timers, incarnation, ..settings.egress }),
             link: LinkState::new(settings.standalone),
+            direct: DirectState::new(settings.me, settings.standalone),
             cluster,
             config,
             service: ServiceState::new(settings.standalone),
@@ -102,6 +107,7 @@ impl Node {
             requests: std::mem::take(requests),
         };
         node.egress.set_peers(node.config.site().peers.values(), now);
+        direct::configure(&mut node, now);
         if settings.standalone {
             node.cluster.preloader().wake_occupied(stored.occupied, node.config.registry(), &mut node.host, now);
         } else {
@@ -130,6 +136,7 @@ impl Node {
             Input::LinkReport(remote, report) => self.egress.report_link(&remote, report, now),
             Input::ReadingPaused => self.egress.reading_paused(now),
             Input::Stanza(stanza) => inbound::handle_stanza(self, stanza, Source::Link, now),
+            Input::Gateway(event) => direct::handle_event(self, event, now),
             Input::Read(read, result) => self.handle_read_result(read, result, now),
             Input::Store(completions) => self.handle_completions(completions, now),
             Input::Change { call, change } => self.calls(now).submit(call, change),
@@ -189,6 +196,21 @@ impl Node {
         let written = self.egress.write_to(remote, out, max, now);
         self.report_backlog(written);
         written
+    }
+
+    /// Whether [`Node::write_direct`] has work.
+    pub fn direct_ready(&self) -> bool {
+        self.direct.is_ready(&self.egress, &self.cluster)
+    }
+
+    /// Returns the next deliveries for this node's gateway, and appends the requests that pass output to the others.
+    pub fn write_direct(&mut self, now: Now, requests: &mut Vec<Request>) -> Vec<Delivery> {
+        std::mem::swap(&mut self.requests, requests);
+        let (deliveries, written) = direct::write(self, now);
+        self.report_backlog(written);
+        self.router.flush_acks(&self.cluster, &mut self.requests);
+        std::mem::swap(&mut self.requests, requests);
+        deliveries
     }
 
     /// Queues a serialised stanza that does not originate from a room.
@@ -325,7 +347,7 @@ impl Node {
     /// Whether this node should be connected to the XMPP network. In S2S mode, every node should. In component mode,
     /// only the cluster's leader should.
     pub fn has_link(&self) -> bool {
-        self.config.uses_s2s() || self.cluster.is_leader()
+        self.config.shares_rooms() || self.cluster.is_leader()
     }
 
     /// Whether this node is ready to take over the component connection. That is the case if another node holds the
@@ -436,6 +458,7 @@ impl Node {
             Frame::Reports { call, reports } => {
                 self.config.handle_reports(from, call, reports, now, &mut self.requests);
             }
+            Frame::Gateway(frame) => self.direct.handle_frame(from, frame, &self.cluster, now.mono),
             Frame::ConnectionRefused(node) => {
                 self.requests.push(Request::Member(warren_mesh::Input::Refused { node, by: from }));
             }
@@ -469,8 +492,11 @@ impl Node {
         if self.link.is_up() {
             self.service.poll_peer_rooms(self.config.site(), &mut self.egress, now);
         }
-        if self.config.uses_s2s() {
+        self.direct.tick(&self.host, now.mono);
+        if self.config.uses_s2s() || self.direct.is_enabled() {
             self.cluster.share_room_sizes(&self.host, &mut self.requests);
+        }
+        if self.config.uses_s2s() {
             for frame in Frame::latencies(&self.egress.take_changed_latencies()) {
                 self.cluster.broadcast(&frame, &mut self.requests);
             }
@@ -485,7 +511,7 @@ impl Node {
     /// Tells the room host how much output is still queued, so that it can throttle the rooms. `written` is the number
     /// of bytes that were just written to the network.
     fn report_backlog(&mut self, written: usize) {
-        let (egress, shared_link) = (&self.egress, !self.config.uses_s2s());
+        let (egress, shared_link) = (&self.egress, !self.config.shares_rooms());
         // Component mode: all domains share one connection, so the host throttles the rooms by the total backlog
         // (`queued`). A domain with a long queue is reported as congested only if nothing can be written to it.
         //

@@ -75,14 +75,14 @@ impl LinkState {
 /// Recomputes the [`home_shard`], whose owner hosts all rooms in component mode, and whether this node should connect
 /// to the XMPP network. Called after a shard changes its owner or the configured transport changes.
 pub(crate) fn reconcile(node: &mut Node, now: Now) {
-    let (home, assigned) = (home_shard(node.domain(), node.config.uses_s2s()), node.has_link());
+    let (home, assigned) = (home_shard(node.domain(), node.config.shares_rooms()), node.has_link());
     node.link.set_home_shard(home, &mut node.requests);
     node.link.set_assigned(assigned, &mut node.egress, now, &mut node.requests);
 }
 
 /// In component mode, returns the shard that the service's domain address hashes to. The node that owns it is given all
-/// other shards too. Returns `None` in S2S mode, where the nodes share the shards.
-pub fn home_shard(domain: &str, uses_s2s: bool) -> Option<Shard> {
-    let service = BareJid::new(domain).ok().filter(|_| !uses_s2s)?;
+/// other shards too. Returns `None` if the nodes share the rooms, as they do in S2S mode and without a transport.
+pub fn home_shard(domain: &str, shares_rooms: bool) -> Option<Shard> {
+    let service = BareJid::new(domain).ok().filter(|_| !shares_rooms)?;
     Some(Shard::of(&service))
 }

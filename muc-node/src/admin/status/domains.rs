@@ -106,7 +106,12 @@ impl Domains {
         let outages: BTreeMap<_, _> =
             node.egress().outages().map(|outage| (outage.domain, (Scope::of(outage.domain, site), outage))).collect();
         let mut domains = Self { total: node.egress().paths().count(), ..Self::default() };
-        for domain in node.egress().paths().map(|path| &*path.remote).filter(|domain| !outages.contains_key(domain)) {
+        for domain in node
+            .egress()
+            .paths()
+            .map(|path| &*path.remote)
+            .filter(|domain| !outages.contains_key(domain) && node.egress().direct_domain() != Some(domain))
+        {
             let is_trusted = Scope::of(domain, site) != Scope::Other;
             domains.has_working_trusted_domain |= is_trusted;
             if is_trusted || domains.reachable.len() < MAX_LISTED_DOMAINS {

@@ -4,6 +4,7 @@
 //! does reject input that would crash the process or fail much later: missing fields, numbers out of range and invalid
 //! JIDs.
 
+mod gateway;
 mod objects;
 
 use std::sync::Arc;
@@ -72,6 +73,9 @@ pub fn encode(frame: &Frame) -> proto::Frame {
             let latencies = Some(proto::Latencies { domains: domains.collect() });
             What::Shards(proto::Shards { latencies, ..proto::Shards::default() })
         }
+        Frame::Gateway(frame) => {
+            What::Shards(proto::Shards { gateway: Some(gateway::encode(frame)), ..proto::Shards::default() })
+        }
         Frame::Pong(stanza) => What::Pong(stanza_message(stanza)),
         Frame::Service(stanza) => What::Service(stanza_message(stanza)),
         Frame::StreamLost { remote, clean } => {
@@ -112,6 +116,7 @@ pub fn decode(frame: proto::Frame) -> Result<Frame, Malformed> {
             let domains = latencies.domains.into_iter().map(|domain| (domain.name.into(), latency(domain.high)));
             Frame::Latencies(domains.collect())
         }
+        What::Shards(proto::Shards { gateway: Some(frame), .. }) => Frame::Gateway(gateway::decode(frame)?),
         What::Shards(shards) => Frame::Shards(shards.entries.into_iter().map(entry).collect::<Result<_, Malformed>>()?),
         What::Pong(message) => Frame::Pong(Box::new(stanza(message)?)),
         What::Service(message) => Frame::Service(Box::new(stanza(message)?)),

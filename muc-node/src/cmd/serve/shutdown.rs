@@ -1,6 +1,6 @@
-//! Graceful shutdown. The node commits all input that it has read and delivers the resulting output. It then closes its
-//! link (the component connection or the S2S streams), and still handles the stanzas that arrive before the server
-//! closes its side.
+//! Graceful shutdown. The node disconnects its direct clients, commits all input that it has read and delivers the
+//! resulting output. It then closes its link (the component connection or the S2S streams), and still handles the
+//! stanzas that arrive before the server closes its side.
 
 use std::time::Duration;
 
@@ -52,6 +52,7 @@ impl Signals {
 /// # Errors
 /// If the store fails or is taken over meanwhile.
 pub async fn shut_down(driver: &mut Driver) -> Result<(), Fatal> {
+    driver.disconnect_clients().await?;
     driver.set_reading_paused(true);
     let is_idle = |driver: &Driver| driver.is_durable() && driver.is_flushed();
     driver.run_while(DRAIN_TIMEOUT, |driver| !is_idle(driver) || driver.node().deferred_bytes() > 0).await?;

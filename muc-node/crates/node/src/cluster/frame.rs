@@ -9,7 +9,7 @@ use warren_egress::Latency;
 use warren_model::{Epoch, Incarnation, ObjectName, Shard};
 use warren_xmpp::Stanza;
 
-use crate::{Outcome, RoomSizes};
+use crate::{GatewayFrame, Outcome, RoomSizes};
 
 /// The number of domains in one [`Frame::Latencies`], which keeps the frame far below the mesh's size limit.
 const MAX_LATENCIES_PER_FRAME: usize = 500;
@@ -100,6 +100,8 @@ pub enum Frame {
     },
     /// The sending node lost its connection to the given node, whose address now refuses connections.
     ConnectionRefused(Incarnation),
+    /// Output for the clients that are connected to the recipient, or its acknowledgement.
+    Gateway(GatewayFrame),
 }
 
 impl Frame {

@@ -105,6 +105,11 @@ impl ClusterState {
         self.sessions.contains(&node)
     }
 
+    /// The other nodes to which this node is currently connected.
+    pub(crate) fn connected(&self) -> impl Iterator<Item = Incarnation> {
+        self.sessions.iter().copied()
+    }
+
     /// Whether `node` is this node or a connected one.
     pub(crate) fn is_reachable(&self, node: Incarnation) -> bool {
         node == self.me || self.is_connected(node)

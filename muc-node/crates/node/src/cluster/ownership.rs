@@ -28,6 +28,7 @@ pub(crate) fn handle_view(node: &mut Node, view: &ClusterView, now: Now) {
     let before = node.cluster.table.shards().to_vec();
     node.cluster.merge_view(view);
     node.router.forget_former_members(&node.cluster);
+    node.direct.handle_view(view, &node.cluster, &node.host, now.mono);
     reconcile(node, &before, Cause::Report, now);
     if member_died && node.config.uses_s2s() {
         node.egress.node_lost(now);
@@ -64,6 +65,7 @@ pub(crate) fn handle_stale_epoch(node: &mut Node, shard: Shard, now: Now) {
 /// and retries the configuration changes that are waiting to be forwarded.
 pub(crate) fn handle_connected(node: &mut Node, other: Incarnation, now: Now) {
     node.cluster.add_session(other, &mut node.requests);
+    node.direct.handle_connected(other, &node.cluster, now.mono, &mut node.requests);
     node.requests.extend(Frame::latencies(&node.egress.latencies()).map(|frame| Request::Frame(other, frame)));
     let owned: BTreeSet<Shard> =
         (0..SHARDS).map(Shard).filter(|shard| node.cluster.owner(*shard).node == Some(other)).collect();
@@ -78,6 +80,7 @@ pub(crate) fn handle_connected(node: &mut Node, other: Incarnation, now: Now) {
 pub(crate) fn handle_disconnected(node: &mut Node, other: Incarnation, now: Now) {
     node.cluster.remove_session(other);
     node.router.handle_disconnected(other);
+    node.direct.handle_disconnected(other, now.mono);
     node.calls(now).handle_disconnected(other);
 }
 

@@ -151,6 +151,7 @@ fn update_site(node: &mut Node, now: Now) {
         node.egress.set_timers(node.config.site.timers, now);
     }
     node.egress.set_peers(node.config.site.peers.values(), now);
+    crate::direct::configure(node, now);
     node.host.set_site(&node.config.site, now);
     link::reconcile(node, now);
     node.cluster.preloader().wake_joining(&node.config.registry, &mut node.host, now);

@@ -95,6 +95,13 @@ impl ConfigState {
         service.is_some_and(|service| matches!(service.transport, Transport::S2s(_)))
     }
 
+    /// Whether the nodes share the rooms. They do unless one node must host all rooms, as in component mode.
+    pub(crate) fn shares_rooms(&self) -> bool {
+        self.registry
+            .service(&self.site.domain)
+            .is_some_and(|service| !matches!(service.transport, Transport::Component(_)))
+    }
+
     /// Whether this node is removing `object`: the object is already gone from the in-memory registry, but the store
     /// has not committed its deletion yet. A store read can still return the object. The caller must then ignore it,
     /// because it would recreate a destroyed room.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warren_control::{ObjectReport, PeeringReport, Registry, UndeclaredOwners};
-use warren_model::{Address, Incarnation, Now, ObjectKind, ObjectName, ObjectSummary};
+use warren_model::{Address, BodySummary, Incarnation, Now, ObjectKind, ObjectName, ObjectSummary, Transport};
 use warren_room::{PeeringHealth, Room};
 
 use super::review::MAX_LISTED_ADDRESSES;
@@ -110,6 +110,7 @@ fn local_report(object: &ObjectSummary, host: &RoomHost, link: &LinkState, monit
         _ => (None, Vec::new()),
     };
     let is_service = object.name.kind == ObjectKind::MucService;
+    let needs_no_link = matches!(&object.body, BodySummary::Service(service) if service.transport == Transport::None);
     ObjectReport {
         name: object.name.clone(),
         uid: object.uid.clone(),
@@ -118,7 +119,7 @@ fn local_report(object: &ObjectSummary, host: &RoomHost, link: &LinkState, monit
         peerings,
         // An unloaded room has no occupants.
         occupied: room.is_some_and(|room| room.session_count() > 0),
-        connected: is_service && link.is_up(),
+        connected: is_service && (link.is_up() || needs_no_link),
         connection_error: if is_service { link.error().to_owned() } else { String::new() },
         shard: object.address.shard(),
         undeclared_owners: room.and_then(|room| undeclared_owners(room, object)),

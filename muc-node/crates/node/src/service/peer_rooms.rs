@@ -64,7 +64,8 @@ impl PeerRoomLists {
         let is_response = head.type_ == IqType::Result && head.id.as_deref() == Some(QUERY_ID);
         let peer = head.from.as_ref().filter(|from| is_response && from.is_bare() && from.node().is_none());
         let Some(peer) = peer.and_then(|peer| site.peers.get(peer.domain().as_str())) else { return false };
-        let list = self.0.get_mut(&peer.domain);
+        // A standby in component mode has not polled the peer, but it shows the list to its direct clients.
+        let list = offers_rooms(peer).then(|| self.0.entry(peer.domain.clone()).or_default());
         let list = list.filter(|list| list.received_at.is_none_or(|at| at + MIN_UPDATE_INTERVAL <= now.mono));
         if let (Some(list), Some(query)) = (list, stanza.content.find("query", ns::DISCO_ITEMS)) {
             list.received_at = Some(now.mono);

@@ -1,0 +1,92 @@
+//! The receiving side of [`super::outgoing`]: detects repeated and missing frames, and acknowledges them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use warren_model::Incarnation;
+
+use super::frame::{GatewayFrame, Record};
+use super::outgoing::ABANDON_AFTER;
+use crate::cluster::ClusterState;
+use crate::{Frame, Request};
+
+/// Frames are acknowledged after this many bytes, when the sender waits for it, and otherwise once a second.
+const ACK_AFTER_BYTES: usize = 256 << 10;
+/// If a mesh session was down for this long, the other node may have abandoned frames. The margin covers the time that
+/// this node took to notice the loss of the session.
+const MAX_SAFE_OUTAGE: Duration = ABANDON_AFTER.saturating_sub(Duration::from_secs(5));
+
+/// How a frame relates to the earlier frames from its sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Arrival {
+    Next,
+    Duplicate,
+    AfterGap,
+}
+
+/// The state of the output from one node.
+#[derive(Debug, Default)]
+struct Source {
+    received: u64,
+    unacknowledged_bytes: usize,
+    ack_due: bool,
+    claims: Vec<u64>,
+    disconnected_at: Option<Duration>,
+}
+
+/// The state of the output from all other nodes.
+#[derive(Debug, Default)]
+pub(super) struct Incoming(BTreeMap<Incarnation, Source>);
+
+impl Incoming {
+    pub(super) fn accept(&mut self, from: Incarnation, number: u64, records: &[Record]) -> Arrival {
+        let source = self.0.entry(from).or_default();
+        if number <= source.received {
+            return Arrival::Duplicate;
+        }
+        source.unacknowledged_bytes += records.iter().map(Record::size).sum::<usize>();
+        let is_awaited = records.is_empty() || records.iter().any(Record::is_query);
+        source.ack_due |= is_awaited || source.unacknowledged_bytes >= ACK_AFTER_BYTES;
+        if std::mem::replace(&mut source.received, number) + 1 == number { Arrival::Next } else { Arrival::AfterGap }
+    }
+
+    /// Reports to `from` that a session of this node has satisfied its query.
+    pub(super) fn claim(&mut self, from: Incarnation, query: u64) {
+        self.0.entry(from).or_default().claims.push(query);
+    }
+
+    /// Schedules an acknowledgement to `node`, which tells it that this node serves direct clients.
+    pub(super) fn announce(&mut self, node: Incarnation) {
+        self.0.entry(node).or_default().ack_due = true;
+    }
+
+    pub(super) fn set_connected(&mut self, node: Incarnation, connected: bool, now: Duration) {
+        if let Some(source) = self.0.get_mut(&node) {
+            source.disconnected_at = (!connected).then(|| source.disconnected_at.unwrap_or(now));
+        }
+    }
+
+    /// Forgets the nodes that have left the cluster. Returns true if one of them may have abandoned frames, which no
+    /// later frame can reveal.
+    pub(super) fn forget_former_members(&mut self, cluster: &ClusterState, now: Duration) -> bool {
+        let former = self.0.extract_if(.., |node, _| !cluster.is_member(*node));
+        former.filter(|(_, source)| source.disconnected_at.is_some_and(|at| now >= at + MAX_SAFE_OUTAGE)).count() > 0
+    }
+
+    /// Schedules the acknowledgements that have been delayed.
+    pub(super) fn tick(&mut self) {
+        self.0.values_mut().for_each(|source| source.ack_due |= source.unacknowledged_bytes > 0);
+    }
+
+    pub(super) fn has_due_acks(&self) -> bool {
+        self.0.values().any(|source| source.ack_due)
+    }
+
+    pub(super) fn flush_acks(&mut self, cluster: &ClusterState, requests: &mut Vec<Request>) {
+        for (node, source) in self.0.iter_mut().filter(|(_, source)| source.ack_due) {
+            (source.ack_due, source.unacknowledged_bytes) = (false, 0);
+            let ack = GatewayFrame::Ack { number: source.received, claims: std::mem::take(&mut source.claims) };
+            cluster.send(*node, Frame::Gateway(ack), requests);
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! Tracks the sessions in this node's rooms whose own node has stopped. No other node knows of these *orphans*, so the
+//! room's owner removes them after the reconnect grace.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+
+/// The time since which each session in each room has been an orphan.
+#[derive(Debug, Default)]
+pub(super) struct Orphans(BTreeMap<(BareJid, Jid), Duration>);
+
+impl Orphans {
+    /// Starts the grace period of a session, unless it is already running.
+    pub(super) fn insert(&mut self, room: BareJid, session: Jid, now: Duration) {
+        self.0.entry((room, session)).or_insert(now);
+    }
+
+    /// Removes and returns the orphans whose grace period has ended.
+    pub(super) fn take_expired(&mut self, grace: Duration, now: Duration) -> Vec<(BareJid, Jid)> {
+        self.0.extract_if(.., |_, since| now >= *since + grace).map(|(orphan, _)| orphan).collect()
+    }
+}

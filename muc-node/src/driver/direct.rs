@@ -1,0 +1,67 @@
+//! The event loop's exchange with the threads that serve direct clients.
+
+use std::time::Duration;
+
+use warren_model::{Now, ServiceConfig, Transport};
+use warren_node::Input;
+use warren_xmpp::direct::Event;
+
+use super::{Driver, Fatal};
+use crate::link::backpressure::MAX_UNCOMMITTED_BYTES;
+
+/// The bytes of events that one turn handles, so that the link and the timers get their share.
+const MAX_EVENT_BYTES_PER_TURN: usize = MAX_UNCOMMITTED_BYTES / 2;
+/// How long the threads have to close their clients' streams at shutdown.
+const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+/// A thread does not wake the loop when it drops its port.
+const STOP_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+impl Driver {
+    /// Whether the node serves direct clients even while its component connection is down. It must then stay ready, so
+    /// that an outage of the XMPP server does not cut those clients off.
+    pub(super) fn can_serve_without_link(&self) -> bool {
+        let service = self.node.registry().service(self.node.domain());
+        let is_optional =
+            |service: &ServiceConfig| service.clients.is_some() && matches!(service.transport, Transport::Component(_));
+        self.node.has_link() && service.is_some_and(is_optional)
+    }
+
+    /// Passes the gateway's events to the node, under the same back-pressure as the link.
+    pub(super) fn read_direct(&mut self, now: Now) -> Result<(), Fatal> {
+        let (mut read, mut allowed) = (0, 0);
+        while read < MAX_EVENT_BYTES_PER_TURN {
+            if read >= allowed {
+                allowed = read + self.read_allowance(now.mono);
+            }
+            let Some(event) = (read < allowed).then(|| self.direct.poll()).flatten() else { break };
+            read += event.memory_size();
+            if matches!(event, Event::Stanza { .. }) {
+                self.metrics.count_stanza();
+            }
+            self.handle(Input::Gateway(event), now)?;
+        }
+        Ok(())
+    }
+
+    /// Passes the node's output for direct users to this node's threads and to the other nodes.
+    pub(super) fn write_direct(&mut self, now: Now) -> Result<(), Fatal> {
+        if !self.node.direct_ready() || !self.direct.is_writable() {
+            return Ok(());
+        }
+        let deliveries = self.node.write_direct(now, &mut self.requests);
+        if !deliveries.is_empty() {
+            self.direct.deliver(deliveries);
+        }
+        self.execute()
+    }
+
+    /// Makes the clients reconnect to another node, and handles the stanzas that they have sent so far.
+    pub(crate) async fn disconnect_clients(&mut self) -> Result<(), Fatal> {
+        self.direct.stop();
+        let until = crate::clock::boot() + STOP_TIMEOUT;
+        while self.direct.has_session_ports() && crate::clock::boot() < until {
+            self.run_while(STOP_POLL_INTERVAL, |_| true).await?;
+        }
+        self.run_while(STOP_TIMEOUT, |driver| driver.direct.has_events()).await
+    }
+}
