@@ -272,6 +272,42 @@ async fn run_with_openfire_upstream(fixture: &mut Fixture) -> Result<()> {
     exchange(&mut alice, WARREN_DOWNSTREAM, &mut romeo, OPENFIRE_UPSTREAM, "six").await
 }
 
+/// Openfire is slow just after a restart, so Warren may repeat its join before the first one is answered. Openfire then
+/// answers every join, and confirms the leave before each repetition with `<left/>`.
+#[test]
+#[ignore = "needs a release of Openfire: make openfire"]
+fn message_survives_late_responses_to_repeated_joins() {
+    with_openfire(Transport::S2s, async |fixture: &mut Fixture| {
+        let alice_on_openfire = format!("{OPENFIRE_UPSTREAM}/Alice");
+        let mut romeo = fixture.login_and_join("romeo", OPENFIRE_UPSTREAM, "Romeo").await?;
+        let mut alice = fixture.world.user(Site::Wonderland, "alice").await?;
+        alice.join(WARREN_DOWNSTREAM, "Alice", STEP_TIMEOUT).await?;
+        exchange(&mut alice, WARREN_DOWNSTREAM, &mut romeo, OPENFIRE_UPSTREAM, "one").await?;
+        // The outcome depends on a race, so the test has several rounds.
+        for round in 0..8 {
+            let missed = format!("missed-{round}");
+            romeo.inbox().take();
+            alice.send(&format!("<presence type='unavailable' to='{WARREN_DOWNSTREAM}/Alice'/>")).await?;
+            expect_presence(&mut romeo, &alice_on_openfire, true).await?;
+            sleep(Duration::from_secs(1)).await;
+            alice.inbox().take();
+
+            fixture.openfire.child().signal("STOP")?;
+            alice.join(WARREN_DOWNSTREAM, "Alice", STEP_TIMEOUT).await?;
+            send_groupchat(&alice, WARREN_DOWNSTREAM, &missed).await?;
+            // The peer's `timers.retry` is 1 s, so the node sends three joins in this time.
+            sleep(Duration::from_millis(3500)).await;
+            fixture.openfire.child().signal("CONT")?;
+            expect_message(&mut romeo, &alice_on_openfire, &missed).await?;
+            sleep(Duration::from_secs(1)).await;
+            exchange(&mut alice, WARREN_DOWNSTREAM, &mut romeo, OPENFIRE_UPSTREAM, &round.to_string()).await?;
+            let is_repetition = |stanza: &Element| body_of(stanza).as_ref() == Some(&missed);
+            romeo.inbox().expect_none("second copy of the message", Duration::ZERO, is_repetition).await?;
+        }
+        Ok(())
+    });
+}
+
 #[test]
 #[ignore = "needs a release of Openfire: make openfire"]
 fn federates_with_openfire_as_downstream() {

@@ -276,6 +276,11 @@ impl Peering {
             // the `<left/>` only confirms that. The response to the join is still to come.
             return;
         }
+        if self.expects_another_openfire_response(context) {
+            actions.push(Action::StopCatchUp);
+            self.reconnect.schedule_retry(context);
+            return self.set_state(PeeringState::Joining, context.now);
+        }
         let crossed = matches!(self.row.state, PeeringState::Leaving | PeeringState::Joining);
         self.become_idle(actions, context.now);
         if crossed {

@@ -13,6 +13,7 @@ mod harness;
 mod joins;
 mod legacy_addresses;
 mod notify;
+mod openfire;
 mod peer_throttle;
 mod peering_health;
 mod properties;

@@ -115,6 +115,8 @@ pub(super) struct RosterSync {
     /// The number of joins that this room has sent since it last finished exchanging occupants and missed messages with
     /// the peer.
     pub joins_sent: u32,
+    /// Whether the latest join repeated an unanswered one.
+    pub join_was_repeated: bool,
     /// Downstream side: the `session` id from the peer's `<resumed/>`, which changes if the peer room is recreated. It
     /// is kept here until the peer's response to the join is complete, and persisted only then.
     pub pending_session: Option<RoomInstance>,

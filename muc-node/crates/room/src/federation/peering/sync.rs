@@ -39,6 +39,7 @@ impl Peering {
     pub(in crate::federation) fn record_join(&mut self, user: Option<(Jid, Nick)>) {
         self.roster.join_user = user;
         self.roster.joins_sent += 1;
+        self.roster.join_was_repeated = self.has_multiple_pending_joins();
     }
 
     /// Downstream side: whether the peer may still know users of this room from an earlier join.

@@ -1,0 +1,80 @@
+//! Tests of a room that joins an Openfire room, which responds late and therefore gets the join twice.
+
+use std::time::Duration;
+
+use warren_model::{FederationConfig, FlavourHint, PeerConfig, RoomConfig, Uplink};
+
+use crate::harness::{Effects, RoomHarness, incoming, peer, site};
+
+const ROOM: &str = "garden@rooms.lit";
+const BALCONY: &str = "balcony@conference.verona.lit";
+const FMUC: &str = "fmuc xmlns='http://isode.com/protocol/fmuc'";
+
+/// A room in which Alice has written a message while its join, and one repetition of it, are unanswered.
+fn room_with_repeated_join() -> RoomHarness {
+    let uplink = Some(Uplink::to(BALCONY.parse().unwrap()));
+    let federation = Some(FederationConfig { uplink, ..FederationConfig::default() });
+    let openfire = PeerConfig { flavour: FlavourHint::Openfire, ..peer("conference.verona.lit", &["verona.lit"]) };
+    let config = RoomConfig { federation, ..RoomConfig::default() };
+    let mut harness = RoomHarness::new(ROOM, config, site("rooms.lit", [openfire]));
+    harness.join("alice@wonderland.lit/a", "Alice");
+    harness.send_message("alice@wonderland.lit/a", "<body>missed</body>");
+    assert_eq!(count_joins(&harness.advance(Duration::from_secs(6))), 1);
+    harness
+}
+
+/// Delivers Openfire's response to a join, and leaves the store read for the catch-up unanswered.
+fn respond(harness: &mut RoomHarness) -> Effects {
+    let juliet = format!(
+        "<presence from='{BALCONY}/Juliet' to='{ROOM}'><{FMUC} from='juliet@verona.lit/moon'/>\
+         <x xmlns='http://jabber.org/protocol/muc#user'><item affiliation='none' role='participant'/></x></presence>"
+    );
+    let subject = format!(
+        "<message type='groupchat' from='{BALCONY}' to='{ROOM}'><subject/><{FMUC} from='{BALCONY}'/></message>"
+    );
+    harness.deliver(incoming(&juliet)).followed_by(harness.deliver(incoming(&subject)))
+}
+
+fn left(harness: &mut RoomHarness) -> Effects {
+    harness.stanza(&format!("<presence from='{BALCONY}' to='{ROOM}'><{FMUC}><left/></fmuc></presence>"))
+}
+
+fn count_joins(effects: &Effects) -> usize {
+    effects
+        .sent_to_peers()
+        .iter()
+        .filter(|stanza| stanza.contains("<x xmlns='http://jabber.org/protocol/muc'/>"))
+        .count()
+}
+
+fn count_copies(effects: &Effects) -> usize {
+    effects.sent_to_peers().iter().filter(|stanza| stanza.contains("<body>missed</body>")).count()
+}
+
+#[test]
+fn left_between_two_responses_does_not_lose_the_catch_up() {
+    let mut harness = room_with_repeated_join();
+    let first = respond(&mut harness);
+    assert_eq!(harness.pending_read_count(), 1);
+    let effects = first.followed_by(left(&mut harness)).followed_by(respond(&mut harness));
+    assert_eq!(count_copies(&effects.followed_by(harness.complete_reads())), 1);
+}
+
+#[test]
+fn left_between_two_responses_does_not_end_the_peering() {
+    let mut harness = room_with_repeated_join();
+    assert_eq!(count_copies(&respond(&mut harness).followed_by(harness.complete_reads())), 1);
+    let second = left(&mut harness).followed_by(respond(&mut harness)).followed_by(harness.complete_reads());
+    assert_eq!(count_copies(&second), 0);
+    assert_eq!(second.broadcasts().count(), 0, "Juliet must not appear to leave and return");
+    assert_eq!(count_joins(&harness.advance(Duration::from_mins(2))), 0);
+}
+
+#[test]
+fn left_long_after_the_response_ends_the_peering() {
+    let mut harness = room_with_repeated_join();
+    respond(&mut harness);
+    harness.complete_reads();
+    harness.advance(Duration::from_mins(1));
+    assert!(left(&mut harness).broadcasts().count() > 0, "Juliet must leave");
+}
