@@ -2,6 +2,8 @@
 
 use warren_model::{Affiliation, Direction, Flavour, LogKind, Notify, ObjectKind, PeeringState, Role};
 
+use crate::accounts::{AccountKind, CredentialKind};
+
 /// An enum that is stored as a small integer.
 pub trait Code: Sized + Copy {
     /// Returns the variant's code.
@@ -31,6 +33,8 @@ codes! {
     Flavour { Xep = 0, Warren = 1, Openfire = 2 }
     PeeringState { Idle = 0, Joining = 1, Up = 2, Down = 3, Syncing = 4, Leaving = 5, Rejected = 6 }
     ObjectKind { MucService = 1, FederationPeer = 2, FederatedRoom = 3 }
+    AccountKind { Local = 0, Declared = 1, Oidc = 2, Guest = 3 }
+    CredentialKind { Password = 0, AppPassword = 1, Session = 2 }
 }
 
 impl Code for LogKind {

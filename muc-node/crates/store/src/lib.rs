@@ -4,7 +4,7 @@
 //!
 //! The store holds rooms with their occupants, affiliations, federation state and one log each. It also holds the
 //! configuration objects, and records which log entries have been delivered. Payloads are opaque bytes: this crate
-//! never parses XML.
+//! never parses XML. The accounts of direct users are in the same database, and have their own interface ([`accounts`]).
 //!
 //! # Writes
 //!
@@ -42,6 +42,7 @@ use warren_model::{
     Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, RoomId, RoomRows, Seq, ServiceBans, UnixMs,
 };
 
+pub mod accounts;
 mod cluster;
 pub mod code;
 #[cfg(feature = "conformance")]

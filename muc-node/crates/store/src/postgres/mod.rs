@@ -24,6 +24,7 @@
 //!
 //! Connections rely on session settings and prepared statements, so transaction pooling is not supported.
 
+mod accounts;
 mod cluster;
 mod columns;
 mod connect;
@@ -40,6 +41,7 @@ use std::time::Duration;
 
 use warren_model::{Batch, Lane, Path, UnixMs};
 
+pub(crate) use self::accounts::PostgresAccounts;
 pub use self::cluster::PostgresCluster;
 use self::schema::SchemaState;
 use self::session::{Connection, PgError, Target, with_wire};

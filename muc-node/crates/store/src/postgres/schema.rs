@@ -57,6 +57,7 @@ const STEPS: &[Step] = &[
         table: "room_record",
         query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
     }]),
+    Step::new("add accounts", super::accounts::TABLES),
 ];
 
 fn latest_schema() -> u32 {

@@ -8,8 +8,8 @@ use super::{Columns, Corrupt, Field, Value};
 /// A column's name and PostgreSQL type.
 pub type Column = (&'static str, &'static str);
 
-/// A row type with one column per field. Its table also has a `room` column, and any lookup columns that a backend
-/// adds.
+/// A row type with one column per field. A per-room table also has a `room` column, and any lookup columns that a
+/// backend adds.
 pub trait Table: Sized {
     const NAME: &str;
     const COLUMNS: &[Column];
@@ -36,7 +36,7 @@ pub fn names(columns: &[Column]) -> String {
     columns.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ")
 }
 
-const fn type_of<R, T: Field>(_field: fn(&R) -> &T) -> &'static str {
+pub const fn type_of<R, T: Field>(_field: fn(&R) -> &T) -> &'static str {
     T::TYPE
 }
 
@@ -57,6 +57,7 @@ macro_rules! tables {
         }
     )+};
 }
+pub(crate) use tables;
 
 tables! {
     occupant: OccupantRow { jid, nick, role, peering, peer_nick, peer_affiliation, join_seq, seq, presence }

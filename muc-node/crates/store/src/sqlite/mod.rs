@@ -4,6 +4,7 @@
 //! reader has its own connection. A lock file next to the database excludes other processes. A starting node always
 //! becomes the sole owner of the whole store ([`Backend::take_over`]).
 
+mod accounts;
 mod lock;
 mod read;
 mod schema;
@@ -16,6 +17,7 @@ use std::time::Duration;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 use warren_model::{Batch, Lane, Path, UnixMs};
 
+pub(crate) use self::accounts::SqliteAccounts;
 use self::lock::{Lock, create_private};
 use self::write::{SqlError, describe};
 use crate::migration::log_defaults;

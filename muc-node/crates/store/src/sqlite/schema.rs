@@ -48,6 +48,7 @@ const STEPS: &[Step] = &[
         table: "room_record",
         query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
     }]),
+    Step::new("add accounts", super::accounts::TABLES),
 ];
 
 /// Returns the schema version after all `STEPS`.

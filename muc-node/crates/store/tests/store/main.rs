@@ -1,6 +1,7 @@
 //! The store's integration tests, in one binary so that SQLite is linked only once.
 #![allow(clippy::unwrap_used)]
 
+mod accounts;
 mod conformance;
 mod durability;
 mod equivalence;

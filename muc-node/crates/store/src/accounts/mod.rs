@@ -1,0 +1,97 @@
+//! The accounts of direct users: credentials, groups, bookmarks and other data, offline messages and guest links.
+//!
+//! Accounts belong to no shard, so any node may write them. An [`AccountStore`] has its own connection and bypasses the
+//! rooms' lanes and group commit. Every write transaction locks the single row of `account_meta`, which serialises
+//! account writes across the site.
+//!
+//! That row also holds a counter. Each change to an account stores the next value in the account's row. Because writes
+//! are serialised, values become visible in order, and a node that polls [`Snapshot::changed_since`] misses no change.
+//! A deletion leaves no row, so it is recorded in [`Meta::last_deletion`].
+
+mod read;
+mod rows;
+mod write;
+
+use std::path::PathBuf;
+
+pub use self::read::Snapshot;
+pub use self::rows::{AccountKind, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta};
+pub use self::write::Transaction;
+use crate::postgres::PostgresAccounts;
+use crate::sql::{Columns, Statement};
+use crate::sqlite::SqliteAccounts;
+use crate::{Options, PostgresOptions, StoreError};
+
+/// A database connection that runs the statements of one transaction at a time.
+pub(crate) trait Connection: Send {
+    /// Begins a transaction that reads a consistent snapshot.
+    fn begin_read(&mut self) -> Result<(), StoreError>;
+    /// Begins a transaction that excludes all other account writes.
+    fn begin_write(&mut self) -> Result<(), StoreError>;
+    fn run(&mut self, statement: Statement<'_>) -> Result<Vec<Columns>, StoreError>;
+    /// Commits. If `changed` is set, returns only after the changes are durable.
+    fn commit(&mut self, changed: bool) -> Result<(), StoreError>;
+    /// Ends the transaction, if necessary by closing the connection.
+    fn roll_back(&mut self);
+    /// Whether the store has been migrated to a schema with the account tables.
+    fn has_tables(&mut self) -> Result<bool, StoreError>;
+}
+
+/// A connection to the account tables of a store. It connects on first use, and again after a failure. All methods
+/// block.
+///
+/// It does not create or migrate the store: [`crate::Sqlite::open`] and [`crate::Postgres::open`] do that.
+pub struct AccountStore(Box<dyn Connection>);
+
+impl AccountStore {
+    /// Uses the SQLite store at `path`.
+    pub fn sqlite(path: impl Into<PathBuf>, options: Options) -> Self {
+        Self(Box::new(SqliteAccounts::new(path.into(), options)))
+    }
+
+    /// Uses the PostgreSQL store at `dsn`.
+    ///
+    /// # Errors
+    ///
+    /// [`StoreError::Unreachable`] if `dsn` is invalid.
+    pub fn postgres(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
+        Ok(Self(Box::new(PostgresAccounts::new(dsn, options)?)))
+    }
+
+    /// Whether the store has the account tables. A store that only earlier releases have opened does not.
+    pub fn has_tables(&mut self) -> Result<bool, StoreError> {
+        self.0.begin_read()?;
+        let found = self.0.has_tables();
+        self.0.roll_back();
+        found
+    }
+
+    /// Runs `body` on a consistent snapshot.
+    pub fn read<T, E: From<StoreError>>(
+        &mut self,
+        body: impl FnOnce(&mut Snapshot<'_>) -> Result<T, E>,
+    ) -> Result<T, E> {
+        self.0.begin_read()?;
+        let result = body(&mut Snapshot::new(&mut *self.0));
+        self.0.roll_back();
+        result
+    }
+
+    /// Runs `body` in a transaction, and commits it if `body` succeeds. `body` must not compute for long, because it
+    /// blocks other writers. If the commit fails, it may still have taken effect.
+    pub fn write<T, E: From<StoreError>>(
+        &mut self,
+        body: impl FnOnce(&mut Transaction<'_>) -> Result<T, E>,
+    ) -> Result<T, E> {
+        self.0.begin_write()?;
+        let result = Transaction::new(&mut *self.0).map_err(E::from).and_then(|mut transaction| {
+            let value = body(&mut transaction)?;
+            transaction.commit()?;
+            Ok(value)
+        });
+        if result.is_err() {
+            self.0.roll_back();
+        }
+        result
+    }
+}

@@ -1,0 +1,169 @@
+//! The connection of an [`crate::accounts::AccountStore`] to SQLite.
+//!
+//! SQLite has one write lock, which the rooms' group commit also needs. An account transaction therefore does not sync
+//! the disk while it holds the lock. It commits with `synchronous=NORMAL`, and syncs the write-ahead log afterwards.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use rusqlite::{Connection, OpenFlags};
+
+use super::{Options, avoid_temporary_files, statement};
+use crate::sql::{Columns, Database, Statement};
+use crate::{StoreError, accounts};
+
+/// The wait between two attempts to get the write lock. SQLite's own backoff grows to 100 ms, and would miss the short
+/// gaps between the group commits of a busy node.
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(1);
+const MAX_LOCK_ATTEMPTS: i32 = 5000;
+
+/// The migration step that adds the account tables. The index on `affiliation` finds the rooms of a user's bookmarks.
+pub const TABLES: &str = "
+CREATE TABLE IF NOT EXISTS account_meta (
+    one INTEGER PRIMARY KEY CHECK (one),
+    version INTEGER NOT NULL,
+    last_deletion INTEGER NOT NULL,
+    site_key BLOB
+);
+INSERT INTO account_meta VALUES (true, 0, 0, NULL) ON CONFLICT DO NOTHING;
+CREATE TABLE IF NOT EXISTS account (
+    name TEXT PRIMARY KEY,
+    kind INTEGER NOT NULL,
+    disabled INTEGER NOT NULL,
+    group_names TEXT NOT NULL,
+    salt BLOB NOT NULL,
+    iterations INTEGER NOT NULL,
+    display_name TEXT,
+    issuer TEXT,
+    subject TEXT,
+    room TEXT,
+    link INTEGER,
+    created_at INTEGER NOT NULL,
+    valid_until INTEGER,
+    refresh_at INTEGER,
+    refresh_token BLOB,
+    version INTEGER NOT NULL,
+    UNIQUE (issuer, subject)
+);
+CREATE INDEX IF NOT EXISTS account_version ON account (version);
+CREATE INDEX IF NOT EXISTS account_kind ON account (kind, link);
+CREATE INDEX IF NOT EXISTS account_refresh ON account (refresh_at);
+CREATE TABLE IF NOT EXISTS account_credential (
+    id INTEGER PRIMARY KEY,
+    account TEXT NOT NULL,
+    kind INTEGER NOT NULL,
+    label TEXT NOT NULL,
+    token_hash BLOB UNIQUE,
+    scram_keys BLOB NOT NULL,
+    created_at INTEGER NOT NULL,
+    expires_at INTEGER,
+    last_used_at INTEGER
+);
+CREATE INDEX IF NOT EXISTS account_credential_account ON account_credential (account, id);
+CREATE INDEX IF NOT EXISTS account_credential_expiry ON account_credential (expires_at);
+CREATE TABLE IF NOT EXISTS account_item (
+    account TEXT NOT NULL,
+    collection TEXT NOT NULL,
+    id TEXT NOT NULL,
+    payload BLOB NOT NULL,
+    PRIMARY KEY (account, collection, id)
+);
+CREATE TABLE IF NOT EXISTS account_inbox (
+    account TEXT NOT NULL,
+    topic BLOB NOT NULL,
+    id INTEGER NOT NULL,
+    invitation INTEGER NOT NULL,
+    expires_at INTEGER NOT NULL,
+    stanza BLOB NOT NULL,
+    PRIMARY KEY (account, topic)
+);
+CREATE INDEX IF NOT EXISTS account_inbox_expiry ON account_inbox (expires_at);
+CREATE TABLE IF NOT EXISTS guest_link (
+    id INTEGER PRIMARY KEY,
+    token_hash BLOB NOT NULL UNIQUE,
+    room TEXT NOT NULL,
+    created_at INTEGER NOT NULL,
+    expires_at INTEGER NOT NULL,
+    max_uses INTEGER NOT NULL,
+    uses INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS affiliation_jid ON affiliation (jid) WHERE NOT managed;
+";
+
+pub struct SqliteAccounts {
+    path: PathBuf,
+    options: Options,
+    conn: Option<Connection>,
+}
+
+impl SqliteAccounts {
+    pub fn new(path: PathBuf, options: Options) -> Self {
+        Self { path, options, conn: None }
+    }
+
+    fn conn(&mut self) -> Result<&mut Connection, StoreError> {
+        let conn = match self.conn.take() {
+            Some(conn) => conn,
+            None => self.connect()?,
+        };
+        Ok(self.conn.insert(conn))
+    }
+
+    fn connect(&self) -> Result<Connection, StoreError> {
+        let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
+        let mut conn = Connection::open_with_flags(&self.path, flags)
+            .map_err(|e| StoreError::Unreadable { path: self.path.clone(), why: e.to_string() })?;
+        conn.busy_handler(Some(|attempts| {
+            std::thread::sleep(LOCK_RETRY_INTERVAL);
+            attempts < MAX_LOCK_ATTEMPTS
+        }))?;
+        conn.set_prepared_statement_cache_capacity(64);
+        conn.pragma_update(None, "synchronous", "NORMAL")?;
+        // The threshold is above that of the rooms' writer, which therefore does the checkpoints unless it is idle.
+        conn.pragma_update(None, "wal_autocheckpoint", 5000)?;
+        if let Some(pages) = self.options.max_pages {
+            conn.query_row(&format!("PRAGMA max_page_count = {pages}"), [], |_| Ok(()))?;
+        }
+        avoid_temporary_files(&conn)?;
+        Ok(conn)
+    }
+
+    /// Closing a descriptor releases the process's POSIX locks on that file. SQLite holds none on the write-ahead log.
+    fn sync_log(&self) -> std::io::Result<()> {
+        let mut log = self.path.canonicalize()?.into_os_string();
+        log.push("-wal");
+        File::open(log)?.sync_data()
+    }
+}
+
+impl accounts::Connection for SqliteAccounts {
+    fn begin_read(&mut self) -> Result<(), StoreError> {
+        Ok(statement(self.conn()?, "BEGIN")?)
+    }
+
+    fn begin_write(&mut self) -> Result<(), StoreError> {
+        Ok(statement(self.conn()?, "BEGIN IMMEDIATE")?)
+    }
+
+    fn run(&mut self, statement: Statement<'_>) -> Result<Vec<Columns>, StoreError> {
+        Ok(self.conn()?.select(vec![statement])?.pop().unwrap_or_default())
+    }
+
+    fn commit(&mut self, changed: bool) -> Result<(), StoreError> {
+        statement(self.conn()?, "COMMIT")?;
+        if changed {
+            self.sync_log().map_err(|error| StoreError::Failed(format!("cannot sync the write-ahead log: {error}")))?;
+        }
+        Ok(())
+    }
+
+    fn roll_back(&mut self) {
+        self.conn.take_if(|conn| !conn.is_autocommit() && statement(conn, "ROLLBACK").is_err());
+    }
+
+    fn has_tables(&mut self) -> Result<bool, StoreError> {
+        let sql = "SELECT name FROM sqlite_schema WHERE name = 'account_meta'";
+        Ok(!self.run(Statement::new(sql, []))?.is_empty())
+    }
+}

@@ -1,0 +1,228 @@
+//! The behaviour that the account tables must have on both databases.
+
+use std::thread;
+
+use tempfile::TempDir;
+use warren_model::{Affiliation, AffiliationRow, Row, Secret, UnixMs};
+use warren_store::accounts::{
+    AccountKind, AccountRow, AccountStore, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Snapshot,
+    Transaction,
+};
+use warren_store::conformance::rows::{NOW, bare, room, work};
+use warren_store::{Backend, Incarnation, Options, Sqlite, StoreError};
+
+type Connect<'a> = &'a (dyn Fn() -> AccountStore + Sync);
+
+fn write<T>(store: &mut AccountStore, body: impl FnOnce(&mut Transaction<'_>) -> Result<T, StoreError>) -> T {
+    store.write(body).unwrap()
+}
+
+fn read<T>(store: &mut AccountStore, body: impl FnOnce(&mut Snapshot<'_>) -> Result<T, StoreError>) -> T {
+    store.read(body).unwrap()
+}
+
+fn account(name: &str) -> AccountRow {
+    AccountRow::new(name.to_owned(), AccountKind::Local, (vec![0, 1, 255], 10_000), NOW)
+}
+
+fn session(id: u64, account: &str, expires_at: UnixMs) -> CredentialRow {
+    CredentialRow {
+        id,
+        account: account.to_owned(),
+        kind: CredentialKind::Session,
+        label: String::new(),
+        token_hash: Some(account.into()),
+        scram_keys: vec![7; 104],
+        created_at: NOW,
+        expires_at: Some(expires_at),
+        last_used_at: None,
+    }
+}
+
+fn message(id: u64, account: &str, topic: u8, expires_at: UnixMs) -> InboxRow {
+    let stanza = id.to_string().into_bytes();
+    InboxRow { account: account.to_owned(), topic: vec![topic], id, invitation: topic == 0, expires_at, stanza }
+}
+
+fn item(account: &str, collection: &str) -> ItemRow {
+    ItemRow { account: account.to_owned(), collection: collection.to_owned(), id: "é?".into(), payload: vec![0, 200] }
+}
+
+fn names(rows: Vec<AccountRow>) -> Vec<String> {
+    rows.into_iter().map(|row| row.name).collect()
+}
+
+fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
+    assert!(connect().has_tables().unwrap());
+    rows_round_trip(connect);
+    failed_transaction_changes_nothing(connect);
+    changes_and_deletions_are_visible_to_other_connections(connect);
+    inbox_is_ordered_deduplicated_and_taken_once(connect);
+    only_expired_rows_are_deleted(connect);
+    concurrent_writes_are_serialised(connect);
+    undeclared_affiliations_are_found(backend, connect);
+}
+
+fn rows_round_trip(connect: Connect<'_>) {
+    let mut row = AccountRow {
+        kind: AccountKind::Oidc,
+        disabled: true,
+        groups: ["a,\"b\"".to_owned(), "é".to_owned()].into(),
+        display_name: Some("Ann".into()),
+        issuer: Some("https://id.example".into()),
+        subject: Some("17".into()),
+        room: Some(bare("tea@rooms.example")),
+        link: Some(3),
+        valid_until: Some(UnixMs(9)),
+        refresh_at: Some(UnixMs(5)),
+        refresh_token: Some(vec![0, 9]),
+        ..account("ann")
+    };
+    let key = write(&mut connect(), |tx| tx.put_account(&mut row).map(|()| tx.site_key_or(Secret([1; 32]))));
+    let store = &mut connect();
+    assert!(read(store, |db| db.account("ann")) == Some(row.clone()));
+    assert!(read(store, |db| db.account_of_subject("https://id.example", "17")) == Some(row.clone()));
+    assert!(read(store, |db| db.account_of_subject("https://other.example", "17")).is_none());
+    assert_eq!(write(store, |tx| Ok(tx.site_key_or(Secret([2; 32])))), key, "the first key stays");
+
+    assert_eq!(names(read(store, |db| db.due_refreshes(UnixMs(5), 9))), ["ann"]);
+    write(store, |tx| tx.postpone_refresh("ann", UnixMs(6)));
+    assert!(read(store, |db| db.due_refreshes(UnixMs(5), 9)).is_empty());
+
+    let mut twin = AccountRow { name: "twin".into(), ..row };
+    assert!(store.write(|tx| tx.put_account(&mut twin)).is_err(), "a subject has only one account");
+    assert_eq!(names(read(store, |db| db.accounts("", 9))), ["ann"], "the connection works after the error");
+}
+
+fn failed_transaction_changes_nothing(connect: Connect<'_>) {
+    let store = &mut connect();
+    let before = read(store, |db| db.meta());
+    let result: Result<(), StoreError> = store.write(|tx| {
+        tx.put_account(&mut account("undone"))?;
+        Err(StoreError::Failed("refused".into()))
+    });
+    assert!(result.is_err() && read(store, |db| db.account("undone")).is_none());
+    assert_eq!(read(store, |db| db.meta()), before);
+}
+
+fn changes_and_deletions_are_visible_to_other_connections(connect: Connect<'_>) {
+    let (writer, poller) = (&mut connect(), &mut connect());
+    let start = read(poller, |db| db.meta()).version;
+    write(writer, |tx| ["bob", "cy"].into_iter().try_for_each(|name| tx.put_account(&mut account(name))));
+    write(writer, |tx| {
+        let id = tx.next_id();
+        tx.put_credential(&session(id, "bob", UnixMs(u64::MAX >> 1)))?;
+        tx.put_message(&message(id, "bob", 0, UnixMs(u64::MAX >> 1)))?;
+        ["avatar", "bookmark"].into_iter().try_for_each(|collection| tx.put_item(&item("bob", collection)))
+    });
+    assert_eq!(names(read(poller, |db| db.changed_since(start, 9))), ["cy", "bob"]);
+    assert!(read(poller, |db| db.items("bob", Some("avatar"))) == [item("bob", "bookmark")]);
+    assert_eq!(read(poller, |db| db.session(b"bob")).unwrap().account, "bob");
+
+    let seen = read(poller, |db| db.meta()).version;
+    write(writer, |tx| tx.delete_account("bob"));
+    assert!(read(poller, |db| db.meta()).last_deletion > seen);
+    assert!(read(poller, |db| Ok(db.account("bob")?.is_none()
+        && db.credentials("bob")?.is_empty()
+        && db.items("bob", None)?.is_empty()
+        && db.count_inbox("bob")? == 0)));
+}
+
+fn inbox_is_ordered_deduplicated_and_taken_once(connect: Connect<'_>) {
+    let store = &mut connect();
+    for (id, topic, expires_at) in [(1, 0, 50), (2, 2, 50), (3, 1, 50), (4, 0, 50), (5, 3, 10)] {
+        write(store, |tx| tx.put_message(&message(id, "cy", topic, UnixMs(expires_at))));
+    }
+    assert_eq!(read(store, |db| db.inbox_topics("cy", false)), [[2], [1], [3]]);
+    write(store, |tx| tx.delete_message("cy", &[2]));
+    let taken = write(store, |tx| tx.take_inbox("cy", UnixMs(10)));
+    assert_eq!(taken.iter().map(|message| message.id).collect::<Vec<_>>(), [3, 4]);
+    assert!(write(&mut connect(), |tx| tx.take_inbox("cy", UnixMs(0))).is_empty());
+}
+
+fn only_expired_rows_are_deleted(connect: Connect<'_>) {
+    let store = &mut connect();
+    for (name, expires_at) in [("early", UnixMs(10)), ("late", UnixMs(11))] {
+        write(store, |tx| {
+            let (id, room) = (tx.next_id(), bare("tea@rooms.example"));
+            let guest = AccountRow { kind: AccountKind::Guest, link: Some(id), ..account(name) };
+            tx.put_account(&mut AccountRow { valid_until: Some(expires_at), ..guest })?;
+            tx.put_credential(&session(id, name, expires_at))?;
+            tx.put_message(&message(id, name, 1, expires_at))?;
+            let token_hash = name.into();
+            tx.put_guest_link(&GuestLinkRow { id, token_hash, room, created_at: NOW, expires_at, max_uses: 1, uses: 1 })
+        });
+    }
+    assert_eq!(write(store, |tx| tx.delete_expired(UnixMs(10), 9)), 3);
+    for (name, remains) in [("early", false), ("late", true)] {
+        let found = read(store, |db| {
+            Ok([
+                db.session(name.as_bytes())?.is_some(),
+                db.count_inbox(name)? > 0,
+                db.guest_link(name.as_bytes())?.is_some(),
+            ])
+        });
+        assert_eq!(found, [remains; 3], "{name}");
+    }
+    assert_eq!(names(read(store, |db| db.expired_guests(UnixMs(10), 9))), ["early"]);
+    let link = read(store, |db| db.guest_links(UnixMs(10))).pop().unwrap();
+    assert_eq!(names(read(store, |db| db.guests_of_link(link.id))), ["late"]);
+    assert_eq!(read(store, |db| db.count_uninvited_guests()), 0);
+}
+
+fn concurrent_writes_are_serialised(connect: Connect<'_>) {
+    write(&mut connect(), |tx| tx.put_account(&mut AccountRow { iterations: 0, ..account("counter") }));
+    let increment = |tx: &mut Transaction<'_>| {
+        let mut row = tx.account("counter")?.unwrap();
+        row.iterations += 1;
+        tx.put_account(&mut row)
+    };
+    thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                let store = &mut connect();
+                (0..10).for_each(|_| write(store, increment));
+            });
+        }
+    });
+    assert_eq!(read(&mut connect(), |db| db.account("counter")).unwrap().iterations, 30);
+}
+
+fn undeclared_affiliations_are_found(backend: &mut dyn Backend, connect: Connect<'_>) {
+    let lane = backend.take_over(Incarnation(1), NOW).unwrap().lane;
+    let entry = AffiliationRow::new(bare("ann@example.org"), Affiliation::Admin);
+    for (id, name, managed) in [(1, "tea@rooms.example", false), (2, "cake@rooms.example", true)] {
+        let rows = vec![Row::Room(room(id, name)), Row::Affiliation(AffiliationRow { managed, ..entry.clone() })];
+        backend.commit(lane, &[work(id, rows)]).unwrap();
+    }
+    let found = read(&mut connect(), |db| db.undeclared_affiliations(&entry.jid));
+    assert_eq!(found, [(bare("tea@rooms.example"), Affiliation::Admin)]);
+}
+
+#[test]
+fn sqlite_accounts_conform() {
+    let dir = TempDir::new().unwrap();
+    let path = dir.path().join("warren.db");
+    let mut backend = Sqlite::open(&path, Options::default()).unwrap();
+    suite(&mut backend, &|| AccountStore::sqlite(&path, Options::default()));
+}
+
+mod system {
+    use std::time::Duration;
+
+    use warren_store::{Postgres, PostgresOptions};
+    use warren_test_postgres::Server;
+
+    use super::*;
+
+    #[test]
+    fn postgres_accounts_conform() {
+        let patience = Duration::from_secs(30);
+        let options =
+            PostgresOptions { connect_timeout: patience, statement_timeout: patience, idle_timeout: patience };
+        let dsn = Server::shared().database().unwrap();
+        let connect = || AccountStore::postgres(&dsn, options).unwrap();
+        assert!(!connect().has_tables().unwrap());
+        suite(&mut Postgres::open(&dsn, options).unwrap(), &connect);
+    }
+}
