@@ -9,6 +9,7 @@ pub mod config;
 pub mod defaults;
 pub mod fault;
 pub mod gcra;
+pub mod groups;
 pub mod ids;
 pub mod limits;
 pub mod network;
@@ -28,6 +29,7 @@ pub use config::{
     ServiceTimers, Staff, Transport, Uplink, UserCreated, Webhook,
 };
 pub use defaults::{Defaults, Unset};
+pub use groups::{GUEST_PREFIX, Group, Groups};
 pub use ids::{Batch, Epoch, Generation, Incarnation, Lane, Path, RoomId, RoomInstance, Secret, Seq, Shard, WriteId};
 pub use limits::{PeerLimits, ServiceLimits};
 pub use network::IpNetwork;

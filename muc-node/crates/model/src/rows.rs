@@ -108,7 +108,7 @@ pub struct AffiliationRow {
     pub value: Affiliation,
     /// The reason that was given for the change.
     pub reason: Option<String>,
-    /// Whether this entry comes from the room's `FederatedRoom`, as opposed to being set from a client.
+    /// Whether this entry comes from the room's `FederatedRoom` or a group, as opposed to being set from a client.
     pub managed: bool,
     /// The nick that this user has reserved.
     #[serde(default)]
@@ -127,6 +127,13 @@ pub struct AffiliationRow {
 }
 
 impl AffiliationRow {
+    /// Whether the user has this affiliation as a member of a [`crate::Group`]. Such an entry is `managed` and has a
+    /// reason, whereas the entries that a `FederatedRoom` lists have none. Nodes of earlier releases, which do not know
+    /// groups, therefore remove the entry when they apply a change of the `FederatedRoom`.
+    pub fn is_from_group(&self) -> bool {
+        self.managed && self.reason.is_some()
+    }
+
     /// An entry that does not come from a `FederatedRoom`, and has no reason or nick.
     pub fn new(jid: BareJid, value: Affiliation) -> Self {
         Self {

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
-use warren_model::{ClusterView, Completion, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard};
+use warren_model::{ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard};
 use warren_room::ReadId;
 use warren_store::Work;
 use warren_xmpp::Stanza;
@@ -106,6 +106,8 @@ pub enum Input {
         /// The command to execute.
         command: Box<admin::Command>,
     },
+    /// The groups of the direct users have changed, or are known for the first time.
+    Groups(Arc<Groups>),
     /// A new cluster view (the nodes and shard owners) was read from the store.
     View(Arc<ClusterView>),
     /// A connection to the given node of the cluster was established.

@@ -146,6 +146,7 @@ impl Node {
                 self.config.request_reports(call, local, &self.cluster, now, &mut self.requests);
             }
             Input::Admin { call, command } => admin::submit(self, call, *command, now),
+            Input::Groups(groups) => config::set_groups(self, groups, now),
             Input::View(view) => ownership::handle_view(self, &view, now),
             Input::Connected(node) => ownership::handle_connected(self, node, now),
             Input::Disconnected(node) => ownership::handle_disconnected(self, node, now),

@@ -138,7 +138,9 @@ impl Erasure {
         }
         let Some(row) = own else { return false };
         let kept_because = match row.value {
-            _ if row.managed => "keeps the affiliation that a FederatedRoom declares: change that first",
+            _ if row.managed && !row.is_from_group() => {
+                "keeps the affiliation that a FederatedRoom declares: change that first"
+            }
             Affiliation::Outcast => "stays banned, because a ban needs the JID",
             Affiliation::Owner if owners == 1 => "stays the only owner: add another owner first",
             value => {

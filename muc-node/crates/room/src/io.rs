@@ -6,8 +6,8 @@ use std::sync::Arc;
 use jid::{BareJid, Jid};
 use warren_model::config::ServiceTimers;
 use warren_model::{
-    Ban, Generation, PeerConfig, Query, QueryResult, Retention, RoomConfig, RoomCreation, Row, Seq, ServiceBans,
-    ServiceLimits, Staff, UnixMs,
+    Ban, GUEST_PREFIX, Generation, Groups, PeerConfig, Query, QueryResult, Retention, RoomConfig, RoomCreation, Row,
+    Seq, ServiceBans, ServiceLimits, Staff, UnixMs,
 };
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::{LinkActivity, Output, PathState};
@@ -39,9 +39,23 @@ pub struct Site {
     pub maintenance_until: Option<UnixMs>,
     /// The users and domains that are banned from all rooms.
     pub bans: ServiceBans,
+    /// The domain of the site's direct users, if it has any.
+    pub direct_domain: Option<Box<str>>,
+    /// The groups of the direct users. While this is `None`, rooms keep the affiliations that groups have granted.
+    pub groups: Option<Arc<Groups>>,
 }
 
 impl Site {
+    /// Whether `user` is a guest of this site. Guests have addresses in a home domain, but not the rights of its users.
+    pub(crate) fn is_guest(&self, user: &Jid) -> bool {
+        user.as_str().starts_with(GUEST_PREFIX) && self.direct_domain.as_deref() == Some(user.domain().as_str())
+    }
+
+    /// Whether `user` is one of the site's own users.
+    pub fn is_home_user(&self, user: &Jid) -> bool {
+        self.home_domains.contains(user.domain().as_str()) && !self.is_guest(user)
+    }
+
     /// The service-wide ban of a user whose address this site has authenticated. The service's administrators are
     /// exempt.
     pub(crate) fn ban_of_local_user(&self, user: &Jid) -> Option<&Ban> {

@@ -19,7 +19,7 @@ use warren_xmpp::{Condition, ErrorType, Stanza};
 use crate::command::{self, Response, RoomCommand};
 use crate::feature::{
     self, FeatureState, Incoming, activity, archive, change_notices, config, create, destroy, fast_reconnect, grace,
-    pending_joins, retract, service_ban,
+    groups, pending_joins, retract, service_ban,
 };
 use crate::federation::{Federation, FederationState, PeeringHealth, Topology};
 use crate::ids::Keys;
@@ -149,7 +149,10 @@ impl Room {
             Input::Site(site) => {
                 let old = self.info.replace_site(site);
                 self.log.trim_history(&self.info);
-                let removed_occupants = service_ban::enforce(self);
+                let sessions_before = self.occupants.session_count();
+                service_ban::enforce(self);
+                groups::reconcile_changes(self);
+                let removed_occupants = self.occupants.session_count() < sessions_before;
                 self.federation().on_site_change(&old);
                 self.federation().end_if_upstream_unavailable();
                 if removed_occupants && !self.lifecycle.is_closed() {
@@ -220,6 +223,7 @@ impl Room {
     /// length of `effects` and the time of the newest log row before the input.
     fn finish_input(&mut self, first_effect: usize, previous_last_at: UnixMs, effects: &mut Vec<Effect>) {
         if !self.lifecycle.is_closed() {
+            groups::reconcile_noted(self);
             change_notices::flush(self);
             self.federation().update_health(first_effect);
         }
@@ -326,6 +330,12 @@ impl Room {
     /// The number of sessions that the service-wide bans of `site` would remove.
     pub fn sessions_banned_by(&self, site: &Site) -> usize {
         service_ban::banned_occupants(&self.occupants, site).map(|(occupant, _)| occupant.sessions.len()).sum()
+    }
+
+    /// Whether groups grant affiliations in this room, or have done so. After loading such a room, the caller must send
+    /// [`Input::Site`], because the groups may have changed meanwhile.
+    pub fn uses_groups(&self) -> bool {
+        groups::are_used(&self.info, &self.affiliations)
     }
 
     /// The approximate number of bytes sent to users since the room was loaded.

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use warren_control::Change;
-use warren_model::{Address, Body, BodySummary, Now, Object, ObjectSummary, RoomConfig, ServiceBans, Shard, WriteId};
+use warren_model::{
+    Address, Body, BodySummary, Groups, Now, Object, ObjectSummary, RoomConfig, ServiceBans, Shard, WriteId,
+};
 use warren_room::NewRoom;
 
 use super::Outcome;
@@ -142,6 +144,14 @@ fn undo_effect(node: &mut Node, gone: &ObjectSummary, now: Now) {
 pub(crate) fn set_bans(node: &mut Node, bans: ServiceBans, now: Now) {
     Arc::make_mut(&mut node.config.site).bans = bans;
     node.host.set_site(&node.config.site, now);
+}
+
+/// Replaces the groups of the direct users. The loaded rooms update the affiliations that the groups grant.
+pub(crate) fn set_groups(node: &mut Node, groups: Arc<Groups>, now: Now) {
+    if node.config.site.direct_domain.is_some() {
+        Arc::make_mut(&mut node.config.site).groups = Some(groups);
+        node.host.set_site(&node.config.site, now);
+    }
 }
 
 /// Installs a new site configuration after a change to the service or a peer.

@@ -153,7 +153,7 @@ pub(super) fn declared_room_for<'a>(room: &BareJid, registry: &'a Registry, site
 /// Whether the requester may see the peers' rooms. Only this site's own users may, because only they can join those
 /// rooms here. This also keeps other sites from copying the rooms into their own lists.
 fn may_see_peer_rooms(request: &Stanza, site: &Site) -> bool {
-    request.head.from.as_ref().is_some_and(|from| site.home_domains.contains(from.domain().as_str()))
+    request.head.from.as_ref().is_some_and(|from| site.is_home_user(from))
 }
 
 fn offers_rooms(peer: &PeerConfig) -> bool {

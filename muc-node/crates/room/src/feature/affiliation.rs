@@ -66,7 +66,7 @@ pub(super) fn may_set_affiliation(
 }
 
 /// Sets the affiliation of a user or a domain. Each affected occupant gets the matching role or is removed. `managed`
-/// marks an entry that comes from the room's FederatedRoom resource.
+/// marks an entry that comes from the room's FederatedRoom resource or from a group.
 pub(crate) fn set(
     room: &mut Room,
     user: &BareJid,
@@ -104,6 +104,7 @@ pub(crate) fn set(
         }
     }
     room.outbox.push(Effect::AffiliationChanged);
+    room.features.grants.note_change(user);
     if value == Affiliation::Outcast && is_domain_entry(user) {
         register::release_nicks_of_domain(&mut room.affiliations, &mut room.outbox, user);
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use warren_model::{Affiliation, Anonymity, Generation, LogKind, RoomConfig, UserCreated};
 
-use super::{affiliation, leave};
+use super::{affiliation, groups, leave};
 use crate::payload::{Cause, ConfigChange, Leave, Payload};
 use crate::render;
 use crate::room::Room;
@@ -34,6 +34,7 @@ pub(super) fn change(room: &mut Room, config: RoomConfig) {
         }
         Some(_) => {}
     }
+    groups::reconcile_all(room);
     if !codes.is_empty() {
         broadcast_change(room, codes);
     }
@@ -69,17 +70,20 @@ pub(super) fn broadcast_change(room: &mut Room, codes: Vec<u16>) {
 
 /// Reconciles the affiliation list with the one in the FederatedRoom resource. `policy: Additive` removes only entries
 /// that an earlier version of the resource added. `Authoritative` removes every affiliation that the resource does not
-/// list.
+/// list. The entries of groups are left to [`groups`].
 fn reconcile_affiliations(room: &mut Room, config: &RoomConfig) {
     let dropped: Vec<_> = room
         .affiliations
         .iter()
-        .filter(|row| !config.affiliations.contains_key(&row.jid))
+        .filter(|row| !config.affiliations.contains_key(&row.jid) && !row.is_from_group())
         .filter(|row| row.managed || config.affiliations_authoritative && row.value != Affiliation::None)
         .map(|row| row.jid.clone())
         .collect();
     for (user, value) in &config.affiliations {
-        if room.affiliations.get(user).is_none_or(|row| row.value != *value || !row.managed) {
+        let is_current = room.affiliations.get(user).is_some_and(|row| {
+            if row.is_from_group() { *value != Affiliation::Outcast } else { row.value == *value && row.managed }
+        });
+        if !is_current {
             affiliation::set(room, user, *value, None, None, true);
         }
     }

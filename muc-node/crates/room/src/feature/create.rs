@@ -42,7 +42,7 @@ pub fn may_create_rooms(user: &Jid, site: &Site) -> Result<(), &'static str> {
     }
     match site.room_creation {
         RoomCreation::Nobody => Err("there is no such room, and this service does not let users create rooms"),
-        RoomCreation::HomeUsers if !site.home_domains.contains(user.domain().as_str()) => {
+        RoomCreation::HomeUsers if !site.is_home_user(user) => {
             Err("there is no such room, and only users of this site may create one")
         }
         RoomCreation::HomeUsers | RoomCreation::Anybody => Ok(()),

@@ -19,6 +19,7 @@ mod disco;
 pub(crate) mod erase;
 pub(crate) mod fast_reconnect;
 pub(crate) mod grace;
+pub(crate) mod groups;
 pub(crate) mod hats;
 mod invite;
 mod iq;
@@ -70,6 +71,7 @@ pub(crate) use transient::is_transient_message;
 #[derive(Debug, Default)]
 pub(crate) struct FeatureState {
     archive: archive::Archive,
+    grants: groups::Grants,
     invitations: invite::Invitations,
     nick_rate: nick::NickRate,
     notifier: notify::Notifier,

@@ -44,15 +44,14 @@ pub(crate) fn banned_occupants<'a>(
     })
 }
 
-/// Removes the banned occupants with status 301. Returns whether there were any.
-pub(crate) fn enforce(room: &mut Room) -> bool {
+/// Removes the banned occupants with status 301.
+pub(crate) fn enforce(room: &mut Room) {
     if room.info.site().bans.is_empty() {
-        return false;
+        return;
     }
     let banned: Vec<(Nick, bool, Option<String>)> = banned_occupants(&room.occupants, room.info.site())
         .map(|(occupant, ban)| (occupant.nick.clone(), occupant.is_local(), ban.reason.clone()))
         .collect();
-    let any = !banned.is_empty();
     for (nick, is_local, reason) in banned {
         let leave = Leave { cause: Cause::Banned, reason, ..Leave::default() };
         if is_local {
@@ -61,5 +60,4 @@ pub(crate) fn enforce(room: &mut Room) -> bool {
             room.federation().recheck_remote_occupant(&nick, &leave);
         }
     }
-    any
 }

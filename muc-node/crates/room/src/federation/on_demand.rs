@@ -70,7 +70,7 @@ pub fn on_demand_upstream(room: &BareJid, site: &Site) -> Option<BareJid> {
 
 /// Checks whether `user` may reach `upstream` through this service. The error is the text to send to the user.
 pub(crate) fn check_upstream_access(user: &Jid, upstream: &BareJid, site: &Site) -> Result<(), String> {
-    if !site.home_domains.contains(user.domain().as_str()) {
+    if !site.is_home_user(user) {
         return Err(format!(
             "only users of this site can join other sites' rooms through it: join {upstream} directly"
         ));

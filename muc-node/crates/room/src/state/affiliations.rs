@@ -103,7 +103,14 @@ impl Affiliations {
     /// Like [`Self::listed`], but a user who is banned from the whole service is an outcast. Use this method for users
     /// who joined on another site, because this site cannot verify that they are its administrators.
     pub(crate) fn listed_unless_banned(&self, user: &BareJid, info: &RoomInfo) -> Affiliation {
-        if info.site().bans.covering(user).is_some() { Affiliation::Outcast } else { self.listed(user) }
+        if info.site().bans.covering(user).is_some() {
+            return Affiliation::Outcast;
+        }
+        // A ban of a domain covers its guests, but its membership does not.
+        let applies = |row: &&AffiliationRow| {
+            row.value == Affiliation::Outcast || row.jid.node().is_some() || !info.site().is_guest(user)
+        };
+        self.entry_for(user).filter(applies).map_or(Affiliation::None, |row| row.value)
     }
 
     /// The size of the index of reserved nicks, which has up to two keys for each nick.
@@ -122,7 +129,12 @@ impl Affiliations {
     pub(crate) fn entry_for(&self, user: &BareJid) -> Option<&AffiliationRow> {
         // A row that only reserves a nickname is not an affiliation.
         let own = self.get(user).filter(|row| row.value != Affiliation::None);
-        own.or_else(|| self.legacy_ban(user))
+        own.or_else(|| self.inherited_entry(user))
+    }
+
+    /// The entry that applies to a user who has none of their own.
+    pub(crate) fn inherited_entry(&self, user: &BareJid) -> Option<&AffiliationRow> {
+        self.legacy_ban(user)
             .or_else(|| wildcard_ban(&self.entries, user))
             .or_else(|| self.get(&BareJid::from_parts(None, user.domain())))
     }

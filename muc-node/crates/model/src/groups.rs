@@ -1,0 +1,55 @@
+//! The groups of direct users, to which rooms grant affiliations.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use jid::BareJid;
+
+/// The start of every guest's localpart. No other account may have such a name.
+pub const GUEST_PREFIX: &str = "guest-";
+
+/// A set of direct users.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Group {
+    /// A group of the identity provider, or of local accounts.
+    Named(Box<str>),
+    /// The guests that have accepted an invitation link for this room. They are members of the room.
+    GuestsOf(BareJid),
+}
+
+/// The members of every group. A clone shares each group's member set until that group changes, so comparing two
+/// versions costs little for unchanged groups.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Groups(BTreeMap<Group, Arc<BTreeSet<BareJid>>>);
+
+impl Groups {
+    /// The members of `group`.
+    pub fn members(&self, group: &Group) -> &BTreeSet<BareJid> {
+        static EMPTY: BTreeSet<BareJid> = BTreeSet::new();
+        self.0.get(group).map_or(&EMPTY, |members| members)
+    }
+
+    /// The users who are members of `group` in only one of the two versions.
+    pub fn changed_members<'a>(
+        &'a self,
+        other: &'a Self,
+        group: &Group,
+    ) -> impl Iterator<Item = &'a BareJid> + use<'a> {
+        let (ours, theirs) = (self.members(group), other.members(group));
+        (!std::ptr::eq(ours, theirs)).then(|| ours.symmetric_difference(theirs)).into_iter().flatten()
+    }
+
+    /// Adds `user` to `group`.
+    pub fn insert(&mut self, group: Group, user: BareJid) {
+        Arc::make_mut(self.0.entry(group).or_default()).insert(user);
+    }
+
+    /// Removes `user` from `group`.
+    pub fn remove(&mut self, group: &Group, user: &BareJid) {
+        let Some(members) = self.0.get_mut(group) else { return };
+        Arc::make_mut(members).remove(user);
+        if members.is_empty() {
+            self.0.remove(group);
+        }
+    }
+}

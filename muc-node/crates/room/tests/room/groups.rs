@@ -1,0 +1,170 @@
+//! Affiliations that groups grant, and the rights of guests.
+
+use std::sync::Arc;
+
+use warren_model::{Affiliation, FederationConfig, Group, Groups, RemoteMembers, RoomClients, RoomConfig};
+use warren_room::{Input, Site, may_create_rooms};
+
+use crate::harness::{Effects, RoomHarness, peer, site};
+
+const ROOM: &str = "ops@rooms.lit";
+const OWNER: &str = "owner@home.lit/a";
+const ANN: &str = "ann@home.lit/a";
+const GUEST: &str = "guest-1@home.lit/a";
+
+/// A site whose groups have the given members. The group `guests` stands for the guests of [`ROOM`].
+fn site_with(members: &[(&str, &str)]) -> Site {
+    let mut groups = Groups::default();
+    for (group, user) in members {
+        let group =
+            if *group == "guests" { Group::GuestsOf(ROOM.parse().unwrap()) } else { Group::Named((*group).into()) };
+        groups.insert(group, user.parse::<jid::Jid>().unwrap().into_bare());
+    }
+    Site {
+        home_domains: ["home.lit".into()].into(),
+        direct_domain: Some("home.lit".into()),
+        groups: Some(Arc::new(groups)),
+        ..site("rooms.lit", [peer("rooms.far.lit", &["far.lit"])])
+    }
+}
+
+fn config(entries: &[(&str, Affiliation)]) -> RoomConfig {
+    let entries = entries.iter().chain(&[("owner@home.lit", Affiliation::Owner)]);
+    let groups = [("sre".into(), Affiliation::Member), ("leads".into(), Affiliation::Admin)].into();
+    RoomConfig {
+        members_only: true,
+        affiliations: entries.map(|(jid, value)| (jid.parse().unwrap(), *value)).collect(),
+        clients: RoomClients { groups, ..RoomClients::default() },
+        ..RoomConfig::default()
+    }
+}
+
+fn set_groups(harness: &mut RoomHarness, members: &[(&str, &str)]) -> Effects {
+    harness.handle(Input::Site(Arc::new(site_with(members))))
+}
+
+fn set_affiliation(harness: &mut RoomHarness, jid: &str, value: &str) {
+    let query = format!(
+        "<query xmlns='http://jabber.org/protocol/muc#admin'><item jid='{jid}' affiliation='{value}'/></query>"
+    );
+    let reply = harness.send_iq(OWNER, "set", &query).sent_to(OWNER).concat();
+    assert!(reply.contains("type='result'"), "{reply}");
+}
+
+/// Joins, and returns the affiliation in the user's own presence, or the whole error.
+fn join(harness: &mut RoomHarness, user: &str) -> String {
+    let nick = user.split('@').next().unwrap();
+    let reply = harness.join(user, nick).sent_to(user).concat();
+    let own = reply.split("<presence").find(|presence| presence.contains("code='110'"));
+    own.and_then(|own| own.split("affiliation='").nth(1)?.split('\'').next()).unwrap_or(&reply).to_owned()
+}
+
+fn is_in_room(harness: &RoomHarness, user: &str) -> bool {
+    harness.room.roster().iter().any(|(_, jid, ..)| jid.as_str() == user)
+}
+
+#[test]
+fn highest_group_admits_a_user_until_the_user_leaves_it() {
+    let mut harness = RoomHarness::new(ROOM, config(&[]), site_with(&[("other", ANN)]));
+    assert!(join(&mut harness, ANN).contains("registration-required"));
+    set_groups(&mut harness, &[("sre", ANN), ("leads", ANN)]);
+    assert_eq!(join(&mut harness, ANN), "admin");
+    set_groups(&mut harness, &[("sre", ANN)]);
+    assert_eq!(join(&mut harness, ANN), "member");
+    let removal = set_groups(&mut harness, &[]).sent_to(ANN).concat();
+    assert!(removal.contains("code='321'") && !is_in_room(&harness, ANN), "{removal}");
+}
+
+#[test]
+fn removing_the_group_from_the_manifest_removes_its_members() {
+    let mut harness = RoomHarness::new(ROOM, config(&[]), site_with(&[("sre", ANN)]));
+    join(&mut harness, ANN);
+    harness.declare(RoomConfig { affiliations_authoritative: true, title: "Ops".into(), ..config(&[]) });
+    assert!(is_in_room(&harness, ANN), "an authoritative list keeps the members of its groups");
+    harness.declare(RoomConfig { clients: RoomClients::default(), ..config(&[]) });
+    assert!(!is_in_room(&harness, ANN));
+}
+
+#[test]
+fn bans_override_groups() {
+    for banned in ["ann@home.lit", "home.lit", "*@home.lit"] {
+        let mut harness = RoomHarness::new(ROOM, config(&[]), site_with(&[("sre", ANN)]));
+        join(&mut harness, ANN);
+        set_affiliation(&mut harness, banned, "outcast");
+        assert!(!is_in_room(&harness, ANN), "{banned}");
+        set_groups(&mut harness, &[("leads", ANN)]);
+        assert!(join(&mut harness, ANN).contains("forbidden"), "{banned}");
+        set_affiliation(&mut harness, banned, "none");
+        assert_eq!(join(&mut harness, ANN), "admin", "{banned}");
+
+        harness.declare(config(&[(banned, Affiliation::Outcast)]));
+        assert!(!is_in_room(&harness, ANN) && join(&mut harness, ANN).contains("forbidden"), "{banned}");
+    }
+}
+
+#[test]
+fn own_affiliation_outlasts_the_group() {
+    let mut harness =
+        RoomHarness::new(ROOM, config(&[("ann@home.lit", Affiliation::Member)]), site_with(&[("leads", ANN)]));
+    set_affiliation(&mut harness, "bob@home.lit", "member");
+    set_groups(&mut harness, &[("leads", ANN), ("sre", "bob@home.lit")]);
+    assert_eq!(join(&mut harness, ANN), "admin");
+    set_groups(&mut harness, &[]);
+    assert!(is_in_room(&harness, ANN));
+    assert_eq!([join(&mut harness, ANN), join(&mut harness, "bob@home.lit/a")], ["member", "member"]);
+}
+
+#[test]
+fn reloaded_room_keeps_its_grants_until_it_knows_the_groups() {
+    let mut harness = RoomHarness::new(ROOM, config(&[]), site_with(&[("sre", ANN)]));
+    join(&mut harness, ANN);
+    harness.restart();
+    assert!(harness.room.uses_groups());
+    harness.handle(Input::Site(Arc::new(Site { groups: None, ..site_with(&[]) })));
+    assert!(is_in_room(&harness, ANN));
+    set_groups(&mut harness, &[]);
+    assert!(!is_in_room(&harness, ANN));
+}
+
+#[test]
+fn group_member_is_notified_of_mentions() {
+    let mut harness = RoomHarness::new(ROOM, config(&[]), site_with(&[("sre", ANN)]));
+    join(&mut harness, OWNER);
+    join(&mut harness, ANN);
+    harness.leave(ANN, "ann");
+    let sent = harness.send_message(OWNER, "<body>ann: look</body>").sent_to("ann@home.lit").concat();
+    assert!(sent.contains("urn:xmpp:mmn:0"), "{sent}");
+}
+
+#[test]
+fn peer_sees_the_granted_affiliation_and_cannot_claim_one() {
+    let federation =
+        Some(FederationConfig { remote_members: Some(RemoteMembers::Listed), ..FederationConfig::default() });
+    let config = RoomConfig { federation, ..config(&[("juliet@far.lit", Affiliation::Member)]) };
+    let mut harness = RoomHarness::new(ROOM, config, site_with(&[("sre", ANN)]));
+    for (nick, user) in [("Juliet", "juliet@far.lit/a"), ("Forged", ANN), ("Namesake", "ann@far.lit/a")] {
+        harness.stanza(&format!(
+            "<presence from='ops@rooms.far.lit/{nick}' to='{ROOM}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/>\
+             <fmuc xmlns='http://isode.com/protocol/fmuc' from='{user}'/></presence>"
+        ));
+    }
+    assert_eq!(harness.room.roster().into_iter().map(|(nick, ..)| nick).collect::<Vec<_>>(), ["Juliet"]);
+    let joined = harness.join(ANN, "Ann").sent_to_peers().concat();
+    assert!(joined.contains("affiliation='member'"), "{joined}");
+    let left = set_groups(&mut harness, &[]).sent_to_peers().concat();
+    assert!(left.contains("type='unavailable'"), "{left}");
+}
+
+#[test]
+fn guest_has_only_the_rights_of_its_invitation() {
+    let mut harness = RoomHarness::new(ROOM, config(&[("home.lit", Affiliation::Member)]), site_with(&[]));
+    assert_eq!(join(&mut harness, ANN), "member");
+    assert!(join(&mut harness, GUEST).contains("registration-required"), "the domain's membership excludes guests");
+    set_groups(&mut harness, &[("guests", GUEST)]);
+    assert_eq!(join(&mut harness, GUEST), "member");
+    set_groups(&mut harness, &[]);
+    assert!(!is_in_room(&harness, GUEST));
+
+    let may_create = |user: &str| may_create_rooms(&user.parse().unwrap(), &site_with(&[])).is_ok();
+    assert!(may_create(ANN) && !may_create(GUEST));
+}
