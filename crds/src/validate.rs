@@ -29,7 +29,7 @@ use crate::room::FederatedRoom;
 use crate::secrets::Secrets;
 use crate::service::MucService;
 
-pub use accounts::scram_credentials;
+pub use accounts::{account_line, is_group_name};
 pub use room_list::{Localparts, RoomListCheck};
 pub use service::database;
 pub(crate) use service::kubernetes_only_fields;

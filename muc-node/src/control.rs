@@ -7,11 +7,12 @@ pub mod apply;
 pub mod listener;
 
 use std::fmt;
+use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
 use warren_control::grpc::Page;
 use warren_control::{Applied, CallError, Change};
-use warren_model::{Body, Object, ObjectName, ServiceConfig};
+use warren_model::{Body, Groups, Object, ObjectName, ServiceConfig};
 use warren_node::{Outcome, admin};
 
 use crate::driver::Driver;
@@ -27,6 +28,8 @@ pub enum Call {
     Page(Option<ObjectName>, usize, oneshot::Sender<Page>),
     /// An administrator's command to this node.
     Admin(Box<admin::Command>, oneshot::Sender<AdminResult>),
+    /// Replaces the groups of the direct users.
+    Groups(Arc<Groups>, oneshot::Sender<()>),
     /// Runs a job of the administration API.
     Run(Job),
 }
@@ -135,6 +138,16 @@ impl Control {
         self.0.send(Call::Run(job)).await.map_err(|_| NodeStopped)?;
         response.await.map_err(|_| NodeStopped)
     }
+
+    /// Passes the groups of the direct users to the node, and waits until its loaded rooms have applied them.
+    ///
+    /// # Errors
+    /// If the event loop has stopped.
+    pub async fn set_groups(&self, groups: Arc<Groups>) -> Result<(), NodeStopped> {
+        let (reply, response) = oneshot::channel();
+        self.0.send(Call::Groups(groups, reply)).await.map_err(|_| NodeStopped)?;
+        response.await.map_err(|_| NodeStopped)
+    }
 }
 
 /// Waits for the first call that applies a MucService, because the node cannot be created without one. Until then,
@@ -155,7 +168,7 @@ pub async fn await_service(calls: &mut Calls) -> Option<(ServiceConfig, Call)> {
             },
             Call::Change(Change::Remove { .. }, reply) => drop(reply.send(Outcome::Done(Applied::Unchanged))),
             Call::Page(.., reply) => drop(reply.send(Page::default())),
-            Call::Run(_) => {}
+            Call::Run(_) | Call::Groups(..) => {}
             Call::Admin(_, reply) => {
                 drop(reply.send(Err(admin::Error::Unavailable("this node is waiting for its MucService".to_owned()))));
             }

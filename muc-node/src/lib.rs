@@ -13,12 +13,14 @@
 //! - [`control`] carries configuration changes from the manifests or the operator to the node.
 //! - [`cluster`] coordinates the nodes that share a database. It renews this node's lease, tracks which node owns each
 //!   shard (group of rooms), and exchanges frames with the other nodes.
+//! - [`accounts`] authenticates direct users, and keeps their groups and data.
 //! - [`admin`] serves health, metrics and the administration API from separate threads, and sets up the process log.
 //! - [`inspect`] reads room lists, room logs and exports, for that API and for the commands that open a store.
 //!
 //! Module paths are also the targets of log events, which users name in `--log` filters. The help text documents
 //! `warren_muc_node::link`, so that path must stay valid.
 
+pub mod accounts;
 pub mod admin;
 mod args;
 pub mod c2s;

@@ -26,6 +26,7 @@ use warren_model::{Batch, Completion, Epoch, Lane, Path, Query, Shard};
 use warren_node::host::Epochs;
 use warren_node::{Input, StoredState};
 use warren_room::{ReadId, stored_config};
+use warren_store::accounts::AccountStore;
 use warren_store::{
     Backend, Incarnation, Limits, Options, Ownership, Postgres, PostgresOptions, PostgresReader, Purger, Reader,
     Readers, RoomSummary, Sqlite, SqliteReader, StoreError, SubmitError, Submitter, Trimmer, Work, Writer,
@@ -38,6 +39,9 @@ use crate::retention::{DeletionLog, DeletionTotals};
 
 /// The number of read connections. With two, one slow query does not block all others.
 const READER_COUNT: usize = 2;
+/// How long a node that vanishes during an account transaction blocks those of the other nodes. It is below their
+/// statement timeout.
+const ACCOUNT_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two passes that enforce retention.
 const TRIM_INTERVAL: Duration = Duration::from_secs(15);
 /// Time between two checks for destroyed rooms that still have rows.
@@ -149,6 +153,22 @@ impl StoreUrl {
                 bail!("there is no store {}: use the same --store as the node", path.display())
             }
             _ => Ok(()),
+        }
+    }
+
+    /// A connection to the store's account tables. It is opened on first use.
+    ///
+    /// # Errors
+    /// If the PostgreSQL connection string is invalid.
+    pub fn accounts(&self) -> Result<AccountStore, StoreError> {
+        match self {
+            Self::Sqlite { path, max_pages } => {
+                Ok(AccountStore::sqlite(path, Options { max_pages: *max_pages, ..Options::default() }))
+            }
+            Self::Postgres(dsn) => AccountStore::postgres(
+                dsn,
+                PostgresOptions { idle_timeout: ACCOUNT_IDLE_TIMEOUT, ..PostgresOptions::default() },
+            ),
         }
     }
 

@@ -2,11 +2,11 @@
 //! reaches the database.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroU32;
 
-use aws_lc_rs::{digest, hmac, pbkdf2};
-use warren_model::{DeclaredAccount, ScramCredentials, ScramKeys};
+use aws_lc_rs::digest;
+use warren_model::{DeclaredAccount, GUEST_PREFIX, ScramCredentials};
 
+use crate::password::{self, HASH_PREFIX, SALT_BYTES};
 use crate::problem::{Findings, Reason};
 use crate::secrets::Secrets;
 use crate::types::SecretKeyRef;
@@ -15,16 +15,12 @@ const FIELD: &str = "spec.clients.accountsSecretRef";
 /// Every validation of the service hashes all passwords, which takes a few milliseconds for each.
 const MAX_ACCOUNTS: usize = 500;
 const MAX_GROUP_NAME_BYTES: usize = 256;
-const PBKDF2_ITERATIONS: NonZeroU32 = NonZeroU32::new(10_000).unwrap();
-const SALT_BYTES: usize = 16;
-/// The node gives this prefix to the localparts of guests.
-const GUEST_PREFIX: &str = "guest-";
 
 /// One parsed line of the Secret.
 struct Line {
     name: Box<str>,
     groups: BTreeSet<Box<str>>,
-    password: String,
+    scram: ScramCredentials,
 }
 
 /// Resolves `accountsSecretRef` to the accounts of `domain`. Errors name a line by its number and never quote it,
@@ -53,16 +49,17 @@ pub(super) fn resolve(
         refuse(message, "create further accounts with `muc-node account add`, or use oidc");
         return accounts;
     }
+    // A random salt would change the object's digest at every validation. A salt only has to be unique.
+    let salt = |name: &str| {
+        let seed = secrets.seal(ns, &reference.name, format!("{name}@{domain}").as_bytes()).unwrap_or_default();
+        digest::digest(&digest::SHA256, seed.as_bytes()).as_ref()[..SALT_BYTES].to_vec()
+    };
     for (number, line) in lines {
-        match parse_line(line) {
+        match parse_line(line, salt) {
             Ok(line) if accounts.contains_key(&line.name) => {
                 refuse(format!("line {number} of {source} repeats an account name"), "delete one of the lines");
             }
-            Ok(Line { name, groups, password }) => {
-                // A random salt would change the object's digest at every validation. A salt only has to be unique.
-                let seed = secrets.seal(ns, &reference.name, format!("{name}@{domain}").as_bytes()).unwrap_or_default();
-                let salt = digest::digest(&digest::SHA256, seed.as_bytes());
-                let scram = scram_credentials(&password, &salt.as_ref()[..SALT_BYTES], PBKDF2_ITERATIONS);
+            Ok(Line { name, groups, scram }) => {
                 accounts.insert(name, DeclaredAccount { groups, scram });
             }
             Err((problem, remedy)) => refuse(format!("line {number} of {source} {problem}"), remedy),
@@ -71,8 +68,9 @@ pub(super) fn resolve(
     accounts
 }
 
-/// Parses `name:password` or `name(group,group):password`. The error holds the problem and the remedy.
-fn parse_line(line: &str) -> Result<Line, (&'static str, &'static str)> {
+/// Parses `name:password` or `name(group,group):password`, where the password may be a hash. `salt` returns the salt
+/// for an account's name. The error holds the problem and the remedy.
+fn parse_line(line: &str, salt: impl Fn(&str) -> Vec<u8>) -> Result<Line, (&'static str, &'static str)> {
     const FORMAT: (&str, &str) = ("is malformed", "write name:password or name(group,group):password");
     let (name, rest) = line.split_at(line.find([':', '(']).ok_or(FORMAT)?);
     let (groups, password) = match rest.strip_prefix('(') {
@@ -82,8 +80,11 @@ fn parse_line(line: &str) -> Result<Line, (&'static str, &'static str)> {
     let name = jid::NodePart::new(name).map_err(|_| {
         ("has an invalid account name", "write only the part before the @, without spaces or any of \" & ' / < >")
     })?;
-    if name.as_str().starts_with(GUEST_PREFIX) || name.as_str().contains('#') {
-        return Err(("has a reserved account name", "choose a name that contains no # and does not start with guest-"));
+    if name.as_str().starts_with(GUEST_PREFIX) || name.as_str().contains(['#', '*']) {
+        return Err((
+            "has a reserved account name",
+            "choose a name that contains no # or * and does not start with guest-",
+        ));
     }
     let groups = groups.split(',').map(str::trim).filter(|group| !group.is_empty());
     if !groups.clone().all(is_group_name) {
@@ -92,69 +93,72 @@ fn parse_line(line: &str) -> Result<Line, (&'static str, &'static str)> {
     if password.trim() != password {
         return Err(("has white space around the password", "remove it"));
     }
-    let password = stringprep::saslprep(password).ok().filter(|password| !password.is_empty()).ok_or((
-        "has an empty or invalid password",
-        "write a password without control characters or emoji, which SCRAM does not allow",
-    ))?;
-    Ok(Line { name: name.as_str().into(), groups: groups.map(Into::into).collect(), password: password.into_owned() })
-}
-
-pub(super) fn is_group_name(name: &str) -> bool {
-    (1..=MAX_GROUP_NAME_BYTES).contains(&name.len()) && name.trim() == name && !name.contains(char::is_control)
-}
-
-/// Derives the keys of RFC 5802 section 3 from a password that SASLprep has normalised.
-pub fn scram_credentials(password: &str, salt: &[u8], iterations: NonZeroU32) -> ScramCredentials {
-    let keys = |kdf, mac: hmac::Algorithm| {
-        let mut salted_password = vec![0; mac.digest_algorithm().output_len()];
-        pbkdf2::derive(kdf, iterations, salt, password.as_bytes(), &mut salted_password);
-        let key = hmac::Key::new(mac, &salted_password);
-        let client_key = hmac::sign(&key, b"Client Key");
-        ScramKeys {
-            stored_key: digest::digest(mac.digest_algorithm(), client_key.as_ref()).as_ref().to_vec(),
-            server_key: hmac::sign(&key, b"Server Key").as_ref().to_vec(),
-        }
+    let scram = if password.starts_with(HASH_PREFIX) {
+        password::parse_hash(password).ok_or(("has a damaged hash", "copy the whole output of `account hash`"))?
+    } else {
+        password::hash(password, &salt(name.as_str())).ok_or((
+            "has an empty or invalid password",
+            "write a password without control characters or emoji, which SCRAM does not allow",
+        ))?
     };
-    ScramCredentials {
-        salt: salt.to_vec(),
-        iterations: iterations.get(),
-        sha1: keys(pbkdf2::PBKDF2_HMAC_SHA1, hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY),
-        sha256: keys(pbkdf2::PBKDF2_HMAC_SHA256, hmac::HMAC_SHA256),
+    Ok(Line { name: name.as_str().into(), groups: groups.map(Into::into).collect(), scram })
+}
+
+/// Writes the line of the accounts Secret for an account whose password is already hashed.
+///
+/// # Errors
+/// If the Secret cannot hold this name or these groups. The message states the problem and the remedy.
+pub fn account_line(name: &str, groups: &BTreeSet<String>, hash: &str) -> Result<String, String> {
+    let list = groups.iter().map(String::as_str).collect::<Vec<_>>().join(",");
+    let line = if groups.is_empty() { format!("{name}:{hash}") } else { format!("{name}({list}):{hash}") };
+    let parsed =
+        parse_line(&line, |_| Vec::new()).map_err(|(problem, remedy)| format!("the line {problem}: {remedy}"))?;
+    if password::format_hash(&parsed.scram) != hash
+        || !parsed.groups.iter().map(|group| &**group).eq(groups.iter().map(String::as_str))
+    {
+        return Err("the Secret cannot hold this name or these groups: omit commas, colons and parentheses".to_owned());
     }
+    Ok(line)
+}
+
+/// Whether a room or an account may name this group.
+pub fn is_group_name(name: &str) -> bool {
+    (1..=MAX_GROUP_NAME_BYTES).contains(&name.len()) && name.trim() == name && !name.contains(char::is_control)
 }
 
 #[cfg(test)]
 mod tests {
-    use data_encoding::BASE64;
-
     use super::*;
 
-    /// The expected keys were computed with Python's `hashlib` and `hmac`, from the inputs of RFC 5802 section 5.
+    const SALT: [u8; SALT_BYTES] = [7; SALT_BYTES];
+
+    fn parse(line: &str) -> Option<Line> {
+        parse_line(line, |_| SALT.to_vec()).ok()
+    }
+
     #[test]
-    fn scram_keys_match_an_independent_implementation() {
-        let salt = BASE64.decode(b"QSXCR+Q6sek8bf92").unwrap();
-        let scram = scram_credentials("pencil", &salt, NonZeroU32::new(4096).unwrap());
-        let encoded = |keys: &ScramKeys| [BASE64.encode(&keys.stored_key), BASE64.encode(&keys.server_key)];
-        assert_eq!(encoded(&scram.sha1), ["6dlGYMOdZcOPutkcNY8U2g7vK9Y=", "D+CSWLOshSulAsxiupA+qs2/fTE="]);
-        assert_eq!(
-            encoded(&scram.sha256),
-            ["FO+9jBb3MUukt6jJnzjPZOWc5ow/Pu6JtPyju0aqaE8=", "qxJ1SbmSAi5EcS0J5Ck/cKAm/+Ixa+Kwp63f4OHDgzo="]
-        );
+    fn hashed_line_keeps_its_own_salt() {
+        let scram = password::hash("pencil", &[9; SALT_BYTES]).unwrap();
+        let hash = password::format_hash(&scram);
+        let line = account_line("ann", &["sre".to_owned()].into(), &hash).unwrap();
+        assert_eq!(parse(&line).unwrap().scram, scram);
+        assert!(parse(&line[..line.len() - 1]).is_none(), "a damaged hash is not taken for a password");
+        assert!(account_line("ann:x", &BTreeSet::new(), &hash).is_err());
     }
 
     #[test]
     fn passwords_and_groups_may_contain_colons() {
-        let line = parse_line("Alice(sre, team:ops):a:(b):c").unwrap();
-        assert_eq!((&*line.name, &*line.password), ("alice", "a:(b):c"));
+        let line = parse("Alice(sre, team:ops):a:(b):c").unwrap();
+        assert_eq!((&*line.name, Some(line.scram)), ("alice", password::hash("a:(b):c", &SALT)));
         assert_eq!(line.groups, ["sre".into(), "team:ops".into()].into());
-        assert_eq!(parse_line("bob:x(y):z").unwrap().password, "x(y):z");
+        assert_eq!(parse("bob:x(y):z").map(|line| line.scram), password::hash("x(y):z", &SALT));
     }
 
     #[test]
     fn malformed_lines_are_rejected() {
         for line in ["alice", "alice:", "alice: secret", "a@b:secret", ":secret", "alice(sre:secret", "guest-1:secret"]
         {
-            assert!(parse_line(line).is_err(), "{line}");
+            assert!(parse(line).is_none(), "{line}");
         }
     }
 }

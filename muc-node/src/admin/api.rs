@@ -34,6 +34,7 @@ pub(crate) use self::members::Mesh;
 pub(crate) use self::sink::Sink;
 use self::socket::{ServerSocketArgs, SocketFile};
 pub(crate) use self::task::Task;
+use crate::accounts::Accounts;
 use crate::admin::health::Health;
 use crate::control::Control;
 use crate::store::StoreUrl;
@@ -101,6 +102,11 @@ impl Api {
     /// Lets calls reach the other nodes of a cluster.
     pub fn join(&self, mesh: Mesh) {
         self.context.members().join(mesh);
+    }
+
+    /// Enables the calls that concern the accounts of direct users.
+    pub fn set_accounts(&self, accounts: Accounts) {
+        self.context.set_accounts(accounts);
     }
 
     /// Enables the calls that need the event loop, which fail until then. Call this once the node has opened its store

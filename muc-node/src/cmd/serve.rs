@@ -41,7 +41,7 @@ use crate::link::LinkOptions;
 use crate::link::s2s::S2sArgs;
 use crate::link::s2s::secrets::{self, Secrets};
 use crate::store::StoreUrl;
-use crate::{clock, entropy, store};
+use crate::{accounts, clock, entropy, store};
 
 /// The arguments of `serve`.
 #[derive(Clone, Debug, Args)]
@@ -144,7 +144,7 @@ async fn serve_until_signal(
     member: &mut Option<Member>,
 ) -> anyhow::Result<()> {
     let metrics = Metrics::default();
-    let Started { api, mut driver, control, plan, secrets, _listening } = tokio::select! {
+    let Started { api, account_threads, mut driver, control, plan, secrets, _listening } = tokio::select! {
         biased;
         signal = signals.next() => {
             tracing::info!(signal, "stopped during startup");
@@ -166,8 +166,8 @@ async fn serve_until_signal(
     if let Some(cluster) = driver.take_cluster() {
         cluster.shutdown().await;
     }
-    // The API must close its connections before the store does, or SQLite leaves its write-ahead log behind.
-    drop(api);
+    // These must close their connections before the store does, or SQLite leaves its write-ahead log behind.
+    drop((api, account_threads));
     driver.stop();
     tracing::info!("stopped");
     Ok(())
@@ -184,6 +184,7 @@ enum Store {
 /// A node that is ready to apply its manifests and serve.
 struct Started {
     api: Api,
+    account_threads: accounts::Threads,
     driver: Driver,
     control: Control,
     plan: apply::Plan,
@@ -283,9 +284,11 @@ async fn start_node(
     driver.set_first_call(first);
     driver.set_cluster(cluster);
     health.set_client_listeners_down(service.clients.is_some());
-    C2s::start(&args.c2s, driver.hub(), health.clone(), metrics.clients())?;
+    let c2s = C2s::start(&args.c2s, driver.hub(), health.clone(), metrics.clients())?;
+    let (accounts, account_threads) = accounts::node::start(&args.store, &driver.hub(), &c2s, control.clone())?;
+    api.set_accounts(accounts.clone());
     api.set_running(&domain);
-    Ok(Started { api, driver, control, plan, secrets, _listening: listening })
+    Ok(Started { api, account_threads, driver, control, plan, secrets, _listening: listening })
 }
 
 /// Opens the store and plans the changes that the manifests require.

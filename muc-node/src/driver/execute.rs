@@ -32,6 +32,12 @@ impl Driver {
                 self.pending_commands.insert(number, reply);
                 self.handle(Input::Admin { call: number, command }, now)
             }
+            Call::Groups(groups, reply) => {
+                self.handle(Input::Groups(groups), now)?;
+                // The caller may have stopped waiting.
+                reply.send(()).unwrap_or_default();
+                Ok(())
+            }
             Call::Run(job) => {
                 job.run(self);
                 Ok(())

@@ -8,7 +8,10 @@
 //!
 //! A *stream* is the XML stream of one connection. A *session* is a bound resource. A session outlives its stream while
 //! the client may resume it.
+//!
+//! [`account`] answers the requests for an account's data, such as its bookmarks.
 
+pub mod account;
 mod directory;
 mod gateway;
 mod inbound;

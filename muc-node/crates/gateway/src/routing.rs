@@ -134,7 +134,11 @@ fn server_iq(head: &Head, payload: &ChildRef<'_>, settings: &Settings) -> Route 
             let info = DiscoInfoResult {
                 node: None,
                 identities: vec![Identity::new("server", "im", "en", "Warren")],
-                features: SERVER_FEATURES.iter().map(|feature| (*feature).to_owned()).collect(),
+                features: SERVER_FEATURES
+                    .iter()
+                    .chain(crate::account::SERVER_FEATURES)
+                    .map(|feature| (*feature).to_owned())
+                    .collect(),
                 extensions: Vec::new(),
             };
             result(head, Some(El::typed(info)))

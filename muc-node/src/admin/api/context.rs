@@ -10,6 +10,7 @@ use warren_store::{Reader, StoreError};
 
 use super::members::Members;
 use super::readers::ReaderPool;
+use crate::accounts::Accounts;
 use crate::admin::health::Health;
 use crate::control::Control;
 use crate::driver::Driver;
@@ -24,6 +25,7 @@ pub(crate) struct Context {
     name: String,
     /// The room domain. It is set once the event loop has started.
     domain: OnceLock<Box<str>>,
+    accounts: OnceLock<Accounts>,
     health: Arc<Health>,
     control: Control,
     store: StoreUrl,
@@ -38,6 +40,7 @@ impl Context {
         Self {
             name: name.to_owned(),
             domain: OnceLock::new(),
+            accounts: OnceLock::new(),
             health,
             control,
             readers: ReaderPool::new(store.clone()),
@@ -55,13 +58,24 @@ impl Context {
 
     /// The room domain. Fails until the node has a MucService and has started its event loop.
     pub fn domain(&self) -> Result<&str, Error> {
-        self.domain.get().map(AsRef::as_ref).ok_or_else(|| {
-            let message = format!(
-                "the node {} is starting or has no MucService yet: the command `status` shows the reason",
-                self.name
-            );
-            Error::new(ErrorKind::Unavailable, message)
-        })
+        self.domain.get().map(AsRef::as_ref).ok_or_else(|| self.not_running())
+    }
+
+    /// The accounts of the direct users. Fails when [`Self::domain`] does.
+    pub fn accounts(&self) -> Result<&Accounts, Error> {
+        self.accounts.get().ok_or_else(|| self.not_running())
+    }
+
+    fn not_running(&self) -> Error {
+        let message = format!(
+            "the node {} is starting or has no MucService yet: the command `status` shows the reason",
+            self.name
+        );
+        Error::new(ErrorKind::Unavailable, message)
+    }
+
+    pub(super) fn set_accounts(&self, accounts: Accounts) {
+        self.accounts.get_or_init(|| accounts);
     }
 
     pub(super) fn set_domain(&self, domain: &str) {

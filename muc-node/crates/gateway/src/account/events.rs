@@ -1,0 +1,109 @@
+//! Notifications to an account's own sessions about changes to its bookmarks and profile (XEP-0163 section 4.3).
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+
+use jid::BareJid;
+use warren_xmpp::{El, MessageType, Stanza, StanzaWriter, Template};
+
+use super::profile::{self, CURRENT};
+use super::{AccountData, Collection, bookmarks};
+
+const PUBSUB_EVENT: &str = "http://jabber.org/protocol/pubsub#event";
+const VCARD_UPDATE: &str = "vcard-temp:x:update";
+/// The parts of the profile that have notifications: the collection, its node, and the name of its element.
+const PROFILE: [(Collection, &str, &str); 2] =
+    [(Collection::Nick, profile::NICK, "nick"), (Collection::AvatarMetadata, profile::AVATAR_METADATA, "metadata")];
+
+/// What an account's sessions know of its data. It is much smaller than the data, because a node keeps one for each
+/// connected account.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Summary {
+    /// A hash of each bookmark.
+    bookmarks: BTreeMap<BareJid, u64>,
+    /// The id and the payload of each part in [`PROFILE`].
+    profile: [Option<(String, Vec<u8>)>; 2],
+    /// The hash of the avatar, if other users may see it.
+    avatar_hash: Option<String>,
+}
+
+/// A notification.
+#[derive(Debug)]
+pub struct Event {
+    /// The message, without a recipient.
+    pub message: Template,
+    /// Whether the message is only for sessions that use the format of XEP-0048.
+    pub is_legacy: bool,
+}
+
+impl AccountData {
+    /// Summarises the data. It does not need [`Collection::AvatarData`].
+    pub fn summary(&self) -> Summary {
+        Summary {
+            bookmarks: bookmarks::list(self).into_iter().map(|(room, bookmark)| (room, hash(&bookmark))).collect(),
+            profile: PROFILE
+                .map(|(collection, ..)| self.all(collection).next().map(|(id, item)| (id.to_owned(), item.to_vec()))),
+            avatar_hash: profile::avatar_info(self, false).map(|(hash, _)| hash),
+        }
+    }
+
+    /// The notifications that bring the sessions of `account` from `known` up to date.
+    pub fn events_since(&self, known: &Summary, account: &BareJid) -> Vec<Event> {
+        let list = bookmarks::list(self);
+        let changed = list.iter().filter(|(room, bookmark)| known.bookmarks.get(*room) != Some(&hash(bookmark)));
+        let changed = changed.map(|(room, bookmark)| item(room.as_str()).child(bookmark.to_native()));
+        let removed = known.bookmarks.keys().filter(|room| !list.contains_key(*room));
+        let removed = removed.map(|room| El::new("retract").attr("id", room.as_str()));
+        let mut events: Vec<Event> = changed.chain(removed).map(|el| event(account, bookmarks::NATIVE, el)).collect();
+        if !events.is_empty() {
+            events.push(event(account, bookmarks::LEGACY, item(CURRENT).child(bookmarks::legacy_list(self))));
+        }
+        for ((collection, node, element), known) in PROFILE.into_iter().zip(&known.profile) {
+            let current = self.all(collection).next();
+            if current != known.as_ref().map(|(id, payload)| (id.as_str(), payload.as_slice())) {
+                // Clients take an empty element to mean that the nickname or the avatar was removed.
+                let removed = || item(CURRENT).child(El::ns(element, node));
+                events.push(event(account, node, current.map_or_else(removed, |(id, payload)| item(id).raw(payload))));
+            }
+        }
+        events
+    }
+}
+
+impl Summary {
+    /// The last published nickname and avatar, which a session receives after its initial presence.
+    pub fn last_published(&self, account: &BareJid) -> Vec<Event> {
+        let parts = PROFILE.into_iter().zip(&self.profile);
+        parts
+            .filter_map(|((_, node, _), part)| {
+                part.as_ref().map(|(id, payload)| event(account, node, item(id).raw(payload)))
+            })
+            .collect()
+    }
+
+    /// Puts the avatar's hash into an available presence, unless the client says that it has no avatar (XEP-0398
+    /// section 4).
+    pub fn stamp_presence(&self, presence: &mut Stanza) {
+        let Some(hash) = &self.avatar_hash else { return };
+        let update = presence.content.find("x", VCARD_UPDATE).map(|x| x.children()).unwrap_or_default();
+        if update.find("photo", VCARD_UPDATE).is_some_and(|photo| photo.text().is_empty()) {
+            return;
+        }
+        let update = El::ns("x", VCARD_UPDATE).child(El::new("photo").text(hash));
+        presence.content = presence.content.filter(|child| child.ns != VCARD_UPDATE).with(update);
+    }
+}
+
+fn hash(value: &impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+fn item(id: &str) -> El {
+    El::new("item").attr("id", id)
+}
+
+fn event(account: &BareJid, node: &str, change: El) -> Event {
+    let event = El::ns("event", PUBSUB_EVENT).child(El::new("items").attr("node", node).child(change));
+    let message = StanzaWriter::new(MessageType::Headline).from(account.as_str()).el(event).finish();
+    Event { message, is_legacy: node == bookmarks::LEGACY }
+}

@@ -1,0 +1,384 @@
+//! The accounts of direct users: logins, groups, guest links and the data that clients keep on an account.
+//!
+//! [`Accounts`] is the handle that the client listeners, the web routes and the administration API use. The store is
+//! the only shared state. Each node polls it for changed accounts (`sync`), and then updates the groups of its rooms
+//! (`directory`) and the sessions that are connected to it (`online`).
+//!
+//! SQL and password hashing run on worker threads (`pool`), and everything else on the `accounts` thread or in the
+//! caller's task. The event loop only receives the groups.
+
+mod credentials;
+mod data;
+mod directory;
+mod guests;
+mod login;
+mod manage;
+pub(crate) mod node;
+mod oidc;
+mod online;
+mod pool;
+mod scram;
+mod sync;
+#[cfg(test)]
+mod tests;
+mod throttle;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+
+use anyhow::Context;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use jid::{BareJid, DomainPart, NodePart};
+use tokio::runtime;
+use tokio::sync::{Notify, OnceCell, oneshot, watch};
+use tokio::time::timeout;
+use warren_model::{ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
+use warren_store::StoreError;
+pub use warren_store::accounts::AccountKind;
+use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
+
+pub use self::credentials::AppPassword;
+pub use self::guests::GuestLink;
+use self::login::Exchange;
+pub(crate) use self::manage::erase_data;
+pub use self::oidc::{DueRefresh, OidcLogin, Refresh};
+use self::online::Online;
+use self::pool::Pool;
+use self::throttle::Throttle;
+use crate::direct::ClientSettings;
+use crate::entropy;
+use crate::store::StoreUrl;
+
+const READER_COUNT: usize = 2;
+/// More threads would let a flood of logins take the CPU away from the rooms.
+const HASHER_COUNT: usize = 2;
+/// The longest name of a new account.
+const MAX_NAME_BYTES: usize = 64;
+/// How long a call waits for this node to apply a change to the configuration or the accounts.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time allowed at shutdown for storing the queued offline messages.
+const STOP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Why a call failed. The text is fit to show to the user.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Error {
+    /// The request is malformed, or exceeds a limit.
+    #[error("{0}")]
+    Invalid(String),
+    /// The account, credential or link does not exist.
+    #[error("{0}")]
+    NotFound(String),
+    /// The name belongs to another account.
+    #[error("{0}")]
+    Conflict(String),
+    /// The account does not exist, or the password is wrong.
+    #[error("the user name or the password is wrong")]
+    NotAuthorized,
+    /// An administrator has disabled the account, or its kind of login.
+    #[error("{0}")]
+    Disabled(String),
+    /// The account or the link is no longer valid.
+    #[error("{0}")]
+    Expired(String),
+    /// A rate limit was exceeded.
+    #[error("{0}")]
+    Throttled(String),
+    /// The store failed or the node is overloaded. A change may still have taken effect.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+/// The cause goes only to the log, because the caller may be unauthenticated.
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Self {
+        tracing::warn!(%error, "cannot access the accounts");
+        Self::Unavailable("the service cannot reach its database: try again later".to_owned())
+    }
+}
+
+type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// An account, without its credentials.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Account {
+    /// The localpart of `jid`.
+    pub name: String,
+    /// The account's address.
+    pub jid: BareJid,
+    /// How the account was created.
+    pub kind: AccountKind,
+    /// The name that the identity provider reported, or that a guest chose.
+    pub display_name: Option<String>,
+    /// The groups of which the account is a member.
+    pub groups: BTreeSet<String>,
+    /// The only room that an invited guest may use.
+    pub room: Option<BareJid>,
+    /// When the account was created.
+    pub created_at: UnixMs,
+}
+
+impl Account {
+    fn new(row: &AccountRow, config: &ClientsConfig) -> Result<Self> {
+        Ok(Self {
+            name: row.name.clone(),
+            jid: address(&row.name, config)?,
+            kind: row.kind,
+            display_name: row.display_name.clone(),
+            groups: row.groups.clone(),
+            room: row.room.clone(),
+            created_at: row.created_at,
+        })
+    }
+}
+
+/// A generated password or token, in characters that are safe in URLs and cookies. Only its hashes are stored.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Token(String);
+
+impl Token {
+    /// The secret text.
+    pub fn expose(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("<redacted>")
+    }
+}
+
+/// The parts of the node on which the accounts act. No method may block.
+pub(crate) trait Host: Send + Sync {
+    /// Sends a stanza to the session on this node that its `to` names, or to all of an account's sessions here.
+    fn send_to_session(&self, stanza: Bytes);
+    /// Sends the response to a stanza that came from a room.
+    fn send_to_room(&self, stanza: Bytes);
+    /// Ends the sessions on this node that logged in to `account` with `credential`.
+    fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
+    /// Passes the groups to this node's rooms.
+    fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()>;
+}
+
+/// The handle to the accounts. Its asynchronous methods work on any runtime that has timers.
+#[derive(Clone)]
+pub struct Accounts(Arc<Shared>);
+
+struct Shared {
+    host: Arc<dyn Host>,
+    settings: watch::Receiver<Option<Arc<ClientSettings>>>,
+    /// Whether other nodes may use the store.
+    is_clustered: bool,
+    readers: Pool<AccountStore>,
+    writer: Pool<AccountStore>,
+    /// A separate connection, so that a flood of requests cannot delay a revocation.
+    poller: Pool<AccountStore>,
+    hashers: Pool<()>,
+    site_key: OnceCell<Secret>,
+    throttle: Mutex<Throttle>,
+    online: Mutex<Online>,
+    queues: data::Queues,
+    /// Starts the next poll at once.
+    wake: Notify,
+    progress: watch::Sender<sync::Progress>,
+}
+
+/// Owns the threads of the accounts. Dropping it stops them and closes their connections to the store.
+pub(crate) struct Threads {
+    accounts: Accounts,
+    main: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        if let Some((stop, thread)) = self.main.take() {
+            drop(stop);
+            // The panic hook has already reported a panic.
+            drop(thread.join());
+        }
+        let Shared { readers, writer, poller, hashers, .. } = &*self.accounts.0;
+        [readers, writer, poller].into_iter().for_each(Pool::stop);
+        hashers.stop();
+    }
+}
+
+impl Accounts {
+    /// Starts the threads. They connect to the store, which must already be migrated, only while `settings` is set.
+    /// `receive` runs on the `accounts` thread, and passes it the stanzas that rooms address to accounts.
+    pub(crate) fn start<F: Future<Output = ()> + Send + 'static>(
+        store: &StoreUrl,
+        settings: watch::Receiver<Option<Arc<ClientSettings>>>,
+        host: Arc<dyn Host>,
+        receive: impl FnOnce(Self) -> F,
+    ) -> anyhow::Result<(Self, Threads)> {
+        let cannot_start = "cannot start the threads of the accounts";
+        let connections = |name, count| {
+            let stores = (0..count).map(|_| store.accounts()).collect::<Result<Vec<_>, _>>()?;
+            Pool::start(name, stores).context(cannot_start)
+        };
+        let (queues, inboxes) = data::Queues::new();
+        let accounts = Self(Arc::new(Shared {
+            host,
+            settings,
+            is_clustered: matches!(store, StoreUrl::Postgres(_)),
+            readers: connections("account-reader", READER_COUNT)?,
+            writer: connections("account-writer", 1)?,
+            poller: connections("account-poller", 1)?,
+            hashers: Pool::start("password-hasher", vec![(); HASHER_COUNT]).context(cannot_start)?,
+            site_key: OnceCell::new(),
+            throttle: Mutex::default(),
+            online: Mutex::default(),
+            queues,
+            wake: Notify::new(),
+            progress: watch::Sender::default(),
+        }));
+        let runtime = runtime::Builder::new_current_thread().enable_time().build().context(cannot_start)?;
+        runtime.spawn(sync::follow_changes(accounts.clone()));
+        runtime.spawn(sync::delete_expired(accounts.clone()));
+        runtime.spawn(receive(accounts.clone()));
+        for inbox in inboxes {
+            runtime.spawn(data::serve(accounts.clone(), inbox));
+        }
+        let (stop, stopped) = oneshot::channel();
+        let stopping = accounts.clone();
+        let run = move || {
+            runtime.block_on(async {
+                drop(stopped.await);
+                if timeout(STOP_TIMEOUT, stopping.0.queues.flush()).await.is_err() {
+                    tracing::warn!("stopping before all messages for offline users are stored");
+                }
+            });
+        };
+        let thread = thread::Builder::new().name("accounts".to_owned()).spawn(run).context(cannot_start)?;
+        Ok((accounts.clone(), Threads { accounts, main: Some((stop, thread)) }))
+    }
+
+    /// A random key that is the same on all nodes and across restarts.
+    pub async fn site_key(&self) -> Result<[u8; 32]> {
+        let load = async || {
+            let candidate = Secret(random()?);
+            self.write(move |tx| Ok(tx.site_key_or(candidate))).await
+        };
+        Ok(self.0.site_key.get_or_try_init(load).await?.0)
+    }
+
+    fn current_settings(&self) -> Result<Arc<ClientSettings>> {
+        self.0.settings.borrow().clone().ok_or_else(|| {
+            Error::Invalid("the service has no accounts, because its MucService does not set spec.clients".to_owned())
+        })
+    }
+
+    /// The configuration, after the accounts that it declares have been stored.
+    async fn settings(&self) -> Result<Arc<ClientSettings>> {
+        self.await_progress(|progress| self.current_settings().map_or(true, |now| progress.has_applied(&now))).await?;
+        self.current_settings()
+    }
+
+    async fn await_progress(&self, is_reached: impl FnMut(&sync::Progress) -> bool) -> Result<()> {
+        let mut progress = self.0.progress.subscribe();
+        match timeout(SYNC_TIMEOUT, progress.wait_for(is_reached)).await {
+            Ok(Ok(_)) => Ok(()),
+            _ => Err(Error::Unavailable("the service cannot read its accounts: try again later".to_owned())),
+        }
+    }
+
+    /// Waits until the rooms know of the change with this `version`, so that a join that follows is admitted. Other
+    /// nodes do not confirm it, but normally poll twice in the time that they get.
+    async fn await_rooms(&self, version: u64) -> Result<()> {
+        self.await_progress(|progress| progress.version() >= version).await?;
+        if self.0.is_clustered {
+            tokio::time::sleep(2 * sync::POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut Snapshot<'_>) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        self.0.readers.run(move |store| store.read(job)).await?
+    }
+
+    async fn write<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut Transaction<'_>) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let value = self.0.writer.run(move |store| store.write(job)).await??;
+        self.0.wake.notify_one();
+        Ok(value)
+    }
+
+    fn online(&self) -> MutexGuard<'_, Online> {
+        self.0.online.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn throttle(&self) -> MutexGuard<'_, Throttle> {
+        self.0.throttle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn random<const N: usize>() -> Result<[u8; N]> {
+    entropy::bytes().map_err(|error| Error::Unavailable(error.to_string()))
+}
+
+fn address(name: &str, config: &ClientsConfig) -> Result<BareJid> {
+    let jid = DomainPart::new(&config.domain).and_then(|domain| domain.with_node_str(name));
+    jid.map_err(|error| Error::Invalid(format!("{name:?} is not a valid account name: {error}")))
+}
+
+fn name_of(account: &BareJid) -> String {
+    account.node().map(|name| name.as_str().to_owned()).unwrap_or_default()
+}
+
+/// Normalises what a user typed as an account's name, which may also be its whole address.
+fn parse_name(text: &str, config: &ClientsConfig) -> Result<String> {
+    let localpart = text.rsplit_once('@').filter(|(_, domain)| domain.eq_ignore_ascii_case(&config.domain));
+    let name = NodePart::new(localpart.map_or(text, |(localpart, _)| localpart)).map_err(|_| {
+        let domain = &config.domain;
+        Error::Invalid(format!(
+            "{text:?} is not an account name: write the part before @{domain}, without spaces or \" & ' / : < >"
+        ))
+    })?;
+    Ok(name.as_str().to_owned())
+}
+
+/// Like [`parse_name`], but also refuses the names that a new account may not have.
+fn parse_new_name(text: &str, config: &ClientsConfig) -> Result<String> {
+    let name = parse_name(text, config)?;
+    // Webhooks post under names with `#`, and `*` is a wildcard in a room's bans.
+    if name.starts_with(GUEST_PREFIX) || name.contains(['#', '*']) || name.len() > MAX_NAME_BYTES {
+        return Err(Error::Invalid(format!(
+            "the account name {name:?} is not allowed: use at most {MAX_NAME_BYTES} bytes, without # or *, and do not \
+             start with {GUEST_PREFIX}"
+        )));
+    }
+    Ok(name)
+}
+
+fn existing(db: &mut Snapshot<'_>, name: &str) -> Result<AccountRow> {
+    db.account(name)?.ok_or_else(|| Error::NotFound(format!("there is no account {name}")))
+}
+
+/// Checks that an account may log in, stay connected and belong to its groups.
+fn check_active(row: &AccountRow, config: &ClientsConfig, now: UnixMs) -> Result<()> {
+    let is_offered = match row.kind {
+        AccountKind::Local | AccountKind::Declared => true,
+        AccountKind::Oidc => config.oidc.as_ref().is_some_and(|oidc| row.issuer.as_ref() == Some(&oidc.issuer)),
+        AccountKind::Guest => config.guests == Guests::Open || config.guests == Guests::Invited && row.room.is_some(),
+    };
+    if row.disabled {
+        Err(Error::Disabled("the account is disabled: contact the service's administrator".to_owned()))
+    } else if !is_offered {
+        Err(Error::Disabled("the service no longer offers this kind of login".to_owned()))
+    } else if row.valid_until.is_none_or(|until| now < until) {
+        Ok(())
+    } else if row.kind == AccountKind::Guest {
+        Err(Error::Expired("the guest access has expired".to_owned()))
+    } else {
+        Err(Error::Expired("the identity provider no longer confirms the account: log in with a browser".to_owned()))
+    }
+}

@@ -1,0 +1,196 @@
+//! Generated credentials: the tokens of browser sessions, and app passwords for native clients.
+
+use std::time::Duration;
+
+use data_encoding::{BASE32_NOPAD, BASE64URL_NOPAD};
+use sha2::{Digest, Sha256};
+use warren_model::UnixMs;
+use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, CredentialRow, Transaction};
+
+use super::{Account, Accounts, Error, Result, Token, check_active, existing, parse_name, random, scram};
+use crate::clock;
+
+/// A further login ends the account's oldest browser session.
+const MAX_BROWSER_SESSIONS: usize = 20;
+const MAX_APP_PASSWORDS: usize = 20;
+const MAX_LABEL_CHARS: usize = 64;
+
+/// An app password, without its secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppPassword {
+    /// The id by which it is revoked.
+    pub id: u64,
+    /// The name that the user gave it.
+    pub label: String,
+    /// When it was created.
+    pub created_at: UnixMs,
+    /// When a client last logged in with it, to within an hour.
+    pub last_used_at: Option<UnixMs>,
+}
+
+pub(super) fn new_token() -> Result<Token> {
+    Ok(Token(BASE64URL_NOPAD.encode(&random::<24>()?)))
+}
+
+/// 120 random bits, in groups of letters and digits that are easy to type on a phone.
+fn new_app_password() -> Result<Token> {
+    let groups: Vec<String> = random::<15>()?.chunks(5).map(|bits| BASE32_NOPAD.encode(bits).to_lowercase()).collect();
+    Ok(Token(groups.join("-")))
+}
+
+pub(super) fn token_hash(token: &str) -> Vec<u8> {
+    Sha256::digest(token).to_vec()
+}
+
+pub(super) fn is_valid(credential: &CredentialRow, now: UnixMs) -> bool {
+    credential.expires_at.is_none_or(|at| now < at)
+}
+
+/// A credential without an id, a label or an expiry.
+pub(super) fn new_credential(account: &str, kind: CredentialKind, scram_keys: Vec<u8>) -> CredentialRow {
+    CredentialRow {
+        id: 0,
+        account: account.to_owned(),
+        kind,
+        label: String::new(),
+        token_hash: None,
+        scram_keys,
+        created_at: clock::wall(),
+        expires_at: None,
+        last_used_at: None,
+    }
+}
+
+/// Stores a credential under a new id.
+pub(super) fn insert(tx: &mut Transaction<'_>, credential: CredentialRow) -> Result<()> {
+    let id = tx.next_id();
+    Ok(tx.put_credential(&CredentialRow { id, ..credential })?)
+}
+
+/// Deletes those of an account's credentials that `select` returns true for. Returns their number.
+pub(super) fn revoke(
+    tx: &mut Transaction<'_>,
+    account: &str,
+    select: impl Fn(&CredentialRow) -> bool,
+) -> Result<usize> {
+    let mut credentials = tx.credentials(account)?;
+    credentials.retain(select);
+    credentials.iter().try_for_each(|credential| tx.delete_credential(credential))?;
+    Ok(credentials.len())
+}
+
+impl Accounts {
+    /// Hashes a generated token with the salt of `account`.
+    pub(super) async fn hash_token(
+        &self,
+        account: &AccountRow,
+        kind: CredentialKind,
+        token: &Token,
+    ) -> Result<CredentialRow> {
+        let (password, salt, iterations) = (token.clone(), account.salt.clone(), account.iterations);
+        let keys = self.0.hashers.run(move |()| scram::derive(password.expose(), &salt, iterations)).await?;
+        let token_hash = (kind == CredentialKind::Session).then(|| token_hash(token.expose()));
+        Ok(CredentialRow { token_hash, ..new_credential(&account.name, kind, keys) })
+    }
+
+    async fn active_account(&self, username: &str) -> Result<AccountRow> {
+        let settings = self.settings().await?;
+        let name = parse_name(username, &settings.clients)?;
+        let row = self.read(move |db| existing(db, &name)).await?;
+        check_active(&row, &settings.clients, clock::wall())?;
+        Ok(row)
+    }
+
+    /// Starts a browser session for a user whom the caller has authenticated. The token is also a SASL password.
+    pub async fn create_session(&self, username: &str, lifetime: Duration) -> Result<Token> {
+        let (row, token) = (self.active_account(username).await?, new_token()?);
+        let session = self.hash_token(&row, CredentialKind::Session, &token).await?;
+        let session = CredentialRow { expires_at: Some(session.created_at.plus(lifetime)), ..session };
+        self.write(move |tx| {
+            let mut sessions = current_credentials(tx, &row, CredentialKind::Session)?;
+            sessions.truncate((sessions.len() + 1).saturating_sub(MAX_BROWSER_SESSIONS));
+            sessions.iter().try_for_each(|oldest| tx.delete_credential(oldest))?;
+            insert(tx, session)
+        })
+        .await?;
+        Ok(token)
+    }
+
+    /// The account of a browser session. `None` if the session has ended, or the account may not log in.
+    pub async fn session(&self, token: &str) -> Result<Option<Account>> {
+        let (settings, hash, now) = (self.settings().await?, token_hash(token), clock::wall());
+        let row = self.read(move |db| match db.session(&hash)? {
+            Some(session) if is_valid(&session, now) => Ok(db.account(&session.account)?),
+            _ => Ok(None),
+        });
+        let row = row.await?.filter(|row| check_active(row, &settings.clients, now).is_ok());
+        row.map(|row| Account::new(&row, &settings.clients)).transpose()
+    }
+
+    /// Ends a browser session, and disconnects the streams that logged in with its token.
+    pub async fn end_session(&self, token: &str) -> Result<()> {
+        let hash = token_hash(token);
+        // Unknown tokens come from unauthenticated clients, and must not take the write lock.
+        let Some(session) = self.read(move |db| Ok(db.session(&hash)?)).await? else { return Ok(()) };
+        self.write(move |tx| Ok(tx.delete_credential(&session)?)).await
+    }
+
+    /// Creates a password with which a native client can log in to an OIDC account.
+    pub async fn create_app_password(&self, username: &str, label: &str) -> Result<Token> {
+        let label = label.trim().to_owned();
+        if !(1..=MAX_LABEL_CHARS).contains(&label.chars().count()) || label.contains(char::is_control) {
+            return Err(Error::Invalid(format!(
+                "name the app password with 1 to {MAX_LABEL_CHARS} characters, on one line"
+            )));
+        }
+        let (row, password) = (self.active_account(username).await?, new_app_password()?);
+        if row.kind != AccountKind::Oidc {
+            let name = row.name;
+            return Err(Error::Invalid(format!(
+                "{name} does not log in through the identity provider, and needs no app password"
+            )));
+        }
+        let credential =
+            CredentialRow { label, ..self.hash_token(&row, CredentialKind::AppPassword, &password).await? };
+        self.write(move |tx| {
+            if current_credentials(tx, &row, CredentialKind::AppPassword)?.len() >= MAX_APP_PASSWORDS {
+                return Err(Error::Invalid(format!(
+                    "an account can have {MAX_APP_PASSWORDS} app passwords: revoke one first"
+                )));
+            }
+            insert(tx, credential)
+        })
+        .await?;
+        Ok(password)
+    }
+
+    /// Lists an account's app passwords, oldest first.
+    pub async fn app_passwords(&self, username: &str) -> Result<Vec<AppPassword>> {
+        let name = parse_name(username, &self.settings().await?.clients)?;
+        let credentials = self.read(move |db| existing(db, &name).and_then(|_| Ok(db.credentials(&name)?))).await?;
+        let describe = |CredentialRow { id, kind, label, created_at, last_used_at, .. }| {
+            (kind == CredentialKind::AppPassword).then_some(AppPassword { id, label, created_at, last_used_at })
+        };
+        Ok(credentials.into_iter().filter_map(describe).collect())
+    }
+
+    /// Deletes an app password, and disconnects the clients that use it.
+    pub async fn revoke_app_password(&self, username: &str, id: u64) -> Result<()> {
+        let name = parse_name(username, &self.settings().await?.clients)?;
+        self.write(move |tx| match revoke(tx, &name, |row| row.id == id && row.kind == CredentialKind::AppPassword)? {
+            0 => Err(Error::NotFound(format!("{name} has no app password with the id {id}"))),
+            _ => Ok(()),
+        })
+        .await
+    }
+}
+
+/// Lists the credentials of one kind. Fails if the account has been replaced, or has got a new password, since `row`
+/// was read.
+fn current_credentials(tx: &mut Transaction<'_>, row: &AccountRow, kind: CredentialKind) -> Result<Vec<CredentialRow>> {
+    let current = existing(tx, &row.name)?;
+    if (current.created_at, &current.salt) != (row.created_at, &row.salt) {
+        return Err(Error::Unavailable("the account has just been changed: log in again".to_owned()));
+    }
+    Ok(tx.credentials(&row.name)?.into_iter().filter(|credential| credential.kind == kind).collect())
+}

@@ -1,0 +1,375 @@
+//! The I/O for the data of accounts: loading it, answering IQs, and storing and delivering offline messages.
+//!
+//! The work for one account always goes to the same queue, so a client's requests take effect in order.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use jid::{BareJid, FullJid, Jid};
+use sha2::{Digest, Sha256};
+use tokio::sync::{mpsc, oneshot};
+use warren_gateway::Login;
+use warren_gateway::account::{self, AccountData, Change, Collection, Needs, OfflineMessage};
+use warren_model::gcra::{Keyed, Rate};
+use warren_model::{Affiliation, GUEST_PREFIX};
+use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapshot};
+use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply};
+
+use super::credentials::is_valid;
+use super::online::{ANONYMOUS, Loaded};
+use super::pool::Pool;
+use super::{Accounts, Error, Result, address, check_active, existing, guests, name_of, parse_name};
+use crate::clock;
+use crate::direct::ClientSettings;
+
+const QUEUE_COUNT: usize = 4;
+const MAX_QUEUED_JOBS: usize = 4096;
+/// The rate limit for the requests of one user or occupant. The burst covers the vCards of a large room.
+const REQUEST_RATE: Rate = Rate::per_second(50).with_burst(Duration::from_secs(20));
+/// The number of requests that a write counts as. Each KiB of a request counts as one more.
+const WRITE_COST: usize = 5;
+const MAX_GUEST_DATA_BYTES: usize = 64 << 10;
+/// An anonymous guest's data is held in memory.
+const MAX_ANONYMOUS_DATA_BYTES: usize = 8 << 10;
+const MAX_MESSAGE_BYTES: usize = 48 << 10;
+const MESSAGE_LIFETIME: Duration = Duration::from_hours(14 * 24);
+
+pub(super) enum Job {
+    /// An IQ or a message for the account.
+    Stanza(BareJid, Stanza),
+    Reload(BareJid),
+    DeliverMessages(BareJid),
+    Flush(oneshot::Sender<()>),
+}
+
+pub(super) struct Queues {
+    queues: Vec<mpsc::Sender<Job>>,
+    hasher: RandomState,
+    requesters: Mutex<Keyed<Jid>>,
+}
+
+impl Queues {
+    pub fn new() -> (Self, Vec<mpsc::Receiver<Job>>) {
+        let (queues, receivers) = (0..QUEUE_COUNT).map(|_| mpsc::channel(MAX_QUEUED_JOBS)).unzip();
+        (Self { queues, hasher: RandomState::new(), requesters: Mutex::default() }, receivers)
+    }
+
+    /// Reserves a place in the account's queue. `None` if the queue is full.
+    fn reserve(&self, account: &BareJid) -> Option<mpsc::Permit<'_, Job>> {
+        let index = usize::from(self.hasher.hash_one(account).to_le_bytes()[0]) % QUEUE_COUNT;
+        self.queues[index].try_reserve().ok()
+    }
+
+    /// Counts a request, unless the requester is over its limit.
+    fn admit(&self, requester: &Jid, cost: usize) -> bool {
+        let (now, mut requesters) = (clock::boot(), self.requesters.lock().unwrap_or_else(PoisonError::into_inner));
+        let fits = requesters.get(requester).ready_at(REQUEST_RATE) <= now;
+        if fits {
+            requesters.update(requester, now, |limiter| limiter.charge(cost, REQUEST_RATE, now));
+        }
+        fits
+    }
+
+    /// Waits until the jobs that are queued now have finished.
+    pub async fn flush(&self) {
+        for queue in &self.queues {
+            let (done, flushed) = oneshot::channel();
+            drop(queue.send(Job::Flush(done)).await);
+            drop(flushed.await);
+        }
+    }
+}
+
+pub(super) async fn serve(accounts: Accounts, mut queue: mpsc::Receiver<Job>) {
+    while let Some(job) = queue.recv().await {
+        match job {
+            Job::Stanza(account, stanza) => {
+                let result = match stanza.head.kind() {
+                    Kind::Iq => accounts.answer(&account, &stanza).await,
+                    _ => accounts.store_message(&stanza).await,
+                };
+                result.unwrap_or_else(|error| accounts.refuse(&stanza, &error));
+            }
+            Job::Reload(account) => {
+                if let Err(error) = accounts.reload(&account, &accounts.0.readers).await {
+                    accounts.online().disconnect(&account, &error.to_string(), &*accounts.0.host);
+                }
+            }
+            // After a failure, which has been logged, the messages wait for the next session.
+            Job::DeliverMessages(account) => drop(accounts.deliver_messages(&account).await),
+            Job::Flush(done) => drop(done),
+        }
+    }
+}
+
+/// The calls from the client listeners. None of them blocks.
+impl Accounts {
+    /// Registers a session that has bound its resource.
+    pub(super) fn session_bound(&self, session: &FullJid, login: &Login) {
+        let mut online = self.online();
+        let is_unchecked = online.add_login(&login.account, login.credential, Duration::ZERO);
+        online.add_session(session);
+        if is_unchecked && login.credential != ANONYMOUS {
+            match self.0.queues.reserve(&login.account) {
+                Some(place) => place.send(Job::Reload(login.account.clone())),
+                None => online.disconnect(&login.account, "the service is overloaded: try again", &*self.0.host),
+            }
+        }
+    }
+
+    /// Handles a session's initial presence.
+    pub(super) fn session_available(&self, session: &FullJid) {
+        self.online().set_available(session, &*self.0.host);
+        self.schedule_messages(&session.to_bare());
+    }
+
+    /// Handles an IQ request for an account's bare JID, or a message that no session has received.
+    pub(super) fn receive(&self, stanza: Stanza) {
+        let (Some(from), Some(account)) = (&stanza.head.from, stanza.head.to.as_ref().map(Jid::to_bare)) else {
+            return;
+        };
+        if stanza.head.kind() == Kind::Iq {
+            let needs = Needs::of(&stanza);
+            if needs == Needs::Nothing {
+                return self.respond(&stanza, account::handle(&AccountData::default(), &stanza, 0).reply);
+            }
+            let requester = if is_from_session(&stanza) { from.to_bare().into() } else { from.clone() };
+            let cost = if needs == Needs::Write { WRITE_COST } else { 1 } + (stanza.content.bytes().len() >> 10);
+            if !self.0.queues.admit(&requester, cost) {
+                return self
+                    .refuse(&stanza, &Error::Throttled("too many requests for account data: slow down".to_owned()));
+            }
+            if let Some(session) = from.try_as_full().ok().filter(|_| account::reads_legacy_bookmarks(&stanza)) {
+                self.online().subscribe_to_legacy_bookmarks(session);
+            }
+        }
+        match self.0.queues.reserve(&account) {
+            Some(place) => place.send(Job::Stanza(account, stanza)),
+            None => self.refuse(&stanza, &Error::Unavailable("the service is overloaded: try again".to_owned())),
+        }
+    }
+}
+
+impl Accounts {
+    /// The rooms that bookmark themselves for an account.
+    pub async fn bookmarks(&self, username: &str) -> Result<Vec<BareJid>> {
+        let settings = self.settings().await?;
+        let name = parse_name(username, &settings.clients)?;
+        self.read(move |db| {
+            let row = existing(db, &name)?;
+            Ok(declared_bookmarks(db, &row, &settings)?.into_iter().map(|(room, _)| room).collect())
+        })
+        .await
+    }
+
+    /// Starts following an account for a client that has just authenticated, and has `bind_timeout` to bind a session.
+    pub(super) async fn watch(&self, account: &BareJid, credential: u64, bind_timeout: Duration) -> Result<()> {
+        // Register first. A revocation is then seen either by this read or by the next poll.
+        self.online().add_login(account, credential, clock::boot() + bind_timeout);
+        self.reload(account, &self.0.readers).await?;
+        if self.online().has_login(account, credential) { Ok(()) } else { Err(Error::NotAuthorized) }
+    }
+
+    /// Brings the sessions of an account up to date with the store.
+    pub(super) async fn reload(&self, account: &BareJid, connections: &Pool<AccountStore>) -> Result<()> {
+        let settings = self.current_settings()?;
+        if self.online().transient_data(account).is_some() {
+            if let Err(error) = guests::check_open(&settings.clients) {
+                self.online().disconnect(account, &error.to_string(), &*self.0.host);
+            }
+            return Ok(());
+        }
+        let key = account.clone();
+        let loaded = connections.run(move |store| store.read(|db| load(db, &key, &settings))).await??;
+        self.online().update(account, &loaded, &*self.0.host);
+        self.schedule_messages(account);
+        Ok(())
+    }
+
+    async fn answer(&self, account: &BareJid, iq: &Stanza) -> Result<()> {
+        let transient = self.online().transient_data(account).cloned();
+        if let Some(mut data) = transient {
+            let outcome = account::handle(&data, iq, MAX_ANONYMOUS_DATA_BYTES);
+            outcome.changes.into_iter().for_each(|change| data.apply(change));
+            self.online().set_transient_data(account, data, &*self.0.host);
+            self.respond(iq, outcome.reply);
+            return Ok(());
+        }
+        let (settings, name, needs) = (self.current_settings()?, name_of(account), Needs::of(iq));
+        let limit = settings.clients.limits.account_data_bytes as usize;
+        let limit = if name.starts_with(GUEST_PREFIX) { limit.min(MAX_GUEST_DATA_BYTES) } else { limit };
+        let key = name.clone();
+        let data = self.read(move |db| match db.account(&key)? {
+            Some(row) => load_data(db, &row, &settings, needs != Needs::Items),
+            None => Ok(AccountData::default()),
+        });
+        let account::Outcome { reply, changes } = account::handle(&data.await?, iq, limit);
+        if !changes.is_empty() {
+            self.write(move |tx| {
+                existing(tx, &name)?;
+                for Change { collection, id, payload } in changes {
+                    let (account, collection) = (name.clone(), collection.name().to_owned());
+                    match payload {
+                        Some(payload) => tx.put_item(&ItemRow { account, collection, id, payload })?,
+                        None => tx.delete_item(&account, &collection, &id)?,
+                    }
+                }
+                Ok(())
+            })
+            .await?;
+            // The client may send its presence as soon as it has the reply, and that needs the new avatar's hash. If
+            // this fails, the next poll repeats it.
+            drop(self.reload(account, &self.0.readers).await);
+        }
+        self.respond(iq, reply);
+        Ok(())
+    }
+
+    /// Stores a message until its recipient connects. A message for an account that does not exist is dropped without
+    /// an error, which would reveal that.
+    async fn store_message(&self, stanza: &Stanza) -> Result<()> {
+        let Some(message) = OfflineMessage::new(stanza, clock::wall()) else { return Ok(()) };
+        if message.stanza.len() > MAX_MESSAGE_BYTES {
+            return Err(Error::Invalid(format!("a message for an offline user may have {MAX_MESSAGE_BYTES} bytes")));
+        }
+        let max = self.current_settings()?.clients.limits.max_offline_messages as usize;
+        let (account, topic) = (name_of(&message.account), Sha256::digest(&message.topic).to_vec());
+        self.write(move |tx| {
+            if tx.account(&account)?.is_none_or(|row| row.disabled) {
+                return Ok(());
+            }
+            let mut others = tx.inbox_topics(&account, message.is_invitation)?;
+            others.retain(|other| *other != topic);
+            let excess = (others.len() + 1).saturating_sub(max);
+            // A notification repeats a message that the room still has, so the oldest one can make way.
+            if excess > 0 && (message.is_invitation || max == 0) {
+                return Err(Error::Throttled(format!(
+                    "the user is offline, and already has {max} such messages waiting"
+                )));
+            }
+            others[..excess].iter().try_for_each(|oldest| tx.delete_message(&account, oldest))?;
+            let (id, expires_at) = (tx.next_id(), clock::wall().plus(MESSAGE_LIFETIME));
+            let (invitation, stanza) = (message.is_invitation, message.stanza.into());
+            Ok(tx.put_message(&InboxRow { account, topic, id, invitation, expires_at, stanza })?)
+        })
+        .await
+    }
+
+    fn schedule_messages(&self, account: &BareJid) {
+        if self.online().awaits_messages(account)
+            && let Some(place) = self.0.queues.reserve(account)
+        {
+            place.send(Job::DeliverMessages(account.clone()));
+        }
+    }
+
+    /// Takes the waiting messages out of the store, so that only one node delivers them.
+    async fn deliver_messages(&self, account: &BareJid) -> Result<()> {
+        let name = name_of(account);
+        let messages = self.write(move |tx| Ok(tx.take_inbox(&name, clock::wall())?)).await?;
+        if self.online().is_available(account) {
+            messages.into_iter().for_each(|message| self.0.host.send_to_session(message.stanza.into()));
+            return Ok(());
+        }
+        // The session ended meanwhile.
+        self.write(move |tx| Ok(messages.iter().try_for_each(|message| tx.put_message(message))?)).await
+    }
+
+    fn refuse(&self, stanza: &Stanza, error: &Error) {
+        if stanza.head.kind() == Kind::Message {
+            tracing::info!(to = stanza.head.to.as_ref().map(Jid::as_str), %error, "cannot store an offline message");
+        }
+        let (type_, condition) = match error {
+            Error::Throttled(_) => (ErrorType::Wait, Condition::ResourceConstraint),
+            Error::Unavailable(_) => (ErrorType::Wait, Condition::InternalServerError),
+            Error::Invalid(_) => (ErrorType::Modify, Condition::NotAcceptable),
+            _ => (ErrorType::Cancel, Condition::ServiceUnavailable),
+        };
+        self.respond(stanza, error_reply(&stanza.head, None, type_, condition, Some(&error.to_string())));
+    }
+
+    fn respond(&self, request: &Stanza, response: Option<Bytes>) {
+        match response {
+            Some(response) if is_from_session(request) => self.0.host.send_to_session(response),
+            Some(response) => self.0.host.send_to_room(response),
+            None => {}
+        }
+    }
+}
+
+/// Whether a stanza for an account comes from the users' domain, and not from a room.
+fn is_from_session(stanza: &Stanza) -> bool {
+    stanza.head.from.as_ref().map(|from| from.domain()) == stanza.head.to.as_ref().map(|to| to.domain())
+}
+
+fn load(db: &mut Snapshot<'_>, account: &BareJid, settings: &ClientSettings) -> Result<Loaded> {
+    let (version, now) = (db.meta()?.version, clock::wall());
+    let row = db.account(&name_of(account))?.ok_or_else(|| Error::NotFound("the account was deleted".to_owned()));
+    let row = match row.and_then(|row| check_active(&row, &settings.clients, now).map(|()| row)) {
+        Ok(row) => row,
+        Err(error) => {
+            return Ok(Loaded { version, credentials: Err(error), data: AccountData::default(), has_messages: false });
+        }
+    };
+    let valid = db.credentials(&row.name)?.into_iter().filter(|credential| is_valid(credential, now));
+    let valid = valid.map(|credential| (credential.id, credential.expires_at.into_iter().chain(row.valid_until).min()));
+    let credentials = Ok(valid.collect());
+    Ok(Loaded {
+        version,
+        credentials,
+        data: load_data(db, &row, settings, false)?,
+        has_messages: db.count_inbox(&row.name)? > 0,
+    })
+}
+
+fn load_data(
+    db: &mut Snapshot<'_>,
+    row: &AccountRow,
+    settings: &ClientSettings,
+    with_avatar: bool,
+) -> Result<AccountData> {
+    let mut data = AccountData::default();
+    for ItemRow { collection, id, payload, .. } in
+        db.items(&row.name, (!with_avatar).then(|| Collection::AvatarData.name()))?
+    {
+        if let Some(collection) = Collection::from_name(&collection) {
+            data.apply(Change { collection, id, payload: Some(payload) });
+        }
+    }
+    for (room, title) in declared_bookmarks(db, row, settings)? {
+        data.declare_bookmark(room, title);
+    }
+    Ok(data)
+}
+
+/// The rooms that bookmark themselves for an account, with their titles. A guest has only the room of its invitation.
+fn declared_bookmarks<'a>(
+    db: &mut Snapshot<'_>,
+    row: &AccountRow,
+    settings: &'a ClientSettings,
+) -> Result<Vec<(BareJid, &'a str)>> {
+    if row.name.starts_with(GUEST_PREFIX) {
+        let title = |room| settings.rooms.get(room).map_or("", |room| &*room.title);
+        return Ok(row.room.iter().map(|room| (room.clone(), title(room))).collect());
+    }
+    let mut rooms = settings.rooms.iter().filter(|(_, room)| room.clients.bookmark).peekable();
+    if rooms.peek().is_none() {
+        return Ok(Vec::new());
+    }
+    let user = address(&row.name, &settings.clients)?;
+    let domain = BareJid::from_parts(None, user.domain());
+    let undeclared: BTreeMap<_, _> = db.undeclared_affiliations(&user)?.into_iter().collect();
+    let rooms = rooms.filter(|(jid, room)| {
+        let own =
+            undeclared.get(*jid).filter(|value| **value != Affiliation::None).or_else(|| room.affiliations.get(&user));
+        match own.or_else(|| room.affiliations.get(&domain)) {
+            Some(Affiliation::Outcast) => false,
+            Some(Affiliation::None) | None => room.clients.groups.keys().any(|group| row.groups.contains(&**group)),
+            Some(_) => true,
+        }
+    });
+    Ok(rooms.map(|(jid, room)| (jid.clone(), &*room.title)).collect())
+}

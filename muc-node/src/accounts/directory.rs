@@ -1,0 +1,69 @@
+//! This node's copy of the group memberships of all accounts.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use jid::BareJid;
+use warren_model::{ClientsConfig, Group, Groups, UnixMs};
+use warren_store::accounts::AccountRow;
+
+use super::{address, check_active};
+
+#[derive(Debug, Default)]
+pub(super) struct Directory {
+    groups: Groups,
+    /// The active accounts that belong to at least one group.
+    members: HashMap<BareJid, Membership>,
+    /// The groups that the rooms have.
+    published: Option<Arc<Groups>>,
+}
+
+#[derive(Debug)]
+struct Membership {
+    groups: Vec<Group>,
+    valid_until: Option<UnixMs>,
+}
+
+impl Directory {
+    /// Forgets all accounts, before they are read again.
+    pub fn clear(&mut self) {
+        (self.groups, self.members) = Default::default();
+    }
+
+    /// Records the current state of an account.
+    pub fn update(&mut self, row: &AccountRow, config: &ClientsConfig, now: UnixMs) {
+        let Ok(user) = address(&row.name, config) else { return };
+        let named = row.groups.iter().map(|name| Group::Named(name.as_str().into()));
+        let is_active = check_active(row, config, now).is_ok();
+        let groups: Vec<Group> = named.chain(row.room.clone().map(Group::GuestsOf)).filter(|_| is_active).collect();
+        let old = self.members.remove(&user).map(|old| old.groups).unwrap_or_default();
+        // Both lists are sorted. Touch only the groups that differ, so that the others stay shared with the rooms.
+        for group in old.iter().filter(|group| groups.binary_search(group).is_err()) {
+            self.groups.remove(group, &user);
+        }
+        for group in groups.iter().filter(|group| old.binary_search(group).is_err()) {
+            self.groups.insert(group.clone(), user.clone());
+        }
+        if !groups.is_empty() {
+            self.members.insert(user, Membership { groups, valid_until: row.valid_until });
+        }
+    }
+
+    /// Removes the accounts that have expired.
+    pub fn expire(&mut self, now: UnixMs) {
+        let expired = self.members.extract_if(|_, member| member.valid_until.is_some_and(|until| until <= now));
+        for (user, member) in expired {
+            member.groups.iter().for_each(|group| self.groups.remove(group, &user));
+        }
+    }
+
+    /// Returns the groups if they differ from the last result.
+    pub fn take_change(&mut self) -> Option<Arc<Groups>> {
+        if let Some(published) = self.published.as_deref().filter(|published| **published == self.groups) {
+            // Share the member sets again after a reload, so that the next comparison is cheap.
+            self.groups.clone_from(published);
+            return None;
+        }
+        Some(self.published.insert(Arc::new(self.groups.clone())).clone())
+    }
+}

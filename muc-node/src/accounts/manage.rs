@@ -1,0 +1,214 @@
+//! What administrators do to accounts, with commands or through the Secret that declares accounts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jid::BareJid;
+use warren_crds::validate::is_group_name;
+use warren_model::{DeclaredAccount, ScramCredentials};
+use warren_store::StoreError;
+use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Transaction};
+
+use super::credentials::{self, new_credential};
+use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
+use crate::clock;
+
+const MAX_GROUPS: usize = 1000;
+const MAX_DISPLAY_NAME_CHARS: usize = 64;
+
+pub(super) fn check_group_count(groups: &BTreeSet<String>) -> Result<()> {
+    match groups.len() {
+        0..=MAX_GROUPS => Ok(()),
+        count => Err(Error::Invalid(format!("the account has {count} groups, and the limit is {MAX_GROUPS}"))),
+    }
+}
+
+fn check_groups(groups: &BTreeSet<String>) -> Result<()> {
+    match groups.iter().find(|name| !is_group_name(name)) {
+        Some(name) => Err(Error::Invalid(format!(
+            "{name:?} is not a group name: write 1 to 256 bytes, without control characters or surrounding spaces"
+        ))),
+        None => check_group_count(groups),
+    }
+}
+
+/// Shortens a name that a provider or a guest chose to one line.
+pub(super) fn display_name(name: Option<&str>) -> Option<String> {
+    let name: String = name?.trim().chars().filter(|c| !c.is_control()).take(MAX_DISPLAY_NAME_CHARS).collect();
+    Some(name).filter(|name| !name.is_empty())
+}
+
+fn new_row(name: String, kind: AccountKind) -> AccountRow {
+    AccountRow::new(name, kind, (Vec::new(), 0), clock::wall())
+}
+
+/// Stores an account with a new password. This ends all its sessions.
+fn put_with_password(tx: &mut Transaction<'_>, row: &mut AccountRow, password: &ScramCredentials) -> Result<()> {
+    (row.salt, row.iterations) = (password.salt.clone(), password.iterations.into());
+    tx.put_account(row)?;
+    credentials::revoke(tx, &row.name, |_| true)?;
+    credentials::insert(tx, new_credential(&row.name, CredentialKind::Password, scram::encode(password)))
+}
+
+/// Refuses to change the password or the groups of an account whose source would undo the change.
+fn check_local(row: &AccountRow) -> Result<()> {
+    let source = match row.kind {
+        AccountKind::Local => return Ok(()),
+        AccountKind::Declared => "is declared by the Secret in spec.clients.accountsSecretRef: change it there",
+        AccountKind::Oidc => "logs in through the identity provider: change it there",
+        AccountKind::Guest => "is a guest, and has no password or groups",
+    };
+    Err(Error::Invalid(format!("{} {source}", row.name)))
+}
+
+impl Accounts {
+    /// Lists up to `max` accounts whose names sort after `after`. Each comes with the reason that it cannot log in.
+    pub async fn list(&self, after: String, max: usize) -> Result<Vec<(Account, Option<Error>)>> {
+        let (settings, now) = (self.settings().await?, clock::wall());
+        let rows = self.read(move |db| Ok(db.accounts(&after, max)?)).await?;
+        let describe =
+            |row| Ok((Account::new(row, &settings.clients)?, check_active(row, &settings.clients, now).err()));
+        rows.iter().map(describe).collect()
+    }
+
+    /// Creates a local account.
+    pub async fn add(&self, username: &str, password: ScramCredentials, groups: BTreeSet<String>) -> Result<Account> {
+        let settings = self.settings().await?;
+        check_groups(&groups)?;
+        let mut row =
+            AccountRow { groups, ..new_row(parse_new_name(username, &settings.clients)?, AccountKind::Local) };
+        let account = Account::new(&row, &settings.clients)?;
+        let version = self.write(move |tx| {
+            if tx.account(&row.name)?.is_some() {
+                return Err(Error::Conflict(format!("the account {} already exists", row.name)));
+            }
+            put_with_password(tx, &mut row, &password).map(|()| row.version)
+        });
+        let version = version.await?;
+        if !account.groups.is_empty() {
+            self.await_rooms(version).await?;
+        }
+        Ok(account)
+    }
+
+    /// Replaces the password of a local account, and ends its sessions.
+    pub async fn set_password(&self, username: &str, password: ScramCredentials) -> Result<()> {
+        let name = parse_name(username, &self.settings().await?.clients)?;
+        self.write(move |tx| {
+            let mut row = existing(tx, &name)?;
+            check_local(&row)?;
+            put_with_password(tx, &mut row, &password)
+        })
+        .await
+    }
+
+    /// Replaces the groups of a local account. Returns whether they were different.
+    pub async fn set_groups(&self, username: &str, groups: BTreeSet<String>) -> Result<bool> {
+        check_groups(&groups)?;
+        self.change(username, |_, row| check_local(row).map(|()| row.groups = groups)).await
+    }
+
+    /// Disables or enables an account of any kind. Disabling also ends its browser sessions. Returns whether that was
+    /// a change.
+    pub async fn set_disabled(&self, username: &str, disabled: bool) -> Result<bool> {
+        self.change(username, move |tx, row| {
+            row.disabled = disabled;
+            credentials::revoke(tx, &row.name, |credential| disabled && credential.kind == CredentialKind::Session)
+                .map(drop)
+        })
+        .await
+    }
+
+    async fn change(
+        &self,
+        username: &str,
+        change: impl FnOnce(&mut Transaction<'_>, &mut AccountRow) -> Result<()> + Send + 'static,
+    ) -> Result<bool> {
+        let name = parse_name(username, &self.settings().await?.clients)?;
+        let version = self.write(move |tx| {
+            let before = existing(tx, &name)?;
+            let mut row = before.clone();
+            change(tx, &mut row)?;
+            if row == before {
+                return Ok(None);
+            }
+            tx.put_account(&mut row)?;
+            Ok(Some(row.version))
+        });
+        let Some(version) = version.await? else { return Ok(false) };
+        self.await_rooms(version).await.map(|()| true)
+    }
+
+    /// Deletes an account with its credentials and data.
+    pub async fn delete(&self, username: &str) -> Result<Account> {
+        let settings = self.settings().await?;
+        let name = parse_name(username, &settings.clients)?;
+        self.write(move |tx| {
+            let row = existing(tx, &name)?;
+            if row.kind == AccountKind::Declared {
+                check_local(&row)?;
+            }
+            tx.delete_account(&name)?;
+            Account::new(&row, &settings.clients)
+        })
+        .await
+    }
+
+    /// Erases the data of the account with the address `user`, as [`erase_data`] does. `None` if there is no such
+    /// account.
+    pub(crate) async fn erase(&self, user: &BareJid, dry_run: bool) -> Result<Option<usize>> {
+        let is_direct =
+            self.current_settings().is_ok_and(|settings| *settings.clients.domain == *user.domain().as_str());
+        if !is_direct {
+            return Ok(None);
+        }
+        let name = super::name_of(user);
+        self.write(move |tx| Ok(erase_data(tx, &name, dry_run)?)).await
+    }
+}
+
+/// Deletes an account's bookmarks, profile, private storage, waiting messages and display name, or only counts them.
+/// Returns `None` if there is no such account.
+///
+/// The account itself stays. Deleting it would lift a block on it, and free its name for another person.
+pub(crate) fn erase_data(tx: &mut Transaction<'_>, name: &str, dry_run: bool) -> Result<Option<usize>, StoreError> {
+    let Some(mut row) = tx.account(name)? else { return Ok(None) };
+    let (items, messages) = (tx.items(name, None)?, tx.inbox(name)?);
+    let count = items.len() + messages.len() + usize::from(row.display_name.take().is_some());
+    if !dry_run && count > 0 {
+        items.iter().try_for_each(|item| tx.delete_item(name, &item.collection, &item.id))?;
+        messages.iter().try_for_each(|message| tx.delete_message(name, &message.topic))?;
+        tx.put_account(&mut row)?;
+    }
+    Ok(Some(count))
+}
+
+/// Makes the stored accounts match those that the Secret declares. An account that the Secret no longer lists becomes
+/// a local account without a password or groups, so that a mistake in the Secret deletes no data.
+pub(super) fn store_declared(tx: &mut Transaction<'_>, declared: &BTreeMap<Box<str>, DeclaredAccount>) -> Result<()> {
+    for row in tx.accounts_of_kind(AccountKind::Declared)?.into_iter().filter(|row| !declared.contains_key(&*row.name))
+    {
+        credentials::revoke(tx, &row.name, |_| true)?;
+        tx.put_account(&mut AccountRow { kind: AccountKind::Local, groups: BTreeSet::new(), ..row })?;
+    }
+    for (name, DeclaredAccount { groups, scram: password }) in declared {
+        let stored = tx.account(name)?;
+        if stored.as_ref().is_some_and(|row| matches!(row.kind, AccountKind::Oidc | AccountKind::Guest)) {
+            tracing::warn!(
+                account = &**name,
+                "ignoring a line of the accounts Secret, because a user of the identity provider has that name: \
+                 choose another name, or delete that account and restart a node"
+            );
+            continue;
+        }
+        let base = stored.clone().unwrap_or_else(|| new_row(name.to_string(), AccountKind::Declared));
+        let groups = groups.iter().map(ToString::to_string).collect();
+        let mut row = AccountRow { kind: AccountKind::Declared, groups, ..base };
+        let keys = scram::encode(password);
+        if !tx.credentials(name)?.iter().any(|credential| credential.scram_keys == keys) {
+            put_with_password(tx, &mut row, password)?;
+        } else if stored.as_ref() != Some(&row) {
+            tx.put_account(&mut row)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,113 @@
+//! Connects the accounts to the client listeners and to the event loop.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use anyhow::Context;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use jid::{BareJid, FullJid};
+use warren_gateway::{Login, SaslStep};
+use warren_model::Groups;
+use warren_xmpp::Stanza;
+use warren_xmpp::direct::{Delivery, Event};
+
+use super::{Accounts, Exchange, Host, Threads};
+use crate::c2s::{self, C2s, SaslExchange};
+use crate::control::Control;
+use crate::direct::{Hub, Port, Role, Sender};
+use crate::store::StoreUrl;
+
+/// Starts the accounts of a node, and lets the clients of `c2s` log in.
+///
+/// # Errors
+/// If a thread cannot start.
+pub(crate) fn start(store: &StoreUrl, hub: &Hub, c2s: &C2s, control: Control) -> anyhow::Result<(Accounts, Threads)> {
+    let port = hub.attach(Role::Accounts).context("the event loop has stopped")?;
+    let host = Arc::new(NodeHost { c2s: c2s.clone(), rooms: hub.sender(), control });
+    let (accounts, threads) = Accounts::start(store, hub.settings(), host, |accounts| receive(accounts, port))?;
+    c2s.set_accounts(Arc::new(accounts.clone()));
+    Ok((accounts, threads))
+}
+
+/// Passes on the stanzas that rooms address to accounts.
+async fn receive(accounts: Accounts, mut port: Port) {
+    while let Some(batch) = port.recv().await {
+        for delivery in batch.iter() {
+            if let Delivery::Offline { stanza, .. } = delivery {
+                match Stanza::parse(stanza) {
+                    Ok(stanza) => accounts.receive(stanza),
+                    Err(error) => tracing::warn!(%error, "cannot parse a stanza for an account"),
+                }
+            }
+        }
+    }
+}
+
+struct NodeHost {
+    c2s: C2s,
+    rooms: Sender,
+    control: Control,
+}
+
+impl Host for NodeHost {
+    fn send_to_session(&self, stanza: Bytes) {
+        self.c2s.send(stanza);
+    }
+
+    fn send_to_room(&self, stanza: Bytes) {
+        match Stanza::parse(&stanza) {
+            Ok(stanza) => self.rooms.send(Event::Reply(stanza)),
+            Err(error) => tracing::warn!(%error, "cannot send an account's response to a room"),
+        }
+    }
+
+    fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {
+        self.c2s.disconnect(account, Some(credential), reason);
+    }
+
+    fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()> {
+        // This fails only after the event loop has exited.
+        Box::pin(async { self.control.set_groups(groups).await.unwrap_or_default() })
+    }
+}
+
+impl c2s::Accounts for Accounts {
+    fn mechanisms(&self, secure: bool) -> Vec<&'static str> {
+        Self::mechanisms(self, secure)
+    }
+
+    fn start(&self, mechanism: &str, from: IpAddr) -> Box<dyn SaslExchange> {
+        Box::new(self.exchange(mechanism, from))
+    }
+
+    fn bound(&self, session: &FullJid, login: &Login) {
+        self.session_bound(session, login);
+    }
+
+    fn available(&self, session: &FullJid) {
+        self.session_available(session);
+    }
+
+    fn ended(&self, session: &FullJid) {
+        self.online().remove_session(session);
+    }
+
+    fn request(&self, stanza: Stanza) {
+        self.receive(stanza);
+    }
+
+    fn undeliverable(&self, message: Stanza) {
+        self.receive(message);
+    }
+
+    fn stamp_presence(&self, presence: &mut Stanza) {
+        self.online().stamp_presence(presence);
+    }
+}
+
+impl SaslExchange for Exchange {
+    fn step(&mut self, data: Option<Vec<u8>>) -> BoxFuture<'_, SaslStep> {
+        Box::pin(async move { self.respond_to(data.as_deref()).await })
+    }
+}

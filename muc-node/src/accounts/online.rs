@@ -1,0 +1,202 @@
+//! The accounts that have sessions on this node: which credentials they used, and what they know of their data.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use jid::{BareJid, FullJid, Jid};
+use warren_gateway::account::{AccountData, Event, Summary};
+use warren_model::UnixMs;
+use warren_xmpp::Stanza;
+
+use super::{Error, Host};
+
+/// The credential of a login through SASL ANONYMOUS. The ids of stored credentials start at 1.
+pub(super) const ANONYMOUS: u64 = 0;
+
+/// The stored state of an account at one moment.
+pub(super) struct Loaded {
+    /// The value of the store's change counter at that moment.
+    pub version: u64,
+    /// The expiry of each credential, or the reason that the account may not be connected.
+    pub credentials: Result<BTreeMap<u64, Option<UnixMs>>, Error>,
+    pub data: AccountData,
+    pub has_messages: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Online(HashMap<BareJid, Entry>);
+
+#[derive(Default)]
+struct Entry {
+    sessions: Vec<Session>,
+    /// The credentials that clients have used on this node, and that are not known to be revoked.
+    credentials: Vec<u64>,
+    /// The time until which a client that has authenticated may still bind its session.
+    keep_until: Duration,
+    /// The [`Loaded::version`] on which the following fields are based.
+    version: u64,
+    /// When the first of `credentials` expires.
+    expires_at: Option<UnixMs>,
+    /// `None` until the account has been loaded.
+    summary: Option<Summary>,
+    has_messages: bool,
+    /// The data of an anonymous guest, which is not stored.
+    transient: Option<AccountData>,
+}
+
+struct Session {
+    jid: FullJid,
+    is_available: bool,
+    uses_legacy_bookmarks: bool,
+}
+
+impl Session {
+    fn notify(&self, events: &[Event], host: &dyn Host) {
+        for event in events.iter().filter(|event| !event.is_legacy || self.uses_legacy_bookmarks) {
+            host.send_to_session(event.message.to(&Jid::from(self.jid.clone())));
+        }
+    }
+}
+
+impl Entry {
+    fn set_data(&mut self, account: &BareJid, data: &AccountData, host: &dyn Host) {
+        let summary = data.summary();
+        if let Some(known) = self.summary.as_ref().filter(|known| **known != summary) {
+            let events = data.events_since(known, account);
+            self.sessions.iter().for_each(|session| session.notify(&events, host));
+        }
+        self.summary = Some(summary);
+    }
+}
+
+impl Online {
+    /// Watches a credential for revocation. Returns false if it is already watched.
+    pub fn add_login(&mut self, account: &BareJid, credential: u64, keep_until: Duration) -> bool {
+        let entry = self.0.entry(account.clone()).or_default();
+        entry.keep_until = entry.keep_until.max(keep_until);
+        if credential == ANONYMOUS && entry.transient.is_none() {
+            (entry.transient, entry.summary) = (Some(AccountData::default()), Some(Summary::default()));
+        }
+        let is_new = !entry.credentials.contains(&credential);
+        entry.credentials.extend(is_new.then_some(credential));
+        is_new
+    }
+
+    pub fn add_session(&mut self, jid: &FullJid) {
+        let session = Session { jid: jid.clone(), is_available: false, uses_legacy_bookmarks: false };
+        self.0.entry(jid.to_bare()).or_default().sessions.push(session);
+    }
+
+    pub fn remove_session(&mut self, jid: &FullJid) {
+        if let Some(entry) = self.0.get_mut(&jid.to_bare()) {
+            entry.sessions.retain(|session| session.jid != *jid);
+        }
+    }
+
+    fn session(&mut self, jid: &FullJid) -> Option<&mut Session> {
+        self.0.get_mut(&jid.to_bare())?.sessions.iter_mut().find(|session| session.jid == *jid)
+    }
+
+    /// Handles a session's initial presence.
+    pub fn set_available(&mut self, jid: &FullJid, host: &dyn Host) {
+        let account = jid.to_bare();
+        let events = self.summary(&account).map(|summary| summary.last_published(&account)).unwrap_or_default();
+        if let Some(session) = self.session(jid) {
+            session.is_available = true;
+            session.notify(&events, host);
+        }
+    }
+
+    pub fn subscribe_to_legacy_bookmarks(&mut self, jid: &FullJid) {
+        if let Some(session) = self.session(jid) {
+            session.uses_legacy_bookmarks = true;
+        }
+    }
+
+    fn summary(&self, account: &BareJid) -> Option<&Summary> {
+        self.0.get(account)?.summary.as_ref()
+    }
+
+    pub fn stamp_presence(&self, presence: &mut Stanza) {
+        if let Some(summary) = presence.head.from.as_ref().and_then(|from| self.summary(&from.to_bare())) {
+            summary.stamp_presence(presence);
+        }
+    }
+
+    /// Disconnects the logins that are no longer valid, and notifies the sessions of changes to the data. A state that
+    /// is older than the last one is ignored.
+    pub fn update(&mut self, account: &BareJid, loaded: &Loaded, host: &dyn Host) {
+        let Some(entry) = self.0.get_mut(account).filter(|entry| entry.version <= loaded.version) else { return };
+        entry.credentials.retain(|id| {
+            let reason = match &loaded.credentials {
+                // An id is a value of the change counter, so this credential was created after the state was read.
+                _ if *id > loaded.version => return true,
+                Ok(valid) if valid.contains_key(id) => return true,
+                Ok(_) => "the password or the browser session is no longer valid: log in again".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            tracing::info!(%account, reason, "disconnecting an account");
+            host.disconnect(account, *id, &reason);
+            false
+        });
+        let expiry = |id| *loaded.credentials.as_ref().ok()?.get(id)?;
+        entry.expires_at = entry.credentials.iter().filter_map(expiry).min();
+        (entry.version, entry.has_messages) = (loaded.version, loaded.has_messages);
+        if loaded.credentials.is_ok() {
+            entry.set_data(account, &loaded.data, host);
+        }
+    }
+
+    /// The data of an anonymous guest. `None` for any other account.
+    pub fn transient_data(&self, account: &BareJid) -> Option<&AccountData> {
+        self.0.get(account)?.transient.as_ref()
+    }
+
+    pub fn set_transient_data(&mut self, account: &BareJid, data: AccountData, host: &dyn Host) {
+        if let Some(entry) = self.0.get_mut(account) {
+            entry.set_data(account, &data, host);
+            entry.transient = Some(data);
+        }
+    }
+
+    pub fn is_available(&self, account: &BareJid) -> bool {
+        self.0.get(account).is_some_and(|entry| entry.sessions.iter().any(|session| session.is_available))
+    }
+
+    /// Whether stored messages wait for the account, and a session here can receive them.
+    pub fn awaits_messages(&self, account: &BareJid) -> bool {
+        self.0.get(account).is_some_and(|entry| entry.has_messages) && self.is_available(account)
+    }
+
+    pub fn contains(&self, account: &BareJid) -> bool {
+        self.0.contains_key(account)
+    }
+
+    pub fn accounts(&self) -> impl Iterator<Item = &BareJid> {
+        self.0.keys()
+    }
+
+    /// The accounts that have a login whose validity has ended.
+    pub fn expired(&self, now: UnixMs) -> impl Iterator<Item = &BareJid> {
+        self.0.iter().filter(move |(_, entry)| entry.expires_at.is_some_and(|at| at <= now)).map(|(account, _)| account)
+    }
+
+    pub fn forget_idle(&mut self, now: Duration) {
+        self.0.retain(|_, entry| !entry.sessions.is_empty() || now < entry.keep_until);
+    }
+
+    pub fn has_login(&self, account: &BareJid, credential: u64) -> bool {
+        self.0.get(account).is_some_and(|entry| entry.credentials.contains(&credential))
+    }
+
+    pub fn disconnect(&mut self, account: &BareJid, reason: &str, host: &dyn Host) {
+        let credentials = self.0.get_mut(account).map(|entry| std::mem::take(&mut entry.credentials));
+        credentials.into_iter().flatten().for_each(|id| host.disconnect(account, id, reason));
+    }
+
+    pub fn disconnect_all(&mut self, reason: &str, host: &dyn Host) {
+        for (account, entry) in self.0.drain() {
+            entry.credentials.iter().for_each(|id| host.disconnect(&account, *id, reason));
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! The background work of a node: following the changes to accounts, and deleting what has expired.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jid::BareJid;
+use tokio::time::sleep;
+use warren_store::StoreError;
+use warren_store::accounts::{AccountRow, Meta, Snapshot};
+
+use super::directory::Directory;
+use super::{Accounts, Error, Result, address, manage};
+use crate::clock;
+use crate::direct::ClientSettings;
+
+/// The longest time for which a node acts on an outdated account while the store is reachable.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The shortest time between two polls. It batches the changes of a busy node.
+const MIN_POLL_GAP: Duration = Duration::from_millis(20);
+/// The number of connected accounts whose bookmarks are updated between two polls, after a change to the rooms.
+const RELOADS_PER_POLL: usize = 100;
+const PAGE_ROWS: usize = 1000;
+const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
+/// The number of rows of each kind that one cleanup transaction deletes. It bounds the time that it holds the lock.
+const CLEANUP_ROWS: usize = 100;
+
+/// How far this node has applied the configuration and the changes to accounts.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Progress {
+    settings: Option<Arc<ClientSettings>>,
+    version: u64,
+}
+
+impl Progress {
+    pub fn has_applied(&self, settings: &Arc<ClientSettings>) -> bool {
+        self.settings.as_ref().is_some_and(|applied| Arc::ptr_eq(applied, settings))
+    }
+
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+}
+
+#[derive(Default)]
+struct Follower {
+    progress: Progress,
+    directory: Directory,
+    /// The connected accounts that must be reloaded now.
+    changed: HashSet<BareJid>,
+    /// The connected accounts whose declared bookmarks may be outdated.
+    outdated: Vec<BareJid>,
+}
+
+/// The accounts that have changed since a poll.
+struct Changes {
+    meta: Meta,
+    /// Whether `rows` holds all accounts, because some may have been deleted.
+    is_complete: bool,
+    rows: Vec<AccountRow>,
+}
+
+pub(super) async fn follow_changes(accounts: Accounts) {
+    let (mut settings, mut follower, mut is_failing) = (accounts.0.settings.clone(), Follower::default(), false);
+    loop {
+        let current = settings.borrow_and_update().clone();
+        let result = if let Some(current) = current {
+            follower.poll(&accounts, current).await
+        } else {
+            follower = Follower::default();
+            accounts.0.progress.send_replace(Progress::default());
+            Ok(())
+        };
+        match &result {
+            Err(error) if !is_failing => tracing::warn!(%error, "cannot read the changes to accounts; retrying"),
+            Ok(()) if is_failing => tracing::info!("reading the changes to accounts again"),
+            _ => {}
+        }
+        is_failing = result.is_err();
+        sleep(MIN_POLL_GAP).await;
+        if is_failing || follower.outdated.is_empty() {
+            tokio::select! {
+                () = sleep(POLL_INTERVAL.saturating_sub(MIN_POLL_GAP)) => {}
+                () = accounts.0.wake.notified() => {}
+                Ok(()) = settings.changed() => {}
+            }
+        }
+    }
+}
+
+impl Follower {
+    async fn poll(&mut self, accounts: &Accounts, settings: Arc<ClientSettings>) -> Result<()> {
+        let old = self.progress.settings.clone().filter(|old| old.clients == settings.clients);
+        match &old {
+            None => {
+                let settings = settings.clone();
+                accounts.write(move |tx| manage::store_declared(tx, &settings.clients.accounts)).await?;
+                self.changed.extend(accounts.online().accounts().cloned());
+            }
+            Some(old) if !Arc::ptr_eq(old, &settings) && old.rooms != settings.rooms => {
+                self.outdated = accounts.online().accounts().cloned().collect();
+            }
+            Some(_) => {}
+        }
+        let (known, is_new) = (self.progress.version, old.is_none());
+        let read = accounts.0.poller.run(move |store| store.read(|db| read_changes(db, known, is_new)));
+        let changes = read.await?.map_err(|error| Error::Unavailable(error.to_string()))?;
+        self.apply(accounts, &changes, &settings);
+        if let Some(groups) = self.directory.take_change() {
+            accounts.0.host.set_groups(groups).await;
+        }
+        self.progress = Progress { settings: Some(settings), version: changes.meta.version };
+        accounts.0.progress.send_replace(self.progress.clone());
+
+        self.changed.extend(self.outdated.drain(self.outdated.len().saturating_sub(RELOADS_PER_POLL)..));
+        // An account stays in the set until it has been reloaded, so a failure loses no change.
+        for account in self.changed.clone() {
+            accounts.reload(&account, &accounts.0.poller).await?;
+            self.changed.remove(&account);
+        }
+        Ok(())
+    }
+
+    /// Updates the groups, and notes the connected accounts that have changed, expired or disappeared.
+    fn apply(&mut self, accounts: &Accounts, changes: &Changes, settings: &ClientSettings) {
+        let (now, config) = (clock::now(), &settings.clients);
+        if changes.is_complete {
+            self.directory.clear();
+        }
+        changes.rows.iter().for_each(|row| self.directory.update(row, config, now.wall));
+        self.directory.expire(now.wall);
+
+        let addresses = changes.rows.iter().filter_map(|row| Some((address(&row.name, config).ok()?, row.version)));
+        let (changed, unchanged): (Vec<_>, Vec<_>) =
+            addresses.partition(|(_, version)| *version > self.progress.version);
+        let unchanged: HashSet<BareJid> = unchanged.into_iter().map(|(account, _)| account).collect();
+        let mut online = accounts.online();
+        if changes.meta.version < self.progress.version {
+            online.disconnect_all("the service has restored its database: log in again", &*accounts.0.host);
+        }
+        online.forget_idle(now.mono);
+        self.changed.extend(online.expired(now.wall).cloned());
+        self.changed.extend(changed.into_iter().map(|(account, _)| account).filter(|account| online.contains(account)));
+        if changes.is_complete {
+            self.changed.extend(online.accounts().filter(|account| !unchanged.contains(*account)).cloned());
+        }
+    }
+}
+
+fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Changes, StoreError> {
+    let meta = db.meta()?;
+    let is_complete = is_new || meta.last_deletion > known || meta.version < known;
+    let (mut rows, mut after) = (Vec::new(), if is_complete { 0 } else { known });
+    while after < meta.version {
+        let page = db.changed_since(after, PAGE_ROWS)?;
+        after = page.get(PAGE_ROWS - 1).map_or(meta.version, |last| last.version);
+        rows.extend(page.into_iter().map(|row| AccountRow { refresh_token: None, ..row }));
+    }
+    Ok(Changes { meta, is_complete, rows })
+}
+
+/// Deletes expired guests, sessions, messages and links. Every node does this, because the work is idempotent.
+pub(super) async fn delete_expired(accounts: Accounts) {
+    loop {
+        sleep(CLEANUP_INTERVAL).await;
+        while accounts.current_settings().is_ok() {
+            let deleted = accounts.write(|tx| {
+                let guests = tx.expired_guests(clock::wall(), CLEANUP_ROWS)?;
+                guests.iter().try_for_each(|guest| tx.delete_account(&guest.name))?;
+                Ok(guests.len() + tx.delete_expired(clock::wall(), CLEANUP_ROWS)?)
+            });
+            // A failure has been logged, and the next pass retries.
+            if !deleted.await.is_ok_and(|count| count >= CLEANUP_ROWS) {
+                break;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+}
