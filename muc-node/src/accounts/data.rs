@@ -345,17 +345,20 @@ fn load_data(
     Ok(data)
 }
 
-/// The rooms that bookmark themselves for an account, with their titles. A guest has only the room of its invitation.
+/// The rooms that bookmark themselves for an account, with their titles. An invited guest has only the room of its
+/// invitation. Other guests are members of no room, so they get the bookmarked rooms that are open to everybody.
 fn declared_bookmarks<'a>(
     db: &mut Snapshot<'_>,
     row: &AccountRow,
     settings: &'a ClientSettings,
 ) -> Result<Vec<(BareJid, &'a str)>> {
-    if row.name.starts_with(GUEST_PREFIX) {
-        let title = |room| settings.rooms.get(room).map_or("", |room| &*room.title);
-        return Ok(row.room.iter().map(|room| (room.clone(), title(room))).collect());
+    if let Some(room) = &row.room {
+        return Ok(vec![(room.clone(), settings.rooms.get(room).map_or("", |room| &*room.title))]);
     }
     let mut rooms = settings.rooms.iter().filter(|(_, room)| room.clients.bookmark).peekable();
+    if row.name.starts_with(GUEST_PREFIX) {
+        return Ok(rooms.filter(|(_, room)| room.open).map(|(jid, room)| (jid.clone(), &*room.title)).collect());
+    }
     if rooms.peek().is_none() {
         return Ok(Vec::new());
     }

@@ -174,12 +174,15 @@ pub struct ClientRoom {
     pub clients: RoomClients,
     /// The declared affiliations if the room bookmarks itself for its members, and otherwise empty.
     pub affiliations: BTreeMap<BareJid, Affiliation>,
+    /// Whether the room needs neither a membership nor a password.
+    pub open: bool,
 }
 
 impl From<&RoomConfig> for ClientRoom {
     fn from(config: &RoomConfig) -> Self {
         let affiliations = if config.clients.bookmark { config.affiliations.clone() } else { BTreeMap::new() };
-        Self { title: (*config.title).into(), clients: config.clients.clone(), affiliations }
+        let open = !config.members_only && config.password.is_none();
+        Self { title: (*config.title).into(), clients: config.clients.clone(), affiliations, open }
     }
 }
 

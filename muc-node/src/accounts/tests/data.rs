@@ -64,7 +64,7 @@ async fn room_bookmarks_itself_for_its_members() {
         let affiliations = entry.map(|(jid, value)| (jid.parse().unwrap(), value)).into_iter().collect();
         (
             format!("{name}@rooms.example.org").parse().unwrap(),
-            Arc::new(ClientRoom { title: name.into(), clients, affiliations }),
+            Arc::new(ClientRoom { title: name.into(), clients, affiliations, open: false }),
         )
     };
     let rooms = [
