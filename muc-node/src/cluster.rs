@@ -31,6 +31,17 @@ pub enum ClusterEvent {
     Session(Event),
 }
 
+/// An event for the compact links, which the nodes of a site share without involving their cores.
+#[derive(Debug)]
+pub enum PeerLinkEvent {
+    /// A mesh session with this node has started.
+    Connected(Incarnation),
+    /// The mesh session with this node has ended.
+    Disconnected(Incarnation),
+    /// A message from this node.
+    Message(Incarnation, proto::PeerLink),
+}
+
 /// The progress of the handover, in which a node that shuts down transfers its shards (groups of rooms) to other nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Handover {
@@ -55,6 +66,7 @@ pub struct Cluster {
     /// Frames that wait for [`Cluster::flush`].
     outbox: BTreeMap<Incarnation, Outbox>,
     linger: Linger,
+    peer_link_events: Vec<PeerLinkEvent>,
     handover: Handover,
     views: watch::Sender<Arc<ClusterView>>,
 }
@@ -76,6 +88,7 @@ impl Cluster {
             sessions: BTreeSet::new(),
             outbox: BTreeMap::new(),
             linger: Linger::default(),
+            peer_link_events: Vec::new(),
             handover: Handover::NotStarted,
             views: watch::Sender::default(),
         }
@@ -163,16 +176,25 @@ impl Cluster {
             Event::Connected(node) => {
                 tracing::info!(%node, "mesh session established");
                 self.sessions.insert(node);
+                self.peer_link_events.push(PeerLinkEvent::Connected(node));
                 self.member.notify(MemberInput::Ready(self.sessions.clone()));
                 Some(Input::Connected(node))
             }
             Event::Disconnected(node) => {
                 self.sessions.remove(&node);
+                self.peer_link_events.push(PeerLinkEvent::Disconnected(node));
                 self.outbox.remove(&node);
                 self.member.notify(MemberInput::Ready(self.sessions.clone()));
                 Some(Input::Disconnected(node))
             }
             Event::Refused(node) => Some(Input::ConnectionRefused(node)),
+            Event::Frame(
+                node,
+                proto::Frame { what: Some(What::Shards(proto::Shards { peer_link: Some(link), .. })) },
+            ) => {
+                self.peer_link_events.push(PeerLinkEvent::Message(node, link));
+                None
+            }
             Event::Frame(node, frame) => self.decode(node, frame).map(|frame| Input::Frame(node, frame)),
         }
     }
@@ -195,6 +217,24 @@ impl Cluster {
     /// Queues a frame for the node `to` until the next [`Cluster::flush`].
     pub fn queue_frame(&mut self, to: Incarnation, frame: &Frame) {
         self.outbox.entry(to).or_default().push(wire::encode(frame));
+    }
+
+    /// Queues a message about a compact link for the node `to`, or for all connected nodes.
+    pub fn queue_peer_link(&mut self, to: Option<Incarnation>, message: &proto::PeerLink) {
+        for node in self.sessions.iter().filter(|node| to.is_none_or(|to| to == **node)) {
+            let shards = proto::Shards { peer_link: Some(message.clone()), ..proto::Shards::default() };
+            self.outbox.entry(*node).or_default().push(proto::Frame { what: Some(What::Shards(shards)) });
+        }
+    }
+
+    /// Takes the events for the compact links. The event loop must call this in every turn.
+    pub fn take_peer_link_events(&mut self) -> Vec<PeerLinkEvent> {
+        std::mem::take(&mut self.peer_link_events)
+    }
+
+    /// The id of this run of the node.
+    pub fn me(&self) -> Incarnation {
+        self.me
     }
 
     /// Forwards an input from the node to the membership state machine.

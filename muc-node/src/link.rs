@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use socket2::SockRef;
 use tokio::net::TcpStream;
+use warren_admin::PeerLink;
 use warren_model::{Now, ServiceConfig, Transport};
 use warren_node::{Input, Node};
 use warren_xmpp::Limits;
@@ -133,6 +134,14 @@ impl Link {
         match self {
             Self::Component(_) => None,
             Self::S2s(streams) => Some(streams.failures()),
+        }
+    }
+
+    /// In S2S mode, the encoding, traffic and measurements of the link to a peer.
+    pub fn peer_link(&self, domain: &str) -> Option<PeerLink> {
+        match self {
+            Self::Component(_) => None,
+            Self::S2s(streams) => streams.peer_link(domain),
         }
     }
 

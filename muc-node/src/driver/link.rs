@@ -9,6 +9,7 @@ use warren_node::Input;
 
 use super::{Driver, Fatal};
 use crate::admin::status::Sample;
+use crate::cluster::Cluster;
 use crate::link::backpressure::{CHUNK_BYTES, Load, MAX_UNCOMMITTED_BYTES};
 use crate::link::{Link, LinkEvent, LinkOptions};
 
@@ -136,6 +137,10 @@ impl Driver {
 
     /// Reads from the link and runs its timers.
     pub(super) fn drive_link(&mut self, now: Now) -> Result<(), Fatal> {
+        let events = self.cluster.as_mut().map(Cluster::take_peer_link_events).unwrap_or_default();
+        if let Some(Link::S2s(streams)) = &mut self.link {
+            streams.exchange(self.cluster.as_mut(), events, now);
+        }
         for _ in 0..MAX_READS_PER_TURN {
             let max_bytes = self.read_allowance(now.mono);
             if max_bytes == 0 || self.link.as_mut().and_then(|link| link.read(max_bytes, now)).is_none() {

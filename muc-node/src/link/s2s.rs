@@ -4,9 +4,13 @@
 //! that domain, and receives stanzas on the streams that other servers open ([`accept`]). The event loop sends buffers
 //! of output to the connections, and receives batches of stanzas from them. Both channels have a small capacity, which
 //! provides back-pressure in each direction.
+//!
+//! A peer on a constrained link gets a single connection for both directions instead, if it supports that ([`compact`]).
 
 mod accept;
+mod args;
 mod certificates;
+mod compact;
 mod deny;
 mod dial;
 pub mod failures;
@@ -18,37 +22,40 @@ mod outgoing;
 mod peers;
 mod resolve;
 pub mod secrets;
+mod shared;
+mod traffic;
+mod tuning;
 
 use std::collections::VecDeque;
 use std::future::pending;
-use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use bytes::Bytes;
-use clap::Args;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Handle};
 use tokio::sync::{mpsc, watch};
+use warren_admin::{Encoding, PeerLink};
 use warren_model::{Now, S2sConfig, ServiceConfig};
 use warren_node::{Input, Node};
 use warren_room::Site;
 use warren_stream::{Backoff, CloseReason};
-use warren_xmpp::{Limits, Stanza};
 
 use super::{LinkEvent, LinkOptions, decoder_limits};
+use crate::cluster::{Cluster, PeerLinkEvent};
 
-use certificates::Certificates;
+use compact::{End, Links, Negotiations};
 use failures::{Failure, Failures};
 use outgoing::Outgoing;
 use peers::Peers;
-use resolve::Resolver;
-use secrets::Secrets;
+use shared::{Inbound, Shared, StreamEvent};
+use traffic::TrafficTable;
+use tuning::Tuning;
 
+pub use args::S2sArgs;
 pub(crate) use identity::names_domain;
 
 /// The default S2S port (RFC 6120 section 14.7).
@@ -63,82 +70,6 @@ const PAUSE_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_BATCH_STANZAS: usize = 128;
 /// The capacity of the channel from the connections to the event loop.
 const MAX_QUEUED_BATCHES: usize = 2;
-
-/// The flags for S2S mode.
-#[derive(Clone, Debug, Args)]
-pub struct S2sArgs {
-    /// Address and port on which to accept streams from other servers, for a MucService with transport.s2s. Default:
-    /// port 5269 on all addresses
-    #[arg(long, env = "WARREN_S2S", value_name = "ADDR")]
-    s2s: Option<SocketAddr>,
-    /// Certificate chain for the rooms' domain (PEM). Reloaded when it changes
-    #[arg(long, env = "WARREN_S2S_CERT", value_name = "FILE", requires = "s2s_key")]
-    s2s_cert: Option<PathBuf>,
-    /// Private key for --s2s-cert (PEM)
-    #[arg(long, env = "WARREN_S2S_KEY", value_name = "FILE", requires = "s2s_cert")]
-    s2s_key: Option<PathBuf>,
-    /// CA certificates for verifying other servers (PEM)
-    #[arg(long, env = "WARREN_S2S_CA", value_name = "FILE", default_value = "/etc/ssl/certs/ca-certificates.crt")]
-    s2s_ca: PathBuf,
-    /// DNS server for looking up other servers. Default: the system's DNS servers
-    #[arg(long, env = "WARREN_DNS", value_name = "ADDR")]
-    dns: Option<SocketAddr>,
-}
-
-impl S2sArgs {
-    /// The files of the node's own certificate, if it has one.
-    pub fn certificate_files(&self) -> Option<warren_tls::Files> {
-        Some(warren_tls::Files { cert: self.s2s_cert.clone()?, key: self.s2s_key.clone()?, ca: self.s2s_ca.clone() })
-    }
-}
-
-/// The state shared by all connections. When the last reference is dropped, [`Open::stream_events`] closes.
-struct Shared {
-    domain: Box<str>,
-    policy: S2sConfig,
-    limits: Limits,
-    secrets: Secrets,
-    certificates: Certificates,
-    resolver: Resolver,
-    peers: Peers,
-    events: mpsc::UnboundedSender<StreamEvent>,
-    stanzas: mpsc::Sender<Vec<Inbound>>,
-    /// The event loop sets this flag to request a [`StreamEvent::Written`] after the next write. It needs that event
-    /// when a stream's queue is full, and while it waits for output to drain at shutdown.
-    notify_on_write: AtomicBool,
-    /// Becomes true when all streams must close.
-    shutdown: watch::Receiver<bool>,
-    /// Keeps the S2S thread running until the last connection has finished.
-    _alive: mpsc::Sender<()>,
-}
-
-/// An event from a connection to the event loop.
-#[derive(Debug)]
-enum StreamEvent {
-    /// The outgoing stream to this domain is authenticated and ready for stanzas.
-    Online(Box<str>),
-    /// A buffer was written while [`Shared::notify_on_write`] was set.
-    Written,
-    /// The domain's server has acknowledged (XEP-0198) the stanzas in one output buffer. The `u64` is that buffer's
-    /// sequence number, which the event loop assigned.
-    Acknowledged(Box<str>, u64),
-    /// The outgoing stream to this domain has closed.
-    Closed(Box<str>, CloseReason),
-    /// No outgoing stream to this domain could be opened, for the given reason.
-    ConnectFailed(Box<str>, Failure),
-    /// A server that claimed to be this peer domain could not authenticate, for the given reason.
-    IncomingRefused(Box<str>, &'static str),
-    /// An incoming stream that was authenticated for this domain has closed. The flag is true for a clean close.
-    IncomingClosed(Box<str>, bool),
-}
-
-/// An item read from an incoming stream. Unlike a [`StreamEvent`], it is subject to back-pressure.
-#[derive(Debug)]
-enum Inbound {
-    Stanza(Stanza),
-    /// A refused stanza: the name of the exceeded limit, and the error reply for its sender.
-    Refused(&'static str, Option<Bytes>),
-}
 
 /// The S2S listener and all incoming and outgoing streams.
 pub struct Streams {
@@ -166,6 +97,8 @@ struct Open {
     shutdown: watch::Sender<bool>,
     site: watch::Sender<Arc<Site>>,
     outgoing: Outgoing,
+    links: Links,
+    traffic: TrafficTable,
     stream_events: mpsc::UnboundedReceiver<StreamEvent>,
     stanzas: mpsc::Receiver<Vec<Inbound>>,
     /// Items that were received on `stanzas` but have not been processed yet. This field must be declared after
@@ -203,6 +136,8 @@ impl Streams {
             State::Open(open) => {
                 open.shared = None;
                 open.outgoing.close();
+                open.links.close();
+                open.apply_link_effects();
                 open.shutdown.send_replace(true);
             }
             state => *state = State::Off,
@@ -242,7 +177,7 @@ impl Streams {
         if let Some((shared, _)) = &open.shared {
             shared.notify_on_write.store(true, Ordering::SeqCst);
         }
-        open.outgoing.is_flushed(node, crate::clock::boot())
+        open.outgoing.is_flushed(node, crate::clock::boot()) && open.links.is_flushed(node)
     }
 
     /// The time at which [`Streams::tick`] is due.
@@ -250,7 +185,7 @@ impl Streams {
         match &self.state {
             State::Off => None,
             State::Waiting(until) => Some(*until),
-            State::Open(open) => open.outgoing.next_deadline(),
+            State::Open(open) => open.outgoing.next_deadline().into_iter().chain(open.links.next_deadline()).min(),
         }
     }
 
@@ -280,7 +215,7 @@ impl Streams {
                 self.state = State::Waiting(now.mono + LEASE_POLL_INTERVAL);
                 return;
             }
-            match Open::new(&self.service, &self.policy, &self.options, node.site()) {
+            match Open::new(&self.service, &self.policy, &self.options, node.site(), now) {
                 Ok(open) => {
                     self.backoff.reset();
                     self.state = State::Open(Box::new(open));
@@ -294,19 +229,46 @@ impl Streams {
                 }
             }
         }
-        if let State::Open(open) = &self.state
-            && !Arc::ptr_eq(&open.site.borrow(), node.site())
-        {
+        self.drain_stream_events();
+        let State::Open(open) = &mut self.state else { return };
+        if open.shared.is_some() && !Arc::ptr_eq(&open.site.borrow(), node.site()) {
+            open.traffic.set_peers(node.site());
+            open.links.set_peers(node.site(), now.mono);
             open.site.send_replace(node.site().clone());
         }
-        if let State::Open(open) = &mut self.state
-            && !reading
-            && now.mono >= open.pause_reported_at + PAUSE_REPORT_INTERVAL
-        {
+        open.links.tick(node.site(), now.mono);
+        open.apply_link_effects();
+        if !reading && now.mono >= open.pause_reported_at + PAUSE_REPORT_INTERVAL {
             open.pause_reported_at = now.mono;
             open.events.push_back(LinkEvent::Input(Input::ReadingPaused));
         }
-        self.drain_stream_events();
+    }
+
+    /// Exchanges the messages with which the nodes of a site share their compact links.
+    pub fn exchange(&mut self, cluster: Option<&mut Cluster>, events: Vec<PeerLinkEvent>, now: Now) {
+        if let State::Open(open) = &mut self.state {
+            open.links.exchange(cluster, events, now.mono);
+            open.apply_link_effects();
+        }
+    }
+
+    /// The encoding, traffic and measurements of the link to a peer.
+    pub fn peer_link(&self, domain: &str) -> Option<PeerLink> {
+        let State::Open(open) = &self.state else { return None };
+        let (traffic, is_xml) = (open.traffic.get(domain)?, open.outgoing.is_online(domain));
+        let estimate = Some(traffic.estimate()).filter(|_| is_xml || open.links.holds(domain)).unwrap_or_default();
+        Some(PeerLink {
+            encoding: if open.links.carries(domain) {
+                Some(Encoding::Compact)
+            } else {
+                is_xml.then_some(Encoding::Xml)
+            },
+            is_constrained: open.site.borrow().peers.get(domain)?.slow,
+            bytes_sent: traffic.totals().sent,
+            bytes_received: traffic.totals().received,
+            round_trip_millis: estimate.round_trip.and_then(|time| time.as_millis().try_into().ok()),
+            bits_per_second: estimate.bytes_per_second.map(|rate| rate.saturating_mul(8)),
+        })
     }
 
     /// Converts about `max_bytes` of received stanzas to events for [`Streams::poll`]. Returns their approximate size
@@ -349,10 +311,19 @@ impl Streams {
         let State::Open(open) = &mut self.state else { return };
         let now = crate::clock::boot();
         match event {
+            // A compact link has replaced the XML streams of this domain, so their fate no longer matters.
+            StreamEvent::Online(domain)
+            | StreamEvent::Closed(domain, _)
+            | StreamEvent::ConnectFailed(domain, _)
+            | StreamEvent::IncomingClosed(domain, _)
+                if open.links.carries(&domain) => {}
             StreamEvent::Online(domain) => {
                 self.connects += 1;
                 self.failures.record_online(&domain);
                 open.outgoing.on_online(&domain, now);
+                if open.outgoing.is_online(&domain) {
+                    open.links.on_xml_online(&domain);
+                }
             }
             StreamEvent::Written => {}
             StreamEvent::Acknowledged(domain, write) => {
@@ -360,15 +331,12 @@ impl Streams {
             }
             StreamEvent::Closed(domain, reason) => {
                 open.outgoing.on_closed(&domain, &reason, now);
+                open.links.on_xml_closed(&domain, &reason, now);
                 let clean = matches!(reason, CloseReason::Requested | CloseReason::ByPeer);
                 open.events.push_back(LinkEvent::Input(Input::StreamLost(domain, clean)));
             }
             StreamEvent::ConnectFailed(domain, failure) => {
-                if let Some(wait) = open.outgoing.on_failed(&domain, now) {
-                    tracing::info!(%domain, retry_ms = wait.as_millis(), "cannot open an S2S stream: {}", failure.error);
-                    self.failures.record_outgoing(&domain, failure, &open.site.borrow());
-                    open.events.push_back(LinkEvent::Input(Input::Unreachable(domain)));
-                }
+                open.handle_failure(domain, failure, &mut self.failures, now)
             }
             StreamEvent::IncomingRefused(domain, why) => {
                 self.failures.record_incoming(&domain, why, &open.site.borrow(), now);
@@ -376,7 +344,22 @@ impl Streams {
             StreamEvent::IncomingClosed(domain, clean) => {
                 open.events.push_back(LinkEvent::Input(Input::IncomingLost(domain, clean)));
             }
+            StreamEvent::PeerConnected(domain) => open.outgoing.retry_now(&domain, now),
+            StreamEvent::Compact(domain, rank, event) => {
+                match &event {
+                    compact::Event::Established { .. } => {
+                        self.connects += 1;
+                        self.failures.record_online(&domain);
+                    }
+                    compact::Event::Closed(End::Fault(error)) => {
+                        self.failures.record_fault(&domain, error.clone(), now)
+                    }
+                    _ => {}
+                }
+                open.links.handle(&domain, rank, event, now);
+            }
         }
+        open.apply_link_effects();
     }
 
     /// Passes the node's output to the outgoing streams as far as they accept it, and opens missing streams.
@@ -386,7 +369,8 @@ impl Streams {
             node.send(reply);
         }
         if let Some((shared, runtime)) = &open.shared {
-            open.outgoing.flush(node, (shared, runtime), now);
+            open.links.flush(node, now);
+            open.outgoing.flush(node, &mut open.links, (shared, runtime), now);
         }
     }
 }
@@ -397,11 +381,12 @@ impl Open {
         policy: &S2sConfig,
         options: &LinkOptions,
         site: &Arc<Site>,
+        now: Now,
     ) -> anyhow::Result<Self> {
         let args = &options.s2s;
         raise_open_file_limit();
-        let certificates = load_certificates(args, policy)?;
-        let listener = bind(args.s2s)?;
+        let certificates = args.load_certificates(policy)?;
+        let listener = args.bind()?;
         let (stream_events_tx, stream_events) = mpsc::unbounded_channel();
         let (stanzas_tx, stanzas) = mpsc::channel(MAX_QUEUED_BATCHES);
         let (shutdown, shutdown_rx) = watch::channel(false);
@@ -410,8 +395,13 @@ impl Open {
             runtime::Builder::new_current_thread().enable_all().build().context("cannot create the S2S runtime")?;
         let resolver = {
             let _guard = runtime.enter();
-            Resolver::new(args.dns).context("cannot create the DNS resolver")?
+            args.resolver()?
         };
+        let backoff = Backoff::new(INITIAL_RETRY_DELAY.min(options.retry_max), options.retry_max);
+        let (traffic, negotiations) = (TrafficTable::default(), Negotiations::default());
+        let mut links = Links::new(negotiations.clone(), traffic.clone(), backoff, options.seed);
+        traffic.set_peers(site);
+        links.set_peers(site, now.mono);
         let (site, peers) = Peers::new(site.clone());
         let shared = Arc::new(Shared {
             domain: service.domain.clone(),
@@ -421,6 +411,8 @@ impl Open {
             certificates,
             resolver,
             peers,
+            traffic: traffic.clone(),
+            negotiations,
             events: stream_events_tx,
             stanzas: stanzas_tx,
             notify_on_write: AtomicBool::new(false),
@@ -436,14 +428,14 @@ impl Open {
         };
         thread::Builder::new().name("s2s".to_owned()).spawn(run).context("cannot start the S2S thread")?;
         let events = VecDeque::from([LinkEvent::Input(Input::LinkUp)]);
-        let outgoing =
-            Outgoing::new(Backoff::new(INITIAL_RETRY_DELAY.min(options.retry_max), options.retry_max), options.seed);
         let (shared, replies) = (Some((shared, handle)), Vec::new());
         Ok(Self {
             shared,
             shutdown,
             site,
-            outgoing,
+            outgoing: Outgoing::new(backoff, options.seed),
+            links,
+            traffic,
             stream_events,
             stanzas,
             unread: VecDeque::new(),
@@ -452,6 +444,28 @@ impl Open {
             pause_reported_at: Duration::ZERO,
             finished: false,
         })
+    }
+
+    fn apply_link_effects(&mut self) {
+        for domain in self.links.take_abandoned() {
+            self.outgoing.abandon(&domain);
+        }
+        self.events.extend(self.links.take_inputs().into_iter().map(LinkEvent::Input));
+    }
+
+    /// Schedules the next attempt after a failed one. A peer that was not even reached is retried soon, so that
+    /// federation resumes as soon as the network does.
+    fn handle_failure(&mut self, domain: Box<str>, failure: Failure, failures: &mut Failures, now: Duration) {
+        let site = self.site.borrow();
+        let peer = site.peers.get(&domain).filter(|_| !failure.reached_server());
+        let max_delay = peer.map_or(Duration::MAX, |peer| Tuning::of(peer.profile()).max_retry_delay);
+        let Some(wait) = self.outgoing.on_failed(&domain, max_delay, now) else { return };
+        if peer.is_none() || failures.outgoing(&domain, now).is_none_or(|last| last.error != failure.error) {
+            tracing::info!(%domain, retry_ms = wait.as_millis(), "cannot open an S2S stream: {}", failure.error);
+        }
+        failures.record_outgoing(&domain, failure, &site);
+        self.links.on_dial_failed(&domain);
+        self.events.push_back(LinkEvent::Input(Input::Unreachable(domain)));
     }
 
     fn next_inbound(&mut self) -> Option<Inbound> {
@@ -488,25 +502,7 @@ pub(crate) fn raise_open_file_limit() {
     }
 }
 
-fn load_certificates(args: &S2sArgs, policy: &S2sConfig) -> anyhow::Result<Certificates> {
-    match (&args.s2s_cert, &args.s2s_key) {
-        (Some(cert), Some(key)) => Certificates::read(cert, key, &args.s2s_ca).context("--s2s-cert cannot be used"),
-        _ if policy.require_tls => {
-            bail!("transport.s2s needs --s2s-cert and --s2s-key, or requireTls: false for a network that you trust")
-        }
-        _ => Certificates::none(&args.s2s_ca).context("--s2s-ca cannot be used"),
-    }
-}
-
-fn bind(addr: Option<SocketAddr>) -> anyhow::Result<std::net::TcpListener> {
-    let listener = match addr {
-        Some(addr) => std::net::TcpListener::bind(addr).with_context(|| format!("cannot bind to --s2s {addr}"))?,
-        None => std::net::TcpListener::bind(("::", DEFAULT_PORT))
-            .or_else(|_| std::net::TcpListener::bind(("0.0.0.0", DEFAULT_PORT)))
-            .with_context(|| format!("cannot bind to port {DEFAULT_PORT}: set --s2s to another address"))?,
-    };
-    listener.set_nonblocking(true)?;
-    let addr = listener.local_addr()?;
-    tracing::info!(%addr, "the S2S listener is up");
-    Ok(listener)
+/// Locks a mutex. The values behind these mutexes stay consistent even if a holder panics.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

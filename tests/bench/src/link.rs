@@ -193,3 +193,19 @@ fn at_most(label: &'static str, value: f64, limit: f64, figures: String) -> Boun
 fn information(label: &'static str, value: f64, figures: String) -> Bound {
     Bound { label, ratio: value, limit: Limit::Informational, figures }
 }
+
+#[cfg(test)]
+mod system {
+    use super::*;
+
+    /// Retransmitted segments count as payload, so the limit also shows that the kernel sends few duplicates.
+    #[test]
+    fn two_sites_join_and_talk_at_2400_bits_per_second() -> Result<()> {
+        let mut pair = Pair::start(Profile::Hf, Shape { bits_per_second: 2400, round_trip: Duration::from_secs(1) })?;
+        pair.join(5, Duration::from_mins(2))?;
+        pair.converse(2, Duration::ZERO, Text::Prose, Duration::from_mins(1))?;
+        let traffic = pair.link().traffic();
+        anyhow::ensure!(traffic.payload_bytes <= 6000, "{}", describe(traffic));
+        Ok(())
+    }
+}

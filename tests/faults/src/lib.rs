@@ -16,6 +16,7 @@ use warren_testkit::{
 pub mod audit;
 pub mod bystanders;
 pub mod client;
+pub mod compact;
 pub mod crowd;
 pub mod lost_host;
 pub mod raw;

@@ -69,6 +69,7 @@ pub struct Config {
     manifests: Vec<(&'static str, String)>,
     shared: Option<SharedStore>,
     host: Option<Host>,
+    binary: Option<&'static str>,
     errors: Vec<String>,
 }
 
@@ -126,6 +127,7 @@ impl Node {
             manifests,
             shared: None,
             host: None,
+            binary: None,
             errors: Vec::new(),
         };
         Ok(if world.sites().contains(&Site::Verona) { config.for_three_sites(WONDERLAND[0].1) } else { config })

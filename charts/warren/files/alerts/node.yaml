@@ -157,6 +157,12 @@ groups:
     annotations:
       summary: Users of a federated site are shut out, because the peer's `vouch` does not cover them.
       runbook_url: docs/troubleshooting.md#usersnotvouched
+  - alert: WarrenPeerProtocolError
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PeerProtocolError"}) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: The compact link to a federated site was closed because of invalid data.
+      runbook_url: docs/troubleshooting.md#peerprotocolerror
   - alert: WarrenPeerLagging
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PeerLagging"}) > 0
     for: 5m

@@ -1,16 +1,17 @@
 //! The commands that print a list: `peers`, `rooms`, `occupants` and `bans`.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use warren_admin::{Ban, Occupant, Peering, Request, Room, RoomOrigin, Service};
+use warren_admin::{Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service};
 
 use crate::args::{BansArgs, OccupantsArgs, Output};
 use crate::call::{Call, variant};
 use crate::console::Console;
 use crate::table::Table;
-use crate::units::{Age, Bytes};
+use crate::units::{Age, BitRate, Bytes};
 
 pub async fn peers(output: Output, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
     let peerings = Call::start(service, Request::Peers).all(console, variant!(Peering)).await?;
@@ -30,7 +31,30 @@ pub async fn peers(output: Output, service: &dyn Service, console: &mut Console)
             peering.reason.clone(),
         ]
     };
-    print(&peerings, header, row, "no room has a peering at present", output, console)
+    print(&peerings, header, row, "no room has a peering at present", output, console)?;
+    if output.is_json() { Ok(()) } else { print_constrained_links(&peerings, console) }
+}
+
+/// Prints a second table if any of the peerings uses a constrained link.
+fn print_constrained_links(peerings: &[Peering], console: &mut Console) -> anyhow::Result<()> {
+    let links = peerings.iter().filter_map(|peering| Some((peering.peer.domain().as_str(), peering.link?)));
+    let links: BTreeMap<_, _> = links.filter(|(_, link)| link.is_constrained).collect();
+    if links.is_empty() {
+        return Ok(());
+    }
+    let mut table = Table::new(["SITE", "ENCODING", "SENT", "RECEIVED", "ROUND-TRIP", "RATE"]);
+    for (site, link) in links {
+        table.push([
+            site.to_owned(),
+            or_dash(link.encoding.map(Encoding::name)),
+            Bytes(link.bytes_sent).to_string(),
+            Bytes(link.bytes_received).to_string(),
+            or_dash(link.round_trip_millis.map(Age::from_millis)),
+            or_dash(link.bits_per_second.map(BitRate)),
+        ]);
+    }
+    console.line("")?;
+    table.lines().try_for_each(|line| console.line(line))
 }
 
 pub async fn rooms(output: Output, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
@@ -169,6 +193,23 @@ mod tests {
             Fixture::replying([peering]).run("peers").await.output,
             "ROOM     PEER      DIRECTION   STATE         SINCE   BACKLOG   LAG    SENT      RECEIVED   REASON\n\
              a@here   b@there   Uplink      Unreachable   -       7         1m1s   2.0 KiB   10 B       timed out\n"
+        );
+    }
+
+    #[tokio::test]
+    async fn peers_lists_each_constrained_link_once() {
+        let peering = |peer: &str, constrained: bool| {
+            json!({"peering": {"room": "a@here", "peer": peer, "direction": "Uplink", "state": "Joined", "reason": "",
+                "backlog": 0, "lagMillis": 0, "bytesSent": 0, "bytesReceived": 0,
+                "link": {"encoding": "Compact", "constrained": constrained, "bytesSent": 2048, "bytesReceived": 10,
+                    "roundTripMillis": 8200, "bitsPerSecond": 216}}})
+        };
+        let replies = [peering("a@ship", true), peering("b@ship", true), peering("a@office", false)];
+        let output = Fixture::replying(replies).run("peers").await.output;
+        assert_eq!(
+            output.split_once("\n\n").unwrap().1,
+            "SITE   ENCODING   SENT      RECEIVED   ROUND-TRIP   RATE\n\
+             ship   compact    2.0 KiB   10 B       8s           216 bit/s\n"
         );
     }
 }

@@ -20,6 +20,20 @@ impl Display for Bytes {
     }
 }
 
+/// Displays bits per second in the largest decimal unit that they reach, such as `2.4 kbit/s`.
+pub struct BitRate(pub u64);
+
+impl Display for BitRate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (unit, tenth) in [("Mbit/s", 100_000), ("kbit/s", 100)] {
+            if let tenths @ 10.. = self.0 / tenth {
+                return write!(f, "{}.{} {unit}", tenths / 10, tenths % 10);
+            }
+        }
+        write!(f, "{} bit/s", self.0)
+    }
+}
+
 /// Displays a duration in its two largest units, such as `3h4m`.
 pub struct Age(pub Duration);
 
@@ -62,6 +76,12 @@ mod tests {
     fn sizes_use_the_largest_unit() {
         let sizes = [0, 1023, 1024, 1536, 5 << 20, u64::MAX].map(|bytes| Bytes(bytes).to_string());
         assert_eq!(sizes, ["0 B", "1023 B", "1.0 KiB", "1.5 KiB", "5.0 MiB", "16777215.9 TiB"]);
+    }
+
+    #[test]
+    fn rates_use_decimal_units() {
+        let rates = [75, 999, 2_400, 12_500_000].map(|rate| BitRate(rate).to_string());
+        assert_eq!(rates, ["75 bit/s", "999 bit/s", "2.4 kbit/s", "12.5 Mbit/s"]);
     }
 
     #[test]

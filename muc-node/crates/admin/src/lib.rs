@@ -18,8 +18,8 @@ pub use self::error::{Error, ErrorKind};
 pub use self::reply::{Ban, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin};
 pub use self::request::{Access, Request};
 pub use self::status::{
-    Certificate, Connection, Direction, NodeStatus, PeerSummary, Peering, PeeringState, Problem, Severity, Status,
-    StoreStatus,
+    Certificate, Connection, Direction, Encoding, NodeStatus, PeerLink, PeerSummary, Peering, PeeringState, Problem,
+    Severity, Status, StoreStatus,
 };
 
 /// The replies to one call. An error is the last item. Dropping the stream cancels the call.

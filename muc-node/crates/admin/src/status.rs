@@ -143,6 +143,66 @@ pub struct PeerSummary {
     pub bytes_sent: u64,
     /// The size of the stanzas received from the peer since the nodes started.
     pub bytes_received: u64,
+    /// The connections to the peer. Absent in component mode, where the XMPP server makes them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub link: Option<PeerLink>,
+}
+
+/// The connections to one peer site in S2S mode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PeerLink {
+    /// The encoding of the stanzas for the peer. `None` while there is no connection to it.
+    pub encoding: Option<Encoding>,
+    /// Whether the peer's profile is `Slow` or `HF`.
+    #[serde(rename = "constrained")]
+    pub is_constrained: bool,
+    /// The TCP payload sent to the peer, including TLS.
+    pub bytes_sent: u64,
+    /// The TCP payload received from the peer, including TLS.
+    pub bytes_received: u64,
+    /// The measured round trip without queueing.
+    pub round_trip_millis: Option<u64>,
+    /// The measured rate towards the peer, on a compact link. It is a lower bound until the link has been saturated.
+    pub bits_per_second: Option<u64>,
+}
+
+impl PeerLink {
+    /// Adds another node's share.
+    #[must_use]
+    pub fn merge(self, other: Self) -> Self {
+        Self {
+            encoding: self.encoding.max(other.encoding),
+            is_constrained: self.is_constrained || other.is_constrained,
+            bytes_sent: self.bytes_sent + other.bytes_sent,
+            bytes_received: self.bytes_received + other.bytes_received,
+            round_trip_millis: self.round_trip_millis.max(other.round_trip_millis),
+            bits_per_second: self.bits_per_second.max(other.bits_per_second),
+        }
+    }
+}
+
+/// The encoding of stanzas on a [`PeerLink`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Encoding {
+    /// Ordinary S2S streams.
+    Xml,
+    /// The compact link between two Warren sites.
+    Compact,
+    /// A value of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Encoding {
+    /// The name in tables and metric labels.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Xml => "xml",
+            Self::Compact => "compact",
+            Self::Unknown => "unknown",
+        }
+    }
 }
 
 /// The federation of one local room with one remote room.
@@ -169,6 +229,9 @@ pub struct Peering {
     pub bytes_sent: u64,
     /// The size of the stanzas received from the remote room since the local room was loaded.
     pub bytes_received: u64,
+    /// The connections to the remote room's site, which all peerings with that site share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub link: Option<PeerLink>,
 }
 
 /// Which room of a [`Peering`] joins the other.

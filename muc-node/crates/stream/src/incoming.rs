@@ -246,6 +246,11 @@ impl Incoming {
         self.fail(StreamFault::new(StreamCondition::ConnectionTimeout, "authentication timed out"));
     }
 
+    /// Ends the stream because a new one would offer different features (RFC 6120 section 4.9.3.16).
+    pub fn reset(&mut self) {
+        self.fail(StreamFault::new(StreamCondition::Reset, "the link profile has changed"));
+    }
+
     /// Reports that the connection has ended.
     pub fn eof(&mut self) {
         self.set_closed(CloseReason::Lost);

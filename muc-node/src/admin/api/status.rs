@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use warren_admin::{Error, ErrorKind, NodeStatus, PeerSummary, Peering, Problem, Reply, Severity, Status};
+use warren_admin::{Error, ErrorKind, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, Status};
 
 use super::task::partition;
 use super::{Context, Sink, Task};
@@ -50,13 +50,21 @@ pub(super) async fn status(context: &Arc<Context>, out: &Sink) -> Result<(), Err
 }
 
 pub(super) async fn peers(context: &Arc<Context>, out: &Sink) -> Result<(), Error> {
-    let results = context.on_all(LocalPeerings {}, PEERINGS_TIMEOUT).await;
+    let (results, statuses) = tokio::join!(
+        context.on_all(LocalPeerings {}, PEERINGS_TIMEOUT),
+        context.on_all(LocalStatus {}, STATUS_TIMEOUT)
+    );
     // If every node failed, return an error. An empty list would wrongly suggest that there are no peerings.
     if let Some((_, Err(error))) = results.first().filter(|_| results.iter().all(|(_, result)| result.is_err())) {
         return Err(error.clone());
     }
     let (reports, notes) = partition(results, "peerings");
     let mut peerings: Vec<_> = reports.into_iter().flat_map(|(_, peerings)| peerings).collect();
+    // The node that holds a site's link need not be the one that hosts the room.
+    let links: BTreeMap<_, _> = merge(statuses).peers.into_iter().map(|peer| (peer.domain, peer.link)).collect();
+    for peering in &mut peerings {
+        peering.link = links.get(peering.peer.domain().as_str()).copied().flatten();
+    }
     peerings.sort_by(|a, b| (&a.room, &a.peer).cmp(&(&b.room, &b.peer)));
     for reply in peerings.into_iter().map(Reply::Peering).chain(notes.into_iter().map(Reply::Note)) {
         out.send(reply).await;
@@ -104,6 +112,7 @@ fn merge_peer(total: &mut PeerSummary, other: PeerSummary) {
     total.lag_millis = total.lag_millis.max(other.lag_millis);
     total.bytes_sent += other.bytes_sent;
     total.bytes_received += other.bytes_received;
+    total.link = total.link.into_iter().chain(other.link).reduce(PeerLink::merge);
 }
 
 fn merge_problem(total: &mut Problem, other: Problem) {

@@ -9,7 +9,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Unit;
-use warren_admin::{PeerSummary, PeeringState, Severity};
+use warren_admin::{Encoding, PeerLink, PeerSummary, PeeringState, Severity};
 use warren_egress::OutageKind;
 use warren_node::monitor::Histogram;
 
@@ -40,6 +40,7 @@ impl Collector for StatusCollector {
         let mut metric = to.encode_descriptor("message_latency", help, Some(&Unit::Seconds), MetricType::Histogram)?;
         histogram(&mut metric, &snapshot.sample.message_latency)?;
         encode_peers(to, &snapshot.sample.peers)?;
+        encode_peer_links(to, &snapshot.sample.peers)?;
         encode_conditions(to, &snapshot)
     }
 }
@@ -69,6 +70,28 @@ fn encode_peers(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Re
     };
     bytes("peer_sent", "Size of the stanzas sent to the peer's rooms", |peer| peer.bytes_sent)?;
     bytes("peer_received", "Approximate size of the stanzas received from the peer", |peer| peer.bytes_received)
+}
+
+fn encode_peer_links(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Result {
+    let links = || peers.iter().filter_map(|peer| Some((peer_label(peer), peer.summary.link?)));
+    let encodings = links().flat_map(|([peer], link)| {
+        [Encoding::Xml, Encoding::Compact]
+            .map(|encoding| ([peer, ("encoding", encoding.name())], u32::from(link.encoding == Some(encoding))))
+    });
+    gauges(to, ("peer_link_encoding", None), "1 for the encoding in which this node sends to the peer", encodings)?;
+    let round_trips =
+        links().filter_map(|(peer, link)| Some((peer, Duration::from_millis(link.round_trip_millis?).as_secs_f64())));
+    gauges(to, ("peer_link_round_trip", Some(Unit::Seconds)), "Measured round trip to the peer", round_trips)?;
+    let rates = links().filter_map(|(peer, link)| Some((peer, link.bits_per_second? / 8)));
+    gauges(to, ("peer_link_rate_bytes_per_second", None), "Measured rate of the compact link to the peer", rates)?;
+    let mut bytes = |name, help, value: fn(PeerLink) -> u64| {
+        let mut metric = to.encode_descriptor(name, help, Some(&Unit::Bytes), MetricType::Counter)?;
+        links().try_for_each(|(peer, link)| {
+            metric.encode_family(&peer)?.encode_counter::<NoLabelSet, _, u64>(&value(link), None)
+        })
+    };
+    bytes("peer_link_sent", "TCP payload sent to the peer, including TLS", |link| link.bytes_sent)?;
+    bytes("peer_link_received", "TCP payload received from the peer, including TLS", |link| link.bytes_received)
 }
 
 fn encode_conditions(to: &mut DescriptorEncoder<'_>, snapshot: &Snapshot) -> fmt::Result {

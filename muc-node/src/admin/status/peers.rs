@@ -47,6 +47,7 @@ pub(crate) fn peerings(node: &Node) -> Vec<Peering> {
         lag_millis: millis(lag_of(&peering, now)),
         bytes_sent: peering.bytes_sent,
         bytes_received: peering.bytes_received,
+        link: None,
     };
     node.peerings().map(convert).collect()
 }
@@ -79,6 +80,12 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         let outage = domains.outages.iter().find(|it| it.domain == domain && it.kind == OutageKind::Unreachable);
         let authentication_error = link.and_then(|link| link.stream_failures()?.authentication_error(domain, now));
         let mut sample = tally.finish(outage, authentication_error);
+        sample.summary.link = link.and_then(|link| link.peer_link(domain));
+        if let Some(error) = link.and_then(|link| link.stream_failures()?.fault(domain, now)) {
+            let (reason, message) =
+                (Reason::PeerProtocolError, format!("the compact link to {domain} was closed: {error}"));
+            sample.findings.push(Finding::warning(reason, domain, message, remedy(reason)));
+        }
         if let Some(traffic) = node.monitor().traffic(domain) {
             (sample.summary.bytes_sent, sample.summary.bytes_received) = (traffic.bytes_sent, traffic.bytes_received);
             sample.lag = traffic.lag.clone();
@@ -219,6 +226,10 @@ fn remedy(reason: Reason) -> &'static str {
         Reason::PeerAuthenticationFailed => {
             "Check both sites' certificates, and spec.auth of the FederationPeer on both sites."
         }
+        Reason::PeerProtocolError => {
+            "The sites reconnect and lose no message. If the error repeats, report it as a bug, and set profile: Normal in \
+             the FederationPeer to use XML meanwhile."
+        }
         Reason::PeerRejected => {
             "Check the room's uplink, and ask the peer's administrator to run `status`, which names the setting to \
              change. The room tries again within 16 times timers.retry (80 s by default)."
@@ -231,7 +242,7 @@ fn remedy(reason: Reason) -> &'static str {
             "On the site that refuses the users, add their domain to spec.vouch.domains of the FederationPeer."
         }
         Reason::PeerLagging => {
-            "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow on both sites."
+            "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow or HF on both sites."
         }
         _ => {
             "Check that the peer runs, and check DNS, port 5269 and the certificates in both directions. Both sites \

@@ -53,6 +53,7 @@ reasons! {
     OneWayStream,
     DomainUnreachable,
     PeerAuthenticationFailed,
+    PeerProtocolError,
     PeerUnreachable,
     PeerRejected,
     JoinRefused,

@@ -1,6 +1,7 @@
 //! Accepts and serves the S2S streams that other servers open.
 
 use std::net::IpAddr;
+use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,14 +14,18 @@ use warren_model::AuthMethod;
 use warren_stream::incoming::{CertificateCheck, Event, Incoming, Verdict};
 use warren_tls::{BoxedIo, ConnectionLimit};
 
-use super::dial::{configure_socket, send, verify};
+use super::compact::handshake::{self as compact, Outcome};
+use super::dial::{send, verify};
+use super::traffic::Meter;
+use super::tuning::Tuning;
 use super::{Inbound, MAX_BATCH_STANZAS, Shared, StreamEvent};
 use crate::entropy;
 
 /// The limit on concurrent connections that have not authenticated any domain yet.
 const MAX_UNAUTHENTICATED_CONNECTIONS: usize = 1000;
 const MAX_AUTHENTICATED_CONNECTIONS: usize = 2000;
-/// The time allowed for authentication. It is long because dialback has to connect to another server.
+/// The time allowed for authentication. It is long because dialback has to connect to another server. A site with
+/// a constrained link allows more: see [`auth_timeout`].
 const AUTH_TIMEOUT: Duration = Duration::from_mins(1);
 /// The time that a remote server gets to close its side of a stream.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -49,14 +54,15 @@ pub(super) async fn listen(listener: std::net::TcpListener, shared: Arc<Shared>)
                 Ok((socket, from)) => {
                     let (shared, promote, shutdown) = (shared.clone(), promote.clone(), shutdown.clone());
                     let connection = async move {
+                        let tuning = shared.peers.slowest();
                         let handshake = async {
-                            let mut connection = Connection::open(shared, socket).await?;
+                            let mut connection = Connection::open(shared, socket, tuning).await?;
                             connection.serve(true).await.then_some(connection)
                         };
                         let handshake = tokio::select! {
-                            // The stream enforces `AUTH_TIMEOUT` itself by sending a stream error. This outer timeout
+                            // The stream enforces `auth_timeout` itself by sending a stream error. This outer timeout
                             // covers the cases in which no stream error can be sent, such as a stalled TLS handshake.
-                            connection = timeout(AUTH_TIMEOUT + CLOSE_TIMEOUT, handshake) => connection,
+                            connection = timeout(auth_timeout(tuning) + CLOSE_TIMEOUT, Box::pin(handshake)) => connection,
                             () = await_shutdown_with_grace(&shutdown, Duration::ZERO) => return,
                         };
                         if let Ok(Some(connection)) = handshake {
@@ -79,6 +85,17 @@ pub(super) async fn listen(listener: std::net::TcpListener, shared: Arc<Shared>)
     }
 }
 
+/// The time allowed for authentication. On a constrained link it is much longer, but the connection must not fall silent
+/// for [`Tuning::stall_timeout`].
+fn auth_timeout(tuning: &Tuning) -> Duration {
+    tuning.constrained.as_ref().map_or(AUTH_TIMEOUT, |link| link.handshake_limit)
+}
+
+/// The longest silence of a connection that has not authenticated.
+fn silence_limit(tuning: &Tuning) -> Duration {
+    tuning.stall_timeout.max(AUTH_TIMEOUT + CLOSE_TIMEOUT)
+}
+
 /// Waits for shutdown, and then for the `grace` period.
 pub(super) async fn await_shutdown_with_grace(shutdown: &watch::Receiver<bool>, grace: Duration) {
     await_shutdown(&mut shutdown.clone()).await;
@@ -93,6 +110,12 @@ async fn await_shutdown(shutdown: &mut watch::Receiver<bool>) {
 struct Connection {
     shared: Arc<Shared>,
     io: BoxedIo,
+    meter: Meter,
+    /// The settings of the site's slowest peer, which apply until the connection's domain is known.
+    tuning: &'static Tuning,
+    /// A handle for changing the TCP options after authentication. It exists only until then, and only if the site has a
+    /// constrained link.
+    socket: Option<OwnedFd>,
     stream: Incoming,
     shutdown: watch::Receiver<bool>,
     /// The dialback verifications in progress.
@@ -121,10 +144,12 @@ impl Drop for Connection {
 }
 
 impl Connection {
-    async fn open(shared: Arc<Shared>, socket: TcpStream) -> Option<Self> {
-        configure_socket(&socket).ok()?;
+    async fn open(shared: Arc<Shared>, socket: TcpStream, tuning: &'static Tuning) -> Option<Self> {
+        tuning.configure(&socket).ok()?;
         let mut first = [0];
-        socket.peek(&mut first).await.ok()?;
+        timeout(silence_limit(tuning), socket.peek(&mut first)).await.ok()?.ok()?;
+        let handle = tuning.constrained.as_ref().map(|_| socket.as_fd().try_clone_to_owned()).transpose().ok()?;
+        let (io, meter) = Meter::wrap(Box::pin(socket));
         let tls = shared.certificates.has_own();
         let (policy, secrets) = (shared.policy.clone(), shared.secrets.borrow().clone());
         let stream = Incoming::new(&shared.domain, policy, shared.limits, secrets, tls, entropy::bytes().ok()?);
@@ -132,7 +157,10 @@ impl Connection {
         let verifications = JoinSet::new();
         let mut connection = Self {
             shared,
-            io: Box::pin(socket),
+            io,
+            meter,
+            tuning,
+            socket: handle,
             stream,
             shutdown,
             verifications,
@@ -146,8 +174,27 @@ impl Connection {
         Some(connection)
     }
 
+    /// Applies the settings of the first authenticated domain, and reports the domain if it is a peer.
+    fn identify(&mut self) {
+        let Some(domain) = self.stream.authenticated_domains().next() else { return };
+        if let Some(socket) = self.socket.take()
+            && let Err(error) = self.shared.peers.tuning(domain).configure(&socket)
+        {
+            tracing::debug!(domain, %error, "cannot set the TCP options of an incoming S2S stream");
+        }
+        if let Some(traffic) = self.shared.traffic.get(domain) {
+            self.meter.attribute_to(traffic);
+            drop(self.shared.events.send(StreamEvent::PeerConnected(domain.into())));
+        }
+    }
+
+    fn may_use_compact(&self) -> bool {
+        self.stream.authenticated_domains().any(|domain| self.shared.negotiations.is_enabled_for(domain))
+    }
+
     /// Serves an authenticated stream until it closes.
     async fn run(mut self) {
+        self.identify();
         let shutdown = self.shutdown.clone();
         tokio::select! {
             () = async { while self.serve(false).await {} } => {}
@@ -160,7 +207,8 @@ impl Connection {
     async fn serve(&mut self, until_authenticated: bool) -> bool {
         let mut read = vec![0; if until_authenticated { 2 << 10 } else { 16 << 10 }];
         let mut closing = false;
-        let mut auth_deadline = std::pin::pin!(sleep(AUTH_TIMEOUT));
+        let mut auth_deadline = std::pin::pin!(sleep(auth_timeout(self.tuning)));
+        let (mut peers, could_use_compact) = (self.shared.peers.clone(), self.may_use_compact());
         let mut secrets = self.shared.secrets.clone();
         let mut ack_poll = interval(ACK_POLL_INTERVAL);
         ack_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -209,6 +257,13 @@ impl Connection {
                     self.verifications = JoinSet::new();
                     self.stream.time_out();
                 }
+                () = self.meter.silence(silence_limit(self.tuning)), if until_authenticated && self.verifications.is_empty() => {
+                    self.stream.time_out();
+                }
+                // The peer offers the compact link only on a new connection, and this site may be unable to dial it.
+                () = peers.changed(), if !until_authenticated && !could_use_compact => if self.may_use_compact() {
+                    self.stream.reset();
+                },
                 Ok(()) = secrets.changed() => self.stream.set_secrets(secrets.borrow_and_update().clone()),
                 _ = ack_poll.tick(), if self.stream.has_unacknowledged() => self.stream.acknowledge(),
             }
@@ -271,20 +326,44 @@ impl Connection {
         }
     }
 
+    /// Runs the TLS handshake. Returns `None` if that fails, or if the connection has become a compact link.
     async fn start_tls(&mut self) -> Option<()> {
-        self.awaits_tls_data = true;
-        let plain: BoxedIo = std::mem::replace(&mut self.io, Box::pin(tokio::io::empty()));
-        match self.shared.certificates.accept(plain, self.shared.peers.clone()).await {
-            Ok((io, certificate)) => {
+        match self.negotiate_tls().await {
+            Ok(Some((io, certificate))) => {
                 self.io = io;
                 // Discard the dialback verifications that started before TLS (RFC 6120 section 5.4.3.3).
                 self.verifications = JoinSet::new();
                 self.stream.tls_established(report_invalid(self.shared.clone(), certificate));
                 Some(())
             }
+            Ok(None) => None,
             Err(error) => {
-                tracing::debug!(%error, "incoming TLS handshake failed");
+                tracing::debug!("incoming handshake failed: {error:#}");
                 None
+            }
+        }
+    }
+
+    /// Returns the secured connection, unless it has become a compact link.
+    async fn negotiate_tls(&mut self) -> anyhow::Result<Option<(BoxedIo, CertificateCheck)>> {
+        self.awaits_tls_data = true;
+        let (shared, plain) = (&self.shared, std::mem::replace(&mut self.io, Box::pin(tokio::io::empty())));
+        let (is_new, mut compact_handshake) = (!self.stream.is_authenticated(), None);
+        let select_compact = || {
+            compact_handshake =
+                (is_new && shared.negotiations.is_enabled()).then(|| shared.negotiations.begin_incoming());
+            compact_handshake.is_some()
+        };
+        let accepting = shared.certificates.accept(plain, shared.peers.clone(), select_compact);
+        let mut secured = self.meter.unless_silent(silence_limit(self.tuning), accepting).await??;
+        let Some(binding) = secured.compact else { return Ok(Some((secured.io, secured.certificate))) };
+        self.awaits_tls_data = false;
+        match compact::accept(shared, secured.io, binding, &self.meter, &mut secured.certificate).await? {
+            Outcome::Xml(io) => Ok(Some((io, secured.certificate))),
+            Outcome::Compact(established) => {
+                // The event loop keeps one link per peer, which bounds these tasks.
+                tokio::spawn(super::compact::serve(shared.clone(), established));
+                Ok(None)
             }
         }
     }

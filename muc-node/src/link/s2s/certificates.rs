@@ -10,17 +10,20 @@ use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
+use tokio_rustls::rustls::client::WantsClientCert;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use tokio_rustls::rustls::crypto::aws_lc_rs::kx_group;
 use tokio_rustls::rustls::crypto::{
     CryptoProvider, WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls12_signature, verify_tls13_signature,
 };
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use tokio_rustls::rustls::server::{Acceptor, ParsedCertificate};
 use tokio_rustls::rustls::{
-    ClientConfig, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, ServerConfig, SignatureScheme,
+    ClientConfig, ConfigBuilder, ConnectionCommon, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
+    ServerConfig, SignatureScheme,
 };
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
 use warren_model::{AuthMethod, PeerStreams};
 use warren_stream::dialback::to_ascii;
 use warren_stream::incoming::CertificateCheck;
@@ -31,10 +34,36 @@ use super::peers::Peers;
 
 /// The ALPN protocol for direct TLS (XEP-0368).
 const ALPN: &[u8] = b"xmpp-server";
+/// The label of the TLS exporter (RFC 8446 section 7.5) from which a [`ChannelBinding`] is derived.
+const EXPORTER_LABEL: &[u8] = b"EXPERIMENTAL warren-compact/1";
+
+/// A random value that only the two ends of one TLS connection know.
+pub(super) type ChannelBinding = [u8; 16];
+
+/// The options of an outgoing TLS handshake.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Offer {
+    /// The connection starts with TLS instead of STARTTLS.
+    pub is_direct: bool,
+    /// Omits the post-quantum key share, which adds more than 2 KB to a handshake.
+    pub is_small: bool,
+    pub compact: bool,
+}
+
+/// A connection after its TLS handshake.
+pub(super) struct Secured<T> {
+    pub io: BoxedIo,
+    /// The result of validating the other end's certificate.
+    pub certificate: T,
+    /// Set if both ends have selected the compact link.
+    pub compact: Option<ChannelBinding>,
+}
 
 /// The rustls configuration built from the certificate files.
 pub(super) struct Tls {
     client: Arc<ClientConfig>,
+    /// The configuration for [`Offer::is_small`].
+    small_client: Arc<ClientConfig>,
     /// `None` if the node has no certificate.
     server: Option<Arc<ServerConfig>>,
     roots: RootCertStore,
@@ -51,21 +80,30 @@ impl Certificates {
     pub fn read(cert: &Path, key: &Path, ca: &Path) -> io::Result<Self> {
         let files = Files { cert: cert.to_owned(), key: key.to_owned(), ca: ca.to_owned() };
         Ok(Self::Own(Reloading::new(files, |(chain, key, roots): Identity| {
-            let client = client()?.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(io::Error::other)?;
+            let with_identity = |provider| {
+                client(provider)?.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(io::Error::other)
+            };
+            let (client, small_client) = (with_identity(provider())?.into(), with_identity(small_provider())?.into());
             let server = ServerConfig::builder_with_provider(provider())
                 .with_safe_default_protocol_versions()
                 .map_err(io::Error::other)?
                 .with_client_cert_verifier(Arc::new(DeferredVerifier(algorithms())))
                 .with_single_cert(chain, key)
                 .map_err(io::Error::other)?;
-            Ok(Tls { client: Arc::new(client), server: Some(Arc::new(server)), roots })
+            Ok(Tls { client, small_client, server: Some(Arc::new(server)), roots })
         })?))
     }
 
     /// Loads only the CAs, for a node without a certificate.
     pub fn none(ca: &Path) -> io::Result<Self> {
-        let client = Arc::new(client()?.with_no_client_auth());
-        Ok(Self::None(Arc::new(Tls { client, server: None, roots: warren_tls::roots(&std::fs::read(ca)?)? })))
+        let small_client = client(small_provider())?.with_no_client_auth().into();
+        let client = client(provider())?.with_no_client_auth().into();
+        Ok(Self::None(Arc::new(Tls {
+            client,
+            small_client,
+            server: None,
+            roots: warren_tls::roots(&std::fs::read(ca)?)?,
+        })))
     }
 
     /// Whether the node has a certificate to present.
@@ -80,33 +118,60 @@ impl Certificates {
         }
     }
 
-    /// Runs the client side of the TLS handshake. Also returns whether the server's certificate is valid for `domain`.
+    /// Runs the client side of the TLS handshake, and determines whether the server's certificate is valid for `domain`.
     pub async fn connect(
         &self,
         (domain, peer): (&str, &PeerStreams),
         io: BoxedIo,
-        direct: bool,
-    ) -> io::Result<(BoxedIo, bool)> {
+        offer: Offer,
+    ) -> io::Result<Secured<bool>> {
         let tls = self.get();
-        let mut client = tls.client.clone();
-        if direct {
+        let mut client = if offer.is_small { &tls.small_client } else { &tls.client }.clone();
+        if offer.compact {
+            Arc::make_mut(&mut client).alpn_protocols = vec![warren_compact::ALPN.to_vec(), ALPN.to_vec()];
+        } else if offer.is_direct {
             Arc::make_mut(&mut client).alpn_protocols = vec![ALPN.to_vec()];
         }
         let name = ServerName::try_from(to_ascii(domain)).map_err(io::Error::other)?;
         let io = TlsConnector::from(client).connect(name, io).await?;
-        let is_valid = authenticates(&tls.roots, io.get_ref().1.peer_certificates().unwrap_or_default(), domain, peer);
-        Ok((Box::pin(io), is_valid))
+        let session = io.get_ref().1;
+        let certificate = authenticates(&tls.roots, session.peer_certificates().unwrap_or_default(), domain, peer);
+        let compact = compact_binding(session)?;
+        Ok(Secured { io: Box::pin(io), certificate, compact })
     }
 
-    /// Runs the server side of the TLS handshake. Also returns a function that validates the client's certificate for a
-    /// domain.
-    pub async fn accept(&self, io: BoxedIo, peers: Peers) -> io::Result<(BoxedIo, CertificateCheck)> {
+    /// Runs the server side of the TLS handshake, and returns a function that validates the client's certificate for a
+    /// domain. If the client offers the compact link, `select_compact` decides whether to take it.
+    pub async fn accept(
+        &self,
+        io: BoxedIo,
+        peers: Peers,
+        select_compact: impl FnOnce() -> bool,
+    ) -> io::Result<Secured<CertificateCheck>> {
         let tls = self.get();
-        let server = tls.server.clone().ok_or_else(|| io::Error::other("there is no certificate"))?;
-        let io = TlsAcceptor::from(server).accept(io).await?;
-        let chain: Vec<_> = io.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
-        Ok((Box::pin(io), Box::new(move |domain| authenticates(&tls.roots, &chain, domain, &peers.get(domain)))))
+        let mut server = tls.server.clone().ok_or_else(|| io::Error::other("there is no certificate"))?;
+        let start = LazyConfigAcceptor::new(Acceptor::default(), io).await?;
+        let is_offered =
+            start.client_hello().alpn().is_some_and(|mut all| all.any(|name| name == warren_compact::ALPN));
+        if is_offered && select_compact() {
+            let server = Arc::make_mut(&mut server);
+            server.alpn_protocols = vec![warren_compact::ALPN.to_vec()];
+            // The peer keeps one connection, so it needs one ticket to resume the session.
+            server.send_tls13_tickets = 1;
+        }
+        let io = start.into_stream(server).await?;
+        let session = io.get_ref().1;
+        let (chain, compact) = (session.peer_certificates().unwrap_or_default().to_vec(), compact_binding(session)?);
+        let certificate = Box::new(move |domain: &str| authenticates(&tls.roots, &chain, domain, &peers.get(domain)));
+        Ok(Secured { io: Box::pin(io), certificate, compact })
     }
+}
+
+/// The connection's binding, if both ends have selected the compact link.
+fn compact_binding<Side>(session: &ConnectionCommon<Side>) -> io::Result<Option<ChannelBinding>> {
+    let is_selected = session.alpn_protocol() == Some(warren_compact::ALPN);
+    let binding = is_selected.then(|| session.export_keying_material([0; 16], EXPORTER_LABEL, None));
+    binding.transpose().map_err(io::Error::other)
 }
 
 /// Whether a certificate chain authenticates `domain`. The settings in `peer` can replace the default CAs with pinned
@@ -140,13 +205,18 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(aws_lc_rs::default_provider())
 }
 
+/// A client sends a key share only for its first group. The others serve a server that lacks X25519.
+fn small_provider() -> Arc<CryptoProvider> {
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    Arc::new(CryptoProvider { kx_groups, ..aws_lc_rs::default_provider() })
+}
+
 pub(super) fn algorithms() -> WebPkiSupportedAlgorithms {
     provider().signature_verification_algorithms
 }
 
-fn client()
--> io::Result<tokio_rustls::rustls::ConfigBuilder<ClientConfig, tokio_rustls::rustls::client::WantsClientCert>> {
-    let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+fn client(provider: Arc<CryptoProvider>) -> io::Result<ConfigBuilder<ClientConfig, WantsClientCert>> {
+    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.map_err(io::Error::other)?;
     Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(DeferredVerifier(algorithms()))))
 }
@@ -251,16 +321,18 @@ mod tests {
 
         let (a, b) = tokio::io::duplex(64 << 10);
         let (connected, accepted) = tokio::join!(
-            local.connect(("münchen.lit", &peer), Box::pin(a), false),
-            remote.accept(Box::pin(b), peers.clone())
+            local.connect(("münchen.lit", &peer), Box::pin(a), Offer::default()),
+            remote.accept(Box::pin(b), peers.clone(), || false)
         );
-        assert!(connected.unwrap().1 && accepted.unwrap().1("rooms.lit"));
+        assert!(connected.unwrap().certificate && (accepted.unwrap().certificate)("rooms.lit"));
 
         let (a, b) = tokio::io::duplex(64 << 10);
-        let (connected, accepted) =
-            tokio::join!(remote.connect(("rooms.lit", &peer), Box::pin(a), false), local.accept(Box::pin(b), peers));
-        let is_valid_for = accepted.unwrap().1;
-        assert!(connected.unwrap().1 && is_valid_for("münchen.lit") && !is_valid_for("munchen.lit"));
+        let (connected, accepted) = tokio::join!(
+            remote.connect(("rooms.lit", &peer), Box::pin(a), Offer::default()),
+            local.accept(Box::pin(b), peers, || false)
+        );
+        let is_valid_for = accepted.unwrap().certificate;
+        assert!(connected.unwrap().certificate && is_valid_for("münchen.lit") && !is_valid_for("munchen.lit"));
     }
 
     #[tokio::test]
@@ -270,9 +342,11 @@ mod tests {
         let both = certificates(&Ca::new(dir.path()).unwrap(), "rooms.lit");
         let (peer, (_site, peers)) = (PeerStreams::default(), Peers::new(Arc::default()));
         let (a, b) = tokio::io::duplex(8 << 10);
-        let (local, remote) =
-            tokio::join!(both.connect(("rooms.lit", &peer), Box::pin(a), false), both.accept(Box::pin(b), peers));
-        let (mut local, mut remote) = (local.unwrap().0, remote.unwrap().0);
+        let (local, remote) = tokio::join!(
+            both.connect(("rooms.lit", &peer), Box::pin(a), Offer::default()),
+            both.accept(Box::pin(b), peers, || false)
+        );
+        let (mut local, mut remote) = (local.unwrap().io, remote.unwrap().io);
         let (burst, mut read) = (vec![b'x'; 32 << 10], vec![0; 32 << 10]);
         let reading = tokio::time::timeout(std::time::Duration::from_secs(5), remote.read_exact(&mut read));
         let (sent, all) = tokio::join!(crate::link::s2s::dial::send(&mut local, &burst), reading);
@@ -294,9 +368,39 @@ mod tests {
             (&dialback, &public, "ship.lit", false),
         ] {
             let (remote, (a, b)) = (certificates(ca, name), tokio::io::duplex(64 << 10));
-            let accept = remote.accept(Box::pin(b), Peers::new(Arc::default()).1);
-            let (connected, _) = tokio::join!(local.connect(("ship.lit", peer), Box::pin(a), false), accept);
-            assert_eq!(connected.unwrap().1, is_valid, "{name} of {}: {peer:?}", ca.path().display());
+            let accept = remote.accept(Box::pin(b), Peers::new(Arc::default()).1, || false);
+            let (connected, _) = tokio::join!(local.connect(("ship.lit", peer), Box::pin(a), Offer::default()), accept);
+            assert_eq!(connected.unwrap().certificate, is_valid, "{name} of {}: {peer:?}", ca.path().display());
+        }
+    }
+
+    #[tokio::test]
+    async fn compact_handshakes_are_small_and_resumed_with_the_same_certificates() {
+        use tokio::io::AsyncReadExt;
+
+        use crate::link::s2s::traffic::{Meter, Traffic};
+
+        let dir = tempfile::tempdir().unwrap();
+        let ca = Ca::new(dir.path()).unwrap();
+        let (local, remote) = (certificates(&ca, "rooms.lit"), certificates(&ca, "ship.lit"));
+        let (peer, (_site, peers)) = (PeerStreams::default(), Peers::new(Arc::default()));
+        let offer = Offer { is_direct: true, is_small: true, compact: true };
+        for max_bytes in [2_000, 900, 900] {
+            let (a, b) = tokio::io::duplex(64 << 10);
+            let ((a, meter), traffic) = (Meter::wrap(Box::pin(a)), Traffic::default());
+            meter.attribute_to(traffic.clone());
+            let (connected, accepted) = tokio::join!(
+                local.connect(("ship.lit", &peer), a, offer),
+                remote.accept(Box::pin(b), peers.clone(), || true)
+            );
+            let (mut connected, mut accepted) = (connected.unwrap(), accepted.unwrap());
+            assert!(connected.certificate && (accepted.certificate)("rooms.lit") && !(accepted.certificate)("x.lit"));
+            assert!(connected.compact.is_some() && connected.compact == accepted.compact);
+            // The client reads its ticket together with the first data.
+            crate::link::s2s::dial::send(&mut accepted.io, b"x").await.unwrap();
+            connected.io.read_u8().await.unwrap();
+            let totals = traffic.totals();
+            assert!(totals.sent + totals.received <= max_bytes, "{totals:?}");
         }
     }
 

@@ -3,12 +3,10 @@
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use rustix::net::sockopt::set_tcp_user_timeout;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 use warren_stream::CloseReason;
@@ -18,14 +16,14 @@ use warren_tls::BoxedIo;
 use warren_xmpp::Limits;
 use warren_xmpp::error::drop_oversized;
 
+use super::accept::await_shutdown_with_grace;
 use super::failures::Failure;
 use super::handshake::{Internet, Opened, open};
 use super::outgoing::{Buffer, MIN_STANZA_LIMIT_BYTES};
-use super::{Shared, StreamEvent};
+use super::{Shared, StreamEvent, compact};
 
-/// The connection is dropped if TCP data stays unacknowledged for this long. Keepalives start after the same idle time.
-const TCP_TIMEOUT: Duration = Duration::from_secs(30);
-/// The time allowed for writing one buffer.
+/// The time allowed for writing one buffer on an ordinary link. A constrained link relies on the TCP user timeout, which
+/// does not expire while bytes move.
 const WRITE_TIMEOUT: Duration = Duration::from_mins(1);
 /// A stream is closed after this long without a write.
 const IDLE_TIMEOUT: Duration = Duration::from_mins(15);
@@ -33,15 +31,29 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(15);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Opens a stream to `domain` and writes the event loop's buffers to it until either side closes it. Stanzas larger
-/// than `max_stanza_bytes` are dropped.
+/// than `max_stanza_bytes` are dropped. If the handshake yields a compact link, that link gets its output separately.
 pub(super) async fn run(
     shared: Arc<Shared>,
     domain: Box<str>,
-    buffers: mpsc::Receiver<Buffer>,
+    mut buffers: mpsc::Receiver<Buffer>,
     max_stanza_bytes: usize,
 ) {
-    let event = match open(&shared, &Internet(&shared.resolver), &domain, Purpose::Stanzas).await {
-        Ok(Opened { io, stream, .. }) => {
+    let (network, is_committed) = (Internet(&shared.resolver), AtomicBool::new(false));
+    // No buffer arrives before the stream is online, so the channel yields only when the event loop drops it.
+    let abandoned = async {
+        buffers.recv().await;
+        if is_committed.load(Ordering::Relaxed) {
+            std::future::pending::<()>().await;
+        }
+    };
+    let opened = tokio::select! {
+        opened = Box::pin(open(&shared, &network, &domain, Purpose::Stanzas, &is_committed)) => opened,
+        () = abandoned => return,
+    };
+    let event = match opened {
+        Ok(Opened::Compact(established)) => return compact::serve(shared, established).await,
+        Ok(Opened::Verified(_)) => unreachable!("only Purpose::Verify yields a verdict"),
+        Ok(Opened::Xml(io, stream)) => {
             drop(shared.events.send(StreamEvent::Online(domain.clone())));
             let max_stanza_bytes = stream
                 .max_bytes()
@@ -49,7 +61,10 @@ pub(super) async fn run(
             if max_stanza_bytes < Limits::MAX_OUTGOING_BYTES {
                 tracing::info!(domain, bytes = max_stanza_bytes, "dropping stanzas above this size for this server");
             }
-            let reason = write_buffers(&shared, &domain, io, stream, buffers, max_stanza_bytes).await;
+            let reason = tokio::select! {
+                reason = write_buffers(&shared, &domain, io, *stream, buffers, max_stanza_bytes) => reason,
+                () = await_shutdown_with_grace(&shared.shutdown, WRITE_TIMEOUT) => CloseReason::Lost,
+            };
             tracing::debug!(domain, %reason, "outgoing S2S stream closed");
             StreamEvent::Closed(domain, reason)
         }
@@ -69,6 +84,7 @@ async fn write_buffers(
 ) -> CloseReason {
     let (mut reader, mut writer) = tokio::io::split(io);
     let mut read = vec![0; 4 << 10];
+    let write_timeout = if shared.peers.tuning(domain).constrained.is_some() { Duration::MAX } else { WRITE_TIMEOUT };
     let mut idle = pin!(sleep(IDLE_TIMEOUT));
     loop {
         tokio::select! {
@@ -78,7 +94,7 @@ async fn write_buffers(
                         buffer = drop_oversized(&buffer, max_stanza_bytes);
                     }
                     stream.send(&mut buffer, write);
-                    let Ok(Ok(())) = timeout(WRITE_TIMEOUT, send(&mut writer, &buffer)).await else { return CloseReason::Lost };
+                    let Ok(Ok(())) = timeout(write_timeout, send(&mut writer, &buffer)).await else { return CloseReason::Lost };
                     if shared.notify_on_write.swap(false, Ordering::SeqCst) {
                         drop(shared.events.send(StreamEvent::Written));
                     }
@@ -95,7 +111,7 @@ async fn write_buffers(
         while let Some(event) = stream.poll() {
             match event {
                 Event::Send(bytes) => {
-                    let limit = if stream.is_closed() { CLOSE_TIMEOUT } else { WRITE_TIMEOUT };
+                    let limit = if stream.is_closed() { CLOSE_TIMEOUT } else { write_timeout };
                     if !matches!(timeout(limit, send(&mut writer, &bytes)).await, Ok(Ok(()))) && !stream.is_closed() {
                         return CloseReason::Lost;
                     }
@@ -120,21 +136,13 @@ pub(super) async fn send(io: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io
 
 /// Asks the authoritative server of `domain` whether it issued a dialback key for an incoming stream (XEP-0220).
 pub(super) async fn verify(shared: &Shared, domain: &str, stream: String, key: String) -> Verdict {
-    match open(shared, &Internet(&shared.resolver), domain, Purpose::Verify { stream, key }).await {
-        Ok(Opened { key_is_valid: true, .. }) => Verdict::Valid,
+    let purpose = Purpose::Verify { stream, key };
+    match open(shared, &Internet(&shared.resolver), domain, purpose, &AtomicBool::default()).await {
+        Ok(Opened::Verified(true)) => Verdict::Valid,
         Ok(_) => Verdict::Invalid,
         Err(error) => {
             tracing::info!(domain, "cannot verify the dialback key of an incoming stream: {error:#}");
             Verdict::Unreachable
         }
     }
-}
-
-/// Configures an S2S socket for low latency, and enables the timeouts that detect a vanished host.
-pub(super) fn configure_socket(socket: &TcpStream) -> io::Result<()> {
-    crate::link::set_low_latency(socket)?;
-    set_tcp_user_timeout(socket, u32::try_from(TCP_TIMEOUT.as_millis()).unwrap_or(u32::MAX))?;
-    rustix::net::sockopt::set_socket_keepalive(socket, true)?;
-    rustix::net::sockopt::set_tcp_keepidle(socket, TCP_TIMEOUT)?;
-    Ok(rustix::net::sockopt::set_tcp_keepintvl(socket, TCP_TIMEOUT / 3)?)
 }

@@ -12,8 +12,10 @@ use warren_xmpp::Limits;
 
 use super::Shared;
 use super::certificates::Certificates;
+use super::compact::Negotiations;
 use super::peers::Peers;
 use super::resolve::Resolver;
+use super::traffic::TrafficTable;
 
 /// Returns the shared state for the domain `rooms.lit`, and the sender that shuts its streams down. Dialback is
 /// enabled, and there is no TLS and no FederationPeer. The channels to the event loop are closed, so a test must
@@ -31,6 +33,8 @@ pub(super) fn shared(dns: SocketAddr) -> (Shared, watch::Sender<bool>) {
         certificates: Certificates::none(&Ca::new(dir.path()).unwrap().path()).unwrap(),
         resolver: Resolver::new(Some(dns)).unwrap(),
         peers: Peers::new(Arc::default()).1,
+        traffic: TrafficTable::default(),
+        negotiations: Negotiations::default(),
         events: mpsc::unbounded_channel().0,
         stanzas: mpsc::channel(1).0,
         notify_on_write: AtomicBool::new(false),

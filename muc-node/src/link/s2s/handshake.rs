@@ -1,45 +1,39 @@
-//! Opening an authenticated stream to another server: choosing an address, TLS, and dialback retries.
+//! Opening an authenticated stream to another server: choosing an address, TLS, the choice between XML and the compact
+//! link, and dialback retries.
+
+mod timer;
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
+use futures::stream::{FuturesUnordered, StreamExt};
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::net::TcpSocket;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use warren_model::{AuthMethod, Endpoint, PeerStreams};
 use warren_stream::CloseReason;
 use warren_stream::outgoing::{Event, Outgoing, Purpose};
 use warren_tls::BoxedIo;
 use warren_xmpp::StreamCondition;
 
+use self::timer::{LAST_DIALBACK_TIMEOUT, Timer};
 use super::Shared;
 use super::accept::await_shutdown_with_grace;
+use super::certificates::Offer;
+use super::compact::handshake::{self as compact, Established, Outcome};
 use super::deny::is_denied;
-use super::dial::{configure_socket, send};
-use super::failures::NotAuthenticated;
+use super::failures::{NoConnection, NotAuthenticated};
 use super::resolve::{MAX_SERVERS, Resolver, Target, ip_literal};
+use super::traffic::{Estimate, Meter};
+use super::tuning::Tuning;
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The fixed part of the time allowed for stream negotiation. The time for [`NEGOTIATION_ROUND_TRIPS`] is added to it.
-const NEGOTIATION_TIMEOUT: Duration = Duration::from_secs(30);
-/// The round trips that stream negotiation needs: three for stream headers, one for STARTTLS, up to two for the TLS
-/// handshake and one for SASL.
-const NEGOTIATION_ROUND_TRIPS: u32 = 7;
-/// Caps the measured round trip, so that a server cannot extend its timeouts at will.
-const MAX_ROUND_TRIP: Duration = Duration::from_secs(5);
-/// The round trips allowed for the response to a dialback key. Prosody needs about 16 with TLS. Before it responds, it
-/// opens a second stream back to this node, and this node has to verify that stream by opening a third.
-const DIALBACK_ROUND_TRIPS: u32 = 20;
-const MIN_DIALBACK_TIMEOUT: Duration = Duration::from_secs(2);
 /// The factor by which the dialback timeout grows each time an unanswered key is retried on a new stream.
 const DIALBACK_BACKOFF: u32 = 4;
-/// Once the dialback timeout has grown to this length, the node gives up on the server's current address and tries the
-/// next one.
-const LAST_DIALBACK_TIMEOUT: Duration = Duration::from_secs(30);
-/// The time allowed for trying the addresses of one domain. No further attempt starts after it.
-const DOMAIN_TIMEOUT: Duration = Duration::from_mins(1);
+/// The time allowed for trying the addresses of one domain, in connect timeouts. No further attempt starts after it.
+const DOMAIN_CONNECT_TIMEOUTS: u32 = 6;
 
 /// DNS and TCP. Tests substitute a network that opens no socket.
 pub(super) trait Network: Sync {
@@ -48,7 +42,7 @@ pub(super) trait Network: Sync {
     fn resolve(&self, domain: &str, endpoints: &[Endpoint])
     -> impl Future<Output = anyhow::Result<Vec<Target>>> + Send;
 
-    fn connect(&self, address: SocketAddr) -> impl Future<Output = io::Result<BoxedIo>> + Send;
+    fn connect(&self, address: SocketAddr, tuning: &Tuning) -> impl Future<Output = io::Result<BoxedIo>> + Send;
 }
 
 /// The real network.
@@ -59,27 +53,34 @@ impl Network for Internet<'_> {
         if endpoints.is_empty() { self.0.targets(domain).await } else { self.0.endpoints(endpoints).await }
     }
 
-    async fn connect(&self, address: SocketAddr) -> io::Result<BoxedIo> {
-        let socket = TcpStream::connect(address).await?;
-        configure_socket(&socket)?;
+    async fn connect(&self, address: SocketAddr, tuning: &Tuning) -> io::Result<BoxedIo> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        tuning.clamp_segments(&socket)?;
+        let socket = socket.connect(address).await?;
+        tuning.configure(&socket)?;
         Ok(Box::pin(socket))
     }
 }
 
-/// A negotiated stream. Depending on its [`Purpose`], it is ready for stanzas or has finished verifying a dialback key.
-pub(super) struct Opened {
-    pub io: BoxedIo,
-    pub stream: Outgoing,
-    /// The response to [`Purpose::Verify`].
-    pub key_is_valid: bool,
+/// The result of a successful handshake.
+pub(super) enum Opened {
+    /// An XML stream that is ready for stanzas.
+    Xml(BoxedIo, Box<Outgoing>),
+    Compact(Box<Established>),
+    /// The response to [`Purpose::Verify`]: whether the key is valid.
+    Verified(bool),
 }
 
 /// Tries the servers of a domain until one accepts the stream.
+///
+/// `is_committed` is set once the peer may have chosen this connection as its compact link. From then on, cancelling the
+/// handshake could close the one connection that the peer keeps.
 pub(super) async fn open(
     shared: &Shared,
     network: &impl Network,
     domain: &str,
     purpose: Purpose,
+    is_committed: &AtomicBool,
 ) -> anyhow::Result<Opened> {
     if shared.policy.blocked.contains(domain) {
         bail!("spec.transport.s2s.blocked lists it");
@@ -89,7 +90,8 @@ pub(super) async fn open(
     if matches!(purpose, Purpose::Verify { .. }) && ip_literal(domain).is_some() && !shared.peers.contains(domain) {
         bail!("dialback is refused for an IP address that no FederationPeer declares");
     }
-    let handshake = Handshake { shared, network, domain, peer: shared.peers.get(domain), purpose };
+    let (peer, tuning) = (shared.peers.get(domain), shared.peers.tuning(domain));
+    let handshake = Handshake { shared, network, domain, peer, tuning, purpose, is_committed };
     tokio::select! {
         opened = handshake.try_each_address() => opened,
         () = await_shutdown_with_grace(&shared.shutdown, Duration::ZERO) => bail!("all streams are shutting down"),
@@ -101,14 +103,17 @@ struct Handshake<'a, N> {
     network: &'a N,
     domain: &'a str,
     peer: PeerStreams,
+    tuning: &'static Tuning,
     purpose: Purpose,
+    is_committed: &'a AtomicBool,
 }
 
 impl<N: Network> Handshake<'_, N> {
     async fn try_each_address(&self) -> anyhow::Result<Opened> {
-        let deadline = Instant::now() + DOMAIN_TIMEOUT;
+        let deadline = Instant::now() + self.tuning.connect_timeout * DOMAIN_CONNECT_TIMEOUTS;
         let resolving = self.network.resolve(self.domain, &self.peer.endpoints);
-        let mut targets = timeout_at(deadline, resolving).await.context("the DNS lookup timed out")??;
+        let resolved = timeout_at(deadline, resolving).await.context("the DNS lookup timed out").flatten();
+        let mut targets = resolved.map_err(NoConnection)?;
         // Apply the deny list only to addresses from the domain's DNS records, which anyone can publish. The endpoints
         // in a FederationPeer are trusted, because the administrator chose them.
         if self.peer.endpoints.is_empty() {
@@ -119,7 +124,7 @@ impl<N: Network> Handshake<'_, N> {
              or name the server in spec.endpoints of a FederationPeer"
         );
         for target in targets.into_iter().take(MAX_SERVERS) {
-            match self.try_address(target).await {
+            match self.try_direct_tls_first(target).await {
                 Ok(opened) => return Ok(opened),
                 Err(error) => last = error.context(target.addr),
             }
@@ -128,6 +133,27 @@ impl<N: Network> Handshake<'_, N> {
             }
         }
         Err(last)
+    }
+
+    fn offers_compact(&self) -> bool {
+        self.purpose == Purpose::Stanzas && self.shared.negotiations.is_enabled_for(self.domain)
+    }
+
+    /// Opens a stream to one address. For a peer that may be a Warren site, direct TLS is tried even on a STARTTLS port.
+    /// If that fails, STARTTLS follows at once, and it offers the compact link too.
+    async fn try_direct_tls_first(&self, target: Target) -> anyhow::Result<Opened> {
+        let negotiations = &self.shared.negotiations;
+        if target.direct_tls || !self.offers_compact() || !negotiations.should_probe(self.domain) {
+            return self.try_address(target).await;
+        }
+        match self.try_address(Target { direct_tls: true, ..target }).await {
+            Err(error) if !error.is::<NoConnection>() && !error.is::<NotAuthenticated>() => {
+                tracing::debug!(domain = self.domain, "direct TLS failed, trying STARTTLS: {error:#}");
+                negotiations.record_failed_probe(self.domain);
+                self.try_address(target).await
+            }
+            result => result,
+        }
     }
 
     /// Opens a stream to one address. If the dialback key gets no response, retries on a new stream with a longer
@@ -140,8 +166,12 @@ impl<N: Network> Handshake<'_, N> {
     async fn try_address(&self, target: Target) -> anyhow::Result<Opened> {
         let mut factor = 1;
         loop {
-            let mut timer = Timer::new(factor);
-            if let Some(opened) = self.try_stream(target, &mut timer).await? {
+            let (io, meter) = Meter::wrap(self.connect(target.addr).await.map_err(NoConnection)?);
+            if let Some(traffic) = self.shared.traffic.get(self.domain) {
+                meter.attribute_to(traffic);
+            }
+            let mut timer = Timer::new(self.tuning, meter, factor);
+            if let Some(opened) = self.try_stream(io, target.direct_tls, &mut timer).await? {
                 return Ok(opened);
             }
             let waited = timer.dialback_timeout();
@@ -153,15 +183,30 @@ impl<N: Network> Handshake<'_, N> {
         }
     }
 
-    /// Connects to `target` and negotiates one stream. Returns `None` if the dialback key gets no response in time.
-    async fn try_stream(&self, target: Target, timer: &mut Timer) -> anyhow::Result<Option<Opened>> {
+    /// Opens a TCP connection. For a peer, further attempts start while the first is pending, and the first result counts.
+    async fn connect(&self, address: SocketAddr) -> anyhow::Result<BoxedIo> {
+        let interval = self.tuning.redial_interval.filter(|_| self.shared.peers.contains(self.domain));
+        let mut attempts = FuturesUnordered::new();
+        let first = async {
+            loop {
+                attempts.push(self.network.connect(address, self.tuning));
+                tokio::select! {
+                    Some(result) = attempts.next() => return result,
+                    () = sleep(interval.unwrap_or(Duration::MAX)) => {}
+                }
+            }
+        };
+        Ok(timeout(self.tuning.connect_timeout, first).await.ok().context("the TCP connection timed out")??)
+    }
+
+    /// Negotiates one stream. Returns `None` if the dialback key gets no response in time.
+    async fn try_stream(&self, mut io: BoxedIo, direct_tls: bool, timer: &mut Timer) -> anyhow::Result<Option<Opened>> {
         let mut stream = self.new_stream();
-        let connecting = timeout(CONNECT_TIMEOUT, self.network.connect(target.addr));
-        let mut io = connecting.await.context("the TCP connection timed out")??;
-        timer.connected();
-        let header = if target.direct_tls {
-            io = timer.limit(self.secure(io, true)).await??;
-            timer.responded();
+        let header = if direct_tls {
+            io = match self.secure(io, true, timer).await? {
+                Outcome::Compact(established) => return Ok(Some(Opened::Compact(established))),
+                Outcome::Xml(io) => io,
+            };
             stream.tls_established()
         } else {
             stream.start()
@@ -173,12 +218,19 @@ impl<N: Network> Handshake<'_, N> {
                 match event {
                     Event::Send(bytes) => timer.send(&mut io, &bytes).await?,
                     Event::StartTls => {
-                        io = timer.limit(self.secure(io, false)).await??;
-                        timer.responded();
+                        io = match self.secure(io, false, timer).await? {
+                            Outcome::Compact(established) => return Ok(Some(Opened::Compact(established))),
+                            Outcome::Xml(io) => io,
+                        };
                         timer.send(&mut io, &stream.tls_established()).await?;
                     }
-                    Event::Online => return Ok(Some(Opened { io, stream, key_is_valid: false })),
-                    Event::Verified(key_is_valid) => return Ok(Some(Opened { io, stream, key_is_valid })),
+                    Event::Online => {
+                        if let Some(traffic) = self.shared.traffic.get(self.domain) {
+                            traffic.set_estimate(Estimate { round_trip: timer.round_trip(), bytes_per_second: None });
+                        }
+                        return Ok(Some(Opened::Xml(io, Box::new(stream))));
+                    }
+                    Event::Verified(key_is_valid) => return Ok(Some(Opened::Verified(key_is_valid))),
                     Event::Acknowledged(_) => {}
                     Event::Closed(
                         reason @ (CloseReason::NotAuthenticated(_)
@@ -214,11 +266,14 @@ impl<N: Network> Handshake<'_, N> {
         )
     }
 
-    /// Runs the TLS handshake. If the server's certificate is invalid, only dialback can identify the server, so this
-    /// fails unless dialback is allowed.
-    async fn secure(&self, io: BoxedIo, direct: bool) -> anyhow::Result<BoxedIo> {
+    /// Runs the TLS handshake, and then that of the compact link if the server selects it. If the server's certificate
+    /// is invalid, only dialback can identify the server, so this fails unless dialback is allowed.
+    async fn secure(&self, io: BoxedIo, is_direct: bool, timer: &mut Timer) -> anyhow::Result<Outcome> {
         let Self { shared, domain, peer, .. } = self;
-        let (io, is_valid) = shared.certificates.connect((domain, peer), io, direct).await.context("TLS")?;
+        let offer = Offer { is_direct, is_small: self.tuning.constrained.is_some(), compact: self.offers_compact() };
+        let secured = timer.limit(shared.certificates.connect((domain, peer), io, offer)).await?.context("TLS")?;
+        timer.responded();
+        let is_valid = secured.certificate;
         if !is_valid && peer.proof == AuthMethod::Certificate {
             bail!(NotAuthenticated("its certificate does not meet spec.auth of its FederationPeer".to_owned()));
         }
@@ -226,76 +281,9 @@ impl<N: Network> Handshake<'_, N> {
             let error = format!("its certificate is not valid for {domain}, and mechanisms does not list Dialback");
             bail!(NotAuthenticated(error));
         }
-        Ok(io)
-    }
-}
-
-/// The deadlines for negotiating one stream. They scale with the round-trip time, which is measured during the
-/// negotiation.
-///
-/// The TCP handshake is not measured, because a proxy or load balancer may complete it on the server's behalf.
-struct Timer {
-    /// Multiplies the dialback timeout.
-    factor: u32,
-    connected_at: Instant,
-    last_response: Instant,
-    /// The shortest round-trip time measured so far. Longer samples include time that either side spent on other work.
-    round_trip: Option<Duration>,
-    awaits_response: bool,
-    dialback_deadline: Option<Instant>,
-}
-
-impl Timer {
-    fn new(factor: u32) -> Self {
-        Self {
-            factor,
-            connected_at: Instant::now(),
-            last_response: Instant::now(),
-            round_trip: None,
-            awaits_response: false,
-            dialback_deadline: None,
-        }
-    }
-
-    fn connected(&mut self) {
-        self.connected_at = Instant::now();
-        self.last_response = self.connected_at;
-    }
-
-    async fn send(&mut self, io: &mut BoxedIo, bytes: &[u8]) -> anyhow::Result<()> {
-        self.awaits_response = true;
-        Ok(self.limit(send(io, bytes)).await??)
-    }
-
-    /// Records that bytes have arrived. Only the first bytes after a request count as a round-trip sample.
-    fn received(&mut self) {
-        if std::mem::take(&mut self.awaits_response) && self.dialback_deadline.is_none() {
-            self.responded();
-        }
-    }
-
-    fn responded(&mut self) {
-        let sample = std::mem::replace(&mut self.last_response, Instant::now()).elapsed();
-        self.round_trip = Some(self.round_trip.unwrap_or(MAX_ROUND_TRIP).min(sample));
-    }
-
-    fn key_sent(&mut self) {
-        let deadline = Instant::now() + self.dialback_timeout();
-        self.dialback_deadline.get_or_insert(deadline);
-    }
-
-    fn dialback_timeout(&self) -> Duration {
-        let first = (self.round_trip.unwrap_or_default() * DIALBACK_ROUND_TRIPS).max(MIN_DIALBACK_TIMEOUT);
-        (first * self.factor).min(first.max(LAST_DIALBACK_TIMEOUT))
-    }
-
-    async fn limit<T>(&self, step: impl Future<Output = T>) -> anyhow::Result<T> {
-        let negotiation =
-            self.connected_at + NEGOTIATION_TIMEOUT + self.round_trip.unwrap_or_default() * NEGOTIATION_ROUND_TRIPS;
-        let deadline = self.dialback_deadline.unwrap_or(negotiation);
-        // `timeout_at` polls the step first, so a server that never stops sending would not time out.
-        anyhow::ensure!(Instant::now() <= deadline, "stream negotiation timed out");
-        timeout_at(deadline, step).await.ok().context("stream negotiation timed out")
+        let Some(binding) = secured.compact else { return Ok(Outcome::Xml(secured.io)) };
+        self.is_committed.store(true, Ordering::Relaxed);
+        timer.limit(compact::dial(shared, domain, secured.io, binding, timer.meter())).await?
     }
 }
 

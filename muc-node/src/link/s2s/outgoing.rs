@@ -12,6 +12,7 @@ use warren_node::Node;
 use warren_stream::{Backoff, CloseReason};
 use warren_xmpp::{Limits, StreamCondition};
 
+use super::compact::Links;
 use super::{Shared, dial};
 
 /// At this limit, the least recently used stream is closed to make room for a new one.
@@ -35,6 +36,8 @@ const FAILURE_RETENTION: Duration = Duration::from_mins(10);
 /// is written.
 const MIN_WRITE_BYTES: usize = 32 << 10;
 const MAX_WRITE_BYTES: usize = 256 << 10;
+/// The size of a write buffer on a constrained link, where one buffer takes seconds to write.
+const CONSTRAINED_WRITE_BYTES: usize = 2 << 10;
 /// The limit on the sum of all streams' buffer sizes. Each stream still gets [`MIN_WRITE_BYTES`].
 const TOTAL_WRITE_BYTES: usize = 16 << 20;
 /// A longer gap between two writes resets a stream's buffer size to the minimum.
@@ -116,10 +119,26 @@ impl Outgoing {
             State::Connecting { since, .. } => now < *since + EXPECTED_CONNECT_TIME,
             State::Evicting | State::Failed(_) => false,
         };
-        let is_online = |domain| matches!(self.streams.get(domain), Some(Stream { state: State::Online { .. }, .. }));
         let egress = node.egress();
         let mut waiting = egress.domains_with_output().chain(egress.domains_with_replies());
-        !self.streams.values().any(busy) && !waiting.any(is_online)
+        !self.streams.values().any(busy) && !waiting.any(|domain| self.is_online(domain))
+    }
+
+    /// Whether the stream to `domain` is ready for stanzas.
+    pub fn is_online(&self, domain: &str) -> bool {
+        matches!(self.streams.get(domain), Some(Stream { state: State::Online { .. }, .. }))
+    }
+
+    /// Closes the stream to `domain`, or cancels the attempt to open it.
+    pub fn abandon(&mut self, domain: &str) {
+        self.streams.remove(domain);
+    }
+
+    /// Ends the wait after a failed attempt, because the domain has just connected to this node.
+    pub fn retry_now(&mut self, domain: &str, now: Duration) {
+        if let Some(State::Failed(until)) = self.streams.get_mut(domain).map(|stream| &mut stream.state) {
+            *until = now;
+        }
     }
 
     /// Records that the stream to `domain` is ready for stanzas.
@@ -148,7 +167,7 @@ impl Outgoing {
                 {
                     self.halve_size_limit(domain, now);
                 }
-                let retry_ms = self.on_failed(domain, now).map(|wait| wait.as_millis());
+                let retry_ms = self.on_failed(domain, Duration::MAX, now).map(|wait| wait.as_millis());
                 tracing::info!(domain, retry_ms, %reason, "outgoing S2S stream closed shortly after it opened");
             }
             _ => drop(self.streams.remove(domain)),
@@ -174,20 +193,22 @@ impl Outgoing {
         known.map_or(Limits::MAX_OUTGOING_BYTES, |(bytes, _)| *bytes)
     }
 
-    /// Records a failed stream, and returns the delay before the next attempt.
-    pub fn on_failed(&mut self, domain: &str, now: Duration) -> Option<Duration> {
+    /// Records a failed stream, and returns the delay before the next attempt, which is at most `max_delay`.
+    pub fn on_failed(&mut self, domain: &str, max_delay: Duration, now: Duration) -> Option<Duration> {
         let stream = self.streams.get_mut(domain)?;
         self.seed = self.seed.wrapping_add(1);
-        let wait = stream.backoff.next(self.seed);
+        let wait = stream.backoff.next(self.seed).min(max_delay);
         stream.state = State::Failed(now + wait);
         self.next_retry = Some(self.next_retry.map_or(now + wait, |retry| retry.min(now + wait)));
         Some(wait)
     }
 
-    /// Passes the node's output to the streams as far as they accept it, and opens missing streams.
-    pub fn flush(&mut self, node: &mut Node, (shared, runtime): (&Arc<Shared>, &Handle), now: Now) {
+    /// Passes the node's output to the streams as far as they accept it, and opens missing streams. `links`
+    /// decides when a peer that may use the compact link is dialled.
+    pub fn flush(&mut self, node: &mut Node, links: &mut Links, (shared, runtime): (&Arc<Shared>, &Handle), now: Now) {
         let egress = node.egress();
-        let rooms = egress.domains_with_output().map(|domain| (domain.clone(), MAX_CONNECTING));
+        let rooms = egress.domains_with_output().chain(links.idle_dials(node.site(), now.mono));
+        let rooms = rooms.map(|domain| (domain.clone(), MAX_CONNECTING));
         let replies = egress.domains_with_replies().map(|domain| (domain.clone(), MAX_CONNECTING / 2));
         let waiting: Vec<_> = rooms.chain(replies).collect();
         let (mut full, streams) = (false, self.streams.len());
@@ -197,6 +218,7 @@ impl Outgoing {
                     if now.mono > *last_write + MAX_WRITE_GAP {
                         *burst_bytes = 0;
                     }
+                    let is_constrained = node.site().peers.get(&domain).is_some_and(|peer| peer.slow);
                     loop {
                         let permit = match buffers.try_reserve() {
                             Ok(permit) => permit,
@@ -207,7 +229,8 @@ impl Outgoing {
                             }
                             Err(_) => break,
                         };
-                        let size = write_size(*burst_bytes, streams);
+                        let size =
+                            if is_constrained { CONSTRAINED_WRITE_BYTES } else { write_size(*burst_bytes, streams) };
                         let mut buffer = Vec::with_capacity(if *burst_bytes > 0 { size } else { 0 } + (4 << 10));
                         let filled = node.write_to(&domain, &mut buffer, size, now);
                         *burst_bytes = if filled < size { 0 } else { burst_bytes.saturating_add(filled) };
@@ -220,9 +243,10 @@ impl Outgoing {
                 }
                 Some(State::Connecting { .. } | State::Evicting) => {}
                 Some(State::Failed(until)) if now.mono < *until => {}
-                _ if full => {}
+                _ if full || !links.may_dial(&domain, now.mono) => {}
                 _ => match self.connect(&domain, max_connecting, now.mono) {
                     Some(buffers) => {
+                        links.on_dial(&domain);
                         let size_limit = self.size_limit(&domain, now.mono);
                         drop(runtime.spawn(dial::run(shared.clone(), domain, buffers, size_limit)));
                     }
@@ -375,6 +399,18 @@ mod tests {
             outgoing.on_closed("a.lit", &CloseReason::Lost, secs(now + 2));
             assert_eq!(outgoing.next_deadline(), None);
         }
+    }
+
+    #[test]
+    fn an_unreachable_peer_is_retried_soon_and_at_once_when_it_connects() {
+        let mut outgoing = outgoing();
+        for now in 0..20 {
+            assert!(outgoing.connect("a.lit", MAX_CONNECTING, secs(now)).is_some());
+            assert!(outgoing.on_failed("a.lit", secs(1), secs(now)).unwrap() <= secs(1));
+        }
+        assert!(outgoing.on_failed("a.lit", Duration::MAX, secs(20)).unwrap() >= secs(30));
+        outgoing.retry_now("a.lit", secs(21));
+        assert!(matches!(outgoing.streams["a.lit"].state, State::Failed(until) if until == secs(21)));
     }
 
     #[test]

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use tokio::sync::watch;
-use warren_model::PeerStreams;
+use warren_model::{PeerConfig, PeerStreams};
 use warren_room::Site;
+
+use super::tuning::Tuning;
 
 /// Read access to the configured FederationPeer objects. The event loop keeps them up to date.
 #[derive(Clone)]
@@ -25,5 +27,22 @@ impl Peers {
     /// The stream settings for a domain, or the defaults if it is not a peer.
     pub fn get(&self, domain: &str) -> PeerStreams {
         self.0.borrow().peers.get(domain).map(|peer| peer.streams.clone()).unwrap_or_default()
+    }
+
+    /// The connection settings for a domain. A domain that is not a peer gets those of an ordinary link.
+    pub fn tuning(&self, domain: &str) -> &'static Tuning {
+        Tuning::of(self.0.borrow().peers.get(domain).map(PeerConfig::profile).unwrap_or_default())
+    }
+
+    /// The connection settings of the slowest peer. They apply to an incoming connection until its domain is known.
+    pub fn slowest(&self) -> &'static Tuning {
+        Tuning::of(self.0.borrow().peers.values().map(PeerConfig::profile).max().unwrap_or_default())
+    }
+
+    /// Completes when the site's configuration changes.
+    pub async fn changed(&mut self) {
+        if self.0.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
     }
 }

@@ -4,7 +4,10 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::sleep;
+use warren_faults::Sites;
+use warren_faults::compact::{TIMEOUT, exchange, wait_for_encoding, with_peer_fields};
 use warren_testkit::node::binary;
+use warren_testkit::peers::{Site, World};
 
 use super::fixture::Fixture;
 use super::network::Network;
@@ -66,5 +69,27 @@ async fn backlog_arrives_once_while_the_peer_runs_the_previous_release() {
         let _nodes = [0, 1].map(|n| Node::start_with(binaries[n], &sites[n].args()));
         let mut network = Network::partitioned(&format!("{binaries:?}"), &sites).await;
         check_backlog_arrives(&fixture, &sites, &mut network).await;
+    }
+}
+
+/// The previous release does not know the compact link. This build must continue with XML on the connection on which it
+/// offered that link.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn a_slow_peer_on_the_previous_release_gets_xml_without_a_wasted_connection() {
+    for old in Site::BOTH {
+        let world = World::builder().s2s_mode().start().await.unwrap();
+        let sites = Sites::start(world, |config| {
+            let config = with_peer_fields(config, &["profile: Slow"]);
+            if config.site() == old { config.binary(previous_binary()) } else { config }
+        });
+        let sites = sites.await.unwrap();
+        let alice = sites.join(Site::Wonderland, "alice").await.unwrap();
+        let hamlet = sites.join(Site::Denmark, "hamlet").await.unwrap();
+        let joined = alice.wait_until("hamlet's join", TIMEOUT, |it| it.joins.iter().any(|join| join.0 == "hamlet"));
+        joined.await.unwrap_or_else(|error| panic!("{error:#}\n{}", sites.report()));
+        exchange(&[alice, hamlet], "hello").await.unwrap_or_else(|error| panic!("{error:#}\n{}", sites.report()));
+        wait_for_encoding(sites.node(old.other()), "xml").await.unwrap();
+        assert_eq!(sites.world.link(old.other(), old.rooms()).unwrap().counters().accepted, 1, "{}", sites.report());
     }
 }

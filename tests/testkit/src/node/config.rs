@@ -43,6 +43,13 @@ impl Config {
         }
     }
 
+    /// Runs another `muc-node`, such as that of an earlier release.
+    #[must_use]
+    pub fn binary(mut self, path: &'static str) -> Self {
+        self.binary = Some(path);
+        self
+    }
+
     /// Adds a manifest file.
     #[must_use]
     pub fn with(mut self, file: &'static str, text: String) -> Self {
@@ -176,6 +183,7 @@ impl Config {
         let manifests = self.manifest_dir();
         let admin = self.admin(admin);
         let mut node = program("muc-node", ["serve", "--store", &store, "--admin", &admin.to_string()])?;
+        node.name = self.binary.unwrap_or(node.name);
         node.args.extend(member.map(Into::into));
         node.args.extend(["--manifests".into(), manifests.into()].into_iter().chain(mesh));
         if let TransportMode::S2s(args) = &self.mode {

@@ -1,6 +1,7 @@
 //! Tests of timeouts, back-pressure and acknowledgements on incoming S2S streams.
 
 use tokio::io::DuplexStream;
+use warren_model::LinkProfile;
 use warren_testkit::peers::{BlackHole, Dns};
 
 use super::*;
@@ -37,10 +38,14 @@ impl Fixture {
         while stream.poll().is_some() {}
         stream.complete_verification("a.lit", Verdict::Valid);
         let (io, remote) = tokio::io::duplex(1 << 10);
+        let (io, meter) = Meter::wrap(Box::pin(io));
         let shutdown = shared.shutdown.clone();
         let connection = Connection {
             shared,
-            io: Box::pin(io),
+            io,
+            meter,
+            tuning: Tuning::of(LinkProfile::Normal),
+            socket: None,
             stream,
             shutdown,
             verifications: JoinSet::new(),

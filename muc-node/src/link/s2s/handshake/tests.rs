@@ -4,7 +4,6 @@ use std::sync::{Arc, Mutex};
 
 use tokio::io::{AsyncWriteExt, DuplexStream};
 use tokio::sync::watch;
-use tokio::time::sleep;
 use warren_model::PeerConfig;
 use warren_room::Site;
 
@@ -20,6 +19,8 @@ const HEADER: &str = "<stream:stream xmlns='jabber:server' xmlns:db='jabber:serv
 struct MockNetwork {
     addresses: Vec<&'static str>,
     refuses: bool,
+    /// Connection attempts that start before this time get no response.
+    down_until: Option<Instant>,
     round_trip: Duration,
     /// How long the server takes to respond to a dialback key.
     verification: Duration,
@@ -36,10 +37,13 @@ impl Network for MockNetwork {
         Ok(self.addresses.iter().map(target).collect())
     }
 
-    async fn connect(&self, address: SocketAddr) -> io::Result<BoxedIo> {
+    async fn connect(&self, address: SocketAddr, _: &Tuning) -> io::Result<BoxedIo> {
         self.dialled.lock().unwrap().push(address.ip().to_string());
         if self.refuses {
             return Err(io::ErrorKind::ConnectionRefused.into());
+        }
+        if self.down_until.is_some_and(|until| Instant::now() < until) {
+            std::future::pending::<()>().await;
         }
         let index = self.received.lock().unwrap().len();
         self.received.lock().unwrap().push(String::new());
@@ -110,14 +114,14 @@ impl Service {
     /// The time that opening a stream to `a.lit` takes.
     async fn open(&self, network: &MockNetwork) -> anyhow::Result<Duration> {
         let start = Instant::now();
-        open(&self.shared, network, "a.lit", Purpose::Stanzas).await.map(|_| start.elapsed())
+        open(&self.shared, network, "a.lit", Purpose::Stanzas, &AtomicBool::default()).await.map(|_| start.elapsed())
     }
 
     /// Tries to open a stream on a network that refuses all connections. Returns the addresses that were tried, and the
     /// resulting error.
     async fn dials(&self, domain: &str, purpose: Purpose, addresses: &[&'static str]) -> (Vec<String>, String) {
         let network = MockNetwork { addresses: addresses.to_vec(), refuses: true, ..MockNetwork::default() };
-        let error = open(&self.shared, &network, domain, purpose).await.err().unwrap();
+        let error = open(&self.shared, &network, domain, purpose, &AtomicBool::default()).await.err().unwrap();
         (network.dialled.into_inner().unwrap(), error.to_string())
     }
 }
@@ -202,4 +206,26 @@ async fn an_unauthenticated_ip_literal_is_not_dialled() {
     }
     let declared = Service::with_peer("192.0.2.1", Vec::new());
     assert_eq!(declared.dials("192.0.2.1", verify(), &["192.0.2.1"]).await.0, ["192.0.2.1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_silent_peer_is_dialled_again_before_the_first_attempt_times_out() {
+    let network = || MockNetwork {
+        down_until: Some(Instant::now() + Duration::from_secs(5)),
+        ..MockNetwork::server(Duration::ZERO, Duration::from_millis(10))
+    };
+    assert_eq!(Service::with_peer("a.lit", Vec::new()).open(&network()).await.unwrap().as_secs(), 6);
+    let error = Service::plain().open(&network()).await.unwrap_err();
+    assert!(error.is::<NoConnection>() && format!("{error:#}").contains("timed out"), "{error:#}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_hf_peer_gets_an_xml_stream_at_a_round_trip_of_a_minute() {
+    let round_trip = Duration::from_mins(1);
+    let network = MockNetwork::server(round_trip, round_trip * 16);
+    let mut site = Site::default();
+    site.peers.insert("a.lit".into(), PeerConfig { slow: true, hf: true, ..PeerConfig::default() });
+    Service::new(None, site).open(&network).await.unwrap();
+    assert_eq!(network.keys_per_stream(), [1]);
+    assert!(Service::with_peer("a.lit", Vec::new()).open(&network).await.is_err());
 }

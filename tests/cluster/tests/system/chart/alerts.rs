@@ -77,7 +77,8 @@ fn cases() -> Vec<Case> {
     ];
     let errors = "NoService EventLoopHung MeshDisconnected StoreUnavailable StoreFull PeerRejected JoinRefused \
                   CertificateNameMismatch CertificateExpired";
-    let warnings = "ReloadFailed StoreAlmostFull PeerLagging CertificateExpiring CertificateReloadFailed";
+    let warnings =
+        "ReloadFailed StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring CertificateReloadFailed";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
         (errors, "error", "critical"),

@@ -1,0 +1,197 @@
+//! The exchange that follows TLS when both ends have selected the compact link by ALPN.
+//!
+//! The dialler names its domain in a hello. The acceptor then authenticates that domain by the rules of an XML stream.
+//! If its FederationPeer for the domain does not allow the compact link, it declines, and both ends continue with XML on
+//! the same connection.
+
+use anyhow::{Context, bail};
+use data_encoding::HEXLOWER;
+use tokio::io::AsyncReadExt;
+use warren_compact::{Codec, Control, DecodeError, Event, HelloOptions};
+use warren_model::AuthMethod;
+use warren_stream::incoming::{CertificateCheck, Verdict};
+use warren_tls::BoxedIo;
+
+use super::Rank;
+use super::chunk::{self, Flags};
+use crate::link::s2s::certificates::ChannelBinding;
+use crate::link::s2s::dial::{send, verify};
+use crate::link::s2s::failures::NotAuthenticated;
+use crate::link::s2s::traffic::Meter;
+use crate::link::s2s::tuning::Tuning;
+use crate::link::s2s::{Shared, StreamEvent};
+
+/// The condition with which the acceptor declines the compact link.
+const DECLINED: &str = "unsupported-feature";
+const NOT_AUTHORIZED: &str = "not-authorized";
+
+/// The result of a handshake.
+pub(in crate::link::s2s) enum Outcome {
+    Compact(Box<Established>),
+    /// The connection is ready for the header of an XML stream.
+    Xml(BoxedIo),
+}
+
+/// An authenticated connection.
+pub(in crate::link::s2s) struct Established {
+    pub(super) channel: Channel,
+    pub(super) domain: Box<str>,
+    pub(super) rank: Rank,
+    pub(super) dialled: bool,
+    pub(super) meter: Meter,
+}
+
+/// A connection with its decoders, which may hold data that followed the handshake.
+pub(super) struct Channel {
+    pub io: BoxedIo,
+    pub chunks: chunk::Reader,
+    pub codec: Codec,
+}
+
+impl Channel {
+    fn new(shared: &Shared, io: BoxedIo) -> Self {
+        Self { io, chunks: chunk::Reader::default(), codec: Codec::new(&shared.domain, shared.limits) }
+    }
+
+    /// Sends `frames` and then `control` in one chunk.
+    async fn send(&mut self, mut frames: Vec<u8>, control: Option<Control>) -> anyhow::Result<()> {
+        if let Some(control) = control {
+            control.encode(&mut frames);
+        }
+        let mut out = Vec::new();
+        chunk::encode(Flags::default(), &frames, &mut out);
+        Ok(send(&mut self.io, &out).await?)
+    }
+
+    async fn receive(&mut self) -> anyhow::Result<Event> {
+        let mut buffer = [0; 1 << 10];
+        loop {
+            if let Some(event) = self.codec.next()? {
+                return Ok(event);
+            }
+            let read @ 1.. = self.io.read(&mut buffer).await? else { bail!("the connection was closed") };
+            self.chunks.feed(&buffer[..read], |data| self.codec.feed(data))?;
+        }
+    }
+
+    fn establish(mut self, domain: &str, rank: Rank, dialled: bool, meter: &Meter) -> Outcome {
+        self.codec.set_authenticated();
+        let (domain, meter) = (domain.into(), meter.clone());
+        Outcome::Compact(Box::new(Established { channel: self, domain, rank, dialled, meter }))
+    }
+}
+
+/// Runs the dialler's side. The caller has already checked the acceptor's certificate, and limits the time.
+///
+/// If that certificate is not valid and dialback is allowed, the acceptor is trusted because its address is the
+/// domain's. Dialback gives the same assurance, since it asks that address.
+pub(in crate::link::s2s) async fn dial(
+    shared: &Shared,
+    domain: &str,
+    io: BoxedIo,
+    binding: ChannelBinding,
+    meter: &Meter,
+) -> anyhow::Result<Outcome> {
+    let (mut channel, mut hello, mut generation) = (Channel::new(shared, io), Vec::new(), None);
+    channel.codec.encode_hello(domain, HelloOptions::default(), &mut hello);
+    channel.send(hello, None).await?;
+    loop {
+        match (channel.receive().await?, generation) {
+            (Event::Hello(hello), _) => generation = Some(hello.options.generation),
+            (Event::Control(Control::Authenticated), Some(generation)) => {
+                return Ok(channel.establish(domain, rank(generation, binding), true, meter));
+            }
+            (Event::Control(Control::Dialback { .. }), _) if shared.policy.dialback => {
+                let key = shared.secrets.borrow().key(domain, &shared.domain, &HEXLOWER.encode(&binding));
+                channel.send(Vec::new(), Some(Control::Dialback { key })).await?;
+            }
+            (Event::Control(Control::Dialback { .. }), _) => bail!(NotAuthenticated(
+                "the peer rejected the certificate, and mechanisms does not list Dialback".to_owned()
+            )),
+            (Event::Control(Control::Close { condition, text }), _) => match condition.as_str() {
+                DECLINED => return Ok(Outcome::Xml(channel.io)),
+                NOT_AUTHORIZED => bail!(NotAuthenticated(format!("the peer refused this site, because {text}"))),
+                _ => bail!("the peer refused the compact link with {condition}: {text}"),
+            },
+            _ => bail!("the peer sent an unexpected frame during the handshake"),
+        }
+    }
+}
+
+/// Runs the acceptor's side. It fails if the dialler falls silent, and the caller limits the total time.
+pub(in crate::link::s2s) async fn accept(
+    shared: &Shared,
+    io: BoxedIo,
+    binding: ChannelBinding,
+    meter: &Meter,
+    certificate: &mut CertificateCheck,
+) -> anyhow::Result<Outcome> {
+    let mut channel = Channel::new(shared, io);
+    let hello = match meter.unless_silent(shared.peers.slowest().stall_timeout, channel.receive()).await? {
+        Ok(Event::Hello(hello)) => hello,
+        Ok(_) => bail!("the first frame is not a hello"),
+        Err(error) => {
+            if let Some(error) = error.downcast_ref::<DecodeError>() {
+                channel.send(Vec::new(), Some(error.to_close())).await?;
+            }
+            return Err(error);
+        }
+    };
+    let (domain, mut frames) = (hello.from.as_str(), Vec::new());
+    let generation = shared.negotiations.next_generation(domain).filter(|_| !shared.policy.blocked.contains(domain));
+    let Some(generation) = generation else {
+        channel.send(frames, Some(Control::Close { condition: DECLINED.to_owned(), text: String::new() })).await?;
+        return Ok(Outcome::Xml(channel.io));
+    };
+    channel.codec.encode_hello(domain, HelloOptions { generation }, &mut frames);
+
+    let refusal = if certificate(domain) {
+        None
+    } else if shared.peers.get(domain).proof == AuthMethod::Certificate {
+        Some("the server does not meet spec.auth of its FederationPeer")
+    } else if shared.policy.dialback {
+        channel.send(std::mem::take(&mut frames), Some(Control::Dialback { key: String::new() })).await?;
+        match verify_dialback(shared, &mut channel, domain, binding, meter).await? {
+            Verdict::Valid => None,
+            Verdict::Invalid => Some("its dialback key is invalid"),
+            Verdict::Unreachable | Verdict::Refused => {
+                Some("its certificate is not valid, and it accepts no connection for dialback")
+            }
+        }
+    } else {
+        Some("its certificate is not valid, and mechanisms does not list Dialback")
+    };
+    if let Some(why) = refusal {
+        drop(shared.events.send(StreamEvent::IncomingRefused(domain.into(), why)));
+        let close = Control::Close { condition: NOT_AUTHORIZED.to_owned(), text: why.to_owned() };
+        channel.send(frames, Some(close)).await?;
+        bail!("{domain} is refused, because {why}");
+    }
+    channel.send(frames, Some(Control::Authenticated)).await?;
+    Ok(channel.establish(domain, rank(generation, binding), false, meter))
+}
+
+/// Receives the dialback key and has the domain verify it. Heartbeats keep the dialler waiting meanwhile.
+async fn verify_dialback(
+    shared: &Shared,
+    channel: &mut Channel,
+    domain: &str,
+    binding: ChannelBinding,
+    meter: &Meter,
+) -> anyhow::Result<Verdict> {
+    let Tuning { stall_timeout, .. } = *shared.peers.tuning(domain);
+    let event = meter.unless_silent(stall_timeout, channel.receive()).await?.context("no dialback key arrived")?;
+    let Event::Control(Control::Dialback { key }) = event else { bail!("no dialback key arrived") };
+    // Boxed, because a verification opens a stream, whose future is large.
+    let mut verification = Box::pin(verify(shared, domain, HEXLOWER.encode(&binding), key));
+    loop {
+        match tokio::time::timeout(stall_timeout / 3, &mut verification).await {
+            Ok(verdict) => return Ok(verdict),
+            Err(_) => channel.send(Vec::new(), None).await?,
+        }
+    }
+}
+
+fn rank(generation: u32, [a, b, c, d, ..]: ChannelBinding) -> Rank {
+    Rank::new(generation, u32::from_be_bytes([a, b, c, d]))
+}

@@ -1,0 +1,246 @@
+//! The event loop's side of the compact links: one [`Peer`] for each peer that may use one.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use warren_mesh::grpc::proto;
+use warren_model::{Incarnation, Now};
+use warren_node::{Input, Node};
+use warren_room::Site;
+use warren_stream::{Backoff, CloseReason};
+
+use super::peer::{Effect, Peer};
+use super::{Event, Negotiations, Rank, is_enabled};
+use crate::cluster::{Cluster, PeerLinkEvent};
+use crate::link::s2s::traffic::TrafficTable;
+use crate::link::s2s::tuning::Tuning;
+
+/// How often the core learns of the progress on each slow link.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
+/// At shutdown, the node waits for a link's output only if the round trip is shorter than this. The rooms resend the
+/// rest later.
+const MAX_DRAIN_ROUND_TRIP: Duration = Duration::from_secs(1);
+
+/// The compact links of one node.
+pub(in crate::link::s2s) struct Links {
+    peers: BTreeMap<Box<str>, Peer>,
+    negotiations: Negotiations,
+    traffic: TrafficTable,
+    backoff: Backoff,
+    seed: u64,
+    next_report: Duration,
+    next_dial: Option<Duration>,
+    effects: Effects,
+}
+
+/// The effects of all peers, sorted by their consumer.
+#[derive(Default)]
+struct Effects {
+    inputs: Vec<Input>,
+    messages: Vec<(Option<Incarnation>, proto::PeerLink)>,
+    abandoned: Vec<Box<str>>,
+}
+
+impl Effects {
+    fn collect(&mut self, domain: &str, peer: &mut Peer) {
+        for effect in peer.take_effects() {
+            match effect {
+                Effect::Input(input) => self.inputs.push(input),
+                Effect::Send(to, what) => {
+                    self.messages.push((to, proto::PeerLink { domain: domain.to_owned(), what: Some(what) }));
+                }
+                Effect::Abandon => self.abandoned.push(domain.into()),
+            }
+        }
+    }
+}
+
+impl Links {
+    pub fn new(negotiations: Negotiations, traffic: TrafficTable, backoff: Backoff, seed: u64) -> Self {
+        Self {
+            peers: BTreeMap::new(),
+            negotiations,
+            traffic,
+            backoff,
+            seed,
+            next_report: Duration::ZERO,
+            next_dial: None,
+            effects: Effects::default(),
+        }
+    }
+
+    /// Applies the FederationPeer objects. An existing XML stream to a peer that may now use the compact link is closed.
+    pub fn set_peers(&mut self, site: &Site, now: Duration) {
+        self.negotiations.set_peers(site);
+        self.remove_peers(|domain| !site.peers.get(domain).is_some_and(is_enabled));
+        for (domain, config) in site.peers.iter().filter(|(_, config)| is_enabled(config)) {
+            let Some(link) = &Tuning::of(config.profile()).constrained else { continue };
+            if !self.peers.contains_key(domain) {
+                // Two idle sites that start together must not dial at the same time.
+                let delay = link.idle_dial_delay * if **domain < *site.domain { 2 } else { 1 };
+                let mut peer = Peer::new(domain.clone(), delay, self.backoff, now);
+                self.effects.collect(domain, &mut peer);
+                self.effects.abandoned.push(domain.clone());
+                self.peers.insert(domain.clone(), peer);
+            }
+        }
+    }
+
+    /// Closes all links gracefully.
+    pub fn close(&mut self) {
+        self.remove_peers(|_| true);
+    }
+
+    fn remove_peers(&mut self, is_removed: impl Fn(&str) -> bool) {
+        for (domain, mut peer) in self.peers.extract_if(.., |domain, _| is_removed(domain)) {
+            peer.close();
+            self.effects.collect(&domain, &mut peer);
+        }
+    }
+
+    /// Whether a compact link, on this node or another one, carries the output for the domain.
+    pub fn carries(&self, domain: &str) -> bool {
+        self.peers.get(domain).is_some_and(|peer| peer.rank().is_some())
+    }
+
+    /// Whether this node has the connection to the domain.
+    pub fn holds(&self, domain: &str) -> bool {
+        self.peers.get(domain).is_some_and(Peer::is_holder)
+    }
+
+    /// Whether this node may connect to the domain now. Always true for a domain that may not use the compact link.
+    pub fn may_dial(&self, domain: &str, now: Duration) -> bool {
+        self.peers.get(domain).is_none_or(|peer| peer.may_dial(now))
+    }
+
+    /// The peers to dial although there is no output for them.
+    pub fn idle_dials<'a>(&'a self, site: &'a Site, now: Duration) -> impl Iterator<Item = &'a Box<str>> {
+        let is_active = |domain| site.peers.get(domain).is_some_and(|config| !config.suspended);
+        let due = self.peers.iter().filter(move |(domain, peer)| peer.wants_idle_dial(now) && is_active(*domain));
+        // An incoming handshake may be that peer's.
+        due.map(|(domain, _)| domain).filter(|_| !self.negotiations.has_incoming())
+    }
+
+    pub fn on_dial(&mut self, domain: &str) {
+        self.update(domain, Peer::on_dial);
+    }
+
+    pub fn on_dial_failed(&mut self, domain: &str) {
+        self.update(domain, Peer::on_dial_failed);
+    }
+
+    pub fn on_xml_online(&mut self, domain: &str) {
+        self.update(domain, Peer::on_xml_online);
+    }
+
+    pub fn on_xml_closed(&mut self, domain: &str, reason: &CloseReason, now: Duration) {
+        self.update(domain, |peer| peer.on_xml_closed(reason, now));
+    }
+
+    /// Handles an event of the connection with this rank.
+    pub fn handle(&mut self, domain: &str, rank: Rank, event: Event, now: Duration) {
+        self.seed = self.seed.wrapping_add(1);
+        let seed = self.seed;
+        self.update(domain, |peer| match event {
+            Event::Established { dialled, adopt } => {
+                if let Some(output) = peer.adopt(rank, dialled, now) {
+                    drop(adopt.send(output));
+                }
+            }
+            Event::Writable(bytes) => peer.on_writable(rank, bytes),
+            Event::Closed(end) => peer.on_closed(rank, &end, now, seed),
+        });
+    }
+
+    /// Sends and receives the messages with which the nodes of a site share their links.
+    pub fn exchange(&mut self, cluster: Option<&mut Cluster>, events: Vec<PeerLinkEvent>, now: Duration) {
+        let Some(cluster) = cluster else { return self.effects.messages.clear() };
+        for event in events {
+            match event {
+                PeerLinkEvent::Connected(node) => self.update_all(|_, peer| peer.announce_to(node)),
+                PeerLinkEvent::Disconnected(node) => self.update_all(|_, peer| peer.on_disconnected(node, now)),
+                PeerLinkEvent::Message(from, proto::PeerLink { domain, what: Some(what) }) => {
+                    self.update(&domain, |peer| peer.on_message(from, cluster.me(), what, now));
+                }
+                // A later release may add kinds of message.
+                PeerLinkEvent::Message(..) => {}
+            }
+        }
+        for (to, message) in self.effects.messages.drain(..) {
+            cluster.queue_peer_link(to, &message);
+        }
+    }
+
+    /// Reports the progress on the links to all slow peers, including those that get XML.
+    pub fn tick(&mut self, site: &Site, now: Duration) {
+        self.next_dial = self.peers.values().filter_map(|peer| peer.deadline(now)).min();
+        if now < self.next_report {
+            return;
+        }
+        self.next_report = now + REPORT_INTERVAL;
+        for (domain, _) in site.peers.iter().filter(|(_, config)| config.slow) {
+            let Some(traffic) = self.traffic.get(domain) else { continue };
+            if self.holds(domain) {
+                self.update(domain, |peer| peer.report(traffic.take_report(true)));
+            } else if !self.carries(domain)
+                && let report = traffic.take_report(false)
+                && report.moved
+            {
+                self.effects.inputs.push(Input::LinkReport(domain.clone(), report));
+            }
+        }
+    }
+
+    /// When the event loop must run again. It runs at least once a second anyway, which suffices for the reports.
+    pub fn next_deadline(&self) -> Option<Duration> {
+        if self.effects.messages.is_empty() { self.next_dial } else { Some(Duration::ZERO) }
+    }
+
+    /// Passes the node's output to the links as far as they accept it.
+    pub fn flush(&mut self, node: &mut Node, now: Now) {
+        self.update_all(|domain, peer| {
+            peer.flush(|max_bytes| {
+                let mut xml = Vec::new();
+                (has_output(node, domain) && node.write_to(domain, &mut xml, max_bytes, now) > 0).then(|| xml.into())
+            });
+        });
+    }
+
+    /// Whether all output that can be written promptly has been written.
+    pub fn is_flushed(&self, node: &Node) -> bool {
+        let is_prompt = |peer: &Peer| peer.rank().is_some() && peer.round_trip() < MAX_DRAIN_ROUND_TRIP;
+        !self.peers.iter().any(|(domain, peer)| is_prompt(peer) && has_output(node, domain))
+    }
+
+    /// Takes the inputs for the node.
+    pub fn take_inputs(&mut self) -> Vec<Input> {
+        std::mem::take(&mut self.effects.inputs)
+    }
+
+    /// Takes the domains whose XML streams and connection attempts must end.
+    pub fn take_abandoned(&mut self) -> Vec<Box<str>> {
+        std::mem::take(&mut self.effects.abandoned)
+    }
+
+    fn update(&mut self, domain: &str, change: impl FnOnce(&mut Peer)) {
+        let Some(peer) = self.peers.get_mut(domain) else { return };
+        let before = peer.rank();
+        change(peer);
+        if let Some(rank) = peer.rank().filter(|rank| Some(*rank) != before) {
+            self.negotiations.record_connection(domain, rank);
+        }
+        self.effects.collect(domain, peer);
+    }
+
+    fn update_all(&mut self, mut change: impl FnMut(&str, &mut Peer)) {
+        for (domain, peer) in &mut self.peers {
+            change(domain, peer);
+            self.effects.collect(domain, peer);
+        }
+    }
+}
+
+fn has_output(node: &Node, domain: &str) -> bool {
+    let egress = node.egress();
+    egress.domains_with_output().chain(egress.domains_with_replies()).any(|waiting| **waiting == *domain)
+}

@@ -1,0 +1,387 @@
+//! Decides which connection carries the output for one peer, and which node of the site dials it.
+//!
+//! A site needs only one connection to a peer. The node that has it, the *holder*, announces it over the mesh, and the
+//! other nodes send their output to the holder. While there is no connection, one node at a time dials.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::mpsc;
+use warren_mesh::grpc::proto::peer_link::{Holding, Output, Released, What};
+use warren_model::Incarnation;
+use warren_node::{Input, LinkReport};
+use warren_stream::{Backoff, CloseReason};
+use warren_xmpp::StreamCondition;
+
+use super::{End, Rank};
+
+/// A connection that ends within this time counts as a failed attempt.
+const MIN_LIFETIME: Duration = Duration::from_secs(5);
+/// After a connection ends, the site that accepted it waits this many round trips before it dials. The other site is
+/// known to get through, and two simultaneous handshakes would compete for the link.
+const HEAD_START_ROUND_TRIPS: u32 = 4;
+const MIN_HEAD_START: Duration = Duration::from_millis(500);
+const MAX_HEAD_START: Duration = Duration::from_mins(2);
+
+/// An action for the caller of a [`Peer`] method.
+#[derive(Debug)]
+pub(super) enum Effect {
+    Input(Input),
+    /// Send the message to one node, or to all.
+    Send(Option<Incarnation>, What),
+    /// End this node's XML stream or connection attempt.
+    Abandon,
+}
+
+/// The state of the compact link to one peer, on one node.
+#[derive(Debug)]
+pub(super) struct Peer {
+    domain: Box<str>,
+    route: Route,
+    own: Attempt,
+    /// The other nodes that are dialling.
+    diallers: BTreeSet<Incarnation>,
+    /// The earliest time for a dial.
+    not_before: Duration,
+    /// When to dial although there is no output. `None` for a peer that has answered in XML.
+    idle_dial_at: Option<Duration>,
+    idle_dial_delay: Duration,
+    backoff: Backoff,
+    last_report: LinkReport,
+    effects: Vec<Effect>,
+}
+
+/// This node's entry for the peer in the pool of outgoing streams.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Attempt {
+    None,
+    Dialling,
+    Xml,
+}
+
+#[derive(Debug)]
+enum Route {
+    None,
+    Local(Local),
+    Remote(Remote),
+}
+
+/// A connection of this node.
+#[derive(Debug)]
+struct Local {
+    rank: Rank,
+    dialled: bool,
+    since: Duration,
+    output: mpsc::UnboundedSender<Bytes>,
+    is_writable: bool,
+    write_bytes: usize,
+    /// The output of other nodes, at most one buffer from each.
+    relayed: VecDeque<(Incarnation, Bytes)>,
+    /// This node's own output and relayed output take turns.
+    is_own_turn: bool,
+}
+
+/// A connection of another node.
+#[derive(Debug)]
+struct Remote {
+    holder: Incarnation,
+    rank: Rank,
+    dialled: bool,
+    write_bytes: usize,
+    /// The size of the buffer that the holder has not passed to the connection yet.
+    unwritten_bytes: usize,
+}
+
+impl Peer {
+    pub fn new(domain: Box<str>, idle_dial_delay: Duration, backoff: Backoff, now: Duration) -> Self {
+        Self {
+            domain,
+            route: Route::None,
+            own: Attempt::None,
+            diallers: BTreeSet::new(),
+            not_before: now,
+            idle_dial_at: Some(now + idle_dial_delay),
+            idle_dial_delay,
+            backoff,
+            last_report: LinkReport::default(),
+            effects: vec![Effect::Send(None, What::Query(true))],
+        }
+    }
+
+    pub fn take_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
+    }
+
+    /// The connection that carries this node's output.
+    pub fn rank(&self) -> Option<Rank> {
+        match &self.route {
+            Route::None => None,
+            Route::Local(local) => Some(local.rank),
+            Route::Remote(remote) => Some(remote.rank),
+        }
+    }
+
+    pub fn is_holder(&self) -> bool {
+        matches!(self.route, Route::Local(_))
+    }
+
+    pub fn round_trip(&self) -> Duration {
+        self.last_report.round_trip
+    }
+
+    /// The end of the current wait before a dial, if there is one.
+    pub fn deadline(&self, now: Duration) -> Option<Duration> {
+        (self.not_before > now).then_some(self.not_before)
+    }
+
+    pub fn may_dial(&self, now: Duration) -> bool {
+        self.rank().is_none() && self.diallers.is_empty() && now >= self.not_before
+    }
+
+    /// Whether to dial without output. The peer may be unable to dial this site.
+    pub fn wants_idle_dial(&self, now: Duration) -> bool {
+        self.may_dial(now) && self.idle_dial_at.is_some_and(|at| now >= at)
+    }
+
+    pub fn on_dial(&mut self) {
+        self.own = Attempt::Dialling;
+        self.broadcast(What::Dialling(true));
+    }
+
+    pub fn on_dial_failed(&mut self) {
+        self.end_attempt(true);
+    }
+
+    /// Records that the peer has answered this node's dial with an XML stream.
+    pub fn on_xml_online(&mut self) {
+        self.end_attempt(false);
+        (self.own, self.idle_dial_at) = (Attempt::Xml, None);
+    }
+
+    /// Handles the end of this node's XML stream. A Warren site resets it when it starts to accept the compact link.
+    pub fn on_xml_closed(&mut self, reason: &CloseReason, now: Duration) {
+        self.end_attempt(false);
+        if matches!(reason, CloseReason::Error { condition: StreamCondition::Reset, .. }) {
+            self.idle_dial_at = Some(now);
+        }
+    }
+
+    /// Makes a new connection the route, unless a better one is known. Returns the connection's channel for output.
+    pub fn adopt(&mut self, rank: Rank, dialled: bool, now: Duration) -> Option<mpsc::UnboundedReceiver<Bytes>> {
+        if self.rank() >= Some(rank) {
+            return None;
+        }
+        let (output, receiver) = mpsc::unbounded_channel();
+        let relayed = VecDeque::new();
+        let local =
+            Local { rank, dialled, since: now, output, is_writable: false, write_bytes: 0, relayed, is_own_turn: true };
+        self.replace_route(Route::Local(local));
+        self.report(LinkReport { compact: true, ..LinkReport::default() });
+        // Announce the connection first, so that no other node starts to dial in between.
+        self.abandon_attempt();
+        Some(receiver)
+    }
+
+    pub fn on_writable(&mut self, rank: Rank, write_bytes: usize) {
+        if let Route::Local(local) = &mut self.route
+            && local.rank == rank
+        {
+            (local.is_writable, local.write_bytes) = (true, write_bytes);
+        }
+    }
+
+    /// Handles the end of one of this node's connections. `seed` determines the jitter of the backoff.
+    pub fn on_closed(&mut self, rank: Rank, end: &End, now: Duration, seed: u64) {
+        let Route::Local(local) = &self.route else { return };
+        if local.rank != rank {
+            return;
+        }
+        let delay = if matches!(end, End::Fault(_)) || now < local.since + MIN_LIFETIME {
+            self.backoff.next(seed)
+        } else {
+            self.backoff.reset();
+            Duration::ZERO
+        };
+        self.lose_route(*end == End::Clean, delay, now);
+    }
+
+    /// Ends the link, because the node stops or the peer's configuration no longer allows it.
+    pub fn close(&mut self) {
+        if self.rank().is_some() {
+            self.lose_route(true, Duration::ZERO, Duration::ZERO);
+        }
+        self.end_attempt(false);
+    }
+
+    /// Passes the progress of this node's connections to the core and to the nodes that send through them.
+    pub fn report(&mut self, report: LinkReport) {
+        if !report.moved && report == self.last_report {
+            return;
+        }
+        self.last_report = LinkReport { moved: false, ..report };
+        self.effects.push(Effect::Input(Input::LinkReport(self.domain.clone(), report)));
+        self.effects.extend(self.holding(report).map(|holding| Effect::Send(None, holding)));
+    }
+
+    /// Passes one buffer to the route, if it takes one. `write` returns about the given number of bytes of this node's
+    /// own output.
+    pub fn flush(&mut self, mut write: impl FnMut(usize) -> Option<Bytes>) {
+        match &mut self.route {
+            Route::Local(local) if local.is_writable => {
+                let own = if local.is_own_turn || local.relayed.is_empty() { write(local.write_bytes) } else { None };
+                local.is_own_turn = own.is_none();
+                let relayed = || {
+                    let (node, xml) = local.relayed.pop_front()?;
+                    self.effects.push(Effect::Send(Some(node), What::Written(local.rank.0)));
+                    Some(xml)
+                };
+                if let Some(xml) = own.or_else(relayed) {
+                    local.is_writable = false;
+                    // If the connection has ended, its `Closed` event reports the loss.
+                    drop(local.output.send(xml));
+                }
+            }
+            Route::Remote(remote) if remote.unwritten_bytes == 0 => {
+                if let Some(xml) = write(remote.write_bytes.max(1)) {
+                    remote.unwritten_bytes = xml.len();
+                    let output = What::Output(Output { rank: remote.rank.0, xml });
+                    self.effects.push(Effect::Send(Some(remote.holder), output));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Tells `node` whether this node holds the connection or is dialling.
+    pub fn announce_to(&mut self, node: Incarnation) {
+        let dialling = (self.own == Attempt::Dialling).then_some(What::Dialling(true));
+        self.effects.extend(self.holding(self.last_report).or(dialling).map(|what| Effect::Send(Some(node), what)));
+    }
+
+    /// Handles the end of the mesh session with `node`, which may have lost messages.
+    pub fn on_disconnected(&mut self, node: Incarnation, now: Duration) {
+        self.diallers.remove(&node);
+        match &mut self.route {
+            Route::Local(local) => local.relayed.retain(|(from, _)| *from != node),
+            Route::Remote(remote) if remote.holder == node => self.lose_route(false, Duration::ZERO, now),
+            _ => {}
+        }
+    }
+
+    /// Handles a message that the node `from` has sent to this node, `me`.
+    pub fn on_message(&mut self, from: Incarnation, me: Incarnation, message: What, now: Duration) {
+        match (message, &mut self.route) {
+            (What::Query(_), _) => self.announce_to(from),
+            (What::Dialling(_), _) => {
+                self.diallers.insert(from);
+                if from < me && self.own == Attempt::Dialling {
+                    self.abandon_attempt();
+                }
+            }
+            (What::DialEnded(failed), _) => {
+                self.diallers.remove(&from);
+                // This node's rooms have waited for that attempt as if it were their own.
+                if failed && self.rank().is_none() && self.own == Attempt::None {
+                    self.effects.push(Effect::Input(Input::Unreachable(self.domain.clone())));
+                }
+            }
+            (What::Holding(holding), _) => self.follow(from, holding),
+            (What::Released(released), Route::Remote(remote)) if remote.rank.0 == released.rank => {
+                self.lose_route(released.clean, Duration::from_millis(released.retry_millis.into()), now);
+            }
+            (What::Output(output), Route::Local(local)) if local.rank.0 == output.rank => {
+                local.relayed.push_back((from, output.xml));
+            }
+            (What::Written(rank), Route::Remote(remote)) if remote.rank.0 == rank => remote.unwritten_bytes = 0,
+            // The message concerns a connection that has ended. Its sender learns of that too, and resynchronises.
+            (What::Released(_) | What::Output(_) | What::Written(_), _) => {}
+        }
+    }
+
+    /// Handles another node's announcement of its connection.
+    fn follow(&mut self, holder: Incarnation, holding: Holding) {
+        let rank = Rank(holding.rank);
+        if self.rank() < Some(rank) {
+            let remote = Remote { holder, rank, dialled: holding.dialled, write_bytes: 0, unwritten_bytes: 0 };
+            self.replace_route(Route::Remote(remote));
+            self.abandon_attempt();
+        }
+        if let Route::Remote(remote) = &mut self.route
+            && remote.rank == rank
+        {
+            remote.write_bytes = holding.write_bytes as usize;
+            let report = LinkReport {
+                compact: true,
+                round_trip: Duration::from_millis(holding.round_trip_millis.into()),
+                pending_bytes: holding.pending_bytes as usize + remote.unwritten_bytes,
+                receiving: holding.receiving,
+                moved: holding.moved,
+            };
+            self.report(report);
+        }
+    }
+
+    fn holding(&self, report: LinkReport) -> Option<What> {
+        let Route::Local(local) = &self.route else { return None };
+        let relayed_bytes: usize = local.relayed.iter().map(|(_, xml)| xml.len()).sum();
+        Some(What::Holding(Holding {
+            rank: local.rank.0,
+            dialled: local.dialled,
+            write_bytes: saturate(local.write_bytes),
+            round_trip_millis: saturate(report.round_trip.as_millis()),
+            pending_bytes: saturate(report.pending_bytes + relayed_bytes),
+            receiving: report.receiving,
+            moved: report.moved,
+        }))
+    }
+
+    /// Switches to a better connection. Output on the previous connection or XML stream may be lost.
+    fn replace_route(&mut self, route: Route) {
+        if self.rank().is_some() || self.own == Attempt::Xml {
+            self.end_route(false, Duration::ZERO);
+        }
+        self.route = route;
+    }
+
+    /// Handles the end of the route, and schedules the next dial.
+    fn lose_route(&mut self, clean: bool, delay: Duration, now: Duration) {
+        let dialled = matches!(&self.route, Route::Local(Local { dialled: true, .. }))
+            || matches!(&self.route, Route::Remote(Remote { dialled: true, .. }));
+        let head_start = (self.round_trip() * HEAD_START_ROUND_TRIPS).clamp(MIN_HEAD_START, MAX_HEAD_START);
+        self.not_before = now + delay + if dialled { Duration::ZERO } else { head_start };
+        self.idle_dial_at = Some(self.not_before + if dialled { Duration::ZERO } else { self.idle_dial_delay });
+        self.end_route(clean, delay);
+    }
+
+    fn end_route(&mut self, clean: bool, delay: Duration) {
+        if let Route::Local(local) = std::mem::replace(&mut self.route, Route::None) {
+            let retry_millis = saturate(delay.as_millis());
+            self.broadcast(What::Released(Released { rank: local.rank.0, clean, retry_millis }));
+        }
+        self.last_report = LinkReport::default();
+        self.effects.push(Effect::Input(Input::StreamLost(self.domain.clone(), clean)));
+    }
+
+    fn abandon_attempt(&mut self) {
+        self.end_attempt(false);
+        self.effects.push(Effect::Abandon);
+    }
+
+    fn end_attempt(&mut self, failed: bool) {
+        if std::mem::replace(&mut self.own, Attempt::None) == Attempt::Dialling {
+            self.broadcast(What::DialEnded(failed));
+        }
+    }
+
+    fn broadcast(&mut self, message: What) {
+        self.effects.push(Effect::Send(None, message));
+    }
+}
+
+fn saturate(value: impl TryInto<u32>) -> u32 {
+    value.try_into().unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests;

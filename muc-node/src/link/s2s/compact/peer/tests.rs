@@ -1,0 +1,158 @@
+//! Tests of the choice of a connection, and of the relay between the nodes of a site.
+
+use super::*;
+
+const IDLE_DIAL_DELAY: Duration = Duration::from_secs(10);
+const NOW: Duration = Duration::from_secs(100);
+
+/// The nodes of one site. The index of a node is its incarnation.
+struct Nodes {
+    peers: Vec<Peer>,
+    /// The inputs that each node's core has received, and the attempts that it has abandoned.
+    logs: Vec<Vec<&'static str>>,
+}
+
+impl Nodes {
+    fn new(count: usize) -> Self {
+        let backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(16));
+        let peers = (0..count).map(|_| Peer::new("ship.lit".into(), IDLE_DIAL_DELAY, backoff, Duration::ZERO));
+        let mut nodes = Self { peers: peers.collect(), logs: vec![Vec::new(); count] };
+        nodes.settle();
+        nodes
+    }
+
+    /// Delivers messages until none is left.
+    fn settle(&mut self) {
+        let id = |index: usize| Incarnation(index as u128);
+        while let Some(from) = self.peers.iter().position(|peer| !peer.effects.is_empty()) {
+            for effect in self.peers[from].take_effects() {
+                match effect {
+                    Effect::Send(to, message) => {
+                        let is_recipient = |node| node != from && to.is_none_or(|to| to == id(node));
+                        for node in (0..self.peers.len()).filter(|node| is_recipient(*node)) {
+                            self.peers[node].on_message(id(from), id(node), message.clone(), NOW);
+                        }
+                    }
+                    Effect::Abandon => self.logs[from].push("abandon"),
+                    Effect::Input(Input::LinkReport(_, report)) if report.compact => self.logs[from].push("up"),
+                    Effect::Input(Input::StreamLost(..)) => self.logs[from].push("lost"),
+                    Effect::Input(Input::Unreachable(_)) => self.logs[from].push("unreachable"),
+                    Effect::Input(input) => panic!("unexpected {input:?}"),
+                }
+            }
+        }
+    }
+
+    fn take_log(&mut self, node: usize) -> Vec<&'static str> {
+        self.settle();
+        std::mem::take(&mut self.logs[node])
+    }
+
+    fn write(&mut self, node: usize, xml: &'static str) -> bool {
+        let mut is_taken = false;
+        self.peers[node].flush(|_| {
+            is_taken = !xml.is_empty();
+            is_taken.then(|| Bytes::from_static(xml.as_bytes()))
+        });
+        self.settle();
+        is_taken
+    }
+}
+
+#[test]
+fn all_nodes_choose_the_highest_rank_in_any_order() {
+    let ranks = [Rank::new(1, 9), Rank::new(2, 3), Rank::new(2, 7)];
+    for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+        for holders in [[0, 0, 0], [0, 1, 2], [2, 1, 0], [1, 0, 1]] {
+            let mut nodes = Nodes::new(3);
+            let outputs = order.map(|index| (index, nodes.peers[holders[index]].adopt(ranks[index], true, NOW)));
+            nodes.settle();
+            assert!(nodes.peers.iter().all(|peer| peer.rank() == Some(ranks[2])), "{order:?} {holders:?}");
+            for (index, output) in outputs {
+                assert_eq!(output.is_some_and(|output| !output.is_closed()), index == 2, "{order:?} {holders:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_replaced_connection_is_reported_as_lost_once() {
+    let mut nodes = Nodes::new(2);
+    let _dead = nodes.peers[0].adopt(Rank::new(1, 9), false, NOW);
+    for node in 0..2 {
+        nodes.take_log(node);
+    }
+    let _new = nodes.peers[0].adopt(Rank::new(2, 0), false, NOW);
+    nodes.peers[0].on_closed(Rank::new(1, 9), &End::Clean, NOW, 1);
+    assert_eq!(nodes.take_log(0), ["lost", "up", "abandon"]);
+    assert_eq!(nodes.take_log(1), ["lost", "abandon", "up"]);
+}
+
+#[test]
+fn one_node_dials_and_all_learn_of_its_failure() {
+    let mut nodes = Nodes::new(3);
+    nodes.peers[1].on_dial();
+    nodes.peers[2].on_dial();
+    assert_eq!((nodes.take_log(1), nodes.take_log(2)), (vec![], vec!["abandon"]));
+    assert!(!nodes.peers[0].may_dial(NOW) && !nodes.peers[2].may_dial(NOW));
+    nodes.peers[1].on_dial_failed();
+    assert_eq!((nodes.take_log(0), nodes.take_log(2)), (vec!["unreachable"], vec!["unreachable"]));
+    assert!(nodes.peers.iter().all(|peer| peer.may_dial(NOW)));
+}
+
+#[test]
+fn relayed_output_takes_turns_and_waits_for_the_connection() {
+    let (mut nodes, rank) = (Nodes::new(2), Rank::new(1, 0));
+    let mut output = nodes.peers[0].adopt(rank, false, NOW).unwrap();
+    nodes.settle();
+    assert!(nodes.write(1, "<b1/>"));
+    assert!(!nodes.write(1, "<b2/>") && !nodes.write(0, "<a1/>"), "the connection has not asked for output");
+    let mut written = Vec::new();
+    for own in ["<a1/>", "<a2/>", "<a2/>", ""] {
+        nodes.peers[0].on_writable(rank, 100);
+        nodes.write(0, own);
+        nodes.write(1, "<b2/>");
+        written.push(output.try_recv().unwrap());
+    }
+    assert_eq!(written, ["<a1/>", "<b1/>", "<a2/>", "<b2/>"]);
+}
+
+#[test]
+fn the_site_that_dialled_redials_first_when_the_holder_dies() {
+    for dialled in [true, false] {
+        let mut nodes = Nodes::new(2);
+        let _output = nodes.peers[0].adopt(Rank::new(1, 0), dialled, NOW);
+        nodes.take_log(1);
+        nodes.peers[1].on_disconnected(Incarnation(0), NOW);
+        assert_eq!(nodes.take_log(1), ["lost"]);
+        let survivor = &nodes.peers[1];
+        assert_eq!((survivor.may_dial(NOW), survivor.wants_idle_dial(NOW)), (dialled, dialled));
+        assert!(survivor.may_dial(NOW + MIN_HEAD_START));
+        assert!(survivor.wants_idle_dial(NOW + MIN_HEAD_START + IDLE_DIAL_DELAY));
+    }
+}
+
+#[test]
+fn repeated_faults_back_off_on_all_nodes() {
+    let mut nodes = Nodes::new(2);
+    for (generation, min_delay) in [(1, 1), (2, 2), (3, 4)] {
+        let rank = Rank::new(generation, 0);
+        let _output = nodes.peers[0].adopt(rank, true, Duration::ZERO);
+        nodes.peers[0].on_closed(rank, &End::Fault("invalid".to_owned()), NOW, 1);
+        nodes.settle();
+        assert!(nodes.peers.iter().all(|peer| peer.deadline(NOW) >= Some(NOW + Duration::from_secs(min_delay))));
+    }
+}
+
+#[test]
+fn a_peer_that_answered_in_xml_is_dialled_only_for_output_or_after_a_reset() {
+    let mut nodes = Nodes::new(1);
+    let peer = &mut nodes.peers[0];
+    assert!(peer.wants_idle_dial(NOW));
+    peer.on_dial();
+    peer.on_xml_online();
+    peer.on_xml_closed(&CloseReason::ByPeer, NOW);
+    assert!(peer.may_dial(NOW) && !peer.wants_idle_dial(NOW));
+    peer.on_xml_closed(&CloseReason::Error { condition: StreamCondition::Reset, explanation: String::new() }, NOW);
+    assert!(peer.wants_idle_dial(NOW));
+}

@@ -1,0 +1,255 @@
+//! Flow control for a compact link, and the measurement of its round trip and rate.
+//!
+//! TCP alone would fill the queue of a slow link with minutes of data. Live chat would wait behind it, and so would the
+//! TCP acknowledgements for the other direction, whose sender would then retransmit. The window therefore limits the
+//! unacknowledged bytes to a little more than the bandwidth-delay product. The rate is sampled as in BBR.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::chunk::MAX_DATA_BYTES;
+use crate::link::s2s::traffic::Estimate;
+
+const MAX_WINDOW_BYTES: usize = 1 << 20;
+/// The queueing delay that the window allows is half a round trip, and at least this.
+const MIN_QUEUE_DELAY: Duration = Duration::from_millis(500);
+/// Data asks for an acknowledgement at least this often, so that an outage is noticed when it delays a message.
+const REQUEST_INTERVAL: Duration = Duration::from_secs(20);
+/// The bytes of a TCP segment that are not chunk data: TCP timestamps, the TLS record's framing and the chunk header.
+const SEGMENT_OVERHEAD_BYTES: usize = 12 + 22 + 2;
+
+/// The sending side's view of one connection. All sizes count chunk data.
+#[derive(Debug)]
+pub(super) struct Window {
+    size: usize,
+    /// The data that fits in one TCP segment.
+    min_chunk_bytes: usize,
+    requests: VecDeque<Request>,
+    last_request: Option<Instant>,
+    /// The data that was sent after the last request.
+    unrequested: usize,
+    /// The data that `requests` cover.
+    requested: usize,
+    delivered: Delivered,
+    /// The round trip without queueing.
+    base_round_trip: Option<Duration>,
+    smoothed_round_trip: Option<Duration>,
+    bytes_per_second: Option<u64>,
+}
+
+/// The total of acknowledged data, and the time from which the link has been carrying the data after it.
+#[derive(Clone, Copy, Debug)]
+struct Delivered {
+    bytes: u64,
+    at: Instant,
+}
+
+/// A request that awaits its acknowledgement.
+#[derive(Debug)]
+struct Request {
+    sent_at: Instant,
+    /// The data since the previous request.
+    bytes: usize,
+    delivered_before: Delivered,
+    /// No other request was outstanding, so the round trip includes no queue of this connection.
+    is_alone: bool,
+    /// The window was full, so the sample shows the link's rate and not the rate at which stanzas were produced.
+    fills_window: bool,
+}
+
+impl Window {
+    pub fn new(segment_bytes: u16, now: Instant) -> Self {
+        let min_chunk_bytes = usize::from(segment_bytes) - SEGMENT_OVERHEAD_BYTES;
+        Self {
+            size: 2 * min_chunk_bytes,
+            min_chunk_bytes,
+            requests: VecDeque::new(),
+            last_request: None,
+            unrequested: 0,
+            requested: 0,
+            delivered: Delivered { bytes: 0, at: now },
+            base_round_trip: None,
+            smoothed_round_trip: None,
+            bytes_per_second: None,
+        }
+    }
+
+    /// The size of a full chunk: a quarter of the window, in whole segments.
+    pub fn chunk_bytes(&self) -> usize {
+        ((self.size / 4).min(MAX_DATA_BYTES) / self.min_chunk_bytes).max(1) * self.min_chunk_bytes
+    }
+
+    /// Whether a further chunk may be sent. Always true while no acknowledgement is expected.
+    pub fn is_open(&self) -> bool {
+        self.requests.is_empty() || self.requested + self.unrequested < self.size
+    }
+
+    /// The data that outstanding requests cover.
+    pub fn requested_bytes(&self) -> usize {
+        self.requested
+    }
+
+    /// When the oldest outstanding request was sent.
+    pub fn waiting_since(&self) -> Option<Instant> {
+        self.requests.front().map(|request| request.sent_at)
+    }
+
+    /// The round trip of recent chunks, including the time that they spent in queues.
+    pub fn smoothed_round_trip(&self) -> Option<Duration> {
+        self.smoothed_round_trip
+    }
+
+    pub fn estimate(&self) -> Estimate {
+        Estimate { round_trip: self.base_round_trip, bytes_per_second: self.bytes_per_second }
+    }
+
+    /// Records a chunk with data. Returns whether it must request an acknowledgement.
+    pub fn send(&mut self, bytes: usize, now: Instant) -> bool {
+        if self.requested + self.unrequested == 0 {
+            self.delivered.at = now;
+        }
+        self.unrequested += bytes;
+        let is_due = self.last_request.is_none_or(|last| now >= last + REQUEST_INTERVAL);
+        let requests = is_due || self.unrequested >= self.chunk_bytes();
+        if requests {
+            self.request(now);
+        }
+        requests
+    }
+
+    /// Records a request that covers all data so far.
+    pub fn request(&mut self, now: Instant) {
+        let bytes = std::mem::take(&mut self.unrequested);
+        self.requested += bytes;
+        self.last_request = Some(now);
+        self.requests.push_back(Request {
+            sent_at: now,
+            bytes,
+            delivered_before: self.delivered,
+            is_alone: self.requests.is_empty(),
+            fills_window: !self.requests.is_empty() && self.requested >= self.size,
+        });
+    }
+
+    /// Records an acknowledgement. Returns the data that it covers, or `None` if no request is outstanding.
+    pub fn acknowledge(&mut self, now: Instant) -> Option<usize> {
+        let request = self.requests.pop_front()?;
+        self.requested -= request.bytes;
+        self.delivered = Delivered { bytes: self.delivered.bytes + request.bytes as u64, at: now };
+
+        let sample = now - request.sent_at;
+        self.smoothed_round_trip = Some(self.smoothed_round_trip.map_or(sample, |before| (before * 3 + sample) / 4));
+        let base = match self.base_round_trip {
+            // Follow a link whose delay has grown, but slowly, because the other direction may have been busy.
+            Some(base) if sample > base && request.is_alone => (base * 7 + sample) / 8,
+            base => base.unwrap_or(sample).min(sample),
+        };
+        self.base_round_trip = Some(base);
+
+        if request.bytes > 0 {
+            let micros = (now - request.delivered_before.at).as_micros().max(1);
+            let bytes = u128::from(self.delivered.bytes - request.delivered_before.bytes);
+            let sample = u64::try_from(bytes * 1_000_000 / micros).unwrap_or(u64::MAX);
+            let rate = match self.bytes_per_second {
+                Some(rate) if sample < rate && request.fills_window => rate.midpoint(sample),
+                rate => rate.unwrap_or_default().max(sample),
+            };
+            self.bytes_per_second = Some(rate);
+            let target = u128::from(rate) * (base + (base / 2).max(MIN_QUEUE_DELAY)).as_millis() / 1000;
+            let max = (2 * self.size).min(MAX_WINDOW_BYTES);
+            self.size = usize::try_from(target).unwrap_or(max).clamp(2 * self.min_chunk_bytes, max);
+        }
+        Some(request.bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A link with one queue, on which a sender always has data.
+    struct Saturated {
+        window: Window,
+        now: Instant,
+        busy_until: Instant,
+        acks: VecDeque<Instant>,
+    }
+
+    impl Saturated {
+        fn new(segment_bytes: u16) -> Self {
+            let now = Instant::now();
+            Self { window: Window::new(segment_bytes, now), now, busy_until: now, acks: VecDeque::new() }
+        }
+
+        /// Returns the percentage of the link that was used, and the longest time that a chunk spent in its queue.
+        fn run(&mut self, bytes_per_second: u32, round_trip: Duration, duration: Duration) -> (u128, Duration) {
+            let (start, mut busy, mut max_queue) = (self.now, Duration::ZERO, Duration::ZERO);
+            while self.now < start + duration {
+                while self.window.is_open() {
+                    let bytes = self.window.chunk_bytes();
+                    let transmission = Duration::from_secs(bytes as u64) / bytes_per_second;
+                    max_queue = max_queue.max(self.busy_until.saturating_duration_since(self.now));
+                    self.busy_until = self.busy_until.max(self.now) + transmission;
+                    busy += transmission;
+                    assert!(self.window.send(bytes, self.now));
+                    self.acks.push_back(self.busy_until + round_trip);
+                }
+                self.now = self.acks.pop_front().unwrap().max(self.now);
+                self.window.acknowledge(self.now).unwrap();
+            }
+            (busy.as_micros() * 100 / (self.now - start).as_micros(), max_queue)
+        }
+    }
+
+    #[test]
+    fn the_window_fills_any_link_and_keeps_its_queue_short() {
+        for (segment, rate, round_trip_ms, max_queue_ms) in [
+            (256, 7, 30_000, 70_000),
+            (256, 28, 4_000, 12_000),
+            (256, 280, 30_000, 27_000),
+            (536, 1_000, 600, 1_500),
+            (536, 1_000_000, 1, 600),
+            (536, 1_000_000, 600, 600),
+        ] {
+            let (mut link, round_trip) = (Saturated::new(segment), Duration::from_millis(round_trip_ms));
+            let period = (round_trip * 50).max(Duration::from_secs(10));
+            link.run(rate, round_trip, period);
+            let (used, queue) = link.run(rate, round_trip, period);
+            assert!(used >= 90 && queue.as_millis() <= max_queue_ms, "{rate} B/s: {used} %, {queue:?}");
+            let measured = link.window.estimate().bytes_per_second.unwrap();
+            assert!(measured.abs_diff(rate.into()) <= u64::from(rate / 10 + 1), "{measured} of {rate} B/s");
+        }
+    }
+
+    #[test]
+    fn the_window_shrinks_when_the_link_slows_down() {
+        let (mut link, round_trip) = (Saturated::new(536), Duration::from_millis(100));
+        link.run(100_000, round_trip, Duration::from_secs(10));
+        link.run(1_000, round_trip, Duration::from_mins(5));
+        let (used, queue) = link.run(1_000, round_trip, Duration::from_mins(1));
+        assert!(used >= 90 && queue < Duration::from_secs(1), "{used} %, {queue:?}");
+    }
+
+    #[test]
+    fn light_traffic_requests_few_acknowledgements_and_keeps_the_rate() {
+        let mut link = Saturated::new(536);
+        link.run(10_000, Duration::from_millis(50), Duration::from_secs(10));
+        while let Some(at) = link.acks.pop_front() {
+            link.now = at;
+            link.window.acknowledge(at);
+        }
+        let (rate, mut requests) = (link.window.estimate().bytes_per_second, 0);
+        for second in 1..=100 {
+            let now = link.now + Duration::from_secs(second);
+            if link.window.send(90, now) {
+                requests += 1;
+                link.window.acknowledge(now + Duration::from_millis(60));
+            }
+        }
+        assert!((5..=10).contains(&requests), "{requests}");
+        assert_eq!(link.window.estimate().bytes_per_second, rate);
+        assert_eq!(link.window.acknowledge(link.now), None);
+    }
+}
