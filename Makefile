@@ -72,6 +72,7 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	$(OUT)/warren-sim --keep-going --seeds 5000 --from $$(date +%s)000
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
 	MINUTES=$(MINUTES) $(TEST) --test faults -- --nocapture three_sites::
+	BACKLOG=100000 $(TEST) --test faults -- --nocapture --test-threads=1 backlog::
 	MESSAGES=100000 $(TEST) --test store -- --include-ignored --nocapture a_store_stops_growing a_million
 	ALL_STORIES=1 $(TEST) --test servers -- --nocapture dialback
 	FULL_SIZE=1 $(TEST) --test node -- --nocapture hostile::

@@ -120,9 +120,15 @@ pub struct FederationPeerSpec {
     pub remote_moderation: Option<RemoteModeration>,
 
     /// Limits on the combined traffic from all of the peer's rooms. Stanzas beyond a rate limit are dropped, and a
-    /// resync recovers the messages when the rate falls. Default: no peer-specific limits.
+    /// resync recovers the messages at the permitted rate. Default: no peer-specific limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<PeerLimits>,
+
+    /// Limits on the messages that each room retains until the peer has received them, such as during an outage. Within
+    /// these limits, the room's archive.maxMessages and archive.maxBytes do not delete such messages. A shorter
+    /// archive.maxAge of the room still applies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<BacklogSpec>,
 
     /// Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
     /// refused.
@@ -276,6 +282,24 @@ pub enum FlavourSpec {
     Warren,
     Openfire,
     Xep,
+}
+
+/// Limits on the messages that a room retains for a peer. The first limit that is reached applies.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BacklogSpec {
+    /// How long a message is retained for the peer, such as 7d. 1h to 3650d. Default 30d.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_age: Option<DurationText>,
+    /// The number of messages that each room retains for the peer. 1 to 100000000. Default 1000000.
+    #[schemars(range(min = 1, max = 100_000_000))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_messages: Option<i32>,
+    /// The approximate size of those messages in the store, in bytes or as a quantity such as 100Mi. 100000 to
+    /// 2000000000. Default 1073741824 (1Gi).
+    #[schemars(range(min = 100_000, max = 2_000_000_000), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
+    pub max_bytes: Option<i32>,
 }
 
 /// Timeouts of a peering, as durations such as 500ms, 35s or 1m30s.

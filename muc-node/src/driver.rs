@@ -368,7 +368,7 @@ impl Driver {
             self.probe_peers(&sample, now);
             self.health.observations().set_sample(sample);
             self.store.probe_if_due(now.mono);
-            self.store.set_owned_shards(self.node.epochs());
+            self.store.set_retention_scope(self.node.epochs(), self.node.site());
             self.health.set_owned_shards(self.node.shards());
         }
         Ok(())

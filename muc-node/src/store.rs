@@ -25,7 +25,7 @@ use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use warren_model::{Batch, Completion, Epoch, Lane, Path, Query, Shard};
 use warren_node::host::Epochs;
 use warren_node::{Input, StoredState};
-use warren_room::{ReadId, stored_config};
+use warren_room::{ReadId, Site, stored_config};
 use warren_store::accounts::AccountStore;
 use warren_store::{
     Backend, Incarnation, Limits, Options, Ownership, Postgres, PostgresOptions, PostgresReader, Purger, Reader,
@@ -268,6 +268,8 @@ pub struct Store {
     deletions: Arc<DeletionTotals>,
     /// The shards (groups of rooms) that this node owns. `trimmer` enforces retention only in those rooms.
     owned: Arc<Mutex<Epochs>>,
+    /// The site's configuration, which has the backlog limits of its peers.
+    site: Arc<Mutex<Arc<Site>>>,
     writer: Writer,
     submitter: Submitter,
     readers: Readers,
@@ -330,6 +332,12 @@ impl Store {
             let retention = room.declared.or_else(|| Some(stored_config(&room.config)?.retention))?;
             Some((shard, epoch, retention))
         };
+        let site = Arc::new(Mutex::new(Arc::<Site>::default()));
+        let current_site = site.clone();
+        let backlogs = move |domain: &str| {
+            let site = current_site.lock().unwrap_or_else(PoisonError::into_inner);
+            site.peers.get(domain).filter(|peer| !peer.suspended).map(|peer| peer.backlog)
+        };
         let deletions = Arc::new(DeletionTotals::default());
         let observer = Box::new(DeletionLog::new(deletions.clone()));
         let trimmer = Trimmer::start(
@@ -337,7 +345,7 @@ impl Store {
             submitter.clone(),
             domain.to_owned(),
             (TRIM_INTERVAL, clock::wall),
-            Box::new(rule),
+            (Box::new(rule), Box::new(backlogs)),
             observer,
         )
         .context("cannot start the thread that enforces retention")?;
@@ -354,6 +362,7 @@ impl Store {
                 purger,
                 deletions,
                 owned,
+                site,
                 writer,
                 submitter,
                 readers,
@@ -367,8 +376,10 @@ impl Store {
         ))
     }
 
-    /// Sets the shards for which this node enforces retention.
-    pub fn set_owned_shards(&self, epochs: &Epochs) {
+    /// Sets the shards for which this node enforces retention, and the peers for which it retains backlogs.
+    pub fn set_retention_scope(&self, epochs: &Epochs, site: &Arc<Site>) {
+        // The peers come first, because the trimmer deletes the backlog of an unknown peer.
+        self.site.lock().unwrap_or_else(PoisonError::into_inner).clone_from(site);
         let mut owned = self.owned.lock().unwrap_or_else(PoisonError::into_inner);
         if *owned != *epochs {
             owned.clone_from(epochs);

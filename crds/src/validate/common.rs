@@ -36,9 +36,9 @@ pub(super) const GRACE_RANGE_MS: RangeInclusive<u64> = 0..=DAY;
 pub(super) const HISTORY_AGE_RANGE_MS: RangeInclusive<u64> = SECOND..=3650 * DAY;
 
 /// The valid range of a non-zero `archive.maxAge`, in milliseconds.
-const RETENTION_RANGE_MS: RangeInclusive<u64> = 60 * MINUTE..=3650 * DAY;
+pub(super) const RETENTION_RANGE_MS: RangeInclusive<u64> = 60 * MINUTE..=3650 * DAY;
 /// The valid range of a non-zero `archive.maxBytes`. A smaller archive might not hold even one message.
-const RETENTION_RANGE_BYTES: RangeInclusive<i32> = 100_000..=2_000_000_000;
+pub(super) const RETENTION_RANGE_BYTES: RangeInclusive<i32> = 100_000..=2_000_000_000;
 
 /// Resolves the retention limits. `archives` holds `spec.archive` sections in order of precedence, such as a room's and
 /// then its service's, and each limit comes from the first section that sets it.

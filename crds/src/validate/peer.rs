@@ -1,17 +1,21 @@
 //! Checks of `FederationPeer`.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
+use warren_model::backlog::BacklogLimits;
 use warren_model::{
     AuthMethod, Endpoint, FlavourHint, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemotePolicy, Vouch,
 };
 
 use super::common::{
-    GRACE_RANGE_MS, TIMEOUT_RANGE_MS, domain, domains, duration, invalid_host_remedy, limits, localpart,
+    GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, domains, duration,
+    invalid_host_remedy, limits, localpart,
 };
 use super::{ValidationContext, deprecated, name, namespace};
 use crate::peer::{
-    FederationPeer, FlavourSpec, LinkProfile, PeerRoomsSpec, PeerTimersSpec, RemoteKick, RemoteModeration, VouchSpec,
+    BacklogSpec, FederationPeer, FlavourSpec, LinkProfile, PeerRoomsSpec, PeerTimersSpec, RemoteKick, RemoteModeration,
+    VouchSpec,
 };
 use crate::problem::{Findings, Reason, Resource};
 use crate::service::Mechanism;
@@ -46,6 +50,7 @@ pub(super) fn check(
     };
     let timers = timers(spec.timers.as_ref(), default_timers, finding);
     let limits = limits("spec.limits", spec.limits.as_ref(), finding);
+    let backlog = backlog(spec.backlog.as_ref(), finding);
     let (domain, vouch, rooms, their_rooms) = (peer_domain?, vouch?, local_rooms?, remote_rooms?);
     let (suspended, shares_archive) = (spec.suspended, spec.shares_archive);
     Some(PeerConfig {
@@ -58,6 +63,7 @@ pub(super) fn check(
         slow: spec.profile != LinkProfile::Normal,
         hf: spec.profile == LinkProfile::HF,
         limits,
+        backlog,
         suspended,
         shares_archive,
         remote,
@@ -284,6 +290,27 @@ pub(super) fn admits(peer: &FederationPeer, room: &str) -> bool {
     let Some(rooms) = &peer.spec.rooms else { return false };
     rooms.all.unwrap_or_default()
         || rooms.localparts.iter().flatten().any(|l| jid::NodePart::new(l).is_ok_and(|l| l.as_str() == room))
+}
+
+fn backlog(spec: Option<&BacklogSpec>, finding: &mut Findings) -> BacklogLimits {
+    let default = BacklogLimits::default();
+    let Some(spec) = spec else { return default };
+    let max_age = duration("spec.backlog.maxAge", spec.max_age.as_ref(), default.max_age, &RETENTION_RANGE_MS, finding);
+    let mut number = |field: &str, value: Option<i32>, bounds: RangeInclusive<i32>| {
+        let value = value?;
+        if !bounds.contains(&value) {
+            let remedy = format!("write {} to {}", bounds.start(), bounds.end());
+            finding.refuse(field, Reason::InvalidObject, "the value is out of bounds", remedy);
+        }
+        u64::try_from(value).ok()
+    };
+    let max_messages = number("spec.backlog.maxMessages", spec.max_messages, 1..=100_000_000);
+    let max_bytes = number("spec.backlog.maxBytes", spec.max_bytes, RETENTION_RANGE_BYTES);
+    BacklogLimits {
+        max_age,
+        max_messages: max_messages.unwrap_or(default.max_messages),
+        max_bytes: max_bytes.unwrap_or(default.max_bytes),
+    }
 }
 
 fn timers(spec: Option<&PeerTimersSpec>, default: PeerTimers, finding: &mut Findings) -> PeerTimers {

@@ -155,6 +155,11 @@ impl Client {
         self.observer.record()
     }
 
+    /// Reads the record without copying it.
+    pub fn inspect<T>(&self, read: impl FnOnce(&Record) -> T) -> T {
+        read(&self.observer.record.borrow())
+    }
+
     /// Returns the longest time that the client went without a message from another occupant. The measured period
     /// starts at `since` and ends with the latest message.
     pub fn longest_gap(&self, since: Instant) -> Duration {

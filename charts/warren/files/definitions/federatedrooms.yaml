@@ -213,6 +213,12 @@ spec:
                       Default false.
                     nullable: true
                     type: boolean
+                  outageNotices:
+                    description: |-
+                      Whether the room announces that a federated site is unreachable or back, and how many messages arrived late. If
+                      unset, the owners choose in their clients, and the notices are on until they do.
+                    nullable: true
+                    type: boolean
                   passwordProtected:
                     description: |-
                       Set to false to confirm that an existing room loses its password. True requires passwordSecretRef.

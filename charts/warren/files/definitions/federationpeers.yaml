@@ -112,6 +112,43 @@ spec:
                       Default false.
                     type: boolean
                 type: object
+              backlog:
+                description: |-
+                  Limits on the messages that each room retains until the peer has received them, such as during an outage. Within
+                  these limits, the room's archive.maxMessages and archive.maxBytes do not delete such messages. A shorter
+                  archive.maxAge of the room still applies.
+                nullable: true
+                properties:
+                  maxAge:
+                    description: >-
+                      How long a message is retained for the peer, such as 7d. 1h to 3650d. Default
+                      30d.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
+                  maxBytes:
+                    description: |-
+                      The approximate size of those messages in the store, in bytes or as a quantity such as 100Mi. 100000 to
+                      2000000000. Default 1073741824 (1Gi).
+                    maxLength: 32
+                    maximum: 2000000000.0
+                    minimum: 100000.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                  maxMessages:
+                    description: >-
+                      The number of messages that each room retains for the peer. 1 to 100000000.
+                      Default 1000000.
+                    format: int32
+                    maximum: 100000000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                type: object
               direction:
                 description: |-
                   Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
@@ -189,7 +226,7 @@ spec:
               limits:
                 description: |-
                   Limits on the combined traffic from all of the peer's rooms. Stanzas beyond a rate limit are dropped, and a
-                  resync recovers the messages when the rate falls. Default: no peer-specific limits.
+                  resync recovers the messages at the permitted rate. Default: no peer-specific limits.
                 nullable: true
                 properties:
                   bytesPerSecond:

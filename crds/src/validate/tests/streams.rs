@@ -138,3 +138,22 @@ fn hf_profile_is_stored_as_slow_for_nodes_that_do_not_know_it() {
     assert_eq!((config.profile(), config.timers), (warren_model::LinkProfile::Hf, PeerTimers::HF));
     assert_eq!(serde_json::to_value(config).unwrap()["slow"], true);
 }
+
+#[test]
+fn backlog_limits_have_defaults_and_bounds() {
+    let mut declared = site(minimal_room());
+    let mut with = |backlog: Value| {
+        declared.peers[0].spec.backlog = serde_json::from_value(backlog).unwrap();
+        let validated = validate(&declared);
+        let limits = validated.peers.first().map(|peer| peer.body.backlog);
+        limits
+            .map(|limits| (limits.max_age, limits.max_messages, limits.max_bytes))
+            .ok_or_else(|| validated.problems[0].field.clone())
+    };
+    let day = Duration::from_hours(24);
+    assert_eq!(with(Value::Null), Ok((30 * day, 1_000_000, 1 << 30)));
+    assert_eq!(with(json!({"maxAge": "2d", "maxBytes": "10Mi"})), Ok((2 * day, 1_000_000, 10 << 20)));
+    for (field, value) in [("maxAge", json!("0s")), ("maxMessages", json!(0)), ("maxBytes", json!(500))] {
+        assert_eq!(with(json!({field: value})), Err(format!("spec.backlog.{field}")));
+    }
+}

@@ -3,6 +3,7 @@
 //! `crds` builds the configuration, `control` distributes it, `room` produces the rows and `store` persists them. This
 //! crate depends on no other Warren crate and performs no I/O.
 
+pub mod backlog;
 pub mod ban;
 pub mod cluster;
 pub mod config;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::PeerLimits;
+use crate::backlog::BacklogLimits;
 use crate::defaults::legacy;
 
 /// One allow-listed remote domain (`FederationPeer`).
@@ -40,6 +41,9 @@ pub struct PeerConfig {
     /// Limits on the peer's traffic.
     #[serde(default)]
     pub limits: PeerLimits,
+    /// Limits on the messages that each room retains for the peer.
+    #[serde(default)]
+    pub backlog: BacklogLimits,
     /// Stops all federation with this peer: rooms disconnect from it, and its joins are refused.
     #[serde(default)]
     pub suspended: bool,

@@ -5,10 +5,11 @@
 
 use jid::BareJid;
 
+use crate::backlog::{DeletedBacklog, Owed};
 use crate::config::Retention;
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
 use crate::object::{Object, ObjectSummary};
-use crate::rows::{LogRow, RoomRows, Tombstone};
+use crate::rows::{LogRow, PeeringRow, RoomRows, Tombstone};
 use crate::time::UnixMs;
 
 /// When [`Query::Room`] loads a room's join history, it searches only this many of the newest log positions for
@@ -46,6 +47,34 @@ pub enum Query {
         after: Seq,
         /// Maximum number of rows.
         max: usize,
+    },
+    /// Like [`Query::Page`], for the catch-up of a federated room. Returns [`QueryResult::PeerPage`].
+    PeerPage {
+        /// The room.
+        room: RoomId,
+        /// The federated room.
+        peer: BareJid,
+        /// The exclusive start position.
+        after: Seq,
+        /// Maximum number of rows.
+        max: usize,
+    },
+    /// A room's peerings, ordered by the peer's address. Returns [`QueryResult::Peerings`].
+    Peerings {
+        /// The room.
+        room: RoomId,
+    },
+    /// Measures the messages for a federated room in a range of at most [`MAX_SCAN_POSITIONS`] log positions. Returns
+    /// [`QueryResult::Owed`].
+    Owed {
+        /// The room.
+        room: RoomId,
+        /// The federated room.
+        peer: BareJid,
+        /// The exclusive lower bound.
+        after: Seq,
+        /// The inclusive upper bound.
+        through: Seq,
     },
     /// Looks up the room log positions of message ids or timestamps, ignoring entries that retention has deleted.
     /// Returns [`QueryResult::Positions`].
@@ -129,6 +158,17 @@ pub enum QueryResult {
     },
     /// Log rows of one room.
     Log(Vec<LogRow>),
+    /// Log rows for a federated room.
+    PeerPage {
+        /// The rows.
+        rows: Vec<LogRow>,
+        /// The latest record of messages that were deleted before that room had acknowledged them.
+        deleted: Option<DeletedBacklog>,
+    },
+    /// The peerings of one room.
+    Peerings(Vec<PeeringRow>),
+    /// The amount of messages for a federated room.
+    Owed(Owed),
     /// Row sizes in log order.
     RowSizes(Vec<RowSize>),
     /// A position in a room log.
@@ -247,7 +287,6 @@ pub struct RowSize {
     pub message: bool,
     /// The approximate size on disk.
     pub bytes: u64,
-    /// Whether the row may still have to be sent. That is the case until the recipients' servers have confirmed its
-    /// delivery and all federated rooms have acknowledged it.
+    /// Whether the row may still have to be sent, because the occupants' servers have not confirmed its delivery.
     pub undelivered: bool,
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 use warren_model::fault::injected;
-use warren_model::{LogKind, LogRow, Seq};
+use warren_model::{LogKind, LogRow, QueryResult, Seq};
 use warren_xmpp::broadcast::{Audience, Output, ReplayMark, Variants};
 
 use crate::broadcast;
@@ -28,7 +28,12 @@ pub(crate) const MAX_REPLAY_ROWS: usize = 10_000;
 
 /// Handles a page of room log rows that the store has read for a [`Catchup`]. Sends the rows to the domain or the peer
 /// room that is catching up, and then requests the next page or completes the catch-up.
-pub(crate) fn on_page(room: &mut Room, read: ReadId, mut page: Vec<LogRow>) {
+pub(crate) fn on_page(room: &mut Room, read: ReadId, answer: QueryResult) {
+    let (mut page, deleted) = match answer {
+        QueryResult::Log(rows) => (rows, None),
+        QueryResult::PeerPage { rows, deleted } => (rows, deleted),
+        _ => return,
+    };
     let Some(catchup) = room.delivery.take_catchup(read) else { return };
     // Ignore stored rows that are newer than this node's last one. They exist if another node has taken over the room
     // and this node has not noticed yet.
@@ -36,7 +41,7 @@ pub(crate) fn on_page(room: &mut Room, read: ReadId, mut page: Vec<LogRow>) {
     room.delivery.restore_departures(&mut page);
     match catchup.target.clone() {
         Target::Path(remote) => replay_page(room, &remote, catchup, page),
-        Target::Peer(peer) => room.federation().resync_page(&peer, catchup, page),
+        Target::Peer(peer) => room.federation().resync_page(&peer, catchup, page, deleted),
     }
 }
 

@@ -35,7 +35,8 @@ pub use feature::create::{authorize_creation, may_create_rooms, user_created_con
 pub use feature::{MAX_PRESENCE_BYTES, Moderation, conference_info, disco_node, moderation_notice, non_occupant_error};
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
 pub use federation::{
-    JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, is_peer_join, received_bytes, rejection,
+    Gap, GapDirection, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, is_peer_join, received_bytes,
+    rejection,
 };
 pub use io::{Effect, Input, ReadId, Site};
 pub use load::{NewRoom, stored_config};

@@ -10,8 +10,8 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
 use warren_model::{
-    Affiliation, Direction, Epoch, Generation, Now, PeeringStatus, QueryResult, Role, RoomConfig, RoomId, RoomRows,
-    Seq, Undelivered, UnixMs,
+    Affiliation, Direction, Epoch, Generation, Now, PeeringStatus, Role, RoomConfig, RoomId, RoomRows, Seq,
+    Undelivered, UnixMs,
 };
 use warren_xmpp::broadcast::{Output, Variants};
 use warren_xmpp::{Condition, ErrorType, Stanza};
@@ -174,9 +174,8 @@ impl Room {
                     && !retract::on_read(self, read, &mut answer)
                     && !self.federation().on_read(read, &mut answer)
                     && !fast_reconnect::on_read(self, read, &mut answer)
-                    && let QueryResult::Log(rows) = answer
                 {
-                    catchup::on_page(self, read, rows);
+                    catchup::on_page(self, read, answer);
                 }
                 if self.lifecycle.may_be_abandoned() {
                     create::destroy_if_abandoned(self);

@@ -38,8 +38,9 @@
 //! (feature `conformance`) treat all backends alike.
 
 use jid::BareJid;
+use warren_model::backlog::Owed;
 use warren_model::{
-    Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, RoomId, RoomRows, Seq, ServiceBans, UnixMs,
+    Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, PeeringRow, RoomId, RoomRows, Seq, ServiceBans, UnixMs,
 };
 
 pub mod accounts;
@@ -50,6 +51,7 @@ pub mod conformance;
 mod error;
 mod faulty;
 mod growth;
+mod holds;
 mod memory;
 mod migration;
 mod model;
@@ -73,6 +75,7 @@ pub use warren_model::{
 pub use cluster::{Closed, Cluster, Join, Joined, Moved, TakeOver};
 pub use error::{CommitError, StoreError};
 pub use faulty::{FaultyStore, TxId};
+pub use holds::BacklogLookup;
 pub use memory::Memory;
 pub use model::{FaultInjection, Model};
 pub use postgres::{Postgres, PostgresCluster, PostgresOptions, PostgresReader};
@@ -125,6 +128,16 @@ pub trait Reader: Send {
     /// Reads the size and delivery state of up to `max` log rows after the position `after`, for retention.
     fn row_sizes(&mut self, room: RoomId, after: Seq, max: usize) -> Result<Vec<RowSize>, StoreError> {
         answer!(self, Query::RowSizes { room, after, max }, QueryResult::RowSizes(rows) => rows)
+    }
+
+    /// Reads a room's peerings ([`Query::Peerings`]).
+    fn peerings(&mut self, room: RoomId) -> Result<Vec<PeeringRow>, StoreError> {
+        answer!(self, Query::Peerings { room }, QueryResult::Peerings(rows) => rows)
+    }
+
+    /// Measures the messages for the federated room `peer` in a range of log positions ([`Query::Owed`]).
+    fn owed(&mut self, room: RoomId, peer: &BareJid, after: Seq, through: Seq) -> Result<Owed, StoreError> {
+        answer!(self, Query::Owed { room, peer: peer.clone(), after, through }, QueryResult::Owed(owed) => owed)
     }
 
     /// Selects the oldest of a room's deduplication records for deletion. Each record holds the id of a message from

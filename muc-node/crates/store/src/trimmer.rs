@@ -4,7 +4,7 @@
 //! size of each log. The writer thread counts the entries that it appends and passes on the totals, so the trimmer
 //! normally reads only the entries that it deletes. If the writer's totals are incomplete, the trimmer reads the
 //! missing entries to count them. Deletions are submitted in small steps that share a commit with other writes, so they
-//! add little latency.
+//! add little latency. Entries that a federated room still needs have limits of their own (see [`crate::holds`]).
 
 use std::collections::HashMap;
 use std::io;
@@ -14,13 +14,15 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_model::backlog::Owed;
 use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::{Epoch, Retention, RoomId, Seq, Shard, UnixMs};
 
 use crate::growth::Growth;
+use crate::holds::{BacklogLookup, Holds, LogExtent};
 use crate::{Reader, RoomSummary, RowSize, StoreError, SubmitError, Submitter, Work};
 
-/// Log entries that may still need delivery are exempt from the retention limits on count and size. The exemption
+/// Log entries that occupants may still need are exempt from the retention limits on count and size. The exemption
 /// covers only this many of the newest log positions, because older entries are never resent.
 const MAX_UNDELIVERED_ROWS: u64 = 10_000;
 /// The maximum number of log entries that one step deletes. With [`STEP_INTERVAL`], that is at most 10,000 per second.
@@ -84,7 +86,7 @@ impl Trimmer {
         submitter: Submitter,
         domain: String,
         (interval, clock): (Duration, fn() -> UnixMs),
-        lookup: RetentionLookup,
+        (lookup, backlogs): (RetentionLookup, BacklogLookup),
         observer: Box<dyn TrimObserver>,
     ) -> io::Result<Self> {
         let (stop, stopped) = mpsc::channel();
@@ -92,7 +94,8 @@ impl Trimmer {
             Err(RecvTimeoutError::Timeout) => Ok(()),
             _ => Err(Stopped),
         };
-        let mut worker = Worker { reader, submitter, domain, clock, lookup, observer, wait, stats: HashMap::new() };
+        let mut worker =
+            Worker { reader, submitter, domain, clock, lookup, backlogs, observer, wait, stats: HashMap::new() };
         let run = move || {
             // Delay the first pass, because a newly opened store has more urgent work.
             let mut wait = interval / 5;
@@ -122,6 +125,7 @@ struct Worker<W> {
     domain: String,
     clock: fn() -> UnixMs,
     lookup: RetentionLookup,
+    backlogs: BacklogLookup,
     observer: Box<dyn TrimObserver>,
     wait: W,
     /// The log statistics of each room that this node owns. Each entry also holds the shard's ownership epoch in which
@@ -163,8 +167,9 @@ impl<W: Fn(Duration) -> Result<(), Stopped>> Worker<W> {
         retention: &Retention,
         stats: &mut LogStats,
     ) -> Result<(), Stopped> {
+        let mut holds = None;
         while let Ok(TrimStep { log, keys, deleted, more }) =
-            stats.next_step(&mut *self.reader, room.id, retention, (self.clock)())
+            stats.next_step(&mut *self.reader, room.id, retention, (&mut holds, &self.backlogs), (self.clock)())
         {
             if log > Seq(0) || keys > Seq(0) {
                 while self.submitter.backlog() > MAX_WRITER_BACKLOG_BYTES {
@@ -243,12 +248,14 @@ impl LogStats {
     }
 
     /// Selects the next log entries and deduplication records to delete. If some log entries have not been counted yet,
-    /// this first reads one page of them and updates `messages` and `bytes`.
+    /// this first reads one page of them and updates `messages` and `bytes`. `holds` is filled when it is first
+    /// needed.
     fn next_step(
         &mut self,
         reader: &mut dyn Reader,
         room: RoomId,
         retention: &Retention,
+        (holds, backlogs): (&mut Option<Holds>, &BacklogLookup),
         now: UnixMs,
     ) -> Result<TrimStep, StoreError> {
         let rows = if self.unread { reader.row_sizes(room, self.counted, COUNT_PAGE_ROWS)? } else { Vec::new() };
@@ -266,9 +273,14 @@ impl LogStats {
             step.keys = reader.old_keys(room, MAX_FOREIGN_IDS, ROWS_PER_STEP)?;
             self.keys = step.keys > Seq(0);
         }
+        if self.exceeds(retention) && holds.is_none() {
+            let total = Owed { messages: self.messages, bytes: self.bytes };
+            let log = LogExtent { trimmed: self.trimmed, head: (!self.unread).then_some(self.counted), total };
+            *holds = Some(Holds::read(reader, room, log, backlogs, now)?);
+        }
         if self.exceeds(retention) || self.oldest < cutoff {
-            (step.log, step.deleted) =
-                self.select_expired(&reader.row_sizes(room, self.trimmed, ROWS_PER_STEP)?, retention, cutoff);
+            let rows = reader.row_sizes(room, self.trimmed, ROWS_PER_STEP)?;
+            (step.log, step.deleted) = self.select_expired(&rows, retention, holds.as_ref(), cutoff);
         }
         step.more |= self.keys || step.log > Seq(0);
         Ok(step)
@@ -281,14 +293,21 @@ impl LogStats {
 
     /// Selects the oldest entries in `rows` that must be deleted to meet the retention limits, and subtracts them from
     /// the totals. Returns the position of the last selected entry (0 if there is none), and their count and size.
-    fn select_expired(&mut self, rows: &[RowSize], retention: &Retention, cutoff: UnixMs) -> (Seq, Deleted) {
+    fn select_expired(
+        &mut self,
+        rows: &[RowSize],
+        retention: &Retention,
+        holds: Option<&Holds>,
+        cutoff: UnixMs,
+    ) -> (Seq, Deleted) {
         let (mut last, mut deleted) = (Seq(0), Deleted::default());
         for row in rows.iter().take_while(|row| row.seq <= self.counted) {
             self.oldest = row.at;
             let awaiting_delivery = row.undelivered
                 && row.seq.0 + MAX_UNDELIVERED_ROWS > self.counted.0
                 && retention.max_bytes.is_none_or(|max| self.bytes <= max.saturating_mul(2));
-            let surplus = row.at < cutoff || self.exceeds(retention) && !awaiting_delivery;
+            let is_needed = awaiting_delivery || holds.is_some_and(|holds| holds.contains(row));
+            let surplus = row.at < cutoff || self.exceeds(retention) && !is_needed;
             if !surplus {
                 break;
             }

@@ -11,7 +11,8 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Unit;
 use warren_admin::{Encoding, PeerLink, PeerSummary, PeeringState, Severity};
 use warren_egress::OutageKind;
-use warren_node::monitor::Histogram;
+use warren_node::monitor::{GapTotals, Histogram};
+use warren_room::GapDirection;
 
 use crate::admin::health::Health;
 use crate::admin::status::{PeerSample, Purpose, Reason, Scope, Snapshot};
@@ -41,6 +42,7 @@ impl Collector for StatusCollector {
         histogram(&mut metric, &snapshot.sample.message_latency)?;
         encode_peers(to, &snapshot.sample.peers)?;
         encode_peer_links(to, &snapshot.sample.peers)?;
+        encode_gaps(to, &snapshot.sample.peers)?;
         encode_conditions(to, &snapshot)
     }
 }
@@ -92,6 +94,23 @@ fn encode_peer_links(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fm
     };
     bytes("peer_link_sent", "TCP payload sent to the peer, including TLS", |link| link.bytes_sent)?;
     bytes("peer_link_received", "TCP payload received from the peer, including TLS", |link| link.bytes_received)
+}
+
+fn encode_gaps(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Result {
+    let mut counter = |name, help, value: fn(GapTotals) -> u64| {
+        let mut metric = to.encode_descriptor(name, help, None, MetricType::Counter)?;
+        for peer in peers {
+            for (direction, totals) in GapDirection::ALL.into_iter().zip(peer.gaps) {
+                let labels = [peer_label(peer)[0], ("direction", direction.name())];
+                metric.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&value(totals), None)?;
+            }
+        }
+        Ok(())
+    };
+    counter("peer_gaps", "Gaps in the messages exchanged with the peer, caused by retention", |totals| totals.gaps)?;
+    counter("peer_gap_messages", "Messages that retention deleted before they reached the other site", |totals| {
+        totals.messages
+    })
 }
 
 fn encode_conditions(to: &mut DescriptorEncoder<'_>, snapshot: &Snapshot) -> fmt::Result {

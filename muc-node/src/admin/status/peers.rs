@@ -8,7 +8,7 @@ use warren_admin::{Direction, PeerSummary, Peering, PeeringState};
 use warren_egress::OutageKind;
 use warren_model::{PeerConfig, PeeringStatus};
 use warren_node::Node;
-use warren_node::monitor::Histogram;
+use warren_node::monitor::{GapTotals, Histogram};
 use warren_room::{JoinRefusal, PeeringHealth, PeeringReason, Site};
 
 use super::domains::{Domains, Outage};
@@ -27,6 +27,7 @@ pub(crate) struct PeerSample {
     /// The number of peerings in each state.
     pub states: BTreeMap<PeeringState, u64>,
     pub lag: Histogram,
+    pub gaps: [GapTotals; 2],
     findings: Vec<Finding>,
 }
 
@@ -88,7 +89,7 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         }
         if let Some(traffic) = node.monitor().traffic(domain) {
             (sample.summary.bytes_sent, sample.summary.bytes_received) = (traffic.bytes_sent, traffic.bytes_received);
-            sample.lag = traffic.lag.clone();
+            (sample.lag, sample.gaps) = (traffic.lag.clone(), traffic.gaps);
         }
         sample
     };

@@ -92,6 +92,19 @@ fn backlog_of_one_room_does_not_delay_another() {
 }
 
 #[test]
+fn live_output_beyond_the_links_capacity_waits_in_the_store() {
+    let mut sites = slow_sites(9600, 2, &["tea"]);
+    settle(&mut sites, 1);
+    let bodies: Vec<_> = (0..4200).map(|n| n.to_string()).collect();
+    bodies.iter().for_each(|body| sites.send(UPSTREAM, "tea", body));
+    assert!(sites.sites[UPSTREAM].queued_bytes() < 1 << 20);
+    sites.run_until(HOUR, |sites| sites.received[DOWNSTREAM].len() == bodies.len());
+    sites.send(UPSTREAM, "tea", "live");
+    sites.run_until(5 * SECOND, has_received(DOWNSTREAM, "live"));
+    assert_eq!((&sites.received[DOWNSTREAM][..bodies.len()], resyncs(&sites)), (&bodies[..], (1, 0)));
+}
+
+#[test]
 fn stanza_that_occupies_the_link_for_an_hour_causes_no_resync() {
     let mut sites = slow_sites(75, 30, &["tea"]);
     settle(&mut sites, 1);

@@ -56,6 +56,17 @@ pub struct PeerTraffic {
     /// For each message from the peer, the time from its arrival at the room where it was posted until this node
     /// committed it.
     pub lag: Histogram,
+    /// The gaps in each direction, indexed by [`warren_room::GapDirection`].
+    pub gaps: [GapTotals; 2],
+}
+
+/// The messages that retention has deleted before they reached the other site.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct GapTotals {
+    /// The number of gaps.
+    pub gaps: u64,
+    /// The number of messages in them.
+    pub messages: u64,
 }
 
 impl Monitor {
@@ -168,6 +179,23 @@ impl Monitor {
                     peer.refusals.lift(remote);
                 }
                 peer.log.record((room, remote), *state, reason, now.mono);
+            }
+            PeeringEvent::Gap(direction, gap) => {
+                let (first, last) = gap.period.map(|(first, last)| (first.to_string(), last.to_string())).unzip();
+                tracing::warn!(
+                    %room,
+                    peer = %remote,
+                    direction = direction.name(),
+                    messages = (gap.messages > 0).then_some(gap.messages),
+                    first,
+                    last,
+                    "retention deleted messages before they reached the other site; raise spec.backlog of the sending \
+                     site's FederationPeer to keep more"
+                );
+                if let Some(peer) = self.peer(domain, site) {
+                    let GapTotals { gaps, messages } = &mut peer.traffic.gaps[*direction as usize];
+                    (*gaps, *messages) = (*gaps + 1, messages.saturating_add(gap.messages));
+                }
             }
             PeeringEvent::JoinRefused(refusal) => match self.peer(domain, site) {
                 Some(peer) => {

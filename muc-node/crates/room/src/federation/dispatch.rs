@@ -6,7 +6,7 @@ use warren_xmpp::{Kind, Stanza};
 
 use super::peering::Event;
 use super::wire::Fmuc;
-use super::{Federation, JoinRefusal, is_join, openfire, received_bytes};
+use super::{Federation, GapDirection, JoinRefusal, is_join, openfire, received_bytes};
 
 impl Federation<'_> {
     /// Handles a stanza from a room on another site.
@@ -109,9 +109,7 @@ impl Federation<'_> {
         if let Some(path) = &fmuc.path {
             self.handle_upstream_path(peer, path);
         }
-        if let Some(h) = &fmuc.h {
-            self.handle_peer_ack(peer, h);
-        }
+        self.handle_peer_ack(peer, fmuc);
         if let Some(explanation) = &fmuc.reject {
             self.handle_rejection(peer, explanation);
         } else if fmuc.left {
@@ -125,7 +123,7 @@ impl Federation<'_> {
         } else if fmuc.gone {
             self.drive_peering(peer, Event::DownstreamEmpty);
         } else if fmuc.truncated {
-            self.handle_truncated(peer);
+            self.record_gap(peer, GapDirection::Inbound, fmuc.gap.unwrap_or_default());
         } else if let Some(until) = fmuc.away_until {
             self.handle_peer_maintenance(peer, until);
         } else {

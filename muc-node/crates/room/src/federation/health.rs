@@ -9,7 +9,7 @@ use warren_xmpp::{Stanza, ns};
 use super::peering::{Event, Surroundings};
 use super::policy::Policy;
 use super::reason::{JoinRefusal, Loss, PeeringReason};
-use super::{Federation, is_join};
+use super::{Federation, Gap, GapDirection, is_join};
 use crate::io::Effect;
 
 /// A snapshot of one peering.
@@ -44,6 +44,8 @@ pub enum PeeringEvent {
     Changed(PeeringStatus, PeeringReason),
     /// This site has refused a join of the remote room.
     JoinRefused(JoinRefusal),
+    /// Retention has deleted messages before one of the two rooms received them.
+    Gap(GapDirection, Gap),
 }
 
 /// Whether a stanza is the join of a federated room.

@@ -59,13 +59,16 @@ impl Federation<'_> {
         }
     }
 
-    /// Records that the peer has acknowledged this room's log entries up to the id `h`. If this room was resending
+    /// Records that the peer has acknowledged this room's log entries up to `fmuc.h`. If this room was resending
     /// missed entries and had paused to wait for acknowledgements, it now continues.
-    pub(super) fn handle_peer_ack(&mut self, peer: &BareJid, h: &str) {
+    pub(super) fn handle_peer_ack(&mut self, peer: &BareJid, fmuc: &Fmuc) {
+        let Some(h) = &fmuc.h else { return };
         let Some(seq) = acked_position(&self.room.info, &self.room.log, h) else { return };
         let now = self.now.mono;
-        if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.record_ack(seq, now);
+        let has_advanced = self.room.federation.peering_mut(peer).is_some_and(|peering| peering.record_ack(seq, now));
+        // Retention keeps the messages after the stored position. A sequenced stanza saves the peering in any case.
+        if has_advanced && fmuc.id.is_none() {
+            self.room.federation.save(peer, &mut self.room.outbox);
         }
         self.resume_peer_catchup(peer);
     }
@@ -75,9 +78,7 @@ impl Federation<'_> {
         if stanza.head.type_ != MessageType::Groupchat {
             return self.handle_peer_private_message(peer, stanza, fmuc);
         }
-        if let Some(h) = &fmuc.h {
-            self.handle_peer_ack(peer, h);
-        }
+        self.handle_peer_ack(peer, fmuc);
         let plain = fmuc.id.is_none() && !self.room.federation.is_warren(peer);
         if self.room.federation.peering_state(peer) == Some(PeeringState::Joining)
             && plain

@@ -23,6 +23,7 @@
 //! - `tree`: cycle detection, and occupants whose route changes
 //! - `outbound`, `inbound`: sending and receiving log entries
 //! - `resync`: resending the entries that a peer has missed
+//! - `gap`: reports of messages that were deleted before a peer received them
 //! - `link`: delays and interruptions of the link to a peer's site
 //! - `render`: serialisation of entries and occupants for peers
 //! - `dispatch`: classification of incoming stanzas
@@ -43,6 +44,7 @@
 mod admission;
 mod dispatch;
 mod downstream;
+mod gap;
 mod health;
 mod inbound;
 mod link;
@@ -88,6 +90,7 @@ use crate::state::Target;
 
 pub use admission::rejection;
 pub(crate) use downstream::peer_occupant_jid;
+pub use gap::{Gap, GapDirection};
 pub use health::{PeeringEvent, PeeringHealth, is_peer_join, received_bytes};
 pub use inbound::digest;
 pub use reason::{JoinRefusal, Loss, PeeringReason};
@@ -170,6 +173,7 @@ impl<'a> Federation<'a> {
                 Action::SendLeft => self.send_left(peer),
                 Action::StopCatchUp => self.room.delivery.stop_catchup(&Target::Peer(peer.clone())),
                 Action::ContinueCatchUp => self.resume_peer_catchup(peer),
+                Action::PostGapNotices => self.post_gap_notices(peer),
                 Action::ShowAway => self.show_peer_occupants_away(peer),
                 Action::RemoveOccupants(cause) => self.remove_peer_occupants(peer, cause),
                 Action::Close => self.close_peering(peer),

@@ -196,13 +196,4 @@ impl Federation<'_> {
         self.room.broadcast(None, Variants { audience: Audience::Moderators, ..text.into() });
         true
     }
-
-    /// Warns the occupants that some messages are missing, because the peer deleted them before it could resend them.
-    pub(super) fn handle_truncated(&mut self, peer: &BareJid) {
-        let now = self.now.mono;
-        if self.room.federation.peering_mut(peer).is_some_and(|peering| peering.allow_notice("truncated", now)) {
-            let text = format!("Some messages are missing because {peer} deleted them before this room received them.");
-            notice::post(self.room, NoticeKind::Gap, peer, &text);
-        }
-    }
 }

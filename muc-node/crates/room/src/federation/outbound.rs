@@ -25,7 +25,7 @@ impl Federation<'_> {
         let may_need_uplink = logged.row.kind == LogKind::Join
             && !logged.row.ingress.as_ref().is_some_and(|from| self.room.federation.has_uplink_to(from));
         for peer in self.room.federation.live_peers(None, &self.room.delivery) {
-            self.send_row_to_peer(&peer, logged);
+            self.send_live_row(&peer, logged);
         }
         if let (Payload::Leave(leave), Some(user)) = (&logged.payload, &logged.row.jid)
             && !leave.others_stay

@@ -6,6 +6,7 @@
 
 mod deadlines;
 mod event;
+mod gaps;
 mod health;
 mod link;
 mod parts;
@@ -24,6 +25,7 @@ use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, Seq, UnixMs};
 use warren_xmpp::broadcast::LinkActivity;
 
+use gaps::Gaps;
 use health::Health;
 use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
 
@@ -58,6 +60,8 @@ pub(super) struct Peering {
     options: PeerOptions,
     health: Health,
     link: LinkActivity,
+    /// Indexed by [`super::GapDirection`].
+    gaps: [Gaps; 2],
     /// The chain of upstream rooms up to the root of the federation tree, as listed in the last `<path/>` element
     /// exchanged with the peer. An upstream room sends that element, and a downstream room receives it.
     path_to_root: Vec<BareJid>,
@@ -100,6 +104,7 @@ impl Peering {
             options: PeerOptions::default(),
             health: Health::new(&row),
             link: LinkActivity::default(),
+            gaps: Default::default(),
             path_to_root: Vec::new(),
             echo_times: VecDeque::new(),
             notified_blocked_users: BTreeMap::new(),
@@ -304,6 +309,9 @@ impl Peering {
             actions.push(Action::Acknowledge);
         }
         self.poll_next_page(now, actions);
+        if self.gap_deadline().is_some_and(|at| at <= now) {
+            actions.push(Action::PostGapNotices);
+        }
         if self.retry_deadline(timers).is_some_and(|at| at <= now) {
             if self.row.state == PeeringState::Joining || self.row.direction == Direction::Downlink {
                 self.health.record_unanswered_join();

@@ -4,26 +4,39 @@
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_model::backlog::DeletedBacklog;
 use warren_model::{Direction, LogKind, LogRow, Seq};
 use warren_xmpp::{El, ns};
 
+use super::gap::Gap;
 use super::peering::Peering;
 use super::{Federation, wire};
 use crate::payload::Payload;
 use crate::state::{Catchup, DecodedRow, Target};
 
+/// The number of unacknowledged stanzas at which a room stops queueing new log entries for a slow link.
+const MAX_SLOW_LINK_UNACKED: usize = 1024;
+
 impl Federation<'_> {
     /// Sends one page of the log entries that a peer has missed. Then requests the next page from the store, or
     /// finishes if this was the last.
-    pub(crate) fn resync_page(&mut self, peer: &BareJid, mut catchup: Catchup, page: Vec<LogRow>) {
-        let (mark, head_at_start) = (self.room.outbox.mark(), catchup.head_at_start);
-        let is_first_page = catchup.rows_sent() == 0 && !page.is_empty();
-        if is_first_page && catchup.after > Seq(0) && catchup.gaps(&page).next().is_some() {
-            self.send_truncated(peer);
+    ///
+    /// `deleted` is the store's record of the messages that retention has deleted before the peer acknowledged them.
+    pub(crate) fn resync_page(
+        &mut self,
+        peer: &BareJid,
+        mut catchup: Catchup,
+        page: Vec<LogRow>,
+        deleted: Option<DeletedBacklog>,
+    ) {
+        let (mark, (cursor, cursor_at)) = (self.room.outbox.mark(), catchup.cursor());
+        if let Some(gap) = deleted.and_then(|deleted| Gap::after(deleted, cursor, cursor_at)) {
+            self.report_outbound_gap(peer, gap);
         }
         let has_more = catchup.advance(&page);
+        catchup.skip_through(deleted.map_or(cursor, |deleted| deleted.last_seq));
         for logged in page.into_iter().filter_map(DecodedRow::decode) {
-            self.send_resync_row(peer, &logged, logged.row.seq > head_at_start);
+            self.send_resync_row(peer, &catchup, &logged);
         }
         self.charge_bulk_transfer(peer, mark);
         if has_more {
@@ -34,9 +47,26 @@ impl Federation<'_> {
             };
         }
         for logged in catchup.buffered() {
-            self.send_resync_row(peer, logged, logged.row.seq > head_at_start);
+            self.send_resync_row(peer, &catchup, logged);
         }
-        self.finish_resync(peer);
+        if !catchup.is_throttled_output {
+            self.finish_resync(peer);
+        }
+    }
+
+    /// Sends a new log entry to a peer that is up to date. If a slow link has fallen too far behind, leaves this entry
+    /// and the later ones in the store for a catch-up instead.
+    pub(super) fn send_live_row(&mut self, peer: &BareJid, logged: &Arc<DecodedRow>) {
+        let (seq, info) = (logged.row.seq, &self.room.info);
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        // A replica forwards its users' messages without logging them, so it could not send them from the store.
+        if peering.unacknowledged() >= MAX_SLOW_LINK_UNACKED && info.has_slow_link(peer) && !info.is_replica() {
+            return self.room.delivery.throttle_peer(peer, Seq(seq.0.saturating_sub(1)));
+        }
+        if peering.release_sent_rows(seq) {
+            self.room.federation.save(peer, &mut self.room.outbox);
+        }
+        self.send_row_to_peer(peer, logged);
     }
 
     /// Continues resending missed log entries to the peer by requesting the next page from the store. Does nothing
@@ -51,9 +81,13 @@ impl Federation<'_> {
 
     /// Sends one log entry that the peer has missed.
     ///
-    /// The peer received the current occupant list before the missed entries. `after_list` is true if this entry was
-    /// logged after that list was sent. Otherwise a join or leave is skipped, because the list already reflects it.
-    fn send_resync_row(&mut self, peer: &BareJid, logged: &Arc<DecodedRow>, after_list: bool) {
+    /// The peer received the current occupant list before the missed entries. A join or leave that was logged before
+    /// that list was sent is skipped, because the list already reflects it.
+    fn send_resync_row(&mut self, peer: &BareJid, catchup: &Catchup, logged: &Arc<DecodedRow>) {
+        if catchup.is_throttled_output {
+            return self.send_row_to_peer(peer, logged);
+        }
+        let after_list = logged.row.seq > catchup.head_at_start;
         let include_own = !after_list && self.room.federation.peering(peer).is_some_and(Peering::wants_full_archive);
         if self.room.federation.peer_already_has(peer, logged) && !include_own {
             return;
@@ -101,19 +135,5 @@ impl Federation<'_> {
             peering.complete_join();
         }
         self.send_pending_messages(peer, true);
-    }
-
-    /// Notifies a Warren peer that this room cannot resend all missed log entries, because some have been deleted. The
-    /// notice reuses the element that XEP-0311 6.2 defines for clients.
-    fn send_truncated(&mut self, peer: &BareJid) {
-        if self
-            .room
-            .federation
-            .peering(peer)
-            .is_some_and(|peering| peering.is_warren() && !peering.wants_full_archive())
-        {
-            let truncated = El::ns("presence-session", ns::PRESENCE_SESSION).attr("type", "truncated");
-            self.send_control(peer, wire::control_element().child(truncated));
-        }
     }
 }

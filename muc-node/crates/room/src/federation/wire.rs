@@ -9,6 +9,7 @@ use jid::{BareJid, Jid, ResourcePart};
 use warren_model::{Affiliation, Role, RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
+use super::gap::Gap;
 use super::reconcile::{OccupantDiff, OccupantSketch};
 use super::sketch::Sketch;
 
@@ -65,6 +66,8 @@ pub(super) struct Fmuc {
     pub away_until: Option<UnixMs>,
     /// The sender cannot resend all log entries that the receiver missed, because some have been deleted.
     pub truncated: bool,
+    /// The number and the period of those messages.
+    pub gap: Option<Gap>,
     /// The message is part of an archive transfer, and too old for the history that joining clients receive. The
     /// receiving room archives it without showing it.
     pub archive_only: bool,
@@ -138,6 +141,7 @@ impl Fmuc {
                     parsed.synced = true;
                     parsed.confirmed_user = child.attr("with").and_then(|jid| Jid::new(&jid).ok());
                 }
+                ("gap", ns::WARREN_FMUC) => parsed.gap = Gap::read(&child),
                 ("gone", ns::WARREN_FMUC) => parsed.gone = true,
                 ("for", ns::WARREN_FMUC) => parsed.recipient = BareJid::new(&child.text()).ok(),
                 ("away", ns::WARREN_FMUC) => {

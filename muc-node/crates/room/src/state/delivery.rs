@@ -40,11 +40,15 @@ pub(crate) struct Catchup {
     /// The position of the newest log row when the catch-up started. The room withholds later rows from the target
     /// until the catch-up reaches them, so those rows are not repetitions.
     pub head_at_start: Seq,
+    /// The rows are live output for a peer whose link is too slow for it. No join preceded this catch-up.
+    pub is_throttled_output: bool,
     /// The store read in progress. `None` while the catch-up is paused. A catch-up to a peer room pauses until the peer
     /// acknowledges the rows that were already sent.
     read: Option<ReadId>,
     /// The position of the last row that was sent.
     cursor: Seq,
+    /// When that row was sent by its author. `None` before the first page.
+    cursor_at: Option<UnixMs>,
     /// The position of the newest log row when the current page of rows was requested. Later rows are in `tail`.
     head_at_read: Seq,
     /// The rows appended since the current page was requested.
@@ -54,6 +58,22 @@ pub(crate) struct Catchup {
 }
 
 impl Catchup {
+    fn new(target: Target, after: Seq, head: Seq) -> Self {
+        Self {
+            target,
+            after,
+            head_at_start: head,
+            is_throttled_output: false,
+            read: None,
+            cursor: after,
+            cursor_at: None,
+            head_at_read: head,
+            tail: Vec::new(),
+            rows_sent: 0,
+            last_page_rows: 0,
+        }
+    }
+
     /// The ranges of room log rows that are missing from a page read from the store, because they were deleted. Each
     /// range is given by the positions just before and just after it.
     pub(crate) fn gaps(&self, page: &[LogRow]) -> impl Iterator<Item = (Seq, Seq)> {
@@ -68,10 +88,20 @@ impl Catchup {
     /// Records that the rows in `page` have been sent. Returns true if another page must be read from the store.
     pub(crate) fn advance(&mut self, page: &[LogRow]) -> bool {
         let Some(last) = page.last() else { return false };
-        self.cursor = last.seq;
+        (self.cursor, self.cursor_at) = (last.seq, Some(last.sent_at));
         self.rows_sent += page.len();
         self.last_page_rows = page.len();
         self.cursor < self.head_at_read
+    }
+
+    /// The position and the time of the last row that was sent.
+    pub(crate) fn cursor(&self) -> (Seq, Option<UnixMs>) {
+        (self.cursor, self.cursor_at)
+    }
+
+    /// Skips the positions up to `seq`, whose rows were deleted.
+    pub(crate) fn skip_through(&mut self, seq: Seq) {
+        self.cursor = self.cursor.max(seq);
     }
 
     pub(crate) fn rows_sent(&self) -> usize {
@@ -84,9 +114,15 @@ impl Catchup {
     }
 
     fn read_page(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
-        let is_slow = matches!(&self.target, Target::Peer(peer) if info.has_slow_link(peer));
-        let max = if is_slow { SLOW_LINK_PAGE_ROWS } else { CATCHUP_PAGE_ROWS };
-        self.read = Some(outbox.query_store(Query::Page { room: info.id(), after: self.cursor, max }));
+        let (room, after) = (info.id(), self.cursor);
+        let query = match &self.target {
+            Target::Path(_) => Query::Page { room, after, max: CATCHUP_PAGE_ROWS },
+            Target::Peer(peer) => {
+                let max = if info.has_slow_link(peer) { SLOW_LINK_PAGE_ROWS } else { CATCHUP_PAGE_ROWS };
+                Query::PeerPage { room, peer: peer.clone(), after, max }
+            }
+        };
+        self.read = Some(outbox.query_store(query));
         self.head_at_read = log.head();
     }
 }
@@ -141,20 +177,16 @@ impl Delivery {
         if let Target::Path(remote) = &target {
             outbox.push(Effect::Out(Output::Replay { remote: remote.clone(), mark: ReplayMark::Start }));
         }
-        let head = log.head();
-        let mut catchup = Catchup {
-            target,
-            after,
-            head_at_start: head,
-            read: None,
-            cursor: after,
-            head_at_read: head,
-            tail: Vec::new(),
-            rows_sent: 0,
-            last_page_rows: 0,
-        };
+        let mut catchup = Catchup::new(target, after, log.head());
         catchup.read_page(info, log, outbox);
         self.catchups.push(catchup);
+    }
+
+    /// Stops sending new rows to `peer` as they are logged. The rows after the position `after` are read from the store
+    /// instead, when the peer has acknowledged most of the earlier ones.
+    pub(crate) fn throttle_peer(&mut self, peer: &BareJid, after: Seq) {
+        let catchup = Catchup::new(Target::Peer(peer.clone()), after, after);
+        self.catchups.push(Catchup { is_throttled_output: true, last_page_rows: SLOW_LINK_PAGE_ROWS, ..catchup });
     }
 
     /// Removes and returns the catch-up that waits for this read.

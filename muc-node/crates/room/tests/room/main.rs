@@ -9,6 +9,7 @@ mod declared_presence;
 mod erase;
 mod foreign_ids;
 mod forms;
+mod gaps;
 mod groups;
 mod harness;
 mod joins;

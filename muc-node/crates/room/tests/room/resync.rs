@@ -235,42 +235,6 @@ fn leave_during_a_sync_is_sent_upstream_afterwards() {
 }
 
 #[test]
-fn truncated_resync_starts_with_a_notice() {
-    let mut harness = federated_room();
-    let subject = join_as_elsinore(&mut harness);
-    harness.join("romeo@montague.lit/a", "Romeo");
-    let rows: Vec<_> = (0..5).flat_map(|_| send_message(&mut harness).log_rows()).collect();
-    assert_eq!(rows.len(), 5);
-    harness.hide_log_rows(|seq| seq < rows[3].seq);
-
-    let session = "session='00000000000000000000000000000001'";
-    let fmuc = format!(
-        "<fmuc xmlns='http://isode.com/protocol/fmuc' from='hamlet@denmark.lit/a'>\
-         <presence-session xmlns='urn:xmpp:presence-session:0' {session}/><peering xmlns='urn:warren:fmuc:0'/>\
-         <s xmlns='urn:warren:fmuc:0' {session} h='{}'/></fmuc><x xmlns='http://jabber.org/protocol/muc'/>",
-        sequence_id(&subject)
-    );
-    let rejoin = incoming(&format!("<presence from='{ELSINORE}/Hamlet' to='{ROOM}'>{fmuc}</presence>"));
-    harness.skip_to(NOW.mono + Duration::from_mins(1));
-    harness.deliver(rejoin);
-    let sent = harness.complete_reads().sent_to_peers();
-    let bodies = sent.iter().filter(|stanza| stanza.contains("<body>")).count();
-    assert!(sent[0].contains("truncated") && bodies == 2, "{sent:?}");
-
-    // When the room itself receives `truncated` from a peer, it tells its occupants that messages are missing.
-    let truncated = "<presence-session xmlns='urn:xmpp:presence-session:0' type='truncated'/>";
-    let xml = format!(
-        "<presence from='{ELSINORE}' to='{ROOM}'><fmuc xmlns='http://isode.com/protocol/fmuc'>{truncated}</fmuc></presence>"
-    );
-    let mut shown = || {
-        let effects = handle_at(&mut harness, 61, incoming(&xml));
-        effects.broadcasts().map(|shown| format!("{:?}", shown.variants.plain)).collect::<Vec<_>>()
-    };
-    assert!(shown()[0].contains("Some messages are missing"));
-    assert_eq!(shown(), [""; 0], "the notice must be sent at most once a minute");
-}
-
-#[test]
 fn subject_sent_to_a_peer_names_the_authors_first_session() {
     let mut harness = federated_room();
     harness.join("romeo@montague.lit/phone", "Romeo");

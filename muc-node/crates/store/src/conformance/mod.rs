@@ -1,6 +1,7 @@
 //! The conformance suite. Every backend must pass [`suite`] unchanged.
 
 mod archive;
+mod backlog;
 pub mod cluster;
 mod lost_commits;
 mod moves;
@@ -63,6 +64,7 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     rooms::log_is_trimmed_in_steps(&mut fixture.open());
     rooms::oldest_foreign_ids_are_trimmed(&mut fixture.open());
     rooms::rows_report_their_size_and_delivery_state(&mut fixture.open());
+    backlog::deleted_messages_that_a_peer_lacks_are_recorded(&mut fixture.open());
     rooms::past_rows_are_upserted_and_need_no_delivery(&mut fixture.open());
     highest_forwarded_stanza_number_is_stored_per_room(&mut fixture.open());
     rooms::rooms_are_listed(&mut fixture.open());

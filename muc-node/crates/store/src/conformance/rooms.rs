@@ -1,6 +1,6 @@
 //! Conformance cases for a room's rows.
 
-use warren_model::{Affiliation, LogKind, LogRow, PeeringState, RecordRow, Role, RoomId, RoomWrite, Row, Seq, UnixMs};
+use warren_model::{Affiliation, LogKind, LogRow, RecordRow, Role, RoomId, RoomWrite, Row, Seq, UnixMs};
 
 use super::rows::{ALL, NOW, affiliation, bare, jid, key, message, occupant, peering, room, trim, work};
 use super::{commit, positions, read_all, rejected_at, take_over, with_room};
@@ -284,14 +284,6 @@ pub(super) fn rows_report_their_size_and_delivery_state(store: &mut dyn Backend)
     // Log entries count as undelivered until `trim_batches` deletes the record of the commit that wrote them.
     assert_eq!(undelivered(store), [1, 3, 4]);
     store.trim_batches(lane, &[]).expect("trim_batches");
-    assert!(undelivered(store).is_empty());
-    // Log entries also count as undelivered until every federated room has acknowledged them.
-    let mut peer = peering("p@far.example");
-    peer.tx_acked = Seq(3);
-    commit(store, lane, &[work(1, vec![Row::Peering(peer.clone())])]);
-    assert_eq!(undelivered(store), [4]);
-    peer.state = PeeringState::Idle;
-    commit(store, lane, &[work(1, vec![Row::Peering(peer)])]);
     assert!(undelivered(store).is_empty());
     assert!(store.row_sizes(RoomId(9), Seq(0), 9).expect("row_sizes").is_empty());
 }

@@ -1,5 +1,6 @@
 //! The in-memory reference implementation of the store, against which the other backends are tested.
 
+mod backlog;
 mod cluster;
 mod read;
 mod tombstones;
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
+use warren_model::backlog::DeletedBacklog;
 use warren_model::fault::injected;
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
@@ -64,6 +66,8 @@ struct Room {
     occupants: BTreeMap<(String, Box<str>), OccupantRow>,
     affiliations: BTreeMap<String, AffiliationRow>,
     peerings: BTreeMap<String, PeeringRow>,
+    /// Keyed like `peerings`.
+    deleted_backlogs: BTreeMap<String, DeletedBacklog>,
     records: BTreeMap<Box<str>, RecordRow>,
     log: BTreeMap<Seq, Arc<LogRow>>,
     /// The ids of messages from other sites, for deduplication. The key is the issuing room, the id and the message
@@ -82,6 +86,7 @@ impl Room {
             occupants: BTreeMap::new(),
             affiliations: BTreeMap::new(),
             peerings: BTreeMap::new(),
+            deleted_backlogs: BTreeMap::new(),
             records: BTreeMap::new(),
             log: BTreeMap::new(),
             keys: BTreeMap::new(),
@@ -305,6 +310,7 @@ impl Model {
             Work::Trim { room, log, keys, .. } => {
                 let Some(room) = self.rooms.get_mut(room).map(Arc::make_mut) else { return };
                 let subject = room.row.subject_seq;
+                room.record_deletion(*log);
                 room.log.retain(|seq, _| seq > log || *seq == subject);
                 room.keys.retain(|_, key| *keys == Seq(0) || key.seq > *keys);
                 if *log > Seq(0) {
@@ -390,6 +396,7 @@ impl Model {
             }
             Row::PeeringGone(peer) => {
                 room.peerings.remove(peer.as_str());
+                room.deleted_backlogs.remove(peer.as_str());
             }
             Row::Record(r) => {
                 room.records.insert(r.key.clone(), r.clone());

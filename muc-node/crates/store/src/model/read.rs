@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use warren_model::{
-    Batch, Body, Lane, LogKind, LogRow, Object, PeeringState, RoomConfig, RoomId, RoomRow, RoomRows, Routed, Seq,
-    Undelivered,
+    Batch, Body, Lane, LogKind, LogRow, Object, RoomConfig, RoomId, RoomRow, RoomRows, Routed, Seq, Undelivered,
 };
 
 use super::{Model, address};
@@ -32,6 +31,16 @@ impl Model {
                     .map(Box::new),
             },
             Query::Page { room, after, max } => QueryResult::Log(self.page(*room, *after, *max)),
+            Query::PeerPage { room, peer, after, max } => QueryResult::PeerPage {
+                rows: self.page(*room, *after, *max),
+                deleted: self.rooms.get(room).and_then(|room| room.deleted_backlogs.get(peer.as_str())).copied(),
+            },
+            Query::Peerings { room } => QueryResult::Peerings(
+                self.rooms.get(room).iter().flat_map(|room| room.peerings.values()).cloned().collect(),
+            ),
+            Query::Owed { room, peer, after, through } => QueryResult::Owed(
+                self.rooms.get(room).map(|room| room.owed(peer, *after, *through)).unwrap_or_default(),
+            ),
             Query::Find { room, refs: marks } => {
                 QueryResult::Positions(marks.iter().map(|mark| self.find(*room, mark)).collect())
             }
@@ -141,8 +150,6 @@ impl Model {
     /// Infallible version of [`Reader::row_sizes`].
     pub fn row_sizes(&self, id: RoomId, after: Seq, max: usize) -> Vec<RowSize> {
         let Some(room) = self.rooms.get(&id) else { return Vec::new() };
-        let joined = room.peerings.values().filter(|peering| peering.state != PeeringState::Idle);
-        let acked = joined.map(|peering| peering.tx_acked).min().unwrap_or(Seq(u64::MAX));
         let undelivered = room.undelivered.values().min().copied().unwrap_or(Seq(u64::MAX));
         let spans: Vec<&Span> = self.batches.values().flatten().filter(|span| span.room == id).collect();
         let rows = room.log.range((Excluded(after), Unbounded)).filter(|(seq, _)| **seq != room.row.subject_seq);
@@ -152,9 +159,7 @@ impl Model {
                 at: row.at,
                 message: row.kind == LogKind::Message,
                 bytes: (row.payload.len() + ROW_OVERHEAD_BYTES) as u64,
-                undelivered: *seq > acked
-                    || *seq >= undelivered
-                    || spans.iter().any(|span| (span.first..=span.last).contains(seq)),
+                undelivered: *seq >= undelivered || spans.iter().any(|span| (span.first..=span.last).contains(seq)),
             })
             .collect()
     }

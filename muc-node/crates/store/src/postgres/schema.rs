@@ -58,6 +58,7 @@ const STEPS: &[Step] = &[
         query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
     }]),
     Step::new("add accounts", super::accounts::TABLES),
+    Step::new("record the messages that peers have missed", PEER_GAPS).with_shims(&[crate::sql::backlog::SHIM]),
 ];
 
 fn latest_schema() -> u32 {
@@ -265,6 +266,13 @@ const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS last_n
 const LEGACY_JID: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS legacy_jid bool NOT NULL DEFAULT true";
 const NOTIFY: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS notify int2 NOT NULL DEFAULT 0";
 const AWAY: &str = "ALTER TABLE peering ADD COLUMN IF NOT EXISTS away_until int8 NOT NULL DEFAULT 0";
+// The owed messages that retention has deleted (`DeletedBacklog`). Only a trim writes these columns.
+const PEER_GAPS: &str = "ALTER TABLE peering
+    ADD COLUMN IF NOT EXISTS gap_messages int8 NOT NULL DEFAULT 0,
+    ADD COLUMN IF NOT EXISTS gap_first_seq int8 NOT NULL DEFAULT 0,
+    ADD COLUMN IF NOT EXISTS gap_last_seq int8 NOT NULL DEFAULT 0,
+    ADD COLUMN IF NOT EXISTS gap_first_at int8 NOT NULL DEFAULT 0,
+    ADD COLUMN IF NOT EXISTS gap_last_at int8 NOT NULL DEFAULT 0";
 const VCARD: &str = "ALTER TABLE room ADD COLUMN IF NOT EXISTS vcard bytea NOT NULL DEFAULT ''";
 // Indexes the stored `FederatedRoom` objects by room address, so that a room's object can be loaded together with the
 // room.

@@ -3,6 +3,7 @@
 //!
 //! Each backend has its own migrations, fencing and bulk writes.
 
+pub mod backlog;
 pub mod destroy;
 pub mod read;
 pub mod service_ban;

@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use jid::BareJid;
 use warren_model::{
     AffiliationRow, Defaults, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow,
-    PeeringState, RecordRow, RoomId, RoomRow, RoomRows, Routed, Seq,
+    RecordRow, RoomId, RoomRow, RoomRows, Routed, Seq,
 };
 
 use super::tables::Table;
 use super::write::{localpart, object_key};
-use super::{Columns, Corrupt, Database, Field, Statement, service_ban, tombstone};
+use super::{Columns, Corrupt, Database, Field, Statement, backlog, service_ban, tombstone};
 use crate::types::{ROW_OVERHEAD_BYTES, scan_range, spans_from_text};
 use crate::{
     ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
@@ -29,6 +29,21 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
     Ok(match query {
         Query::Room { jid, limits: window } => load_room(db, jid, *window)?,
         Query::Page { room, after, max } => QueryResult::Log(select_all(db, page(*room, *after, *max), LogRow::read)?),
+        Query::PeerPage { room, peer, after, max } => {
+            let statements =
+                [plain(D::SNAPSHOT), page(*room, *after, *max), backlog::deleted(*room, peer), plain("COMMIT")];
+            let [_, rows, deleted, _] = select(db, statements)?;
+            let deleted = decode_first(deleted, backlog::read_deleted)?;
+            QueryResult::PeerPage { rows: decode_all(rows, LogRow::read)?, deleted }
+        }
+        Query::Peerings { room } => {
+            let statement = Statement::new(PeeringRow::select("ORDER BY peer"), [room.value()]);
+            QueryResult::Peerings(select_all(db, statement, Table::read)?)
+        }
+        Query::Owed { room, peer, after, through } => {
+            let statement = backlog::owed(*room, peer, *after, *through);
+            QueryResult::Owed(select_all(db, statement, backlog::read_owed)?.pop().unwrap_or_default())
+        }
         Query::Find { room, refs: marks } => {
             let found = db.select(marks.iter().map(|mark| find(*room, mark)).collect())?;
             QueryResult::Positions(
@@ -234,12 +249,11 @@ fn messages(room: RoomId, (after, before): (Seq, Seq), back: bool, max: usize) -
 fn row_sizes(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
     Statement::new(
         "SELECT seq, at, kind = 1, length(payload) + CAST(?4 AS int8), \
-         seq > (SELECT coalesce(min(tx_acked), 9223372036854775807) FROM peering WHERE room = ?1 AND state <> ?5) \
-         OR EXISTS (SELECT 1 FROM batch WHERE batch.lane = log.lane AND batch.batch = log.batch) \
+         EXISTS (SELECT 1 FROM batch WHERE batch.lane = log.lane AND batch.batch = log.batch) \
          OR seq >= (SELECT coalesce(min(seq), 9223372036854775807) FROM undelivered WHERE room = ?1) \
          FROM log WHERE room = ?1 AND seq > ?2 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1) \
          ORDER BY seq LIMIT ?3",
-        [room.0.into(), after.0.into(), max.into(), ROW_OVERHEAD_BYTES.into(), PeeringState::Idle.value()],
+        [room.0.into(), after.0.into(), max.into(), ROW_OVERHEAD_BYTES.into()],
     )
 }
 

@@ -3,7 +3,7 @@
 use jid::BareJid;
 use warren_model::{Object, ObjectName, RoomId, RoomRow, Seq, Shard};
 
-use super::{Field, Statement, Value};
+use super::{Field, Statement, Value, backlog};
 
 /// Maximum number of log entries that one retention trim deletes. A trim normally covers far fewer. But each trim
 /// starts at the beginning of the log, so it also covers the entries that failed trims left behind. Without this limit,
@@ -52,6 +52,7 @@ pub fn vcard(room: RoomId, vcard: &[u8]) -> Statement<'_> {
 pub fn trim(room: RoomId, log: Seq, keys: Seq) -> Vec<Statement<'static>> {
     let mut statements = Vec::new();
     if log > Seq(0) {
+        statements.push(backlog::record_deletion(room, log, MAX_TRIMMED_ROWS));
         statements.push(Statement::new(
             "DELETE FROM log WHERE room = ?1 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1) AND seq <= (SELECT \
              max(seq) FROM (SELECT seq FROM log WHERE room = ?1 AND seq <= ?2 ORDER BY seq LIMIT ?3) AS oldest)",

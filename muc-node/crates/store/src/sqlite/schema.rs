@@ -49,6 +49,7 @@ const STEPS: &[Step] = &[
         query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
     }]),
     Step::new("add accounts", super::accounts::TABLES),
+    Step::new("record the messages that peers have missed", PEER_GAPS).with_shims(&[crate::sql::backlog::SHIM]),
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -229,6 +230,14 @@ const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN last_nick TEXT;";
 const LEGACY_JID: &str = "ALTER TABLE affiliation ADD COLUMN legacy_jid INTEGER NOT NULL DEFAULT 1;";
 const NOTIFY: &str = "ALTER TABLE affiliation ADD COLUMN notify INTEGER NOT NULL DEFAULT 0;";
 const AWAY: &str = "ALTER TABLE peering ADD COLUMN away_until INTEGER NOT NULL DEFAULT 0;";
+// The owed messages that retention has deleted (`DeletedBacklog`). Only a trim writes these columns.
+const PEER_GAPS: &str = "
+ALTER TABLE peering ADD COLUMN gap_messages INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE peering ADD COLUMN gap_first_seq INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE peering ADD COLUMN gap_last_seq INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE peering ADD COLUMN gap_first_at INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE peering ADD COLUMN gap_last_at INTEGER NOT NULL DEFAULT 0;
+";
 const VCARD: &str = "ALTER TABLE room ADD COLUMN vcard BLOB NOT NULL DEFAULT x'';";
 // Indexes the stored `FederatedRoom` objects by room address, so that a room's object can be loaded together with the
 // room.

@@ -106,6 +106,9 @@ fn migration_keys_forwarded_stanza_numbers_by_room() {
                   CREATE TABLE routed (shard INTEGER NOT NULL, source TEXT NOT NULL, n INTEGER NOT NULL, \
                   PRIMARY KEY (shard, source)) WITHOUT ROWID;";
     raw.execute_batch(before).unwrap();
+    for column in ["messages", "first_seq", "last_seq", "first_at", "last_at"] {
+        raw.execute_batch(&format!("ALTER TABLE peering DROP COLUMN gap_{column}")).unwrap();
+    }
     drop(raw);
     let mut store = open(&path).unwrap();
     let rows = store

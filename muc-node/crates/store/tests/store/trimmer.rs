@@ -5,7 +5,10 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
-use warren_model::{Completion, Epoch, LogKind, Retention, RoomId, Row, Seq, Shard, UnixMs};
+use warren_model::backlog::BacklogLimits;
+use warren_model::{
+    Completion, Direction, Epoch, LogKind, LogRow, PeeringRow, PeeringState, Retention, RoomId, Row, Seq, Shard, UnixMs,
+};
 use warren_store::conformance::rows::{NOW, message, peering, room, work};
 use warren_store::{
     Backend, Deleted, Incarnation, Limits, Memory, Options, Ownership, Reader, RetentionLookup, Sqlite, Submitter,
@@ -47,7 +50,7 @@ impl Store {
         let rooms = (1..=rooms).map(|n| work(n, vec![Row::Room(room(n, &format!("r{n}@rooms.example")))]));
         ownership.batch = store.commit(ownership.lane, &rooms.collect::<Vec<_>>()).unwrap();
         let (send, done) = channel();
-        let mut readers: Vec<_> = (0..5).map(|_| store.reader().unwrap()).collect();
+        let mut readers: Vec<_> = (0..10).map(|_| store.reader().unwrap()).collect();
         let reader = readers.remove(0);
         let on_completion = move |completions: Vec<Completion>| {
             assert!(completions.iter().all(|c| matches!(c, Completion::Done { .. })), "{completions:?}");
@@ -58,6 +61,11 @@ impl Store {
     }
 
     fn trim(&mut self, retention: Retention) -> Trimmer {
+        self.trim_with_backlog(retention, Some(BacklogLimits::default()))
+    }
+
+    /// `backlog` is `None` if the peers have been removed.
+    fn trim_with_backlog(&mut self, retention: Retention, backlog: Option<BacklogLimits>) -> Trimmer {
         let reader = self.readers.pop().unwrap();
         let clock = || UnixMs(NOW.0 + 1000);
         let interval = Duration::from_millis(20);
@@ -67,7 +75,7 @@ impl Store {
             self.submitter.clone(),
             domain,
             (interval, clock),
-            lookup(self.ownership.epoch, retention),
+            (lookup(self.ownership.epoch, retention), Box::new(move |_| backlog)),
             Box::new(Unobserved),
         )
         .unwrap()
@@ -139,6 +147,77 @@ fn each_limit_is_enforced_but_spares_the_subject_and_undelivered_rows() {
     let trimmer = store.trim(Retention { max_bytes: Some(bytes), ..UNLIMITED });
     store.wait_for_remaining(&at(281));
     trimmer.stop();
+    store.writer.stop().unwrap();
+}
+
+/// A log of 12,000 entries, of which a peer has acknowledged 1,000. The peer itself has sent the even ones.
+fn store_with_backlog(direction: Direction, state: PeeringState) -> (Store, TempDir) {
+    let dir = TempDir::new().unwrap();
+    let store = Store::new(Sqlite::open(&dir.path().join("s.db"), Options::default()).unwrap(), 1);
+    let peer = PeeringRow { direction, state, tx_acked: Seq(1000), ..peering("p@far.example") };
+    let row = |seq| Row::Log(LogRow { ingress: (seq % 2 == 0).then(|| peer.peer.clone()), ..message(seq) });
+    write(&store, (1..=12_000).map(row).chain([Row::Peering(peer.clone())]));
+    store.confirm_delivery();
+    (store, dir)
+}
+
+impl Store {
+    /// Runs a new trimmer, as after a restart, and checks that it retains exactly the entries from `first` on.
+    fn expect_retained(&mut self, retention: Retention, backlog: Option<BacklogLimits>, first: u64) {
+        let trimmer = self.trim_with_backlog(retention, backlog);
+        let mut oldest = || self.reader.row_sizes(RoomId(1), Seq(0), 1).unwrap()[0].seq.0;
+        let deadline = Instant::now() + Duration::from_mins(2);
+        while oldest() < first {
+            assert!(Instant::now() < deadline, "the log starts at {}, not at {first}", oldest());
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        // Give the trimmer a chance to delete too much.
+        std::thread::sleep(Duration::from_millis(300));
+        trimmer.stop();
+        assert_eq!(oldest(), first);
+    }
+}
+
+#[test]
+fn backlog_of_a_peer_is_retained_up_to_its_own_limits() {
+    let (mut store, _dir) = store_with_backlog(Direction::Downlink, PeeringState::Down);
+    let limits = BacklogLimits::default();
+    store.expect_retained(messages(10), Some(BacklogLimits { max_messages: 5500, ..limits }), 1001);
+    store.expect_retained(messages(10), Some(BacklogLimits { max_messages: 5499, ..limits }), 1002);
+    let max_bytes = store.reader.owed(RoomId(1), &peering("p@far.example").peer, Seq(1100), Seq(12_000)).unwrap().bytes;
+    store.expect_retained(messages(10), Some(BacklogLimits { max_bytes, ..limits }), 1100);
+    store.expect_retained(messages(10), None, 11_991);
+    store.writer.stop().unwrap();
+}
+
+#[test]
+fn backlog_expires_with_the_shorter_age_limit_of_the_peer_and_the_room() {
+    let mut store = Store::new(Memory::new(), 1);
+    write(&store, (1..=300).map(|seq| Row::Log(message(seq))).chain([Row::Peering(peering("p@far.example"))]));
+    store.confirm_delivery();
+    let limits = BacklogLimits { max_age: Duration::from_millis(900), ..BacklogLimits::default() };
+    store.expect_retained(messages(10), Some(limits), 100);
+    store.expect_retained(Retention { max_age: Some(Duration::from_millis(800)), ..messages(10) }, Some(limits), 200);
+    store.writer.stop().unwrap();
+}
+
+#[test]
+fn idle_peering_retains_a_backlog_only_for_an_upstream_room() {
+    for (direction, first) in [(Direction::Uplink, 1001), (Direction::Downlink, 11_991)] {
+        let (mut store, _dir) = store_with_backlog(direction, PeeringState::Idle);
+        store.expect_retained(messages(10), Some(BacklogLimits::default()), first);
+        store.writer.stop().unwrap();
+    }
+}
+
+#[test]
+fn messages_from_a_peer_are_not_retained_for_it() {
+    let mut store = Store::new(Memory::new(), 1);
+    let peer = peering("p@far.example");
+    let row = |seq| Row::Log(LogRow { ingress: Some(peer.peer.clone()), ..message(seq) });
+    write(&store, (1..=300).map(row).chain([Row::Peering(peer.clone())]));
+    store.confirm_delivery();
+    store.expect_retained(messages(10), Some(BacklogLimits::default()), 291);
     store.writer.stop().unwrap();
 }
 

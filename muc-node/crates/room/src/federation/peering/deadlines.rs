@@ -18,7 +18,11 @@ impl Peering {
         let deferred = self.send.deferred.as_ref().map(|(at, _)| *at);
         let refusal = self.health.deadline(timers);
         let timeouts = [self.ack_deadline(timers), self.progress_deadline(timers), self.retry_deadline(timers), grace];
-        timeouts.into_iter().chain([self.receive.ack_at, self.send.next_page_at, deferred, refusal]).flatten().min()
+        timeouts
+            .into_iter()
+            .chain([self.receive.ack_at, self.send.next_page_at, self.gap_deadline(), deferred, refusal])
+            .flatten()
+            .min()
     }
 
     /// When the oldest unacknowledged stanza counts as lost.

@@ -57,6 +57,8 @@ pub(in crate::federation) enum Action {
     StopCatchUp,
     /// Send the next page of missed log entries to the peer.
     ContinueCatchUp,
+    /// Post the notices about deleted messages that have waited for their rate limit.
+    PostGapNotices,
     /// Answer the peer's join, which had been postponed by the rate limit on large transfers.
     SendDeferred,
     /// Keep the peer's occupants and show them as away, because the peer's site is in maintenance.

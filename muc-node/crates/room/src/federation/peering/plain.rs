@@ -12,6 +12,8 @@ use crate::state::{Nick, has_elapsed};
 /// The maximum number of unavailable presences queued for a peer. Further ones are dropped. A peer without Warren's
 /// extensions then keeps listing those users until its administrator closes the room's federation.
 const MAX_PENDING_LEAVES: usize = 1000;
+/// The number of log entries after which a room stores its position for a peer that sends no acknowledgements.
+const RELEASE_INTERVAL_ROWS: u64 = 256;
 
 impl Peering {
     /// Records that the peer was detected as Openfire. Returns true if that was not known before.
@@ -65,6 +67,16 @@ impl Peering {
             self.send.resync_after = seq;
             self.row.tx_acked = seq;
         }
+    }
+
+    /// Called before the log entry at `seq` is sent. Lets retention delete the entries that a peer without Warren's
+    /// extensions was sent long before. Returns true if the peering must be saved.
+    pub(in crate::federation) fn release_sent_rows(&mut self, seq: Seq) -> bool {
+        let is_due = !self.is_warren() && seq.0 >= self.row.tx_acked.0 + 2 * RELEASE_INTERVAL_ROWS;
+        if is_due {
+            self.row.tx_acked = Seq(seq.0 - RELEASE_INTERVAL_ROWS);
+        }
+        is_due
     }
 
     /// Records that the stanza for the log entry at `seq` bounced, so that the entry is resent when the peering

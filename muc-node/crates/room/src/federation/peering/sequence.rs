@@ -97,12 +97,11 @@ impl Peering {
         self.row.rx_last.clone().filter(|_| expects_ack)
     }
 
-    /// Records that the peer has processed all log entries up to `seq`.
-    pub(in crate::federation) fn record_ack(&mut self, seq: Seq, now: Duration) {
+    /// Records that the peer has processed all log entries up to `seq`. Returns true if that is further than before.
+    pub(in crate::federation) fn record_ack(&mut self, seq: Seq, now: Duration) -> bool {
         self.send.acknowledge(seq, now);
-        // Do not write `tx_acked` to the store now; the next save of the peering does that. An outdated value after a
-        // restart is harmless, because the peer then reports what it has received. At worst, this room resends more
-        // entries.
+        let has_advanced = seq > self.row.tx_acked;
         self.row.tx_acked = self.row.tx_acked.max(seq);
+        has_advanced
     }
 }

@@ -1,0 +1,143 @@
+//! Tests of gaps: messages that retention deleted before a federated room had received them.
+
+use std::time::Duration;
+
+use warren_model::{LogKind, RoomConfig, Seq};
+use warren_room::{Effect, GapDirection, PeeringEvent};
+
+use crate::harness::{Effects, RoomHarness, incoming, peer, site};
+
+const ROOM: &str = "balcony@rooms.lit";
+const ELSINORE: &str = "elsinore@talk.denmark.lit";
+const SECOND: Duration = Duration::from_secs(1);
+
+fn control(children: &str) -> String {
+    let fmuc = format!("<fmuc xmlns='http://isode.com/protocol/fmuc'>{children}</fmuc>");
+    format!("<presence from='{ELSINORE}' to='{ROOM}'>{fmuc}</presence>")
+}
+
+fn join(h: Option<&str>) -> String {
+    let h = h.map(|h| format!(" h='{h}'")).unwrap_or_default();
+    let fmuc = format!(
+        "<fmuc xmlns='http://isode.com/protocol/fmuc' from='hamlet@denmark.lit/a'><peering xmlns='urn:warren:fmuc:0'/>\
+         <s xmlns='urn:warren:fmuc:0' session='00000000000000000000000000000001'{h}/></fmuc>"
+    );
+    format!(
+        "<presence from='{ELSINORE}/Hamlet' to='{ROOM}'>{fmuc}<x xmlns='http://jabber.org/protocol/muc'/></presence>"
+    )
+}
+
+fn last_sequence_id(effects: &Effects) -> String {
+    let stanza = effects.sent_to_peers().pop().unwrap();
+    let session = stanza.split("<presence-session").nth(1).unwrap();
+    session.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).unwrap().to_owned()
+}
+
+/// A room whose peer has missed a join and then `count` messages, one each second. Returns the peer's position, and the
+/// position of each message.
+fn room_with_backlog(count: usize) -> (RoomHarness, String, Vec<Seq>) {
+    let site = site("rooms.lit", [peer("talk.denmark.lit", &["denmark.lit"])]);
+    let mut harness = RoomHarness::new(ROOM, RoomConfig::default(), site);
+    let position = last_sequence_id(&harness.stanza(&join(None)));
+    harness.join("romeo@montague.lit/a", "Romeo");
+    let send = |_| {
+        harness.skip_to(harness.now.mono + SECOND);
+        harness.send_message("romeo@montague.lit/a", "<body>soft</body>").log_rows()[0].seq
+    };
+    let messages = (0..count).map(send).collect();
+    (harness, position, messages)
+}
+
+fn reported(effects: &Effects) -> Vec<(GapDirection, u64)> {
+    let gap = |effect: &Effect| match effect {
+        Effect::Peering(_, PeeringEvent::Gap(direction, gap)) => Some((*direction, gap.messages)),
+        _ => None,
+    };
+    effects.iter().filter_map(gap).collect()
+}
+
+fn count_sent(effects: &Effects, text: &str) -> usize {
+    effects.sent_to_peers().iter().filter(|stanza| stanza.contains(text)).count()
+}
+
+#[test]
+fn deleted_messages_are_reported_once_with_their_number_and_period() {
+    let (mut harness, position, messages) = room_with_backlog(5);
+    harness.trim_log(messages[2]);
+    harness.restart();
+    let effects = harness.stanza(&join(Some(&position)));
+    let sent = effects.sent_to_peers();
+    let report = sent.iter().position(|stanza| stanza.contains("type='truncated'")).unwrap();
+    assert!(sent[report].contains("messages='3'") && sent[report + 1].contains("<body>"), "{sent:?}");
+    assert_eq!((count_sent(&effects, "<body>"), reported(&effects)), (2, vec![(GapDirection::Outbound, 3)]));
+    assert!(
+        harness.log_contains("3 messages, sent between 22:13:21 and 22:13:23 UTC, will not reach talk.denmark.lit")
+    );
+
+    harness.skip_to(harness.now.mono + Duration::from_mins(2));
+    let again = harness.stanza(&join(Some(&position)));
+    assert_eq!((count_sent(&again, "messages='3'"), reported(&again)), (1, vec![]), "only the peer is told again");
+}
+
+#[test]
+fn deleted_entries_other_than_owed_messages_are_no_gap() {
+    let (mut harness, position, messages) = room_with_backlog(5);
+    harness.trim_log(Seq(messages[0].0 - 1));
+    let effects = harness.stanza(&join(Some(&position)));
+    assert_eq!((count_sent(&effects, "truncated"), count_sent(&effects, "<body>"), reported(&effects)), (0, 5, vec![]));
+}
+
+#[test]
+fn deletion_of_the_whole_backlog_is_a_gap() {
+    let (mut harness, position, messages) = room_with_backlog(5);
+    harness.trim_log(messages[4]);
+    assert_eq!(reported(&harness.stanza(&join(Some(&position)))), [(GapDirection::Outbound, 5)]);
+}
+
+#[test]
+fn deletion_during_a_catch_up_is_a_gap() {
+    let (mut harness, position, messages) = room_with_backlog(700);
+    let first_pages = harness.stanza(&join(Some(&position)));
+    let sent = count_sent(&first_pages, "<body>");
+    assert!(sent < 600, "the catch-up must wait for an acknowledgement");
+    harness.trim_log(messages[599]);
+    let rest =
+        harness.stanza(&control(&format!("<s xmlns='urn:warren:fmuc:0' h='{}'/>", last_sequence_id(&first_pages))));
+    assert_eq!(
+        (reported(&rest), count_sent(&rest, "<body>")),
+        (vec![(GapDirection::Outbound, 600 - sent as u64)], 100)
+    );
+}
+
+#[test]
+fn standalone_acknowledgement_releases_the_messages_in_the_store() {
+    let (mut harness, ..) = room_with_backlog(0);
+    let message = harness.send_message("romeo@montague.lit/a", "<body>soft</body>");
+    let ack = control(&format!("<s xmlns='urn:warren:fmuc:0' h='{}'/>", last_sequence_id(&message)));
+    harness.stanza(&ack);
+    let (reloaded, _) = harness.load();
+    assert_eq!(reloaded.peering_health().map(|peering| peering.backlog).sum::<u64>(), 0);
+}
+
+#[test]
+fn gaps_of_a_peer_are_archived_at_most_once_a_minute_and_none_is_lost() {
+    let (mut harness, ..) = room_with_backlog(0);
+    let mut report = |gap: &str| {
+        let truncated = "<presence-session xmlns='urn:xmpp:presence-session:0' type='truncated'/>";
+        reported(&harness.handle(incoming(&control(&format!("{truncated}{gap}")))))
+    };
+    let gap = |messages: u32, minute: u32| {
+        let period = format!("first='2023-11-14T20:0{minute}:00Z' last='2023-11-14T20:0{minute}:30Z'");
+        format!("<gap xmlns='urn:warren:fmuc:0' messages='{messages}' {period}/>")
+    };
+    // Release 18bf57b reports no size.
+    assert_eq!(report(""), [(GapDirection::Inbound, 0)]);
+    for gap in [gap(20, 1), gap(20, 1), gap(25, 1), gap(7, 2)] {
+        assert_eq!(report(&gap), []);
+    }
+    assert_eq!(reported(&harness.advance(Duration::from_mins(1))), [(GapDirection::Inbound, 32)]);
+    assert!(harness.log_contains("Some messages from talk.denmark.lit will not arrive here"));
+    assert!(harness.log_contains("32 messages from talk.denmark.lit, sent between 20:01:00 and 20:02:30 UTC,"));
+    let is_gap = |payload: &[u8]| payload.windows(10).any(|part| part == b"type='gap'");
+    assert_eq!(harness.log().iter().filter(|row| row.kind == LogKind::Message && is_gap(&row.payload)).count(), 2);
+}
