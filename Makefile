@@ -70,6 +70,7 @@ cluster-kind: deps cluster-tools images ## Run the same tests on kind (needs Doc
 soak: deps       ## Run the long tests at full size, and the simulator on 5,000 fresh seeds (KILLS, MINUTES)
 	$(BUILD)
 	$(OUT)/warren-sim --keep-going --seeds 5000 --from $$(date +%s)000
+	for link in slow hf; do $(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link $$link || exit 1; done
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
 	MINUTES=$(MINUTES) $(TEST) --test faults -- --nocapture three_sites::
 	BACKLOG=100000 $(TEST) --test faults -- --nocapture --test-threads=1 backlog::
@@ -117,9 +118,9 @@ bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms
 	$(BUILD)
 	$(TEST) --test api -- --ignored --nocapture operator::scale::
 
-sim:             ## Run the simulator on SEEDS seeds, starting at FROM
+sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link)
 	$(BUILD)
-	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM)
+	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK))
 
 fuzz:            ## Fuzz the codec, S2S streams, compact link and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }

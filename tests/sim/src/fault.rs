@@ -201,6 +201,23 @@ impl FaultCounts {
     }
 }
 
+/// The cuts of the compact link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CutCounts {
+    /// The connections that were cut.
+    pub connections: u64,
+    /// Those of them on which only part of a frame had arrived.
+    pub inside_frame: u64,
+}
+
+impl CutCounts {
+    /// Adds other counts to these.
+    pub fn add(&mut self, other: Self) {
+        self.connections += other.connections;
+        self.inside_frame += other.inside_frame;
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,16 +5,49 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::Instant;
 
-use clap::Parser;
-use warren_sim::fault::FaultCounts;
+use clap::{Parser, ValueEnum};
+use warren_model::LinkProfile;
+use warren_sim::fault::{CutCounts, FaultCounts};
 use warren_sim::user_action::ActionCounts;
-use warren_sim::{FaultInjection, Outcome, run};
+use warren_sim::{FaultInjection, Outcome, run_with_link};
 
 /// Minimum number of times that each fault must occur at each processing step. A run of 1,000 seeds or more fails for
 /// insufficient coverage if any count is lower.
 const MIN_FAULT_COUNT: u64 = 40;
 /// Minimum occurrences of each user action in a run of 1,000 seeds or more.
 const MIN_ACTION_COUNT: u64 = 100;
+/// Minimum number of cuts inside a frame in a run of 1,000 seeds or more over the compact link.
+const MIN_CUTS_INSIDE_FRAME: u64 = 500;
+
+/// The profile of the link between the sites.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum Link {
+    /// XML streams.
+    Normal,
+    /// The compact link at 2.4 to 64 kbit/s.
+    Slow,
+    /// The compact link at 300 to 2,400 bit/s.
+    Hf,
+}
+
+impl Link {
+    fn profile(self) -> LinkProfile {
+        match self {
+            Self::Normal => LinkProfile::Normal,
+            Self::Slow => LinkProfile::Slow,
+            Self::Hf => LinkProfile::Hf,
+        }
+    }
+
+    /// The command-line option that selects this profile.
+    fn option(self) -> &'static str {
+        match self {
+            Self::Normal => "",
+            Self::Slow => " --link slow",
+            Self::Hf => " --link hf",
+        }
+    }
+}
 
 /// Simulates two Warren sites with injected faults, and checks the resulting history.
 #[derive(Parser)]
@@ -28,6 +61,9 @@ struct Args {
     /// Run only this seed, and print its trace.
     #[arg(long)]
     seed: Option<u64>,
+    /// Profile of the link between the sites.
+    #[arg(long, value_enum, default_value_t = Link::Normal)]
+    link: Link,
     /// With --seed, print the full trace.
     #[arg(long)]
     verbose: bool,
@@ -60,6 +96,7 @@ struct Totals {
     traces: u64,
     fault_counts: FaultCounts,
     action_counts: ActionCounts,
+    cuts: CutCounts,
 }
 
 impl Totals {
@@ -75,6 +112,7 @@ impl Totals {
         self.traces = self.traces.wrapping_add(outcome.hash);
         self.fault_counts.add(&outcome.fault_counts);
         self.action_counts.add(&outcome.action_counts);
+        self.cuts.add(outcome.cuts);
     }
 }
 
@@ -96,7 +134,7 @@ fn main() -> ExitCode {
 }
 
 fn run_one_seed(seed: u64, injection: Option<FaultInjection>, args: &Args) -> ExitCode {
-    let outcome = run(seed, injection, true);
+    let outcome = run_with_link(seed, args.link.profile(), injection, true);
     let skip = if args.verbose { 0 } else { outcome.lines.len().saturating_sub(args.tail) };
     for line in &outcome.lines[skip..] {
         println!("{line}");
@@ -124,7 +162,7 @@ fn run_seed_range(injection: Option<FaultInjection>, args: &Args) -> ExitCode {
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= end || send.send(run(seed, injection, false)).is_err() {
+                    if seed >= end || send.send(run_with_link(seed, args.link.profile(), injection, false)).is_err() {
                         return;
                     }
                 }
@@ -134,7 +172,7 @@ fn run_seed_range(injection: Option<FaultInjection>, args: &Args) -> ExitCode {
         for outcome in outcomes {
             totals.add(&outcome);
             if !outcome.violations.is_empty() {
-                report_failure(&outcome, injection);
+                report_failure(&outcome, args.link, injection);
                 if !args.keep_going {
                     next.store(end, Ordering::Relaxed);
                 }
@@ -147,13 +185,13 @@ fn run_seed_range(injection: Option<FaultInjection>, args: &Args) -> ExitCode {
     summarize(&totals, args, started.elapsed().as_secs_f64())
 }
 
-fn report_failure(outcome: &Outcome, injection: Option<FaultInjection>) {
+fn report_failure(outcome: &Outcome, link: Link, injection: Option<FaultInjection>) {
     println!("seed {} FAILED:", outcome.seed);
     for violation in outcome.violations.iter().take(5) {
         println!("  {violation}");
     }
     let injection = injection.map_or_else(String::new, |injection| format!(" --breakage {}", injection.name()));
-    println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{injection}", outcome.seed);
+    println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{}{injection}", outcome.seed, link.option());
 }
 
 #[allow(clippy::cast_precision_loss)] // the rate is only displayed
@@ -174,7 +212,15 @@ fn summarize(totals: &Totals, args: &Args, seconds: f64) -> ExitCode {
     );
     println!("combined trace hash: {:016x}", totals.traces);
     println!("{}\nuser actions: {}", totals.fault_counts.table(), totals.action_counts.summary());
+    let CutCounts { connections, inside_frame } = totals.cuts;
+    if args.link != Link::Normal {
+        println!("compact link: {connections} connections cut, {inside_frame} of them inside a frame");
+    }
     if totals.failed > 0 {
+        return ExitCode::FAILURE;
+    }
+    if args.seeds >= 1000 && args.link != Link::Normal && inside_frame < MIN_CUTS_INSIDE_FRAME {
+        println!("error: insufficient coverage: fewer than {MIN_CUTS_INSIDE_FRAME} cuts were inside a frame");
         return ExitCode::FAILURE;
     }
     let (too_few_actions, too_few_events) =

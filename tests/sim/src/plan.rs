@@ -1,6 +1,6 @@
 //! The parameters that a seed determines: the users, the servers' behaviour and the fault schedule.
 
-use warren_model::OutagePolicy;
+use warren_model::{LinkProfile, OutagePolicy};
 
 use crate::fault::{ScheduledFault, Step, schedule_faults};
 use crate::names::{Domain, MS, Micros, SEC, SERVERS, SITES};
@@ -72,6 +72,24 @@ pub struct Plan {
     pub always_join: bool,
     /// The site that accepts only one stanza per second from the other site.
     pub rate_limiting_site: Option<usize>,
+    /// If set, both sites run in S2S mode and federate over the compact link.
+    pub compact: Option<CompactPlan>,
+}
+
+/// The parameters of the compact link between the sites.
+#[derive(Clone, Copy, Debug)]
+pub struct CompactPlan {
+    /// The profile of both FederationPeers.
+    pub profile: LinkProfile,
+    /// The rate of each direction.
+    pub bits_per_second: u64,
+    /// The round-trip time, without the time for transmission.
+    pub round_trip: Micros,
+    /// Until this time, each connection is cut at a random byte. It is later than [`Plan::faults_end`], so that the
+    /// cuts also interrupt the catch-up after the other faults.
+    pub cuts_end: Micros,
+    /// The additional time that the system gets to settle, because the profile has longer timeouts.
+    pub settle_time: Micros,
 }
 
 /// Number of faults scheduled per seed.
@@ -161,8 +179,34 @@ impl Plan {
             s2s_mode: rng.percent(60),
             replica: None,
             always_join: Rng::new(seed ^ 0xa1_3a75).percent(40),
+            compact: None,
         }
         .with_replica()
+    }
+
+    /// Selects the profile of the link between the sites. A slow profile uses the compact link. Its parameters come
+    /// from a separate generator, so the rest of the plan is the same for every profile.
+    #[must_use]
+    pub fn with_link(mut self, profile: LinkProfile) -> Self {
+        let (rates, round_trips, cuts_for, settle_time) = match profile {
+            LinkProfile::Normal => return self,
+            LinkProfile::Slow => ([2400, 9600, 64_000], [100 * MS, 600 * MS, 2 * SEC], 30 * SEC, 120 * SEC),
+            LinkProfile::Hf => ([300, 1200, 2400], [SEC, 4 * SEC, 15 * SEC], 180 * SEC, 900 * SEC),
+        };
+        let mut rng = Rng::new(self.seed ^ 0xc0_3ac7);
+        self.compact = Some(CompactPlan {
+            profile,
+            bits_per_second: rates[rng.index(rates.len())],
+            round_trip: round_trips[rng.index(round_trips.len())],
+            cuts_end: self.faults_end + cuts_for,
+            settle_time,
+        });
+        self
+    }
+
+    /// The time from which the final phase of the run is counted.
+    pub fn final_phase_start(&self) -> Micros {
+        self.faults_end + self.compact.map_or(0, |compact| compact.settle_time)
     }
 
     /// Decides whether the room on site 1 is a replica. If the malicious peer targets site 1, the room is never a

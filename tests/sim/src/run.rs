@@ -3,8 +3,10 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 
+use warren_model::LinkProfile;
+
 use crate::check::{Findings, Violation, check};
-use crate::fault::FaultCounts;
+use crate::fault::{CutCounts, FaultCounts};
 use crate::fault_injection::FaultInjection;
 use crate::plan::Plan;
 use crate::trace::Trace;
@@ -34,6 +36,8 @@ pub struct Outcome {
     pub fault_counts: FaultCounts,
     /// Occurrences of each user action.
     pub action_counts: ActionCounts,
+    /// The cuts of the compact link.
+    pub cuts: CutCounts,
     /// A hash of the run. Equal hashes indicate identical runs.
     pub hash: u64,
     /// The trace, which is empty unless the run was verbose.
@@ -42,9 +46,14 @@ pub struct Outcome {
 
 /// Runs a seed. If `verbose` is set, the outcome includes the trace.
 pub fn run(seed: u64, injection: Option<FaultInjection>, verbose: bool) -> Outcome {
+    run_with_link(seed, LinkProfile::Normal, injection, verbose)
+}
+
+/// Like [`run`], with this profile for the link between the sites. A slow profile uses the compact link.
+pub fn run_with_link(seed: u64, link: LinkProfile, injection: Option<FaultInjection>, verbose: bool) -> Outcome {
     silence_panics();
     let trace = if verbose { Trace::verbose() } else { Trace::silent() };
-    let mut world = World::new(Plan::new(seed), injection, trace);
+    let mut world = World::new(Plan::new(seed).with_link(link), injection, trace);
     // The product panics when one of its internal invariants fails. Report that as a violation of this seed.
     let violations = match catch_unwind(AssertUnwindSafe(|| world.run())) {
         Ok(()) => None,
@@ -59,6 +68,7 @@ pub fn run(seed: u64, injection: Option<FaultInjection>, verbose: bool) -> Outco
         received: world.history.receipts.len(),
         excused: findings.excused,
         outdated_views: findings.outdated_views,
+        cuts: world.cuts(),
         hash: world.trace.hash(),
         lines: world.trace.lines().to_vec(),
         fault_counts: world.fault_counts,

@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use warren_sim::run;
+use warren_model::LinkProfile;
+use warren_sim::{run, run_with_link};
 
 // The range is split into two tests so that it runs on two cores.
 #[test]
@@ -25,6 +26,26 @@ fn assert_seeds_pass(seeds: Range<u64>) {
         }
     }
     assert!(failed.is_empty(), "{}\nreplay: cargo run -p warren-sim -- --seed N", failed.join("\n"));
+}
+
+#[test]
+fn seeds_pass_over_a_slow_compact_link() {
+    assert_compact_seeds_pass(0..30, LinkProfile::Slow);
+}
+
+#[test]
+fn seeds_pass_over_an_hf_compact_link() {
+    assert_compact_seeds_pass(30..45, LinkProfile::Hf);
+}
+
+fn assert_compact_seeds_pass(seeds: Range<u64>, link: LinkProfile) {
+    let mut cuts_inside_frame = 0;
+    for seed in seeds.clone() {
+        let outcome = run_with_link(seed, link, None, false);
+        assert!(outcome.violations.is_empty(), "seed {seed} with --link {link:?}: {:?}", outcome.violations);
+        cuts_inside_frame += outcome.cuts.inside_frame;
+    }
+    assert!(cuts_inside_frame >= seeds.end - seeds.start, "only {cuts_inside_frame} cuts were inside a frame");
 }
 
 /// In these seeds, the room resends an earlier self-presence to a client that is rejoining. The client must not take it
@@ -61,4 +82,6 @@ fn runs_are_deterministic() {
         assert!(!again.lines.is_empty(), "a verbose run must record a trace");
         assert_ne!(first.hash, run(seed + 1, None, false).hash);
     }
+    let [first, again] = [false, true].map(|verbose| run_with_link(1, LinkProfile::Slow, None, verbose).hash);
+    assert_eq!(first, again);
 }

@@ -1,5 +1,6 @@
 # XEP-0045 6.3: the room list includes peers' rooms, marked as such, which can be joined without a local declaration
 level core
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit creation=HomeUsers
 room rabbithole@rooms.wonderland.lit title='Down the rabbit hole'

@@ -1,5 +1,6 @@
 # XEP-0085 5.5: a chat state is delivered once on every site, and is stored in neither the history nor the archive
 level core node
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit
 user alice alice@wonderland.lit/rabbit

@@ -1,5 +1,6 @@
 # XEP-0289 8 (scenario 123): during an announced one-hour maintenance, a site's users stay in the room and are shown as away, even after a restart
 level core
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit
 unwatched wonderland denmark

@@ -1,5 +1,6 @@
 # XEP-0289 8 (scenario 123): when maintenance overruns the announced time, the site's users are removed as after any outage
 level core
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit
 unwatched wonderland denmark

@@ -1,4 +1,5 @@
 # XEP-0289 7: an fmuc element from a client is stripped and has no effect
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit
 user alice alice@wonderland.lit/rabbit

@@ -1,5 +1,6 @@
 # XEP-0289 5.4 (scenario 117): an always-joined room that has lost its log recovers all of it, including its own users' messages, while traffic continues
 level core
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      join=Always archive=Shared
 room rabbithole@rooms.wonderland.lit

@@ -1,5 +1,6 @@
 # XEP-0289 5.6: an IQ between occupants of different sites is routed through their rooms, and so is the response
 level core node real
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit
 user alice alice@wonderland.lit/rabbit

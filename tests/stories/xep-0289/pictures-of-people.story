@@ -1,4 +1,5 @@
 # XEP-0289 5.6: remote occupants' avatars work: presence carries the hash (XEP-0153), and the account serves the vCard and PEP
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit
 unwatched wonderland denmark

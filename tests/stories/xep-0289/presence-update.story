@@ -1,4 +1,5 @@
 # XEP-0289 5.3: show and status are relayed like joins, without a join element
+requires normal-link
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit
 user alice alice@wonderland.lit/rabbit

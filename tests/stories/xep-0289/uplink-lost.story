@@ -1,5 +1,6 @@
 # XEP-0289 8: when the upstream fails, another takes over and the first one returns, each message is delivered once
 level core
+requires normal-link
 site wonderland rooms.wonderland.lit
 site verona     rooms.verona.lit      uplink tower -> rabbithole@rooms.wonderland.lit
 site denmark    talk.denmark.lit      uplink elsinore -> rabbithole@rooms.wonderland.lit uplink elsinore -> tower@rooms.verona.lit

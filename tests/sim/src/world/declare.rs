@@ -3,9 +3,9 @@
 use warren_model::Transport;
 use warren_model::config::{ComponentConfig, S2sConfig};
 use warren_model::{
-    Affiliation, Body, FederationConfig, FlavourHint, Generation, History, Object, ObjectKind, ObjectName, PeerConfig,
-    PeerLimits, PeerRooms, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits, ServiceTimers, Uplink, Vouch,
-    WriteId,
+    Affiliation, Body, FederationConfig, FlavourHint, Generation, History, LinkProfile, Object, ObjectKind, ObjectName,
+    PeerConfig, PeerLimits, PeerRooms, PeerTimers, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits,
+    ServiceTimers, Uplink, Vouch, WriteId,
 };
 use warren_store::{FaultyStore, Incarnation, Model, Work};
 
@@ -64,6 +64,11 @@ impl World {
             vouch: Vouch::Domains(["tweedle.lit".into()].into()),
             flavour: FlavourHint::Auto,
             ..peer.clone()
+        };
+        let peer = match self.plan.compact.map(|compact| compact.profile) {
+            None | Some(LinkProfile::Normal) => peer,
+            Some(LinkProfile::Slow) => PeerConfig { slow: true, timers: PeerTimers::SLOW, ..peer },
+            Some(LinkProfile::Hf) => PeerConfig { slow: true, hf: true, timers: PeerTimers::HF, ..peer },
         };
         let uplink = (site == 1).then(|| Uplink {
             replica: self.plan.replica,

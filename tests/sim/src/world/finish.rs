@@ -29,13 +29,17 @@ impl World {
         for after in [30, 90, 150, 210] {
             self.queue.push(self.plan.faults_end + after * SEC, Event::RejoinAll);
         }
+        // A join that waits for a slow link can be refused later than that.
+        if self.plan.compact.is_some() {
+            self.queue.push(self.plan.final_phase_start() + 210 * SEC, Event::RejoinAll);
+        }
         for after in [300, 340] {
-            self.queue.push(self.plan.faults_end + after * SEC, Event::FinalMessages);
+            self.queue.push(self.plan.final_phase_start() + after * SEC, Event::FinalMessages);
         }
     }
 
     pub(super) fn end_time(&self) -> Micros {
-        self.plan.faults_end + 440 * SEC
+        self.plan.final_phase_start() + 440 * SEC
     }
 
     pub(super) fn stop_faults(&mut self) {

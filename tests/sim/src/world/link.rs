@@ -210,6 +210,7 @@ impl World {
         let up = link.up;
         let s2s_mode = self.uses_s2s(at.site);
         let held = s2s_mode && (!up || !self.may_write(pid));
+        let compact_peer = self.compact_peer(at);
         let Some(process) = self.running(pid) else { return };
         if let Some(until) = paused {
             return self.queue.push(until, Event::WriteOutput(pid));
@@ -225,11 +226,15 @@ impl World {
         let (mut bytes, mut request) = (Vec::new(), None);
         if s2s_mode {
             let egress = process.node.egress();
-            let next = egress.domains_with_output().next();
-            let remote = next.or_else(|| egress.domains_with_replies().next()).cloned();
+            let mut waiting = egress.domains_with_output().chain(egress.domains_with_replies());
+            let remote = waiting.find(|remote| Some(&***remote) != compact_peer).cloned();
+            drop(waiting);
             if let Some(remote) = remote {
                 process.node.write_to(&remote, &mut bytes, max, now);
                 request = process.node.egress().wants_acknowledgement(&remote).map(|write| (remote, write));
+            } else if compact_peer.is_some() {
+                // The compact link takes the remaining output at its own pace.
+                return;
             }
         } else {
             process.node.write(&mut bytes, max, now);
@@ -356,7 +361,7 @@ impl World {
 
     /// Inspects a stanza that a node sends, and records it if it is a ping, an error reply to a user or a request to
     /// join the other site's room. Returns the stanza's serial number among all stanzas sent to its destination domain.
-    fn record_output(&mut self, at: Location, stanza: &warren_xmpp::Stanza) -> u64 {
+    pub(super) fn record_output(&mut self, at: Location, stanza: &warren_xmpp::Stanza) -> u64 {
         let head = &stanza.head;
         let (is_replica, now) = (self.plan.replica.is_some(), self.now);
         let to_user = head.to.as_ref().and_then(Domain::of).is_some_and(|to| !to.is_component());

@@ -3,6 +3,7 @@
 
 mod actions;
 mod client;
+mod compact;
 mod declare;
 mod finish;
 mod inject;
@@ -30,7 +31,7 @@ use warren_model::{Now, UnixMs};
 use warren_node::Request;
 use warren_xmpp::Stanza;
 
-use crate::fault::{FaultCounts, ScheduledFault};
+use crate::fault::{CutCounts, FaultCounts, ScheduledFault};
 use crate::fault_injection::FaultInjection;
 use crate::history::{History, Token};
 use crate::names::{Domain, Location, MS, Micros, SEC, SITES};
@@ -39,6 +40,7 @@ use crate::rng::Rng;
 use crate::trace::Trace;
 use crate::user_action::ActionCounts;
 use client::Client;
+use compact::CompactLink;
 use ledger::Ledger;
 use queue::{ChannelId, Event, Queue};
 use s2s::{Routes, Stream, StreamId};
@@ -78,6 +80,7 @@ pub struct World {
     sites: [Site; SITES],
     routes: Routes,
     streams: BTreeMap<StreamId, Stream>,
+    compact: Option<CompactLink>,
     ledgers: BTreeMap<(Location, Domain), Ledger>,
     clients: Vec<Client>,
     /// The record for the checker.
@@ -117,6 +120,7 @@ impl World {
             sites: [Site::new(0), Site::new(1)],
             routes: Routes::default(),
             streams: BTreeMap::new(),
+            compact: plan.compact.map(|compact| CompactLink::new(compact, plan.seed)),
             ledgers: BTreeMap::new(),
             clients: Vec::new(),
             history: History::default(),
@@ -160,6 +164,11 @@ impl World {
         self.record_final_state();
     }
 
+    /// The cuts of the compact link so far.
+    pub fn cuts(&self) -> CutCounts {
+        self.compact.as_ref().map(CompactLink::cuts).unwrap_or_default()
+    }
+
     fn set_up(&mut self) {
         for site in 0..SITES {
             self.declare(site);
@@ -189,6 +198,9 @@ impl World {
         }
         if self.plan.forgery_target.is_some() {
             self.queue.push(self.plan.faults_start, Event::Forge);
+        }
+        if self.compact.is_some() {
+            self.schedule_in(0, Event::PollCompactLink);
         }
         self.queue.push(self.plan.faults_end, Event::EndOfFaults);
         self.schedule_final_phase();
@@ -220,6 +232,7 @@ impl World {
             Event::ClusterResponse(pid, response) => self.handle_cluster_response(pid, response),
             Event::Handshake(stream, generation) => self.handshake(stream, generation),
             Event::ResetStreams(a, b, resend) => self.reset_streams(a, b, resend),
+            Event::PollCompactLink => self.poll_compact_link(),
             Event::Crash(at) => self.crash_if_faults_enabled(at),
             Event::Snapshot(site) => self.snapshot(site),
             Event::LoseTail(site) => self.lose_tail(site),

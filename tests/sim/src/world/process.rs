@@ -112,6 +112,9 @@ impl World {
         {
             ledger.new_stream();
         }
+        if let Some(link) = &mut self.compact {
+            link.observe(at, &input);
+        }
         let now = self.clock(at);
         let mut requests = std::mem::take(&mut self.requests);
         if let Some(process) = self.process(at) {

@@ -81,6 +81,8 @@ pub(crate) enum Event {
     ClusterResponse(Pid, ClusterResponse),
     Handshake(StreamId, u64),
     ResetStreams(usize, usize, bool),
+    /// The next time step of the compact link.
+    PollCompactLink,
     Crash(Location),
     Snapshot(usize),
     LoseTail(usize),
@@ -96,7 +98,14 @@ pub(crate) enum Event {
 impl Event {
     /// Whether the event recurs even in an idle system.
     pub(crate) fn is_periodic(&self) -> bool {
-        matches!(self, Self::MemberTick(_) | Self::ClusterRequest(..) | Self::ClusterResponse(..) | Self::PollMesh(_))
+        matches!(
+            self,
+            Self::MemberTick(_)
+                | Self::ClusterRequest(..)
+                | Self::ClusterResponse(..)
+                | Self::PollMesh(_)
+                | Self::PollCompactLink
+        )
     }
 }
 

@@ -211,6 +211,9 @@ impl World {
 
     /// Resets the streams from one server to another.
     pub(super) fn reset_streams(&mut self, from: usize, to: usize, resend: bool) {
+        if from < SITES && to < SITES {
+            self.cut_compact_link();
+        }
         let on_route = |id: &&StreamId| id.from.server() == from && id.to.server() == to;
         for id in self.streams.keys().filter(on_route).copied().collect::<Vec<_>>() {
             self.reset_stream(id, resend);

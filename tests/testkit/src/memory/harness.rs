@@ -1,6 +1,8 @@
 //! Runs scenario tests without processes or sockets, by routing stanzas between in-memory sites.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
@@ -10,6 +12,7 @@ use warren_model::{Now, ServiceConfig, UnixMs};
 use warren_node::Input;
 use warren_xmpp::{Condition, ErrorType, IqType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
 
+use super::compact::{CompactLinks, CompactTraffic};
 use super::site::{MemorySite, declared_service};
 use crate::story::{Fault, Harness, Observation, ObservationPoint, Scenario, SiteDecl, Topology, Until};
 
@@ -34,21 +37,30 @@ pub struct CoreHarness {
     lose_next: BTreeSet<(String, String)>,
     /// How far each site's wall clock is ahead, in milliseconds.
     clock_offsets: BTreeMap<String, u64>,
+    /// If set, stanzas between sites go through the compact encoding.
+    compact: Option<CompactLinks>,
 }
 
 impl CoreHarness {
     /// Starts the scenario's sites with one node each, and creates the rooms that the scenario declares.
     pub fn new(scenario: &Scenario) -> Result<Self> {
-        Self::with_nodes(scenario, 1)
+        Self::with_nodes(scenario, 1, None)
     }
 
     /// Like [`Self::new`], but with three nodes for each site, so that stanzas arrive at a node that does not own the
     /// rooms.
     pub fn with_three_nodes(scenario: &Scenario) -> Result<Self> {
-        Self::with_nodes(scenario, 3)
+        Self::with_nodes(scenario, 3, None)
     }
 
-    fn with_nodes(scenario: &Scenario, nodes: usize) -> Result<Self> {
+    /// Like [`Self::new`], but stanzas between sites go through the encoder and decoder of the compact link, and every
+    /// loss cuts the connection at a random byte. A site whose peer has a slow profile also gets the transport's
+    /// reports on that connection. The harness adds its counts to `traffic`.
+    pub fn with_compact_link(scenario: &Scenario, traffic: &Rc<RefCell<CompactTraffic>>) -> Result<Self> {
+        Self::with_nodes(scenario, 1, Some(CompactLinks::new(&scenario.topology.sites, Rc::clone(traffic))))
+    }
+
+    fn with_nodes(scenario: &Scenario, nodes: usize, compact: Option<CompactLinks>) -> Result<Self> {
         let mut harness = Self {
             topology: scenario.topology.clone(),
             sites: BTreeMap::new(),
@@ -57,6 +69,7 @@ impl CoreHarness {
             cuts: BTreeSet::new(),
             lose_next: BTreeSet::new(),
             clock_offsets: BTreeMap::new(),
+            compact,
         };
         for decl in &scenario.topology.sites {
             let now = harness.now(&decl.name);
@@ -76,8 +89,35 @@ impl CoreHarness {
         Now { mono: self.now, wall: UnixMs(START_UNIX_MS + ahead).plus(self.now) }
     }
 
+    /// Whether `site` has a compact connection to `peer`, so that no server bounces the stanzas between them.
+    fn is_compact_peer(&self, site: &SiteDecl, peer: &str) -> bool {
+        self.compact.is_some()
+            && site.allow_list.iter().any(|allowed| allowed.config.slow && *allowed.config.domain == *peer)
+    }
+
+    /// Tells each running site of the changes in its compact connections.
+    fn report_compact_links(&mut self) -> Result<()> {
+        let mut links = Vec::new();
+        for site in self.topology.sites.iter().filter(|site| self.sites[&site.name].is_up()) {
+            for peer in self.topology.sites.iter().filter(|peer| self.is_compact_peer(site, &peer.domain)) {
+                let direction = (site.domain.to_string(), peer.domain.to_string());
+                let is_reachable = self.sites[&peer.name].is_up() && !self.cuts.contains(&direction);
+                links.push((site.name.clone(), direction, is_reachable));
+            }
+        }
+        for (name, (domain, peer), is_reachable) in links {
+            let now = self.now(&name);
+            let Some((compact, site)) = self.compact.as_mut().zip(self.sites.get_mut(&name)) else { continue };
+            for input in compact.inputs(&domain, &peer, is_reachable, now.mono) {
+                site.handle(input, now)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Routes stanzas until no site has any output left.
     fn settle(&mut self) -> Result<()> {
+        self.report_compact_links()?;
         let clocks: BTreeMap<_, _> = self.sites.keys().map(|name| (name.clone(), self.now(name))).collect();
         for _ in 0..MAX_ROUTING_ROUNDS {
             let mut sent: VecDeque<(String, Stanza)> = VecDeque::new();
@@ -137,10 +177,13 @@ impl CoreHarness {
         }
         match point {
             Some(ObservationPoint::Wire { from, to: site }) => {
-                if self.drops(&from, &site, &stanza)? {
-                    return Ok(());
-                }
-                self.deliver(&site, stanza)
+                let is_down = !self.sites[&site].is_up() && self.is_compact_peer(&decl, to.domain().as_str());
+                let is_lost = self.drops(&from, &site, &stanza)? || is_down;
+                let arrived = match &mut self.compact {
+                    Some(compact) => compact.transfer(&stanza, is_lost)?,
+                    None => (!is_lost).then_some(stanza),
+                };
+                arrived.map_or(Ok(()), |stanza| self.deliver(&site, stanza))
             }
             // A server responds to pings addressed to its domain.
             _ if to.node().is_none() && stanza.head.type_ == IqType::Get => {
@@ -211,7 +254,8 @@ impl Harness for CoreHarness {
     fn advance(&mut self, by: Duration) -> Result<()> {
         let end = self.now + by;
         loop {
-            let next = self.sites.values().filter_map(MemorySite::next_deadline).min();
+            let next = self.sites.values().filter_map(MemorySite::next_deadline);
+            let next = next.chain(self.compact.as_ref().and_then(CompactLinks::next_deadline)).min();
             let Some(at) = next.filter(|at| *at <= end) else { break };
             self.now = self.now.max(at);
             let clocks: Vec<_> = self.sites.keys().map(|name| self.now(name)).collect();
@@ -238,7 +282,11 @@ impl Harness for CoreHarness {
             }
             Fault::Crash(name) => {
                 self.advance(CONFIRMATION_DELAY)?;
-                self.sites.get_mut(name).context("no such site")?.crash();
+                let site = self.sites.get_mut(name).context("no such site")?;
+                site.crash();
+                if let Some(compact) = &mut self.compact {
+                    compact.crash(site.domain(), self.now);
+                }
             }
             Fault::Restart(name) => {
                 let now = self.now(name);

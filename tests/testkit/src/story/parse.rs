@@ -67,6 +67,7 @@ struct Parser {
     title: Option<(String, u16, String)>,
     levels: Option<BTreeSet<Level>>,
     requires_declared_rooms: bool,
+    requires_normal_link: bool,
     scene: Topology,
     names: BTreeMap<String, NameKind>,
     /// The federation links, in each of which one room joins a room on another site (XEP-0289). Each entry holds the
@@ -193,6 +194,10 @@ impl Parser {
             }
             ["requires", "declared-rooms"] => {
                 self.requires_declared_rooms = true;
+                return Ok(());
+            }
+            ["requires", "normal-link"] => {
+                self.requires_normal_link = true;
                 return Ok(());
             }
             ["unwatched", a, b] => {

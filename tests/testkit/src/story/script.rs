@@ -28,6 +28,8 @@ pub struct Scenario {
     /// configuration, but one test reruns the scenarios in rooms that clients create. That test skips a scenario with
     /// this flag.
     pub requires_declared_rooms: bool,
+    /// The scenario expects traffic or timing that a slow profile changes.
+    pub requires_normal_link: bool,
     /// The declared participants.
     pub topology: Topology,
     /// The actions and expectations, in order.

@@ -142,6 +142,7 @@ impl Parser {
             section,
             levels,
             requires_declared_rooms: self.requires_declared_rooms,
+            requires_normal_link: self.requires_normal_link,
             topology: self.scene,
             steps: self.steps,
         })
@@ -243,6 +244,7 @@ impl Parser {
                     Some(("grace", span)) => config.timers.peering_grace = parse_duration(span).map_err(at_line)?,
                     Some(("retry", span)) => config.timers.retry = parse_duration(span).map_err(at_line)?,
                     None if setting == "slow" => (config.slow, config.timers) = (true, PeerTimers::SLOW),
+                    None if setting == "hf" => (config.slow, config.hf, config.timers) = (true, true, PeerTimers::HF),
                     _ => return Err((line, format!("unknown setting {setting}"))),
                 }
             }
