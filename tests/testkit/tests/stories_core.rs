@@ -81,7 +81,7 @@ bob joins ops@rooms.b.example as Bob
 bob sends
   <message type='groupchat' to='ops@rooms.b.example' id='m1'><body>{long}</body></message>
   <message type='groupchat' to='ops@rooms.b.example' id='m2'><body>Short</body></message>
-time 1h
+time 1s
 ann receives
   <message type='groupchat' from='ops@rooms.a.example/Bob' id='m1'>
     <body>[Not delivered: this message exceeds the size limit of a federated site.]</body>{{*}}</message>

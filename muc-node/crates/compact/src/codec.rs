@@ -112,7 +112,8 @@ impl Codec {
 
     /// Appends the frame for a stanza. The peer's hello need not have arrived.
     ///
-    /// As on an ordinary stream, an IQ result that exceeds the peer's size limit is replaced by an error response.
+    /// A stanza above the peer's size limit is replaced as on an ordinary stream, if [`drop_oversized`] has a
+    /// replacement for it.
     pub fn encode_stanza(&mut self, stanza: &Stanza, out: &mut Vec<u8>) -> Result<(), EncodeError> {
         if !self.hello_sent {
             return Err(EncodeError::NoHello);

@@ -158,7 +158,8 @@ pub fn result_reply(head: &Head, payload: Option<El>) -> Option<Bytes> {
 }
 
 /// Copies the concatenated `stanzas`, omitting those that exceed the receiving server's limit of `max_bytes`. An
-/// oversized IQ result is replaced by an error, so that the requester does not keep waiting for a response.
+/// oversized IQ result is replaced by an error, so that the requester does not keep waiting for a response. A
+/// sequenced stanza for a federated room loses only its payload.
 pub fn drop_oversized(stanzas: &[u8], max_bytes: usize) -> Vec<u8> {
     let error_for = |result: &[u8]| {
         let Head { from, to, id, .. } = Stanza::parse(result).ok().filter(|iq| iq.head.type_ == IqType::Result)?.head;
@@ -170,11 +171,31 @@ pub fn drop_oversized(stanzas: &[u8], max_bytes: usize) -> Vec<u8> {
     for stanza in elements(stanzas) {
         if stanza.len() <= max_bytes {
             output.extend_from_slice(stanza);
-        } else if stanza.starts_with(b"<iq ") {
-            output.extend(error_for(stanza).filter(|error| error.len() <= max_bytes).unwrap_or_default());
+        } else {
+            let replacement = if stanza.starts_with(b"<iq ") { error_for(stanza) } else { without_payload(stanza) };
+            output.extend(replacement.filter(|replacement| replacement.len() <= max_bytes).unwrap_or_default());
         }
     }
     output
+}
+
+/// Removes the user's payload from a stanza that is part of the sequence between two Warren rooms, and keeps the
+/// elements that the room appended. Returns `None` for any other stanza. A message gets a text that explains the loss.
+///
+/// Such a stanza cannot be omitted. The other room would request it again and again, and accept nothing after it.
+fn without_payload(xml: &[u8]) -> Option<Bytes> {
+    const TEXT: &str = "[Not delivered: this message exceeds the size limit of a federated site.]";
+    const MAX_ID_BYTES: usize = 256;
+    let Stanza { mut head, content, .. } = Stanza::parse(xml).ok()?;
+    content.find("fmuc", ns::FMUC).filter(|fmuc| fmuc.children().has("s", ns::WARREN_FMUC))?;
+    head.id = head.id.filter(|id| id.len() <= MAX_ID_BYTES);
+    let mut writer = StanzaWriter::new(head.type_.clone()).from(head.from.as_ref()?.as_str()).id(head.id.as_deref());
+    if head.kind() == Kind::Message {
+        let is_subject = content.has("subject", ns::CLIENT) && !content.has("body", ns::CLIENT);
+        writer = writer.el(El::new(if is_subject { "subject" } else { "body" }).text(TEXT));
+    }
+    let appended = content.iter().skip_while(|child| !child.is("fmuc", ns::FMUC));
+    Some(appended.fold(writer, |writer, child| writer.raw(child.bytes)).finish().to(head.to.as_ref()?))
 }
 
 /// The element name of a stream condition. Unlike its `Display` text, the name excludes the host of `see-other-host`.
@@ -273,6 +294,22 @@ mod tests {
         assert_eq!(kept[1..], [small]);
         let error = format!("<iq {addresses} type='error' id='1'><error type='cancel'><resource-constraint ");
         assert!(kept[0].starts_with(&error), "{}", kept[0]);
+    }
+
+    #[test]
+    fn an_oversized_sequenced_stanza_loses_only_its_payload() {
+        let appended =
+            format!("<fmuc xmlns='{}'><s xmlns='{}' p='1'/></fmuc><x xmlns='x'/>", ns::FMUC, ns::WARREN_FMUC);
+        let notice = "[Not delivered: this message exceeds the size limit of a federated site.]";
+        for (kind, payload, replacement) in [
+            ("message", "body", format!("<body>{notice}</body>")),
+            ("message", "subject", format!("<subject>{notice}</subject>")),
+            ("presence", "status", String::new()),
+        ] {
+            let stanza = |payload| format!("<{kind} from='a@a.lit/n' to='b@b.lit' id='1'>{payload}{appended}</{kind}>");
+            let oversized = stanza(format!("<{payload}>{}</{payload}>", "x".repeat(1000)));
+            assert_eq!(String::from_utf8(drop_oversized(oversized.as_bytes(), 1000)).unwrap(), stanza(replacement));
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::check::{A, B};
 use crate::support::{Chat, FMUC, Pair, acknowledgement, message, noise};
 
 #[test]
-fn chat_message_costs_40_bytes_beyond_its_text_in_any_of_several_rooms() {
+fn chat_message_costs_40_bytes_beyond_its_text() {
     let mut pair = Pair::new();
     for n in 1..=200 {
         for side in 0..2 {
