@@ -44,7 +44,7 @@ use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
 pub use self::credentials::AppPassword;
 pub use self::guests::GuestLink;
 use self::login::Exchange;
-pub(crate) use self::manage::erase_data;
+pub(crate) use self::manage::{count_data, erase_data};
 pub use self::oidc::{DueRefresh, OidcLogin, Refresh};
 use self::online::Online;
 use self::pool::Pool;

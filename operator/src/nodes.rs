@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use tokio::time::timeout;
 use warren_admin::grpc::Client;
-use warren_admin::{Access, Error, ErrorKind, Replies, Reply, Request, Service, Status};
+use warren_admin::{Error, ErrorKind, Replies, Reply, Request, Service, Status};
 use warren_tls::ClientSide;
 
 use crate::build::ServiceKey;
@@ -53,7 +53,7 @@ impl Nodes {
     /// Starts a call. The node records `caller` as the user in its audit log.
     pub fn call(self: Arc<Self>, caller: String, request: Request) -> Replies {
         let started = async move {
-            let replies = if request.access() == Access::Change {
+            let replies = if request.access().is_change() {
                 self.start_change(&caller, request).await
             } else {
                 self.try_each(|client| start_read(client.on_behalf_of(&caller), request.clone())).await

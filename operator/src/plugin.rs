@@ -83,6 +83,9 @@ async fn execute(args: &Args) -> anyhow::Result<ExitCode> {
         Command::Admin(Admin::Rooms(Output { output: None })) => tables::rooms(&Target::new(args).await?).await?,
         Command::Admin(Admin::Peers(Output { output: None })) => tables::peers(&Target::new(args).await?).await?,
         Command::Admin(command) => {
+            if let Some(result) = warren_admin_cli::run_without_service(command, PROGRAM) {
+                return result;
+            }
             let target = Target::new(args).await?;
             let service = only_service(target.services().await?, &target.namespace)?;
             let gateway = GatewayClient::new(target.client, &service)?;

@@ -6,7 +6,7 @@ use jid::BareJid;
 use warren_crds::validate::is_group_name;
 use warren_model::{DeclaredAccount, ScramCredentials};
 use warren_store::StoreError;
-use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Transaction};
+use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, Transaction};
 
 use super::credentials::{self, new_credential};
 use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
@@ -162,24 +162,28 @@ impl Accounts {
             return Ok(None);
         }
         let name = super::name_of(user);
-        self.write(move |tx| Ok(erase_data(tx, &name, dry_run)?)).await
+        if dry_run {
+            self.read(move |db| Ok(count_data(db, &name)?)).await
+        } else {
+            self.write(move |tx| Ok(erase_data(tx, &name)?)).await
+        }
     }
 }
 
-/// Deletes an account's bookmarks, profile, private storage, waiting messages and display name, or only counts them.
-/// Returns `None` if there is no such account.
-///
-/// The account itself stays. Deleting it would lift a block on it, and free its name for another person.
-pub(crate) fn erase_data(tx: &mut Transaction<'_>, name: &str, dry_run: bool) -> Result<Option<usize>, StoreError> {
-    let Some(mut row) = tx.account(name)? else { return Ok(None) };
-    let (items, messages) = (tx.items(name, None)?, tx.inbox(name)?);
-    let count = items.len() + messages.len() + usize::from(row.display_name.take().is_some());
-    if !dry_run && count > 0 {
-        items.iter().try_for_each(|item| tx.delete_item(name, &item.collection, &item.id))?;
-        messages.iter().try_for_each(|message| tx.delete_message(name, &message.topic))?;
-        tx.put_account(&mut row)?;
-    }
-    Ok(Some(count))
+/// Counts what [`erase_data`] would delete. Returns `None` if there is no such account.
+pub(crate) fn count_data(db: &mut Snapshot<'_>, name: &str) -> Result<Option<usize>, StoreError> {
+    let Some(row) = db.account(name)? else { return Ok(None) };
+    Ok(Some(db.items(name, None)?.len() + db.inbox(name)?.len() + usize::from(row.display_name.is_some())))
+}
+
+/// Deletes an account's bookmarks, profile, private storage, waiting messages and display name, and returns their
+/// number. The account itself stays. Deleting it would lift a block on it, and free its name for another person.
+pub(crate) fn erase_data(tx: &mut Transaction<'_>, name: &str) -> Result<Option<usize>, StoreError> {
+    let (Some(row), count) = (tx.account(name)?, count_data(tx, name)?) else { return Ok(None) };
+    tx.items(name, None)?.iter().try_for_each(|item| tx.delete_item(name, &item.collection, &item.id))?;
+    tx.take_inbox(name, clock::wall())?;
+    tx.put_account(&mut AccountRow { display_name: None, ..row })?;
+    Ok(count)
 }
 
 /// Makes the stored accounts match those that the Secret declares. An account that the Secret no longer lists becomes

@@ -7,6 +7,7 @@
 //! Everything runs on the `api` thread, so that `status` responds even while the event loop hangs, and so that a long
 //! call does not delay messages.
 
+mod accounts;
 pub mod audit;
 mod backup;
 mod context;

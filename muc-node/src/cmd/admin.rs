@@ -42,6 +42,9 @@ struct Target {
 /// # Errors
 /// If neither a node nor the store can be reached, or the command fails.
 pub fn run(AdminCommand { command, target }: &AdminCommand) -> anyhow::Result<ExitCode> {
+    if let Some(result) = warren_admin_cli::run_without_service(command, "muc-node") {
+        return result;
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.context("cannot start the async runtime")?;
     let mut command = command.clone();
@@ -83,15 +86,16 @@ fn opens_store(command: &Command, store: &StoreUrl, socket: &SocketArgs) -> Resu
 }
 
 fn changes_or_copies_store(command: &Command) -> bool {
-    use Command::{Announce, Backup, Ban, Destroy, Erase, Kick, Unban};
+    use Command::{Account, Announce, AppPassword, Backup, Ban, Destroy, Erase, GuestLink, Kick, Unban};
     matches!(command, Kick(_) | Ban(_) | Unban(_) | Announce(_) | Destroy(_) | Erase(_) | Backup(_))
+        || matches!(command, Account(_) | AppPassword(_) | GuestLink(_))
 }
 
 // Implemented manually in order to add the `Target` flags to every subcommand, which clap's derive macros cannot do.
 impl Subcommand for AdminCommand {
     fn augment_subcommands(cli: clap::Command) -> clap::Command {
         let target = Target::augment_args(clap::Command::new("target"));
-        let flags = || target.get_arguments().map(|flag| flag.clone().help_heading("Service"));
+        let flags = || target.get_arguments().map(|flag| flag.clone().help_heading("Service").global(true));
         Command::augment_subcommands(cli).mut_subcommands(|command| {
             if Self::has_subcommand(command.get_name()) { command.args(flags()) } else { command }
         })

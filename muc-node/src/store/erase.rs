@@ -12,10 +12,10 @@ use warren_store::{DESTROYED_DOMAIN, Reader};
 
 use super::StoreUrl;
 use super::offline::{Offline, Target};
-use super::queries::{all_rooms, domain, load_room, next_page, rooms};
+use super::queries::{all_rooms, domain, load_room, next_page, rooms, service};
 use super::staging::{self, STAGING_DOMAIN};
 use crate::args::ensure_single_user;
-use crate::clock;
+use crate::{accounts, clock};
 
 /// Erases the user's data, or only reports it if `dry_run` is set. Emits one [`Reply::Erased`] for each room that has
 /// data about the user, and then one [`Reply::Outcome`]. Blocks.
@@ -23,13 +23,13 @@ use crate::clock;
 /// # Errors
 /// If the address is not that of a user, if a node is running on the store, or if the store or `emit` fails.
 pub fn run(
-    store: &StoreUrl,
+    url: &StoreUrl,
     user: &BareJid,
     dry_run: bool,
     emit: &mut dyn FnMut(Reply) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let mut store =
-        if dry_run { Target::ReadOnly(store.reader()?) } else { Target::Exclusive(Offline::open(store, false)?) };
+        if dry_run { Target::ReadOnly(url.reader()?) } else { Target::Exclusive(Offline::open(url, false)?) };
     let domain = domain(store.reader())?;
     let mut totals = Totals::default();
     for room in all_rooms(store.reader(), &domain)? {
@@ -43,8 +43,29 @@ pub fn run(
     }
     let leftover_rooms = delete_leftover_rooms(&mut store)?;
     totals.ensure_user(user, &domain)?;
+    totals.add_account(erase_from_account(url, store.reader(), user, dry_run)?);
     let is_banned = store.reader().service_bans()?.get(user).is_some();
     emit(Reply::Outcome(totals.outcome(user, leftover_rooms, is_banned, dry_run)))
+}
+
+/// Erases the data of a direct user's account, or only counts it. Returns `None` if `user` has no account.
+fn erase_from_account(
+    url: &StoreUrl,
+    reader: &mut dyn Reader,
+    user: &BareJid,
+    dry_run: bool,
+) -> anyhow::Result<Option<usize>> {
+    let clients = service(reader)?.and_then(|service| service.clients);
+    let Some(name) = user.node().filter(|_| clients.is_some_and(|clients| *clients.domain == *user.domain().as_str()))
+    else {
+        return Ok(None);
+    };
+    let mut store = url.accounts()?;
+    Ok(if dry_run {
+        store.read(|db| accounts::count_data(db, name.as_str()))?
+    } else {
+        store.write(|tx| accounts::erase_data(tx, name.as_str()))?
+    })
 }
 
 /// The result of an erasure in one room.
@@ -70,9 +91,17 @@ pub struct Totals {
     rooms: u64,
     entries: u64,
     changed: bool,
+    /// The number of erased items in the user's account. `None` unless the user is a direct user.
+    account_items: Option<usize>,
 }
 
 impl Totals {
+    /// Adds the result of erasing the data of the user's account.
+    pub fn add_account(&mut self, items: Option<usize>) {
+        self.account_items = items;
+        self.changed |= items.is_some_and(|items| items > 0);
+    }
+
     /// Adds the result of one room to the totals. Returns the room's report, or `None` if it has no data about the
     /// user.
     pub fn add(&mut self, room: BareJid, found: Findings) -> Option<Erased> {
@@ -107,6 +136,12 @@ impl Totals {
         let mut lines = Vec::new();
         if is_banned {
             lines.push(format!("{user} stays banned from all rooms, because a ban needs the JID."));
+        }
+        if let Some(items) = self.account_items {
+            lines.push(format!(
+                "Bookmarks, profile data and waiting messages of the account: {items}, which {are} erased. The account \
+                 and its credentials stay until `account delete`."
+            ));
         }
         if leftover_rooms > 0 {
             lines.push(format!(

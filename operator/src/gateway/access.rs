@@ -25,6 +25,7 @@ impl From<Access> for Permission {
             // chat messages.
             Access::ReadPersonalData => Self { verb: "create", subresource: "personaldata", role: "admin" },
             Access::Change => Self { verb: "create", subresource: "moderate", role: "admin" },
+            Access::ManageAccounts => Self { verb: "create", subresource: "accounts", role: "admin" },
         }
     }
 }

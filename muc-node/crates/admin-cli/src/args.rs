@@ -7,6 +7,7 @@ use jid::BareJid;
 use jiff::tz::TimeZone;
 use jiff::{Span, SpanRelativeTo, Timestamp, civil};
 
+use crate::accounts::{AccountCommand, AppPasswordCommand, GuestLinkCommand};
 use crate::address::{parse_bare_jid, parse_room_jid};
 
 /// An administration command.
@@ -45,6 +46,15 @@ pub enum Command {
     Export(ExportArgs),
     /// Erase a user's messages and identity from all rooms
     Erase(EraseArgs),
+    /// Manage the accounts of the users who connect directly
+    #[command(subcommand)]
+    Account(AccountCommand),
+    /// Manage the passwords with which native clients log in to OIDC accounts
+    #[command(subcommand)]
+    AppPassword(AppPasswordCommand),
+    /// Manage the links that invite guests to a room
+    #[command(subcommand)]
+    GuestLink(GuestLinkCommand),
     /// Write a consistent copy of a running node's SQLite database
     ///
     /// Only its owner can read the file, and it gets its name only after it is complete. For PostgreSQL, use pg_dump.

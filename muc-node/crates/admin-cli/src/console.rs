@@ -5,6 +5,7 @@ use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Write};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
+use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use serde::Serialize;
 use tokio::time::Instant;
 use warren_admin::Progress;
@@ -186,6 +187,43 @@ impl Console {
         self.input.read_line(&mut answer).context("cannot read the answer")?;
         ensure!(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"), "cancelled; nothing was changed");
         Ok(())
+    }
+
+    /// Reads one line as a password. On a terminal, it prompts twice and does not echo the input.
+    pub fn read_new_password(&mut self) -> anyhow::Result<String> {
+        let is_terminal = self.terminals.input;
+        let _echo = is_terminal.then(HiddenInput::start);
+        let mut read = |prompt: &str| {
+            if is_terminal {
+                let _ = write!(self.error, "{prompt}: ");
+            }
+            let mut line = String::new();
+            self.input.read_line(&mut line).context("cannot read the password")?;
+            anyhow::Ok(line.trim_end_matches(['\n', '\r']).to_owned())
+        };
+        let password = read("Password")?;
+        ensure!(!is_terminal || read("Repeat the password")? == password, "the passwords differ; nothing was changed");
+        Ok(password)
+    }
+}
+
+/// Turns off the terminal's echo until it is dropped. It holds the previous settings.
+struct HiddenInput(Termios);
+
+impl HiddenInput {
+    /// Returns `None` if standard input is not a terminal.
+    fn start() -> Option<Self> {
+        let previous = tcgetattr(io::stdin()).ok()?;
+        let mut hidden = previous.clone();
+        hidden.local_modes = (hidden.local_modes - LocalModes::ECHO) | LocalModes::ECHONL;
+        tcsetattr(io::stdin(), OptionalActions::Now, &hidden).ok()?;
+        Some(Self(previous))
+    }
+}
+
+impl Drop for HiddenInput {
+    fn drop(&mut self) {
+        let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.0);
     }
 }
 

@@ -3,6 +3,7 @@
 //! A program flattens [`Command`] into its command line, connects to a [`Service`] in its own way, and calls [`run`].
 //! [`Generate`] adds the commands that produce shell completions and manual pages.
 
+mod accounts;
 pub mod address;
 mod args;
 mod backup;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 
 use warren_admin::{Request, Service};
 
+pub use self::accounts::{AccountCommand, AppPasswordCommand, GuestLinkCommand};
 pub use self::args::{Command, EraseArgs, ExportArgs, Format, LogArgs, Output};
 use self::console::Console;
 pub use self::generate::Generate;
@@ -38,6 +40,13 @@ pub use self::table::Table;
 /// If the call fails or its result cannot be written. The caller prints the error, which may quote user text.
 pub async fn run(command: &Command, service: Arc<dyn Service>, program: &'static str) -> anyhow::Result<ExitCode> {
     execute(command, service, &mut Console::standard(program)).await
+}
+
+/// Runs a command that needs no service. Returns `None` for any other command.
+pub fn run_without_service(command: &Command, program: &'static str) -> Option<anyhow::Result<ExitCode>> {
+    let Command::Account(AccountCommand::Hash { name, groups }) = command else { return None };
+    let console = &mut Console::standard(program);
+    Some(accounts::print_secret_line(name, groups, console).and_then(|()| console.flush()).map(|()| ExitCode::SUCCESS))
 }
 
 async fn execute(command: &Command, service: Arc<dyn Service>, console: &mut Console) -> anyhow::Result<ExitCode> {
@@ -77,6 +86,9 @@ async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Con
         }
         Command::Destroy(args) => change::destroy(args, service, console).await,
         Command::Erase(args) => change::erase(args, service, console).await,
+        Command::Account(command) => accounts::account(command, service, console).await,
+        Command::AppPassword(command) => accounts::app_password(command, service, console).await,
+        Command::GuestLink(command) => accounts::guest_link(command, service, console).await,
         Command::Backup(args) => backup::run(args, service, console).await,
         Command::Dashboard(args) => dashboard::run(args, shared, console).await,
     }?;

@@ -113,7 +113,7 @@ pub async fn bans(args: &BansArgs, service: &dyn Service, console: &mut Console)
 }
 
 /// Prints `items` as a JSON array or as a table. Instead of an empty table, it prints `if_empty` on standard error.
-fn print<T: Serialize, const N: usize>(
+pub fn print<T: Serialize, const N: usize>(
     items: &[T],
     header: [&str; N],
     row: impl Fn(&T) -> [String; N],
@@ -134,7 +134,7 @@ fn print<T: Serialize, const N: usize>(
     table.lines().try_for_each(|line| console.line(line))
 }
 
-fn or_dash(value: Option<impl Display>) -> String {
+pub fn or_dash(value: Option<impl Display>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 

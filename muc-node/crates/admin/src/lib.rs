@@ -6,6 +6,7 @@
 //! The JSON form of these types is a public interface: it travels between programs of different releases, and
 //! `--output json` prints it. Add fields with a default, and never rename or remove one.
 
+mod accounts;
 mod error;
 pub mod grpc;
 mod reply;
@@ -14,6 +15,7 @@ mod status;
 
 use futures::stream::BoxStream;
 
+pub use self::accounts::{Account, AccountRequest, AppPassword, GuestLink, Secret};
 pub use self::error::{Error, ErrorKind};
 pub use self::reply::{Ban, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin};
 pub use self::request::{Access, Request};

@@ -4,7 +4,7 @@ use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::{Peering, Status};
+use crate::{Account, AppPassword, GuestLink, Peering, Secret, Status};
 
 /// One item of the response to a [`Request`](crate::Request).
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -20,6 +20,14 @@ pub enum Reply {
     Occupant(Occupant),
     /// One ban.
     Ban(Ban),
+    /// One account.
+    Account(Account),
+    /// One app password.
+    AppPassword(AppPassword),
+    /// One guest link.
+    GuestLink(GuestLink),
+    /// A new app password, or the URL of a new guest link.
+    Secret(Secret),
     /// One JSON object in the format of `muc-node log --format json` and `muc-node export`.
     Record(Box<RawValue>),
     /// The result of an erasure in one room.

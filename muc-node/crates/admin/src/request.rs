@@ -4,6 +4,8 @@ use jid::BareJid;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::AccountRequest;
+
 /// An administration request. Each variant names the [`Reply`](crate::Reply) variant that answers it. Any call may also
 /// yield [`Reply::Progress`](crate::Reply::Progress) and [`Reply::Note`](crate::Reply::Note).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,6 +91,8 @@ pub enum Request {
     },
     /// Reads a consistent copy of the SQLite database. Yields the file as `Data`, and then one `Outcome`.
     Backup,
+    /// Lists or changes accounts, app passwords or guest links.
+    Accounts(AccountRequest),
 }
 
 /// The class of permission that a request needs.
@@ -100,6 +104,15 @@ pub enum Access {
     ReadPersonalData,
     /// Changes rooms or stored data.
     Change,
+    /// Changes accounts or creates credentials, which lets the caller log in as any user.
+    ManageAccounts,
+}
+
+impl Access {
+    /// Whether a call of this class changes something, so that it must be neither retried nor cancelled.
+    pub fn is_change(self) -> bool {
+        matches!(self, Self::Change | Self::ManageAccounts)
+    }
 }
 
 impl Request {
@@ -120,6 +133,7 @@ impl Request {
             Self::Announce { .. } => "announce",
             Self::Erase { .. } => "erase",
             Self::Backup => "backup",
+            Self::Accounts(request) => request.name(),
         }
     }
 
@@ -136,6 +150,7 @@ impl Request {
             | Self::Destroy { .. }
             | Self::Announce { .. }
             | Self::Erase { .. } => Access::Change,
+            Self::Accounts(request) => request.access(),
         }
     }
 }

@@ -58,6 +58,7 @@ pub(super) async fn erase(context: &Arc<Context>, user: &BareJid, dry_run: bool,
         }
     }
     totals.ensure_user(user, domain).map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
+    totals.add_account(context.accounts()?.erase(user, dry_run).await?);
     let leftover_rooms = eraser.delete_leftover_rooms(dry_run).await?;
     let is_banned = context.read(|store| store.service_bans()).await?.get(user).is_some();
     Ok(Outcome { sessions, ..totals.outcome(user, leftover_rooms, is_banned, dry_run) })

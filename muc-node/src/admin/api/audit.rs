@@ -1,8 +1,10 @@
 //! The audit line: one log event for each change and each read of personal data.
 
+use std::collections::BTreeSet;
+
 use jid::BareJid;
 use warren_admin::grpc::Caller;
-use warren_admin::{Access, Error, ErrorKind, Outcome, Request};
+use warren_admin::{Access, AccountRequest, Error, ErrorKind, Outcome, Request};
 
 /// The target of audit lines in the process log.
 pub const TARGET: &str = "audit";
@@ -50,7 +52,7 @@ impl Audit {
             Caller::Local { uid, pid } => (user_name(*uid), "socket", *pid),
             Caller::Remote { name } => (name.as_deref().unwrap_or("(unnamed)").to_owned(), "control", None),
         };
-        let Arguments { room, user, jid, text, dry_run } = Arguments::of(&self.request);
+        let Arguments { room, user, jid, text, dry_run, account, groups, id } = Arguments::of(&self.request);
         tracing::info!(
             target: TARGET,
             caller,
@@ -60,8 +62,11 @@ impl Audit {
             room = room.map(|room| room.as_str()),
             user = user.map(|user| user.as_str()),
             jid = jid.map(|jid| jid.as_str()),
-            text = text.map(|text| text.chars().take(MAX_TEXT_CHARS).collect::<String>()),
+            text = text.map(shorten),
             dry_run,
+            account = account.map(shorten),
+            groups = groups.map(|groups| shorten(&groups.iter().map(String::as_str).collect::<Vec<_>>().join(","))),
+            id,
             result,
             detail = self.detail,
             "administration call"
@@ -73,6 +78,10 @@ impl Drop for Audit {
     fn drop(&mut self) {
         self.write(self.result);
     }
+}
+
+fn shorten(text: &str) -> String {
+    text.chars().take(MAX_TEXT_CHARS).collect()
 }
 
 /// Formats a user id for the audit line. Only root and the node's own user get a name, because the socket rejects all
@@ -94,6 +103,10 @@ struct Arguments<'a> {
     jid: Option<&'a BareJid>,
     text: Option<&'a str>,
     dry_run: Option<bool>,
+    account: Option<&'a str>,
+    groups: Option<&'a BTreeSet<String>>,
+    /// The id of an app password or a guest link.
+    id: Option<u64>,
 }
 
 impl<'a> Arguments<'a> {
@@ -111,6 +124,23 @@ impl<'a> Arguments<'a> {
             Request::Destroy { room, reason } => Self { room: Some(room), text: reason.as_deref(), ..none },
             Request::Announce { room, text } => Self { room: room.as_ref(), text: Some(text), ..none },
             Request::Erase { user, dry_run } => Self { user: Some(user), dry_run: Some(*dry_run), ..none },
+            Request::Accounts(request) => match request {
+                AccountRequest::List | AccountRequest::GuestLinks => none,
+                AccountRequest::Add { user, groups, .. } | AccountRequest::SetGroups { user, groups } => {
+                    Self { account: Some(user), groups: Some(groups), ..none }
+                }
+                AccountRequest::SetPassword { user, .. }
+                | AccountRequest::Disable { user }
+                | AccountRequest::Enable { user }
+                | AccountRequest::Delete { user }
+                | AccountRequest::AppPasswords { user } => Self { account: Some(user), ..none },
+                AccountRequest::CreateAppPassword { user, label } => {
+                    Self { account: Some(user), text: Some(label), ..none }
+                }
+                AccountRequest::RevokeAppPassword { user, id } => Self { account: Some(user), id: Some(*id), ..none },
+                AccountRequest::CreateGuestLink { room, .. } => Self { room: Some(room), ..none },
+                AccountRequest::RevokeGuestLink { id } => Self { id: Some(*id), ..none },
+            },
         }
     }
 }

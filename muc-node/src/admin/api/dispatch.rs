@@ -9,7 +9,7 @@ use warren_admin::{Access, Error, ErrorKind, Replies, Request};
 use super::audit::Audit;
 use super::backup::Backups;
 use super::reads::{self, RoomListings};
-use super::{Context, Sink, status};
+use super::{Context, Sink, accounts, status};
 use crate::admin::actions;
 
 /// The maximum number of concurrent calls in each class of [`Access`]. The classes are counted separately, so that many
@@ -49,7 +49,7 @@ impl Handler for Dispatcher {
         self.0.context.runtime().spawn(async move {
             // Only a read is cancelled when the client disconnects. A change continues, so that it is not left half
             // done.
-            let is_read = request.access() != Access::Change;
+            let is_read = !request.access().is_change();
             let result = tokio::select! {
                 biased;
                 result = handlers.execute(&caller, request, &out) => Some(result),
@@ -79,6 +79,7 @@ impl Handlers {
             Request::Log { room, after, since, follow } => reads::log(context, room, after, since, follow, out).await,
             Request::Export { jid } => reads::export(context, jid, out).await,
             Request::Backup => self.backups.run(context, out).await,
+            Request::Accounts(request) => accounts::handle(context, request, out).await,
             Request::Occupants { .. }
             | Request::Bans { .. }
             | Request::Kick { .. }
@@ -94,7 +95,7 @@ impl Handlers {
         let calls = match access {
             Access::Inspect => &self.inspections,
             Access::ReadPersonalData => &self.personal_reads,
-            Access::Change => &self.changes,
+            Access::Change | Access::ManageAccounts => &self.changes,
         };
         calls.try_acquire().map_err(|_| {
             let message = format!(

@@ -152,6 +152,8 @@ async fn viewer_inspects_and_is_refused_the_rest(site: &Site) -> Result<PathBuf>
     site.refused(&viewer, &["ban", HATTER, "--room", &site.tea], "create mucservices/moderate").await?;
     site.refused(&viewer, &["log", &site.tea], "create mucservices/personaldata").await?;
     site.refused(&viewer, &["export", HATTER], "create mucservices/personaldata").await?;
+    site.refused(&viewer, &["account", "list"], "create mucservices/personaldata").await?;
+    site.refused(&viewer, &["account", "disable", "hatter"], "create mucservices/accounts").await?;
 
     // The same user, with an exec plugin that prints the token.
     let mut config: Value = serde_json::from_slice(&std::fs::read(&viewer)?)?;
