@@ -19,17 +19,27 @@ TEST    := $(CARGO) test $(FLAGS) --workspace
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
+.PHONY: help run web-client demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
 
-deps:            ## Install the servers and clients that system tests use, from the distribution
-	@./tests/install-servers curl postgresql prometheus iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
+# `exec` passes Ctrl-C to the node, and lets make wait for its clean exit.
+run: web-client  ## Run two federated sites with a web client on this machine, until Ctrl-C (HTTP_PORT=5280, XMPP_PORT=5222)
+	@command -v $(CARGO) >/dev/null || { echo "error: cargo is missing: install Rust from https://rustup.rs" >&2; exit 1; }
+	$(CARGO) build $(FLAGS) -p warren-muc-node
+	@exec $(OUT)/muc-node dev --two-sites $(if $(HTTP_PORT),--http-port $(HTTP_PORT)) $(if $(XMPP_PORT),--xmpp-port $(XMPP_PORT))
 
-browser:         ## Install Chromium and Converse.js for system tests
+web-client:      ## Download the web client into target/web-client, where a built muc-node finds it (needs npm)
+	@./packages/web-client $(TARGET)/web-client
+
+deps:            ## Install the servers and clients that system tests use, from the distribution
+	@./tests/install-servers curl postgresql prometheus prometheus-alertmanager iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
+
+browser:         ## Install Chromium, Converse.js and an OpenID provider for system tests
 	@./tests/install-servers chromium $(if $(shell command -v npm),,npm)
 	@./tests/browser/install
+	@./packages/web-client $(TARGET)/web-client
 
 cluster-tools:   ## Install Kubernetes, etcd, CoreDNS and Helm into ~/.cache/warren (needs micromamba)
 	@./tests/cluster/programs
@@ -124,6 +134,6 @@ sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK
 
 fuzz:            ## Fuzz the codec, S2S streams, compact link and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }
-	for target in codec wire incoming outgoing compact; do \
+	for target in codec wire incoming outgoing compact web; do \
 	  RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run --fuzz-dir tests/fuzz $$target -s none -- -max_total_time=$(SECONDS) -rss_limit_mb=1024 -timeout=10 || exit 1; \
 	done

@@ -4,10 +4,16 @@
 #     docker build -f images/Dockerfile --target $name -t localhost/$name:0.1.0 .
 #     kind load docker-image localhost/$name:0.1.0
 #   done
+FROM docker.io/library/node:22-bookworm-slim AS web-client
+COPY packages/web-client /usr/local/bin/
+RUN web-client /web-client
+
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN cargo build --release --locked -p warren-muc-node -p warren-operator -p warren-talk
+COPY --from=web-client /web-client /web-client
+ENV WARREN_WEB_CLIENT=/web-client
 RUN for name in muc-node warren-operator warren-talk; do images/rootfs target/release/$name /images/$name; done
 
 FROM scratch AS muc-node

@@ -4,7 +4,7 @@
 //! The submodules provide the state behind the probes ([`health`]), the node's [`status`], the metrics and the process log ([`logging`]).
 //! The administration API ([`api`]) is not served here, because this listener does not authenticate its clients.
 
-mod actions;
+pub(crate) mod actions;
 pub mod api;
 pub mod health;
 pub mod logging;

@@ -131,11 +131,6 @@ impl C2s {
         self.runtime.spawn(login::serve_websocket(self.shared.clone(), io, from, secure));
     }
 
-    /// The login runtime, which also serves HTTP.
-    pub fn runtime(&self) -> runtime::Handle {
-        self.runtime.clone()
-    }
-
     /// The TLS configuration with the current certificate for clients, if there is one.
     pub fn tls_config(&self) -> Option<Arc<ServerConfig>> {
         self.shared.certificate.as_ref().map(Certificate::config)

@@ -2,6 +2,7 @@
 
 mod admin;
 mod check;
+mod dev;
 mod import;
 mod plural;
 mod restore;
@@ -17,6 +18,7 @@ use warren_terminal::{Indented, SafeWriter};
 
 use self::admin::AdminCommand;
 use self::check::CheckArgs;
+use self::dev::DevArgs;
 use self::import::ImportArgs;
 use self::restore::RestoreArgs;
 use self::serve::ServeArgs;
@@ -35,7 +37,10 @@ A flag that is marked [env: NAME] can also be set with that environment variable
 Exit codes: 0 on success or after a graceful shutdown (SIGTERM, SIGINT); 1 on failure, \
 with the reason on standard error; 2 if the command line is invalid.
 
-To get started, copy examples/minimal to DIR, set your domain and XMPP server in it, and run:
+To try Warren without configuration, run:
+  muc-node dev
+
+To add rooms to your XMPP server, copy examples/minimal to DIR, set your domain and XMPP server in it, and run:
   muc-node check DIR
   muc-node serve --manifests DIR --store sqlite:rooms.db
   muc-node status"
@@ -51,6 +56,8 @@ pub struct Cli {
 enum Command {
     /// Serve rooms until SIGTERM
     Serve(Box<ServeArgs>),
+    /// Try Warren on this machine: serve a web client and rooms on loopback, without configuration
+    Dev(DevArgs),
     /// Validate a directory of manifests without applying it
     Check(CheckArgs),
     #[command(flatten)]
@@ -76,10 +83,14 @@ pub fn run(cli: &Cli) -> ExitCode {
 }
 
 fn dispatch(cli: &Cli) -> anyhow::Result<ExitCode> {
-    logging::start(&cli.log)?;
+    // `dev` logs to a file in its data directory.
+    if !matches!(cli.command, Command::Dev(_)) {
+        logging::start(&cli.log)?;
+    }
     let out = &mut SafeWriter(io::stdout());
     let succeeded = match &cli.command {
         Command::Serve(args) => serve::run(args).map(|()| true),
+        Command::Dev(args) => dev::run(args, &cli.log, out).map(|()| true),
         Command::Check(args) => check::run(args, out),
         Command::Admin(command) => return admin::run(command),
         Command::Import(args) => import::run(args, out),

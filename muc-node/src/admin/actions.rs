@@ -16,6 +16,7 @@ use warren_model::Ban;
 use warren_node::admin::Impact;
 
 pub(crate) use self::execute::Execute;
+pub(crate) use self::rooms::post;
 use super::api::{Context, Sink};
 
 /// Handles `Occupants`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce` and `Erase`.

@@ -100,6 +100,11 @@ impl Api {
         grpc::task_routes(task::Runner(self.context.clone()))
     }
 
+    /// The access to the event loop and to the other nodes, for the webhooks.
+    pub fn context(&self) -> Arc<Context> {
+        self.context.clone()
+    }
+
     /// Lets calls reach the other nodes of a cluster.
     pub fn join(&self, mesh: Mesh) {
         self.context.members().join(mesh);

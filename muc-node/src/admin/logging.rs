@@ -6,11 +6,15 @@
 
 mod renamed;
 
+use std::fs::File;
 use std::io::IsTerminal;
+use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
 use clap::{Args, ValueEnum};
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use warren_terminal::{EscapedFields, SafeWriter};
 
 use super::api::audit;
@@ -61,6 +65,19 @@ pub struct LogArgs {
 /// # Errors
 /// If the filter is invalid or a logger is already installed.
 pub fn start(args: &LogArgs) -> anyhow::Result<()> {
+    install(args, None)
+}
+
+/// Like [`start`], but appends to a file instead of standard error. The automatic format is then text.
+///
+/// # Errors
+/// As [`start`], and if the file cannot be opened.
+pub fn start_in_file(args: &LogArgs, path: &Path) -> anyhow::Result<()> {
+    let file = File::options().create(true).append(true).open(path);
+    install(args, Some(Arc::new(file.with_context(|| format!("cannot open the log {}", path.display()))?)))
+}
+
+fn install(args: &LogArgs, file: Option<Arc<File>>) -> anyhow::Result<()> {
     let renamed::Translated { mut directives, warnings } = renamed::translate(&args.filter);
     if !warnings.is_empty() {
         // The filter may enable only the deprecated target, which would hide the warning.
@@ -71,25 +88,23 @@ pub fn start(args: &LogArgs) -> anyhow::Result<()> {
     })?;
     // A quieter filter must not suppress the audit lines.
     let filter = filter.add_directive(format!("{}=info", audit::TARGET).parse()?);
+    let is_terminal = file.is_none() && std::io::stderr().is_terminal();
     let text = match args.format {
-        Format::Auto => std::io::stderr().is_terminal(),
+        Format::Auto => is_terminal || file.is_some(),
         Format::Text => true,
         Format::Json => false,
     };
-    let builder = tracing_subscriber::fmt().with_env_filter(filter);
+    let writer = match file {
+        Some(file) if text => BoxMakeWriter::new(file),
+        Some(file) => BoxMakeWriter::new(move || SafeWriter(file.clone())),
+        None if text => BoxMakeWriter::new(std::io::stderr),
+        None => BoxMakeWriter::new(|| SafeWriter(std::io::stderr())),
+    };
+    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(writer);
     let started = if text {
-        builder
-            .fmt_fields(EscapedFields)
-            .with_writer(std::io::stderr)
-            .with_ansi(std::io::stderr().is_terminal())
-            .try_init()
+        builder.fmt_fields(EscapedFields).with_ansi(is_terminal).try_init()
     } else {
-        builder
-            .json()
-            .flatten_event(true)
-            .with_current_span(false)
-            .with_writer(|| SafeWriter(std::io::stderr()))
-            .try_init()
+        builder.json().flatten_event(true).with_current_span(false).try_init()
     };
     started.map_err(|e| anyhow!("logging is already initialised: {e}"))?;
     for warning in warnings {

@@ -19,6 +19,7 @@ use super::status::Sample;
 use crate::c2s::ClientMetrics;
 use crate::link::Link;
 use crate::store::Store;
+use crate::web::WebMetrics;
 use warren_model::ServiceLimits;
 use warren_node::Node;
 
@@ -50,6 +51,7 @@ pub struct Metrics {
     shards: Gauge,
     occupants: Gauge,
     clients: ClientMetrics,
+    web: WebMetrics,
 }
 
 impl Metrics {
@@ -88,6 +90,7 @@ impl Metrics {
         to.register("rooms_loaded", "Rooms in memory", self.rooms.clone());
         to.register("occupants", "Sessions in the rooms in memory", self.occupants.clone());
         self.clients.register(to);
+        self.web.register(to);
         to.register_collector(Box::new(StatusCollector(health)));
         Exporter(registry)
     }
@@ -95,6 +98,11 @@ impl Metrics {
     /// The metrics of direct clients.
     pub fn clients(&self) -> ClientMetrics {
         self.clients.clone()
+    }
+
+    /// The metrics of the HTTP listeners.
+    pub(crate) fn web(&self) -> WebMetrics {
+        self.web.clone()
     }
 
     /// Counts a received stanza.

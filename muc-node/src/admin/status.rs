@@ -10,6 +10,7 @@ mod sample;
 mod store;
 #[cfg(test)]
 mod tests;
+mod web;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -27,6 +28,7 @@ pub(crate) use self::store::Space;
 pub use self::store::StoreHealth;
 
 use self::problems::Tracker;
+use self::web::WebObservations;
 use super::health::Health;
 use crate::clock;
 
@@ -37,6 +39,7 @@ pub(crate) struct Observations {
     sample: Mutex<Option<Arc<Sample>>>,
     certificates: Mutex<Vec<CertificateState>>,
     reload_error: Mutex<Option<String>>,
+    web: WebObservations,
     tracker: Mutex<Tracker>,
 }
 
@@ -47,6 +50,7 @@ impl Default for Observations {
             sample: Mutex::default(),
             certificates: Mutex::default(),
             reload_error: Mutex::default(),
+            web: WebObservations::default(),
             tracker: Mutex::default(),
         }
     }
@@ -56,6 +60,11 @@ impl Observations {
     /// Replaces the event loop's sample.
     pub(crate) fn set_sample(&self, sample: Sample) {
         *lock(&self.sample) = Some(Arc::new(sample));
+    }
+
+    /// The state of the HTTP listeners and of the company login.
+    pub(crate) fn web(&self) -> &WebObservations {
+        &self.web
     }
 
     /// Records why the last reload of the manifests failed, or with `None` that it succeeded.
@@ -90,6 +99,7 @@ impl Snapshot {
         } else {
             Some(health.store().not_open())
         });
+        observations.web.diagnose(&mut findings);
         for certificate in &certificates {
             certificate.diagnose(&sample.domain, now.wall, &mut findings);
         }

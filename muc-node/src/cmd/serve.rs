@@ -41,6 +41,7 @@ use crate::link::LinkOptions;
 use crate::link::s2s::S2sArgs;
 use crate::link::s2s::secrets::{self, Secrets};
 use crate::store::StoreUrl;
+use crate::web::{self, Web, WebArgs};
 use crate::{accounts, clock, entropy, store};
 
 /// The arguments of `serve`.
@@ -77,6 +78,8 @@ pub struct ServeArgs {
     s2s: S2sArgs,
     #[command(flatten)]
     c2s: C2sArgs,
+    #[command(flatten)]
+    web: WebArgs,
     #[command(flatten)]
     control: ControlArgs,
     #[command(flatten)]
@@ -144,7 +147,7 @@ async fn serve_until_signal(
     member: &mut Option<Member>,
 ) -> anyhow::Result<()> {
     let metrics = Metrics::default();
-    let Started { api, account_threads, mut driver, control, plan, secrets, _listening } = tokio::select! {
+    let Started { web, api, account_threads, mut driver, control, plan, secrets, _listening } = tokio::select! {
         biased;
         signal = signals.next() => {
             tracing::info!(signal, "stopped during startup");
@@ -167,7 +170,7 @@ async fn serve_until_signal(
         cluster.shutdown().await;
     }
     // These must close their connections before the store does, or SQLite leaves its write-ahead log behind.
-    drop((api, account_threads));
+    drop((web, api, account_threads));
     driver.stop();
     tracing::info!("stopped");
     Ok(())
@@ -183,6 +186,7 @@ enum Store {
 
 /// A node that is ready to apply its manifests and serve.
 struct Started {
+    web: Web,
     api: Api,
     account_threads: accounts::Threads,
     driver: Driver,
@@ -207,6 +211,7 @@ async fn start_node(
     }
     args.mesh.security(&args.tls)?;
     args.c2s.validate()?;
+    args.web.validate(&args.c2s)?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), store = %args.store, "starting");
     admin::status::monitor::start(
         health,
@@ -288,7 +293,12 @@ async fn start_node(
     let (accounts, account_threads) = accounts::node::start(&args.store, &driver.hub(), &c2s, control.clone())?;
     api.set_accounts(accounts.clone());
     api.set_running(&domain);
-    Ok(Started { api, account_threads, driver, control, plan, secrets, _listening: listening })
+    let settings = driver.hub().settings();
+    let web = Web::start(
+        &args.web,
+        web::Dependencies { settings, accounts, c2s, api: api.context(), metrics: metrics.web() },
+    )?;
+    Ok(Started { web, api, account_threads, driver, control, plan, secrets, _listening: listening })
 }
 
 /// Opens the store and plans the changes that the manifests require.

@@ -18,6 +18,7 @@ mod reload;
 mod restart;
 mod start;
 mod stop;
+mod web;
 
 mod system {
     mod administration;

@@ -40,6 +40,20 @@ groups:
     annotations:
       summary: Two nodes of the site cannot reach each other. Some rooms are unavailable.
       runbook_url: docs/troubleshooting.md#meshdisconnected
+  - alert: WarrenWebListenerDown
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="WebListenerDown"}) > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: A node cannot open its HTTP listener. It serves neither the web client nor webhooks.
+      runbook_url: docs/troubleshooting.md#weblistenerdown
+  - alert: WarrenLoginProviderFailing
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="LoginProviderFailing"}) > 0
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: A node cannot use the OpenID provider. Company logins fail, and existing ones end after the outage grace period.
+      runbook_url: docs/troubleshooting.md#loginproviderfailing
   - alert: WarrenReloadFailed
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="ReloadFailed"}) > 0
     labels: {severity: warning}

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jid::BareJid;
 use warren_admin::{Error, Occupant, Outcome, Reply};
 use warren_model::Ban;
-use warren_node::admin::{OccupantSummary, Response, RoomCommand};
+use warren_node::admin::{OccupantSummary, Post, PostOutcome, Response, RoomCommand};
 
 use super::execute::{impact, in_room, mismatch};
 use super::{counted, outcome};
@@ -77,4 +77,12 @@ pub(super) async fn announce(context: &Arc<Context>, room: &BareJid, text: Strin
         format!("{room} has no occupants on this site, so the announcement was not sent.")
     };
     Ok(outcome(summary, impact))
+}
+
+/// Posts a webhook's message, on whichever node owns the room.
+pub(crate) async fn post(context: &Arc<Context>, room: &BareJid, post: Post) -> Result<PostOutcome, Error> {
+    match in_room(context, room, RoomCommand::Post(post)).await? {
+        Response::Posted(outcome) => Ok(outcome),
+        _ => Err(mismatch()),
+    }
 }

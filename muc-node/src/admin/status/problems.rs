@@ -49,6 +49,8 @@ reasons! {
     CertificateExpiring,
     CertificateReloadFailed,
     LinkDown,
+    WebListenerDown,
+    LoginProviderFailing,
     MeshDisconnected,
     OneWayStream,
     DomainUnreachable,

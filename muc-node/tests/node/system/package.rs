@@ -1,4 +1,4 @@
-//! Builds the Debian package from this build's `muc-node`, and checks its contents. Needs dpkg and binutils.
+//! Builds the Debian package from this build's `muc-node`, and checks its contents. Needs dpkg, binutils and npm.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -13,7 +13,7 @@ fn output_of(command: &mut Command) -> String {
 }
 
 #[test]
-fn debian_package_has_manual_pages_completions_and_a_private_environment_file() {
+fn debian_package_has_manual_pages_completions_the_web_client_and_a_private_environment_file() {
     let work = tempfile::tempdir().unwrap();
     let mut build = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../packages/deb"));
     build.arg(Path::new(binary().unwrap()).parent().unwrap()).arg(work.path());
@@ -30,6 +30,9 @@ fn debian_package_has_manual_pages_completions_and_a_private_environment_file() 
                     $(complete -p muc-node | grep -o '_muc[^ ]*') muc-node --al ban; echo \"${COMPREPLY[@]}\"";
     let script = root.join("usr/share/bash-completion/completions/muc-node");
     assert_eq!(output_of(Command::new("bash").args(["-c", complete]).arg(script)), "--all-rooms\n");
+
+    assert!(read("usr/share/warren/web-client/LICENSE").contains("Mozilla Public License"));
+    assert!(read("usr/share/warren/web-client/converse.min.js").contains("Converse.js"));
 
     assert!(read("DEBIAN/conffiles").lines().any(|line| line == "/etc/default/muc-node"));
     assert_eq!(root.join("etc/default/muc-node").metadata().unwrap().permissions().mode() & 0o777, 0o600);

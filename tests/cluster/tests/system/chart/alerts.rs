@@ -76,7 +76,7 @@ fn cases() -> Vec<Case> {
         ),
     ];
     let errors = "NoService EventLoopHung MeshDisconnected StoreUnavailable StoreFull PeerRejected JoinRefused \
-                  CertificateNameMismatch CertificateExpired";
+                  CertificateNameMismatch CertificateExpired WebListenerDown LoginProviderFailing";
     let warnings =
         "ReloadFailed StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring CertificateReloadFailed";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";

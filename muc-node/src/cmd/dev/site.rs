@@ -1,0 +1,210 @@
+//! One site of `muc-node dev`: its addresses, its manifests and its arguments for `serve`.
+
+use std::fs;
+use std::io::{self, Read, Write};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, anyhow, ensure};
+use clap::{Args, Command, FromArgMatches};
+
+use super::DevArgs;
+use crate::cmd::serve::ServeArgs;
+
+/// The localpart of the room that every guest enters.
+pub(super) const ROOM: &str = "lobby";
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// An S2S listener needs a CA bundle even if it uses no TLS. These are its places on common distributions.
+const CA_BUNDLES: [&str; 3] =
+    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
+
+pub(super) struct Site {
+    domain: String,
+    room_domain: String,
+    http: SocketAddr,
+    xmpp: SocketAddr,
+    federation: Option<Federation>,
+}
+
+/// A site's part in a pair of sites.
+struct Federation {
+    s2s: SocketAddr,
+    peer_domain: String,
+    peer_s2s: SocketAddr,
+    joins_peer: bool,
+}
+
+impl Site {
+    /// Chooses the addresses of the sites, and checks that they are free.
+    pub fn plan(args: &DevArgs) -> anyhow::Result<Vec<Self>> {
+        // The listeners stay open until all addresses are known, so that no address is used twice.
+        let mut listeners = Vec::new();
+        let mut reserve = |port: u16, flag: &str| {
+            let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).map_err(|error| match error.kind() {
+                io::ErrorKind::AddrInUse => {
+                    anyhow!("port {port} is in use: stop the program that uses it, or choose another port with {flag}")
+                }
+                _ => anyhow!("cannot listen on port {port} ({error}): choose another port with {flag}"),
+            })?;
+            let addr = listener.local_addr()?;
+            listeners.push(listener);
+            anyhow::Ok(addr)
+        };
+        let mut site = |domain: String, offset: u16| {
+            let shifted = |port| if port == 0 { 0 } else { port + offset };
+            anyhow::Ok(Self {
+                room_domain: args.room_domain.clone().unwrap_or_else(|| format!("rooms.{domain}")),
+                domain,
+                http: reserve(shifted(args.http_port), "--http-port")?,
+                xmpp: reserve(shifted(args.xmpp_port), "--xmpp-port")?,
+                federation: None,
+            })
+        };
+        if !args.two_sites {
+            ensure!(args.room_domain.as_ref() != Some(&args.domain), "--room-domain must differ from --domain");
+            return Ok(vec![site(args.domain.clone(), 0)?]);
+        }
+        let (mut hq, mut ship) = (site(format!("hq.{}", args.domain), 0)?, site(format!("ship.{}", args.domain), 1)?);
+        let (hq_s2s, ship_s2s) = (reserve(0, "--two-sites")?, reserve(0, "--two-sites")?);
+        let federation = |s2s, peer: &Self, peer_s2s, joins_peer| Federation {
+            s2s,
+            peer_domain: peer.domain.clone(),
+            peer_s2s,
+            joins_peer,
+        };
+        hq.federation = Some(federation(hq_s2s, &ship, ship_s2s, false));
+        ship.federation = Some(federation(ship_s2s, &hq, hq_s2s, true));
+        Ok(vec![hq, ship])
+    }
+
+    pub fn domain(&self) -> &str {
+        &self.domain
+    }
+
+    pub fn url(&self) -> String {
+        format!("http://localhost:{}", self.http.port())
+    }
+
+    pub fn xmpp_addr(&self) -> SocketAddr {
+        self.xmpp
+    }
+
+    pub fn room(&self) -> String {
+        format!("{ROOM}@{}", self.room_domain)
+    }
+
+    /// Whether the site accepts XMPP connections, and its health check passes.
+    pub fn is_ready(&self) -> bool {
+        let probe = || {
+            TcpStream::connect(self.xmpp)?;
+            let mut socket = TcpStream::connect(self.http)?;
+            socket.set_read_timeout(Some(PROBE_TIMEOUT))?;
+            socket.write_all(b"GET /healthz HTTP/1.0\r\n\r\n")?;
+            let mut response = String::new();
+            socket.read_to_string(&mut response)?;
+            io::Result::Ok(response.split(' ').nth(1) == Some("200"))
+        };
+        probe().unwrap_or(false)
+    }
+
+    /// Writes the manifests into a subdirectory of `data`, and returns the arguments that serve them.
+    pub fn prepare(&self, data: &Path, web_client: Option<&Path>) -> anyhow::Result<ServeArgs> {
+        let directory = data.join(&self.domain);
+        let manifests = directory.join("warren.yaml");
+        fs::create_dir_all(&directory)
+            .and_then(|()| fs::write(&manifests, self.manifests()))
+            .with_context(|| format!("cannot write {}", manifests.display()))?;
+
+        let mut flags = vec![
+            format!("--manifests={}", manifests.display()),
+            format!("--store=sqlite:{}", directory.join("rooms.db").display()),
+            "--admin=off".to_owned(),
+            format!("--http={}", self.http),
+            format!("--c2s={}", self.xmpp),
+        ];
+        flags.extend(web_client.map(|directory| format!("--web-client={}", directory.display())));
+        if let Some(federation) = &self.federation {
+            let bundle = CA_BUNDLES.iter().find(|bundle| Path::new(bundle).is_file());
+            let bundle = bundle.context("the system has no CA certificates: install the package ca-certificates")?;
+            flags.extend([format!("--s2s={}", federation.s2s), format!("--s2s-ca={bundle}")]);
+        }
+        // Variables that are meant for `serve` must not open a listener or select a database here.
+        let command = ServeArgs::augment_args(Command::new("serve")).no_binary_name(true).mut_args(|arg| arg.env(None));
+        Ok(ServeArgs::from_arg_matches(&command.try_get_matches_from(flags)?)?)
+    }
+
+    fn manifests(&self) -> String {
+        let (Self { domain, room_domain, .. }, url) = (self, self.url());
+        let (transport, room_federation, peer) = match &self.federation {
+            None => ("", "", String::new()),
+            Some(federation) => {
+                (TRANSPORT, if federation.joins_peer { UPLINK } else { DOWNLINK }, federation.manifest())
+            }
+        };
+        format!(
+            "# `muc-node dev` writes this file at every start.
+apiVersion: warren.chat/v1alpha1
+kind: MucService
+metadata: {{name: chat}}
+spec:
+  domain: {room_domain:?}
+  homeDomains: [{domain:?}]
+  roomCreation: Anybody
+  clients:
+    domain: {domain:?}
+    publicUrl: {url}
+    requireTls: false
+    guests: Open
+{transport}---
+apiVersion: warren.chat/v1alpha1
+kind: FederatedRoom
+metadata: {{name: {ROOM}}}
+spec:
+  serviceRef: {{name: chat}}
+  title: Lobby
+  bookmark: true
+{room_federation}{peer}"
+        )
+    }
+}
+
+/// The endpoint of the peer is exempt from `deniedNetworks`, so the site can connect to nothing else.
+const TRANSPORT: &str = "  transport:
+    s2s:
+      requireTls: false
+      mechanisms: [Dialback]
+      deniedNetworks: [0.0.0.0/0, \"::/0\"]
+";
+
+const DOWNLINK: &str = "  federation:
+    jidExposure: Real
+";
+
+const UPLINK: &str = "  federation:
+    jidExposure: Real
+    uplink:
+      mode: PrimaryPrimary
+      join: Always
+      candidates: [{peer: other}]
+";
+
+impl Federation {
+    fn manifest(&self) -> String {
+        let (domain, port) = (&self.peer_domain, self.peer_s2s.port());
+        format!(
+            "---
+apiVersion: warren.chat/v1alpha1
+kind: FederationPeer
+metadata: {{name: other}}
+spec:
+  domain: \"rooms.{domain}\"
+  flavour: Warren
+  sharesArchive: true
+  vouch: {{domains: [{domain:?}]}}
+  rooms: {{localparts: [{ROOM}]}}
+  endpoints: [{{host: 127.0.0.1, port: {port}}}]
+"
+        )
+    }
+}

@@ -1,0 +1,57 @@
+//! Parsers for the values of request headers. They are public for the fuzz target.
+
+use std::net::{IpAddr, SocketAddr};
+
+/// The value of the cookie `name` in a `Cookie` header (RFC 6265 section 5.4).
+pub fn cookie<'a>(header: &'a str, name: &str) -> Option<&'a str> {
+    header.split(';').find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
+}
+
+/// The token of an `Authorization` header with the scheme `Bearer` (RFC 6750 section 2.1).
+pub fn bearer_token(header: &str) -> Option<&str> {
+    let (scheme, token) = header.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
+}
+
+/// Whether a comma-separated list has `item`. Case and parameters, as in `gzip;q=1`, are ignored.
+pub fn lists(header: &str, item: &str) -> bool {
+    header.split(',').any(|entry| entry.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(item))
+}
+
+/// The client's address according to an `X-Forwarded-For` header that arrived from `peer`.
+///
+/// Each proxy appends the address of its own peer, and the client can write anything before that. The result is
+/// therefore the last address that is not a trusted proxy's.
+pub fn forwarded_for(header: &str, peer: IpAddr, is_trusted: impl Fn(IpAddr) -> bool) -> IpAddr {
+    let parse = |hop: &str| hop.parse().ok().or_else(|| hop.parse::<SocketAddr>().ok().map(|addr| addr.ip()));
+    let mut hops = header.rsplit(',').map_while(|hop| parse(hop.trim()));
+    let mut client = peer;
+    while is_trusted(client)
+        && let Some(hop) = hops.next()
+    {
+        client = hop.to_canonical();
+    }
+    client
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cookie_is_found_by_its_whole_name() {
+        let header = "session-5281=b; x-session=c;session=a=1";
+        assert_eq!(["session", "session-5281", "x"].map(|name| cookie(header, name)), [Some("a=1"), Some("b"), None]);
+    }
+
+    #[test]
+    fn only_trusted_proxies_can_name_the_client() {
+        let client = |header, peer: &str| {
+            forwarded_for(header, peer.parse().unwrap(), |addr| addr.to_string().starts_with("10.")).to_string()
+        };
+        assert_eq!(client("192.0.2.1", "198.51.100.1"), "198.51.100.1");
+        assert_eq!(client("203.0.113.9, 192.0.2.1:4711, 10.0.0.2", "10.0.0.1"), "192.0.2.1");
+        assert_eq!(client("203.0.113.9, unknown", "10.0.0.1"), "10.0.0.1");
+        assert_eq!(client("", "10.0.0.1"), "10.0.0.1");
+    }
+}

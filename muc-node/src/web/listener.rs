@@ -1,0 +1,149 @@
+//! Accepts HTTP and HTTPS connections, and limits their number, their headers and their duration.
+
+use std::convert::Infallible;
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::HeaderMap;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::ServerConfig;
+use warren_tls::{BoxedIo, ConnectionLimit};
+
+use super::origin::PublicUrl;
+use super::request::Request;
+use super::site::Site;
+use super::{headers, router};
+use crate::c2s::proxy;
+
+/// The limit for each listener. A WebSocket counts against the limits of the client gateway instead.
+const MAX_CONNECTIONS: usize = 1024;
+const MAX_HEADER_BYTES: usize = 32 << 10;
+/// The time for the PROXY header and the TLS handshake together.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time in which the headers of a request must arrive. It also closes idle connections.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
+/// After this time a connection gets no further request, and as long again to finish its response. This bounds the
+/// time for which a client that does not read can hold a connection.
+const KEEP_ALIVE_LIMIT: Duration = Duration::from_mins(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The protocol of a listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scheme {
+    Http,
+    Https,
+}
+
+impl Scheme {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Http => "HTTP",
+            Self::Https => "HTTPS",
+        }
+    }
+}
+
+/// The sender of a request.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Peer {
+    /// The client's address. Behind a trusted proxy, it is the address that the proxy reports.
+    pub addr: IpAddr,
+    /// Whether the client's connection is encrypted, here or at a proxy, or does not leave this machine.
+    pub secure: bool,
+}
+
+/// Listens on `addr` until the future is dropped. Retries while the address cannot be bound.
+pub(super) async fn run(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver<Arc<Site>>) {
+    let (name, health) = (scheme.name(), sites.borrow().services().health.clone());
+    let listener = loop {
+        let bound = warren_tls::bind(addr).and_then(TcpListener::from_std);
+        let error = bound.as_ref().err().map(|error| format!("cannot listen for {name} on {addr}: {error}"));
+        health.observations().web().set_listener_error(name, error);
+        match bound {
+            Ok(listener) => break listener,
+            Err(_) => sleep(RETRY_INTERVAL).await,
+        }
+    };
+    tracing::info!(addr = %listener.local_addr().unwrap_or(addr), "the {name} listener is up");
+
+    let mut limit = ConnectionLimit::new(MAX_CONNECTIONS);
+    loop {
+        match listener.accept().await {
+            Ok((socket, from)) => {
+                let from = from.ip().to_canonical();
+                limit.serve(from, serve(scheme, socket, from, sites.clone())).await;
+            }
+            Err(error) => {
+                // This is usually a temporary shortage of file descriptors.
+                tracing::warn!(%error, "the {name} listener cannot accept a connection");
+                sleep(RETRY_INTERVAL).await;
+            }
+        }
+    }
+}
+
+async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Receiver<Arc<Site>>) {
+    let site = sites.borrow().clone();
+    let (io, from) = match timeout(HANDSHAKE_TIMEOUT, handshake(scheme, socket, from, site)).await {
+        Ok(Ok(established)) => established,
+        Ok(Err(error)) => return tracing::debug!(%error, %from, "an HTTP connection failed"),
+        Err(_) => return,
+    };
+    let mut closed = sites.clone();
+    let service = service_fn(move |request: Request| {
+        let site = sites.borrow().clone();
+        let peer = peer(&site, scheme, from, request.headers());
+        async move { Ok::<_, Infallible>(router::handle(&site, peer, request).await) }
+    });
+    let mut http = http1::Builder::new();
+    http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_header_size(MAX_HEADER_BYTES);
+    http.max_buf_size(2 * MAX_HEADER_BYTES);
+    let mut connection = pin!(http.serve_connection(TokioIo::new(io), service).with_upgrades());
+    tokio::select! {
+        _ = &mut connection => return,
+        () = sleep(KEEP_ALIVE_LIMIT) => {}
+        () = async { while closed.changed().await.is_ok() {} } => {}
+    }
+    connection.as_mut().graceful_shutdown();
+    drop(timeout(KEEP_ALIVE_LIMIT, connection).await);
+}
+
+/// Reads the PROXY header and performs the TLS handshake, as far as they are configured.
+async fn handshake(
+    scheme: Scheme,
+    mut socket: TcpStream,
+    from: IpAddr,
+    site: Arc<Site>,
+) -> io::Result<(BoxedIo, IpAddr)> {
+    socket.set_nodelay(true)?;
+    if scheme == Scheme::Http {
+        return Ok((Box::pin(socket), from));
+    }
+    let from = proxy::client_address(&mut socket, from, &site.clients().proxy).await?;
+    let shared = site.services().c2s.tls_config().ok_or_else(|| io::Error::other("there is no certificate"))?;
+    let mut config = ServerConfig::clone(&shared);
+    config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    Ok((Box::pin(TlsAcceptor::from(Arc::new(config)).accept(socket).await?), from))
+}
+
+/// A proxy in front of the HTTP listener ends TLS and reports the client in `X-Forwarded-For`. A proxy in front of the
+/// HTTPS listener cannot add that header, so there it would come from the client.
+fn peer(site: &Site, scheme: Scheme, from: IpAddr, request: &HeaderMap) -> Peer {
+    if scheme == Scheme::Https {
+        return Peer { addr: from, secure: true };
+    }
+    let hops: Vec<_> = request.get_all("x-forwarded-for").iter().map(|hop| hop.to_str().unwrap_or_default()).collect();
+    let networks = &site.clients().proxy.trusted_networks;
+    let is_trusted = |addr| networks.iter().any(|network| network.contains(addr));
+    let addr = headers::forwarded_for(&hops.join(","), from, is_trusted);
+    Peer { addr, secure: addr.is_loopback() || site.public_url().is_ok_and(PublicUrl::is_https) }
+}

@@ -1,0 +1,148 @@
+//! Company login with OpenID Connect: the authorization code flow with PKCE.
+//!
+//! The nodes keep no state for a login in progress. A cookie holds one random secret, which is the PKCE code verifier,
+//! and `state` and `nonce` are hashes of it. The callback can therefore reach any node.
+
+mod claims;
+mod http;
+mod id_token;
+mod provider;
+pub(super) mod refresh;
+mod vault;
+
+use std::time::Duration;
+
+use data_encoding::BASE64URL_NOPAD;
+use hyper::StatusCode;
+use hyper::header::SET_COOKIE;
+use sha2::{Digest, Sha256};
+
+pub(super) use self::provider::Provider;
+pub(super) use self::vault::TokenKey;
+use self::vault::Vault;
+use super::request::{Fields, Request};
+use super::response::{Refusal, Response, redirect, with_header};
+use super::session;
+use super::site::Site;
+use crate::accounts::OidcLogin;
+use crate::entropy;
+
+const CALLBACK_PATH: &str = "/oidc/callback";
+const COOKIE: &str = "login";
+/// The time that a user has to log in at the provider.
+const LOGIN_TIMEOUT: Duration = Duration::from_mins(15);
+/// Starts the cookie of an attempt that asks for consent.
+const CONSENT_MARK: char = '.';
+
+/// One attempt to log in.
+struct Attempt {
+    verifier: String,
+    /// Whether the provider is told to ask the user for consent.
+    asks_consent: bool,
+}
+
+impl Attempt {
+    fn from_cookie(value: &str) -> Self {
+        Self {
+            verifier: value.trim_start_matches(CONSENT_MARK).to_owned(),
+            asks_consent: value.starts_with(CONSENT_MARK),
+        }
+    }
+
+    fn to_cookie(&self) -> String {
+        self.asks_consent.then_some(CONSENT_MARK).into_iter().chain(self.verifier.chars()).collect()
+    }
+
+    fn state(&self) -> String {
+        self.derive("state")
+    }
+
+    fn nonce(&self) -> String {
+        self.derive("nonce")
+    }
+
+    fn derive(&self, purpose: &str) -> String {
+        BASE64URL_NOPAD.encode(&Sha256::digest(format!("{purpose} {}", self.verifier)))
+    }
+}
+
+/// Serves `/oidc/login`, which sends the browser to the provider.
+pub(super) async fn start_login(site: &Site) -> Result<Response, Refusal> {
+    send_to_provider(site, false).await
+}
+
+async fn send_to_provider(site: &Site, asks_consent: bool) -> Result<Response, Refusal> {
+    let (url, provider) = (site.public_url()?, site.provider().ok_or_else(Refusal::not_found)?);
+    let attempt = Attempt { verifier: BASE64URL_NOPAD.encode(&entropy::bytes::<32>()?), asks_consent };
+    let location = provider.authorization_url(&attempt, url.join(CALLBACK_PATH)).await.map_err(login_failed)?;
+    Ok(with_header(redirect(&location), SET_COOKIE, &url.set_cookie(COOKIE, &attempt.to_cookie(), LOGIN_TIMEOUT)))
+}
+
+/// Serves the redirect URI, to which the provider sends the browser back.
+pub(super) async fn finish_login(site: &Site, request: &Request) -> Result<Response, Refusal> {
+    let (url, provider) = (site.public_url()?, site.provider().ok_or_else(Refusal::not_found)?);
+    let (query, config) = (Fields::of_query(request), provider.config());
+    let attempt = url.cookie(request.headers(), COOKIE).map(Attempt::from_cookie);
+    let Some(attempt) = attempt.filter(|attempt| query.get("state") == Some(&attempt.state())) else {
+        let message = "this login has expired, or was started in another browser or tab: log in again";
+        return Err(Refusal::new(StatusCode::BAD_REQUEST, message));
+    };
+    // RFC 9207
+    if query.get("iss").is_some_and(|issuer| issuer != config.issuer) {
+        return Err(Refusal::new(StatusCode::BAD_REQUEST, "the response comes from another login provider"));
+    }
+    let Some(code) = query.get("code") else {
+        let reason = query.get("error_description").or(query.get("error")).unwrap_or("no reason given");
+        return Err(Refusal::new(StatusCode::FORBIDDEN, format!("the login provider refused the login: {reason}")));
+    };
+
+    let identity = provider.redeem(&attempt, code, url.join(CALLBACK_PATH)).await.map_err(login_failed)?;
+    if identity.refresh_token.is_none() {
+        // OpenID Connect Core section 11 lets a provider ignore `offline_access` without `prompt=consent`. That
+        // parameter is not sent at first, because other providers would then ask for consent at every login.
+        if !attempt.asks_consent && config.scopes.iter().any(|scope| scope == "offline_access") {
+            return send_to_provider(site, true).await;
+        }
+        tracing::warn!(
+            "the login provider issued no refresh token, so the login ends after refreshInterval plus outageGrace: \
+             allow the client the refresh_token grant and the scope offline_access"
+        );
+    }
+    let claims = &identity.claims;
+    let vault = Vault::open(site.services()).await?;
+    let refresh_token = identity.refresh_token.map(|token| vault.seal(&token, claims.subject())).transpose()?;
+    let login = OidcLogin {
+        issuer: config.issuer.clone(),
+        subject: claims.subject().to_owned(),
+        username: claims.username(&config.username_claim).map_err(unusable_claims)?.to_owned(),
+        display_name: claims.display_name().map(str::to_owned),
+        groups: claims.groups(&config.groups_claim).map_err(unusable_claims)?,
+        refresh_token,
+        valid_for: refresh::validity(config),
+        refresh_in: refresh::delay(config),
+    };
+    let account = site.services().accounts.oidc_login(login).await?;
+    let response = session::start(site, &account).await?;
+    Ok(with_header(response, SET_COOKIE, &url.set_cookie(COOKIE, "", Duration::ZERO)))
+}
+
+fn login_failed(error: provider::Error) -> Refusal {
+    match error {
+        provider::Error::Rejected => {
+            Refusal::new(StatusCode::FORBIDDEN, "the login provider no longer accepts this login: log in again")
+        }
+        provider::Error::Busy => Refusal::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
+        // The cause can name internal hosts, so only the log and the status have it.
+        provider::Error::Failed(cause) => {
+            tracing::warn!(cause, "a company login failed");
+            let message = "the login provider is unreachable or misconfigured: try again, or ask an administrator to \
+                           check the status of the service";
+            Refusal::new(StatusCode::BAD_GATEWAY, message)
+        }
+    }
+}
+
+fn unusable_claims(cause: String) -> Refusal {
+    tracing::warn!(cause, "a company login failed");
+    Refusal::new(StatusCode::FORBIDDEN, cause)
+}

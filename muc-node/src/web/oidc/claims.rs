@@ -1,0 +1,112 @@
+//! The claims about a user, from an ID token and from the UserInfo endpoint.
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+
+/// What the provider states about one user.
+#[derive(Debug, Deserialize)]
+pub(super) struct Claims {
+    sub: String,
+    #[serde(flatten)]
+    others: Map<String, Value>,
+}
+
+impl Claims {
+    /// The claims of a user of whom only the subject identifier is known.
+    pub fn of_subject(subject: &str) -> Self {
+        Self { sub: subject.to_owned(), others: Map::new() }
+    }
+
+    pub fn subject(&self) -> &str {
+        &self.sub
+    }
+
+    /// The claim `name`. If there is none, dots separate the names of nested claims, as in `realm_access.roles`.
+    pub fn get(&self, name: &str) -> Option<&Value> {
+        let nested = || {
+            let mut path = name.split('.');
+            let first = self.others.get(path.next()?)?;
+            path.try_fold(first, |value, key| value.get(key))
+        };
+        self.others.get(name).or_else(nested).filter(|value| !value.is_null())
+    }
+
+    /// Adds the claims of `other` that are missing here. Fails if they describe another user.
+    pub fn merge(&mut self, other: Self) -> Result<(), String> {
+        if other.sub != self.sub {
+            return Err("the provider returned the claims of another user".to_owned());
+        }
+        for (name, value) in other.others {
+            self.others.entry(name).or_insert(value);
+        }
+        Ok(())
+    }
+
+    pub fn username(&self, claim: &str) -> Result<&str, String> {
+        // Some providers send the flag as a string.
+        let is_unverified = self.get("email_verified").is_some_and(|value| *value == false || *value == "false");
+        match claim {
+            "sub" => Ok(&self.sub),
+            "email" if is_unverified => Err("your email address is not verified at the login provider".to_owned()),
+            _ => self.get(claim).and_then(Value::as_str).ok_or_else(|| {
+                format!(
+                    "the login provider sent no claim {claim}: an administrator must check usernameClaim and scopes in \
+                     spec.clients.oidc"
+                )
+            }),
+        }
+    }
+
+    pub fn display_name(&self) -> Option<&str> {
+        self.get("name").and_then(Value::as_str)
+    }
+
+    /// The user's groups. Providers omit the claim for a user without groups.
+    pub fn groups(&self, claim: &str) -> Result<Vec<String>, String> {
+        let groups = match self.get(claim) {
+            None => Some(Vec::new()),
+            Some(Value::String(group)) => Some(vec![group.clone()]),
+            Some(groups) => Vec::deserialize(groups).ok(),
+        };
+        groups.ok_or_else(|| {
+            format!(
+                "the claim {claim} is not a list of names: an administrator must check spec.clients.oidc.groupsClaim"
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn claims(value: Value) -> Claims {
+        serde_json::from_value(value).unwrap()
+    }
+
+    #[test]
+    fn groups_may_be_absent_single_or_nested() {
+        let claims = claims(json!({"sub": "1", "a.b": "sre", "realm": {"roles": ["x", "y"]}, "bad": [1]}));
+        assert_eq!(claims.groups("groups").unwrap(), [""; 0]);
+        assert_eq!(claims.groups("a.b").unwrap(), ["sre"]);
+        assert_eq!(claims.groups("realm.roles").unwrap(), ["x", "y"]);
+        assert!(claims.groups("bad").is_err());
+    }
+
+    #[test]
+    fn unverified_email_address_is_no_username() {
+        let with = |verified| claims(json!({"sub": "1", "email": "ann@example.org", "email_verified": verified}));
+        assert_eq!(with(json!(true)).username("email"), Ok("ann@example.org"));
+        assert!(with(json!(false)).username("email").is_err() && with(json!("false")).username("email").is_err());
+    }
+
+    #[test]
+    fn claims_of_another_subject_are_not_merged() {
+        let mut ann = claims(json!({"sub": "1", "name": "Ann"}));
+        assert!(ann.merge(claims(json!({"sub": "2", "groups": ["admins"]}))).is_err());
+        ann.merge(claims(json!({"sub": "1", "name": "Other", "groups": ["sre"]}))).unwrap();
+        assert_eq!((ann.display_name(), ann.groups("groups").unwrap()), (Some("Ann"), vec!["sre".to_owned()]));
+    }
+}

@@ -1,0 +1,66 @@
+//! What the handlers work with: the node's services, and one version of the service's configuration.
+
+use std::sync::Arc;
+
+use hyper::StatusCode;
+use url::Origin;
+use warren_model::ClientsConfig;
+
+use super::Services;
+use super::oidc::Provider;
+use super::origin::PublicUrl;
+use super::request::Request;
+use super::response::Refusal;
+use crate::direct::ClientSettings;
+
+/// The state of the listeners under one configuration. A change of the configuration replaces it.
+pub(super) struct Site {
+    services: Arc<Services>,
+    settings: Arc<ClientSettings>,
+    public_url: Option<PublicUrl>,
+    provider: Option<Arc<Provider>>,
+}
+
+impl Site {
+    /// Keeps the login provider of `previous`, with its cached keys, if the provider's settings are unchanged.
+    pub fn new(services: Arc<Services>, settings: Arc<ClientSettings>, previous: Option<&Self>) -> Self {
+        let provider = settings.clients.oidc.as_ref().map(|config| {
+            let unchanged = previous.and_then(Self::provider).filter(|provider| provider.config() == config);
+            unchanged.cloned().unwrap_or_else(|| Arc::new(Provider::new(config.clone())))
+        });
+        let public_url = settings.clients.public_url.as_deref().and_then(PublicUrl::parse);
+        Self { services, settings, public_url, provider }
+    }
+
+    pub fn services(&self) -> &Services {
+        &self.services
+    }
+
+    pub fn settings(&self) -> &ClientSettings {
+        &self.settings
+    }
+
+    pub fn clients(&self) -> &ClientsConfig {
+        &self.settings.clients
+    }
+
+    /// The OpenID provider, if company login is configured.
+    pub fn provider(&self) -> Option<&Arc<Provider>> {
+        self.provider.as_ref()
+    }
+
+    pub fn public_url(&self) -> Result<&PublicUrl, Refusal> {
+        self.public_url.as_ref().ok_or_else(|| {
+            Refusal::new(StatusCode::NOT_FOUND, "the web client is off: set spec.clients.publicUrl in the MucService")
+        })
+    }
+
+    /// The origin that a request addresses. Fails if the request's `Host` is not this service's.
+    pub fn addressed_origin(&self, request: &Request) -> Result<Origin, Refusal> {
+        let url = self.public_url()?;
+        url.addressed_origin(request.headers()).ok_or_else(|| {
+            let message = format!("this service is at {}: a proxy must pass the Host header on", url.join("/"));
+            Refusal::new(StatusCode::MISDIRECTED_REQUEST, message)
+        })
+    }
+}

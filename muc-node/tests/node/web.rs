@@ -1,0 +1,15 @@
+//! Tests of the HTTP listener and of `muc-node dev`. Those in `system` use Chromium, an OpenID provider, PostgreSQL and
+//! Alertmanager.
+
+mod client;
+mod dev;
+mod listener;
+mod site;
+mod webhooks;
+
+mod system {
+    mod alertmanager;
+    mod company_login;
+    mod harness;
+    mod quick_start;
+}

@@ -1,0 +1,99 @@
+//! `muc-node dev`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::process::Stdio;
+
+use rustix::process::{Pid, Signal, kill_process};
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
+use tokio::time::timeout;
+use warren_testkit::node::binary;
+use warren_testkit::peers::Port;
+
+use super::client::{Xmpp, http, submit};
+use crate::common::{TIMEOUT, run};
+
+/// A running `muc-node dev` on free ports.
+pub struct Dev {
+    child: Child,
+    /// The HTTP listener of each site.
+    pub sites: Vec<SocketAddr>,
+    temp: TempDir,
+    output: Lines<BufReader<ChildStdout>>,
+}
+
+impl Dev {
+    pub async fn start(flags: &[&str]) -> Self {
+        let temp = tempfile::tempdir().unwrap();
+        let mut command = Command::new(binary().unwrap());
+        command.args(["dev", "--http-port=0", "--xmpp-port=0"]).args(flags).env("TMPDIR", temp.path());
+        // `serve` would refuse this variable together with manifests.
+        command.env("WARREN_CONTROL", "127.0.0.1:0");
+        let mut child = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let (mut output, mut sites) = (BufReader::new(child.stdout.take().unwrap()).lines(), Vec::new());
+        loop {
+            let line = timeout(TIMEOUT * 2, output.next_line()).await.unwrap().unwrap().expect("dev keeps running");
+            if let Some(port) = line.trim().strip_prefix("http://localhost:") {
+                sites.push((Ipv4Addr::LOCALHOST, port.split(' ').next().unwrap().parse().unwrap()).into());
+            } else if line.contains("Ctrl-C") {
+                return Self { child, sites, temp, output };
+            }
+        }
+    }
+
+    /// Presses Ctrl-C, and checks that the process ends cleanly and leaves no files behind.
+    pub async fn stop(mut self) {
+        let pid = Pid::from_raw(self.child.id().unwrap().try_into().unwrap()).unwrap();
+        kill_process(pid, Signal::INT).unwrap();
+        assert!(timeout(TIMEOUT * 2, self.child.wait()).await.unwrap().unwrap().success());
+        self.output.next_line().await.unwrap();
+        assert_eq!(self.output.next_line().await.unwrap().as_deref(), Some("Stopped."));
+        assert_eq!(self.temp.path().read_dir().unwrap().count(), 0);
+    }
+}
+
+/// Logs in through the start page's guest form, and joins the room that the web client would open.
+async fn guest_in_lobby(site: SocketAddr, nick: &str) -> (Xmpp, String) {
+    let joined = submit(site, "/guest", "", &format!("nick={nick}")).await;
+    let session = http(site, "GET /session", &[("Cookie", joined.cookie())], "").await.json();
+    let room = session["rooms"][0].as_str().unwrap_or_else(|| panic!("no room in {session}")).to_owned();
+    let mut guest = Xmpp::with_session(site, joined.cookie()).await;
+    guest.join(&room, nick).await;
+    (guest, room)
+}
+
+#[tokio::test]
+async fn two_sites_share_the_lobby_until_ctrl_c() {
+    let dev = Dev::start(&["--two-sites"]).await;
+    let (mut alice, hq_room) = guest_in_lobby(dev.sites[0], "Alice").await;
+    let (mut bob, ship_room) = guest_in_lobby(dev.sites[1], "Bob").await;
+    assert_eq!([&hq_room, &ship_room], ["lobby@rooms.hq.localhost", "lobby@rooms.ship.localhost"]);
+    bob.send(&format!("<message xmlns='jabber:client' type='groupchat' to='{ship_room}'><body>ahoy</body></message>"))
+        .await;
+    assert!(alice.expect("ahoy").await.contains("/Bob"));
+    dev.stop().await;
+}
+
+#[tokio::test]
+async fn guest_creates_a_room_under_the_chosen_domain_and_other_origins_are_refused() {
+    let dev = Dev::start(&["--domain=dev.test", "--room-domain=chat.dev.test"]).await;
+    let (mut guest, room) = guest_in_lobby(dev.sites[0], "Alice").await;
+    assert_eq!(room, "lobby@chat.dev.test");
+    guest.join("mine@chat.dev.test", "Alice").await;
+    assert_eq!(Xmpp::connect(dev.sites[0], Some("https://other.example")).await.err(), Some(403));
+    dev.stop().await;
+}
+
+#[tokio::test]
+async fn port_in_use_is_reported_with_its_flag() {
+    let (port, dir) = (Port::reserve().unwrap(), tempfile::tempdir().unwrap());
+    let (_listener, number) = (port.listen().unwrap(), port.number().to_string());
+    let output = run(&["dev", "--http-port=0", "--xmpp-port", &number], dir.path()).await;
+    assert_eq!(output.code, 1);
+    assert!(
+        output.err.contains(&format!("port {number} is in use")) && output.err.contains("--xmpp-port"),
+        "{}",
+        output.err
+    );
+}

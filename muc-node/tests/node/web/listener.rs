@@ -1,0 +1,120 @@
+//! Sessions, guest links, the checks of `Host` and `Origin`, limits, discovery and HTTPS.
+
+use std::sync::Arc;
+
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::ClientConfig;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
+use warren_testkit::peers::{Ca, Port};
+
+use super::client::{Xmpp, exchange, http, submit};
+use super::site::{ROOM, WebSite};
+use crate::common::run;
+
+#[tokio::test]
+async fn session_starts_with_the_right_password_and_ends_at_logout() {
+    let site = WebSite::on_loopback("").await;
+    let refused = submit(site.addr, "/login", "", "username=ann&password=wrong").await;
+    assert!(refused.status == 403 && refused.body.contains("role=\"alert\""), "{refused:?}");
+    assert_eq!(submit(site.addr, "/guest", "", "nick=Eve").await.status, 403);
+    assert_eq!(http(site.addr, "GET /chat", &[], "").await.header("location"), "/");
+
+    let cookie = site.log_in().await;
+    let mut xmpp = Xmpp::with_session(site.addr, &cookie).await;
+    assert!(http(site.addr, "GET /account", &[("Cookie", &cookie)], "").await.body.contains("ann@example.test"));
+    assert_eq!(submit(site.addr, "/logout", &cookie, "").await.status, 303);
+    xmpp.expect("not-authorized").await;
+    assert_eq!(http(site.addr, "GET /session", &[("Cookie", &cookie)], "").await.status, 401);
+    assert!(!site.node.log().contains(cookie.split_once('=').unwrap().1));
+}
+
+#[tokio::test]
+async fn other_websites_can_neither_connect_nor_submit_forms() {
+    let site = WebSite::on_loopback("allowedOrigins: ['https://app.example.test']").await;
+    let own = format!("http://localhost:{}", site.addr.port());
+    for (origin, refusal) in
+        [(&*own, None), ("https://app.example.test", None), ("http://localhost:1", Some(403)), ("null", Some(403))]
+    {
+        assert_eq!(Xmpp::connect(site.addr, Some(origin)).await.err(), refusal, "{origin}");
+    }
+    let cookie = site.log_in().await;
+    for origin in [&[("Origin", "https://app.example.test")][..], &[]] {
+        let headers = [origin, &[("Cookie", &cookie)]].concat();
+        assert_eq!(http(site.addr, "POST /logout", &headers, "").await.status, 403);
+    }
+    for request in ["GET /", "GET /session", "GET /xmpp-websocket", "GET /.well-known/host-meta"] {
+        let rebound = http(site.addr, request, &[("Host", "rebound.example"), ("Cookie", &cookie)], "").await;
+        assert_eq!(rebound.status, 421, "{request}");
+    }
+    let page = http(site.addr, "GET /", &[], "").await;
+    assert!(page.header("content-security-policy").starts_with("default-src 'none'"));
+}
+
+#[tokio::test]
+async fn oversized_headers_and_forms_are_refused() {
+    let site = WebSite::on_loopback("").await;
+    assert_eq!(http(site.addr, "GET /", &[("Cookie", &"x".repeat(33 << 10))], "").await.status, 431);
+    assert_eq!(submit(site.addr, "/login", "", &"x".repeat(9 << 10)).await.status, 413);
+}
+
+#[tokio::test]
+async fn node_without_the_web_client_says_how_to_get_it() {
+    let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &["--web-client=/nonexistent"]).await;
+    let page = http(site.addr, "GET /chat", &[("Cookie", &site.log_in().await)], "").await;
+    assert!(page.status == 503 && page.body.contains("make web-client"), "{page:?}");
+    site.node.wait_for_log("the web client is not installed").await;
+}
+
+#[tokio::test]
+async fn guest_link_admits_a_guest_to_its_room() {
+    let site = WebSite::on_loopback("guests: Invited").await;
+    let created = run(&["guest-link", "create", ROOM, "--socket", "admin.sock"], site.dir.path()).await;
+    let path = &created.out[created.out.find("/invite/").unwrap_or_else(|| panic!("{}{}", created.out, created.err))..];
+    let path = path.split_whitespace().next().unwrap();
+    assert!(http(site.addr, &format!("GET {path}"), &[], "").await.body.contains(ROOM));
+    assert_eq!(http(site.addr, &format!("GET {path}x"), &[], "").await.status, 404);
+
+    let joined = submit(site.addr, path, "", "nick=Gus").await;
+    let session = http(site.addr, "GET /session", &[("Cookie", joined.cookie())], "").await.json();
+    assert_eq!((&session["nick"], &session["rooms"][0]), (&"Gus".into(), &ROOM.into()));
+    Xmpp::with_session(site.addr, joined.cookie()).await.join(ROOM, "Gus").await;
+    let again = http(site.addr, &format!("GET {path}"), &[("Cookie", joined.cookie())], "").await;
+    assert_eq!(again.header("location"), "/chat");
+}
+
+#[tokio::test]
+async fn https_listener_serves_discovery_for_the_users_domain() {
+    let (dir, https) = (tempfile::tempdir().unwrap(), Port::reserve().unwrap());
+    let ca = Ca::new(dir.path()).unwrap();
+    let pem = ca.issue(&["example.test"]).unwrap();
+    let flags = [
+        format!("--https={}", https.addr()),
+        format!("--c2s-cert={}", pem.display()),
+        format!("--c2s-key={}", pem.display()),
+    ];
+    let site = WebSite::start("publicUrl: 'https://chat.example.test'", &flags.each_ref().map(String::as_str)).await;
+    site.node.wait_for_log("the HTTPS listener is up").await;
+
+    let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(warren_tls::roots(ca.pem().as_bytes()).unwrap())
+        .with_no_client_auth();
+    let connector = TlsConnector::from(Arc::new(config));
+    for path in ["GET /.well-known/host-meta", "GET /.well-known/host-meta.json"] {
+        let socket = TcpStream::connect(https.addr()).await.unwrap();
+        let tls = connector.connect("example.test".try_into().unwrap(), socket).await.unwrap();
+        let response = exchange(tls, https.addr(), path, &[("Host", "example.test")], "").await;
+        assert!(response.body.contains("wss://chat.example.test/xmpp-websocket"), "{response:?}");
+        assert_eq!(response.header("access-control-allow-origin"), "*");
+        assert!(response.header("strict-transport-security").starts_with("max-age="));
+    }
+}
+
+#[tokio::test]
+async fn remote_client_without_tls_is_refused() {
+    let site = WebSite::start("publicUrl: 'http://localhost:PORT', proxy: {trustedNetworks: [127.0.0.0/8]}", &[]).await;
+    assert_eq!(http(site.addr, "GET /", &[], "").await.status, 200);
+    assert_eq!(http(site.addr, "GET /", &[("X-Forwarded-For", "192.0.2.1")], "").await.status, 403);
+}

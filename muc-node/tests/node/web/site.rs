@@ -1,0 +1,94 @@
+//! A node with direct client access on free ports.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+use warren_testkit::peers::Port;
+
+use super::client::{Xmpp, http, submit};
+use crate::common::{Node, TIMEOUT};
+
+pub const ROOM: &str = "ops@rooms.example.test";
+pub const TOKEN: &str = "the/webhook+token==";
+
+/// A site of one node, with the local account `ann`, and the webhook `alerts` in [`ROOM`].
+pub struct WebSite {
+    pub node: Node,
+    pub addr: SocketAddr,
+    pub dir: TempDir,
+    _port: Port,
+}
+
+impl WebSite {
+    /// `clients` has further entries for the map `spec.clients`, in YAML's flow style. `PORT` stands for the HTTP port.
+    pub async fn start(clients: &str, flags: &[&str]) -> Self {
+        let (dir, port) = (tempfile::tempdir().unwrap(), Port::reserve().unwrap());
+        let clients = clients.replace("PORT", &port.number().to_string());
+        let manifests = format!(
+            "apiVersion: warren.chat/v1alpha1
+kind: MucService
+metadata: {{name: chat}}
+spec:
+  domain: rooms.example.test
+  homeDomains: [example.test]
+  clients: {{domain: example.test, accountsSecretRef: {{name: secrets, key: accounts}}, {clients}}}
+---
+apiVersion: warren.chat/v1alpha1
+kind: FederatedRoom
+metadata: {{name: ops}}
+spec:
+  serviceRef: {{name: chat}}
+  webhooks: [{{name: alerts, nick: Alertmanager, tokenSecretRef: {{name: secrets, key: token}}}}]
+---
+apiVersion: v1
+kind: Secret
+metadata: {{name: secrets}}
+stringData: {{accounts: 'ann:correct-horse', token: '{TOKEN}'}}
+"
+        );
+        std::fs::write(dir.path().join("warren.yaml"), manifests).unwrap();
+        let path = dir.path().display();
+        let mut args = serve_args(&format!("{path}/warren.yaml"), &format!("sqlite:{path}/rooms.db"), port.addr());
+        args.push(format!("--socket={path}/admin.sock"));
+        args.extend(flags.iter().map(|flag| (*flag).to_owned()));
+        let node = Node::start(&args);
+        await_ready(&node, port.addr()).await;
+        Self { node, addr: port.addr(), dir, _port: port }
+    }
+
+    /// A site whose public URL is its HTTP listener.
+    pub async fn on_loopback(clients: &str) -> Self {
+        Self::start(&format!("publicUrl: 'http://localhost:PORT', requireTls: false, {clients}"), &[]).await
+    }
+
+    /// Logs in as Ann, and returns the session cookie.
+    pub async fn log_in(&self) -> String {
+        submit(self.addr, "/login", "", "username=ann&password=correct-horse").await.cookie().to_owned()
+    }
+
+    /// Ann, as an occupant of [`ROOM`].
+    pub async fn occupant(&self) -> Xmpp {
+        let mut ann = Xmpp::with_session(self.addr, &self.log_in().await).await;
+        ann.join(ROOM, "Ann").await;
+        ann
+    }
+}
+
+/// The arguments for a node whose only listener for users is at `http`.
+pub fn serve_args(manifests: &str, store: &str, http: SocketAddr) -> Vec<String> {
+    let http = http.to_string();
+    ["serve", "--manifests", manifests, "--store", store, "--admin=off", "--c2s=off", "--http", &http]
+        .map(str::to_owned)
+        .to_vec()
+}
+
+pub async fn await_ready(node: &Node, addr: SocketAddr) {
+    let deadline = Instant::now() + TIMEOUT;
+    while TcpStream::connect(addr).await.is_err() || http(addr, "GET /healthz", &[], "").await.status != 200 {
+        assert!(Instant::now() < deadline, "the node is not ready:\n{}", node.log());
+        sleep(Duration::from_millis(20)).await;
+    }
+}

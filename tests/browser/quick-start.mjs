@@ -1,0 +1,32 @@
+// The quick start: a guest on each site of `muc-node dev --two-sites` talks in the shared room.
+//
+//   node quick-start.mjs '{"urls": [URL, URL], "screenshots": DIR}'
+//
+// Saves what the first guest sees as quick-start.png.
+import path from "node:path";
+import { run } from "./web-client.mjs";
+
+/** @type {{urls: [string, string], screenshots: string}} */
+const { urls, screenshots } = JSON.parse(process.argv[2] ?? "");
+const [hqRoom, shipRoom] = ["lobby@rooms.hq.localhost", "lobby@rooms.ship.localhost"];
+
+await run({ origins: urls, screenshots }, async (newVisitor) => {
+  const [hq, ship] = [await newVisitor("hq"), await newVisitor("ship")];
+  await hq.joinAsGuest(urls[0], "Alice");
+  await ship.joinAsGuest(urls[1], "Bob");
+  await hq.send(hqRoom, "Headquarters here. Can the ship read this?");
+  await ship.waitForMessage("Headquarters here");
+  await ship.send(shipRoom, "Loud and clear. I am on the other site, in the same room.");
+  await hq.waitForMessage("Loud and clear");
+
+  // A guest keeps its name and its room after a reload.
+  await ship.page.reload();
+  await ship.waitForMessage("Headquarters here");
+  await hq.send(hqRoom, "If the link between us fails, both sites keep working and catch up afterwards.");
+  await ship.waitForMessage("catch up afterwards");
+  await hq.page.screenshot({ path: path.join(screenshots, "quick-start.png") });
+
+  // The emoji picker loads its data on demand.
+  await hq.page.click("converse-emoji-dropdown button");
+  await hq.waitFor("converse-emoji-picker .insert-emoji");
+});
