@@ -18,7 +18,7 @@ use tokio_rustls::rustls::crypto::{
 };
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use tokio_rustls::rustls::server::{Acceptor, ParsedCertificate};
+use tokio_rustls::rustls::server::{Acceptor, ParsedCertificate, ServerSessionMemoryCache};
 use tokio_rustls::rustls::{
     ClientConfig, ConfigBuilder, ConnectionCommon, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
     ServerConfig, SignatureScheme,
@@ -34,6 +34,7 @@ use super::peers::Peers;
 
 /// The ALPN protocol for direct TLS (XEP-0368).
 const ALPN: &[u8] = b"xmpp-server";
+const MAX_COMPACT_SESSIONS: usize = 256;
 /// The label of the TLS exporter (RFC 8446 section 7.5) from which a [`ChannelBinding`] is derived.
 const EXPORTER_LABEL: &[u8] = b"EXPERIMENTAL warren-compact/1";
 
@@ -66,6 +67,8 @@ pub(super) struct Tls {
     small_client: Arc<ClientConfig>,
     /// `None` if the node has no certificate.
     server: Option<Arc<ServerConfig>>,
+    /// The sessions of compact links. They have their own cache, so that other servers cannot displace them.
+    compact_sessions: Arc<ServerSessionMemoryCache>,
     roots: RootCertStore,
 }
 
@@ -90,7 +93,7 @@ impl Certificates {
                 .with_client_cert_verifier(Arc::new(DeferredVerifier(algorithms())))
                 .with_single_cert(chain, key)
                 .map_err(io::Error::other)?;
-            Ok(Tls { client, small_client, server: Some(Arc::new(server)), roots })
+            Ok(Tls { client, small_client, server: Some(Arc::new(server)), compact_sessions: session_cache(), roots })
         })?))
     }
 
@@ -102,6 +105,7 @@ impl Certificates {
             client,
             small_client,
             server: None,
+            compact_sessions: session_cache(),
             roots: warren_tls::roots(&std::fs::read(ca)?)?,
         })))
     }
@@ -158,6 +162,7 @@ impl Certificates {
             server.alpn_protocols = vec![warren_compact::ALPN.to_vec()];
             // The peer keeps one connection, so it needs one ticket to resume the session.
             server.send_tls13_tickets = 1;
+            server.session_storage = tls.compact_sessions.clone();
         }
         let io = start.into_stream(server).await?;
         let session = io.get_ref().1;
@@ -203,6 +208,10 @@ fn key_digest(certificate: &CertificateDer<'_>) -> Option<String> {
 
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(aws_lc_rs::default_provider())
+}
+
+fn session_cache() -> Arc<ServerSessionMemoryCache> {
+    ServerSessionMemoryCache::new(MAX_COMPACT_SESSIONS)
 }
 
 /// A client sends a key share only for its first group. The others serve a server that lacks X25519.

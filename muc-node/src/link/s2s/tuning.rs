@@ -78,7 +78,7 @@ const HF: Tuning = Tuning {
         segment_bytes: 256,
         handshake_limit: Duration::from_hours(1),
         min_ack_timeout: Duration::from_mins(2),
-        idle_dial_delay: Duration::from_mins(2),
+        idle_dial_delay: Duration::from_mins(3),
     }),
 };
 

@@ -63,11 +63,6 @@ async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool)
     Ok(())
 }
 
-fn ensure_no_duplicates(clients: &[Client; 2]) -> Result<()> {
-    ensure!(clients.iter().all(|client| client.record().duplicates() == 0), "a message arrived twice");
-    Ok(())
-}
-
 /// The sites find each other through SRV records for STARTTLS.
 #[test]
 fn both_profiles_and_the_authentication_rules_decide_the_encoding() {
@@ -225,12 +220,15 @@ fn invalid_input_closes_the_link_with_an_error_and_loses_no_message() {
         ] {
             let (response, exchanged) = tokio::join!(send_as_denmark(&sites.world, chunks), exchange(&clients, error));
             exchanged.with_context(|| sites.report())?;
-            let (response, log) = (response?, sites.node(Wonderland).report());
-            ensure!(response.contains(error) && log.contains(error), "{response:?}\n{log}");
+            let response = response?;
+            ensure!(response.contains(error), "{response:?}");
+            wait_until("the node has logged the error", async || sites.node(Wonderland).report().contains(error))
+                .await?;
         }
         wait_for_metric(sites.node(Wonderland), "warren_problems", "PeerProtocolError\",severity=\"warning").await?;
         expect_encoding(&sites, &clients, "afterwards", "compact").await?;
         sites.converged_logs(TIMEOUT).await?;
-        ensure_no_duplicates(&clients)
+        ensure!(clients.iter().all(|client| client.record().duplicates() == 0), "a message arrived twice");
+        Ok(())
     });
 }

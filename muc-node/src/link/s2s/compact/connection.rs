@@ -77,16 +77,12 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
     };
     tracing::info!(domain = connection.domain, dialled, "compact link established");
     let end = connection.run(io, output).await;
-    match &end {
-        End::Fault(error) => tracing::warn!(domain = connection.domain, "closed the compact link: {error}"),
-        end => tracing::info!(domain = connection.domain, "compact link ended: {end}"),
-    }
     // The stanzas that preceded the end are valid.
     if !connection.batch.is_empty() {
         drop(connection.shared.stanzas.send(std::mem::take(&mut connection.batch)).await);
     }
     if connection.closing.is_none() {
-        connection.emit(Event::Closed(end));
+        connection.report_end(end);
     }
 }
 
@@ -123,11 +119,12 @@ struct Connection {
 }
 
 impl Connection {
+    /// Returns why the connection has ended. The value is meaningless if this side had started to close.
     async fn run(&mut self, io: BoxedIo, mut output: mpsc::UnboundedReceiver<Bytes>) -> End {
         let (mut reader, mut writer) = tokio::io::split(io);
         let (mut input, mut unwritten, mut is_writing) = (vec![0; 16 << 10], BytesMut::new(), false);
         let stanzas = self.shared.stanzas.clone();
-        let end = loop {
+        loop {
             let now = Instant::now();
             if let Some(end) = self.decode(now) {
                 break end;
@@ -166,8 +163,7 @@ impl Connection {
                     }
                 }
             }
-        };
-        self.closing.as_ref().map_or(end, |(reason, _)| reason.clone())
+        }
     }
 
     /// Whether the time for closing is over. A peer that keeps sending must not extend it.
@@ -255,7 +251,7 @@ impl Connection {
         let mut out = Vec::new();
         frame.encode(&mut out);
         self.frames.extend_from_slice(&out);
-        self.emit(Event::Closed(reason.clone()));
+        self.report_end(reason.clone());
         self.closing = Some((reason, Instant::now() + CLOSE_TIMEOUT));
     }
 
@@ -347,6 +343,14 @@ impl Connection {
                 moved: std::mem::take(&mut self.has_moved),
             });
         }
+    }
+
+    fn report_end(&self, end: End) {
+        match &end {
+            End::Fault(error) => tracing::warn!(domain = self.domain, "closing the compact link: {error}"),
+            end => tracing::info!(domain = self.domain, "compact link ended: {end}"),
+        }
+        self.emit(Event::Closed(end));
     }
 
     fn emit(&self, event: Event) {

@@ -95,6 +95,8 @@ impl Links {
         for (domain, mut peer) in self.peers.extract_if(.., |domain, _| is_removed(domain)) {
             peer.close();
             self.effects.collect(&domain, &mut peer);
+            // An attempt that yields a compact link would now end without a result.
+            self.effects.abandoned.push(domain);
         }
     }
 
