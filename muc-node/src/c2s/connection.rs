@@ -210,3 +210,54 @@ impl Write for Buffers<'_> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures::{SinkExt, StreamExt};
+    use tokio::io::DuplexStream;
+    use tokio_tungstenite::WebSocketStream;
+
+    use super::*;
+
+    async fn websocket(capacity: usize) -> (WebSocketStream<DuplexStream>, Connection) {
+        let (client, server) = tokio::io::duplex(capacity);
+        (WebSocketStream::from_raw_socket(client, Role::Client, None).await, Connection::websocket(Box::pin(server)))
+    }
+
+    /// Reads a few bytes at a time until a message is complete.
+    async fn receive(connection: &mut Connection) -> Result<Vec<u8>, DecodeError> {
+        let mut xml = Vec::new();
+        while xml.is_empty() {
+            let bytes = poll_fn(|cx| connection.poll_read(cx, &mut [0; 3]).map_ok(<[u8]>::to_vec)).await.unwrap();
+            connection.decode(&bytes, |text| xml.extend_from_slice(text))?;
+        }
+        Ok(xml)
+    }
+
+    #[tokio::test]
+    async fn pong_follows_a_partly_written_frame() {
+        let (mut client, mut connection) = websocket(64).await;
+        let frame = [&[0x81, 100][..], &[b'x'; 100]].concat();
+        assert!(connection.poll_send(&mut Context::from_waker(std::task::Waker::noop()), &frame).is_pending());
+        client.send(Message::Ping("ping".into())).await.unwrap();
+        client.send(Message::text("<r/>")).await.unwrap();
+        assert_eq!(receive(&mut connection).await.ok().unwrap(), b"<r/>");
+        let ((), received) = tokio::join!(connection.close(), client.take(3).map(Result::unwrap).collect::<Vec<_>>());
+        assert_eq!(received[..2], [Message::text("x".repeat(100)), Message::Pong("ping".into())]);
+        assert!(received[2].is_close());
+    }
+
+    #[tokio::test]
+    async fn binary_and_oversized_messages_are_faults() {
+        let oversized = Message::text("x".repeat(MAX_UNAUTHENTICATED_MESSAGE_BYTES + 1));
+        let cases = [
+            (Message::binary(&b"<r/>"[..]), StreamCondition::BadFormat),
+            (oversized, StreamCondition::PolicyViolation),
+        ];
+        for (message, condition) in cases {
+            let (mut client, mut connection) = websocket(1 << 20).await;
+            client.send(message).await.unwrap();
+            assert!(matches!(receive(&mut connection).await, Err(DecodeError::Fault(it)) if it.condition == condition));
+        }
+    }
+}

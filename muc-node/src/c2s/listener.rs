@@ -9,8 +9,10 @@ use socket2::SockRef;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
+use warren_model::ClientsConfig;
 
 use super::login::{self, Security};
+use super::tls::Certificate;
 use super::{C2sArgs, Shared};
 use crate::admin::health::Health;
 
@@ -69,29 +71,42 @@ pub(super) async fn run(args: C2sArgs, shared: Arc<Shared>, health: Arc<Health>)
             Some(Listener { name, flag, addr: addr.0?, security, task: None, has_failed: false })
         })
         .collect();
-    let (mut lacked_certificate, mut has_failed) = (false, false);
+    let (mut reported, mut has_failed) = (None, false);
     loop {
         tokio::select! {
             changed = settings.changed() => if changed.is_err() { return },
             Ok(()) = stopping.changed() => {}
             () = sleep(BIND_RETRY_INTERVAL), if has_failed => {}
         }
-        let require_tls = settings.borrow_and_update().as_ref().map(|settings| settings.clients.require_tls);
-        let lacks_certificate = require_tls == Some(true) && shared.certificate.is_none();
-        if lacks_certificate && !lacked_certificate && !listeners.is_empty() {
-            tracing::warn!(
-                "XMPP clients can connect only by WebSocket, because spec.clients.requireTls is true and there is no \
-                 certificate: add --c2s-cert and --c2s-key, or set --c2s off"
-            );
+        let current = settings.borrow_and_update().clone();
+        let clients = current.as_ref().map(|settings| &settings.clients);
+        let problem = clients.and_then(|clients| certificate_problem(clients, shared.certificate.as_ref()));
+        if let Some(problem) = problem.filter(|_| problem != reported && !listeners.is_empty()) {
+            tracing::warn!("{problem}");
         }
-        lacked_certificate = lacks_certificate;
-        if require_tls.is_some() {
+        reported = problem;
+        if clients.is_some() {
             crate::link::s2s::raise_open_file_limit();
         }
-        let is_wanted = require_tls.is_some() && !lacks_certificate && !*stopping.borrow_and_update();
+        let can_serve = clients.is_some_and(|clients| !clients.require_tls || shared.certificate.is_some());
+        let is_wanted = can_serve && !*stopping.borrow_and_update();
         listeners.iter_mut().for_each(|listener| listener.reconcile(is_wanted, &shared));
         has_failed = listeners.iter().any(|listener| listener.has_failed);
         health.set_client_listeners_down(has_failed);
+    }
+}
+
+fn certificate_problem(clients: &ClientsConfig, certificate: Option<&Certificate>) -> Option<&'static str> {
+    match certificate {
+        None if clients.require_tls => Some(
+            "XMPP clients can connect only by WebSocket, because spec.clients.requireTls is true and there is no \
+             certificate: add --c2s-cert and --c2s-key, or set --c2s off",
+        ),
+        Some(certificate) if !certificate.names(&clients.domain) => Some(
+            "XMPP clients will reject the certificate in --c2s-cert, because it is not valid for spec.clients.domain: \
+             add that domain to its subject alternative names",
+        ),
+        _ => None,
     }
 }
 

@@ -6,30 +6,44 @@ use std::sync::Arc;
 use anyhow::Context;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use warren_tls::{Files, Identity, Reloading};
+
+use crate::link::s2s::names_domain;
 
 /// The ALPN protocol for direct TLS (XEP-0368).
 const ALPN: &[u8] = b"xmpp-client";
 
 /// A certificate that is reloaded when its files change.
-pub(super) struct Certificate(Reloading<ServerConfig>);
+pub(super) struct Certificate(Reloading<Loaded>);
+
+struct Loaded {
+    config: Arc<ServerConfig>,
+    leaf: Option<CertificateDer<'static>>,
+}
 
 impl Certificate {
     pub fn load(files: Files) -> anyhow::Result<Self> {
-        let config = Reloading::new(files, server_config);
+        let config = Reloading::new(files, load);
         Ok(Self(config.context("cannot load the certificate for clients: check --c2s-cert and --c2s-key")?))
     }
 
     pub fn config(&self) -> Arc<ServerConfig> {
-        self.0.get()
+        self.0.get().config.clone()
+    }
+
+    /// Whether clients of accounts at `domain` accept the certificate's names.
+    pub fn names(&self, domain: &str) -> bool {
+        self.0.get().leaf.as_ref().is_some_and(|leaf| names_domain(leaf, domain))
     }
 }
 
-fn server_config((chain, key, _): Identity) -> io::Result<ServerConfig> {
+fn load((chain, key, _): Identity) -> io::Result<Loaded> {
+    let leaf = chain.first().cloned();
     let mut config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
         .map_err(io::Error::other)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(config)
+    Ok(Loaded { config: Arc::new(config), leaf })
 }
