@@ -6,6 +6,7 @@
 mod accounts;
 mod actions;
 mod api;
+mod c2s;
 mod commands;
 mod common;
 mod control;
@@ -22,6 +23,7 @@ mod web;
 
 mod system {
     mod administration;
+    mod c2s_load;
     mod database_wait;
     mod declared;
     mod flow;

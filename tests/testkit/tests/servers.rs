@@ -5,6 +5,7 @@ mod system {
     mod dashboard;
     mod feature_parity;
     mod slixmpp;
+    mod stories_direct;
     mod stories_node;
     mod stories_real;
     mod stories_s2s;

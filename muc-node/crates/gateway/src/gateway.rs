@@ -482,6 +482,7 @@ impl Gateway {
         let Some(mut session) = self.sessions.remove(slot) else { return };
         let account = session.login().account.clone();
         self.directory.remove_session(&account, slot);
+        self.awaiting_ack.remove(&slot);
         let (connection, reconnecting) = (session.id(), reason.expects_reconnect());
         self.outputs.push_back(Output::Node(direct::Event::Closed { connection, reconnecting }));
         self.outputs.push_back(Output::Ended(session.jid().clone(), reason));

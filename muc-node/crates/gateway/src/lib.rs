@@ -35,3 +35,9 @@ pub use outgoing::recipient;
 pub use session::EndReason;
 pub use settings::Settings;
 pub use wire::Framing;
+
+// The fuzz target's checks, which the tests include, use the crate's public name.
+#[cfg(test)]
+extern crate self as warren_gateway;
+#[cfg(test)]
+mod tests;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use tokio::process::Command;
 use tokio::time::timeout;
+use warren_testkit::direct::{self, DirectConfig};
 use warren_testkit::node::Node;
 use warren_testkit::peers::World;
 use warren_testkit::peers::world::{PASSWORD, Site};
@@ -43,6 +44,25 @@ async fn run_on_both_servers() -> Result<()> {
         node.stop().await?;
     }
     world.stop().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slixmpp_clients_connect_directly_with_tls_and_scram() -> Result<()> {
+    let mut node = DirectConfig::default().start().await?;
+    let args = serde_json::json!({
+        "starttls_port": node.addr().port(),
+        "direct_tls_port": node.tls_addr().port(),
+        "ca": node.ca().path(),
+        "domain": direct::DOMAIN,
+        "password": direct::PASSWORD,
+        "room": direct::ROOM,
+    });
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../slixmpp/direct.py");
+    let mut clients = Command::new("/usr/bin/python3");
+    clients.arg(script).arg(args.to_string()).kill_on_drop(true);
+    let output = timeout(TIMEOUT, clients.output()).await.context("the slixmpp clients did not finish")??;
+    ensure!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), node.child().report());
+    node.stop().await
 }
 
 mod system {

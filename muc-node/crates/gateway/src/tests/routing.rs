@@ -1,0 +1,137 @@
+//! The routing of stanzas, and the responses of the server itself.
+
+use super::*;
+
+#[test]
+fn from_is_always_the_address_of_the_session() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    fixture.send(alice.stream, "<message from='queen@users.lit/x' to='r@rooms.lit' type='groupchat'/>");
+    fixture.send(alice.stream, "<iq from='queen@users.lit' type='get' id='1'><query xmlns='jabber:iq:roster'/></iq>");
+    let [rooms, accounts, _] = fixture.take_stanzas();
+    assert_contains(&rooms, &format!("<message from='{}' to='r@rooms.lit'", alice.jid));
+    assert_contains(&accounts, &format!("<iq from='{}' to='alice@users.lit'", alice.jid));
+}
+
+#[test]
+fn stanza_before_binding_ends_the_stream() {
+    let mut fixture = Fixture::new(settings());
+    let stream = fixture.authenticate(login("alice"));
+    assert_contains(&fixture.send(stream, "<message to='r@rooms.lit'/>"), "<stream:error><not-authorized");
+    assert_eq!(fixture.take_stanzas()[0], "");
+}
+
+#[test]
+fn server_responds_to_requests_that_clients_send_after_login() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    let disco = |kind: &str, node: &str| format!("<query xmlns='http://jabber.org/protocol/disco#{kind}'{node}/>");
+    let cases = [
+        ("type='set'", "<session xmlns='urn:ietf:params:xml:ns:xmpp-session'/>".to_owned(), "type='result'"),
+        ("type='set'", "<enable xmlns='urn:xmpp:carbons:2'/>".to_owned(), "type='result'"),
+        ("type='get' to='users.lit'", "<ping xmlns='urn:xmpp:ping'/>".to_owned(), "type='result'"),
+        ("type='get' to='users.lit'", disco("info", ""), "category='server'"),
+        ("type='get' to='users.lit'", disco("items", ""), "<item jid='rooms.lit'/>"),
+        ("type='get' to='users.lit'", disco("info", " node='x'"), "item-not-found"),
+        ("type='get' to='users.lit'", "<request xmlns='urn:xmpp:http:upload:0'/>".to_owned(), "service-unavailable"),
+        ("type='get' to='hatter@users.lit/x'", "<ping xmlns='urn:xmpp:ping'/>".to_owned(), "service-unavailable"),
+        ("type='get' to='other.lit'", "<ping xmlns='urn:xmpp:ping'/>".to_owned(), "not-allowed"),
+        ("type='set'", "<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>".to_owned(), "not-allowed"),
+        ("type='get'", String::new(), "bad-request"),
+        ("type='get' to='@@'", "<ping xmlns='urn:xmpp:ping'/>".to_owned(), "jid-malformed"),
+    ];
+    for (attributes, payload, expected) in cases {
+        let response = fixture.send(alice.stream, &format!("<iq id='q' {attributes}>{payload}</iq>"));
+        assert_contains(&response, expected);
+        assert_contains(&response, "id='q'");
+    }
+    assert_eq!(fixture.take_stanzas(), [""; 3]);
+}
+
+#[test]
+fn one_to_one_stanzas_are_refused_and_errors_get_no_response() {
+    let mut fixture = Fixture::new(settings());
+    let (alice, hatter) = (fixture.connect("alice"), fixture.connect("hatter"));
+    let to = &hatter.jid;
+    for stanza in [format!("<message to='{to}' type='chat'/>"), format!("<presence to='{to}' type='subscribe'/>")] {
+        assert_contains(&fixture.send(alice.stream, &stanza), "service-unavailable");
+    }
+    let ignored =
+        format!("<message to='{to}' type='error'/><presence to='{to}'/><iq to='x.lit' type='result' id='1'/>");
+    assert_eq!((fixture.send(alice.stream, &ignored), fixture.read(hatter.stream)), Default::default());
+}
+
+#[test]
+fn direct_invitation_becomes_a_mediated_one() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    let invite = |room| {
+        format!("<message to='hatter@users.lit'><x xmlns='jabber:x:conference' jid='{room}' reason='tea'/></message>")
+    };
+    assert_eq!(fixture.send(alice.stream, &invite("r@rooms.lit")), "");
+    assert_contains(&fixture.send(alice.stream, &invite("r@other.lit")), "service-unavailable");
+    let x = "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='hatter@users.lit'><reason>tea</reason></invite></x>";
+    assert_eq!(fixture.take_stanzas()[0], format!("<message from='{}' to='r@rooms.lit'>{x}</message>", alice.jid));
+}
+
+#[test]
+fn invited_guest_reaches_only_the_room_of_the_invitation() {
+    let mut fixture = Fixture::new(settings());
+    let guest = fixture.connect_as(Login { room: Some("r@rooms.lit".parse().unwrap()), ..login("guest-1") });
+    let invitation = "<message to='a@users.lit'><x xmlns='jabber:x:conference' jid='other@rooms.lit'/></message>";
+    for stanza in ["<presence to='other@rooms.lit/n'/>", "<presence to='rooms.lit'/>", invitation] {
+        assert_contains(&fixture.send(guest.stream, stanza), "forbidden");
+    }
+    let list = "<iq type='get' id='1' to='rooms.lit'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>";
+    assert_contains(&fixture.send(guest.stream, list), "<item jid='r@rooms.lit'/></query>");
+    fixture.send(guest.stream, "<presence to='r@rooms.lit/n'/>");
+    assert_eq!(fixture.take_stanzas()[0], format!("<presence from='{}' to='r@rooms.lit/n'/>", guest.jid));
+}
+
+#[test]
+fn only_the_first_presence_makes_a_session_available() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    let echo = fixture.send(alice.stream, "<presence/><presence><show>away</show></presence>");
+    assert_eq!(echo.matches(&format!("<presence from='{0}' to='{0}'", alice.jid)).count(), 2);
+    assert_eq!(fixture.outputs.iter().filter(|output| matches!(output, Output::Available(_))).count(), 1);
+}
+
+#[test]
+fn account_service_reaches_one_session_or_all() {
+    let mut fixture = Fixture::new(settings());
+    let clients = ["alice", "alice", "hatter"].map(|name| fixture.connect(name));
+    fixture.gateway.send(format!("<iq to='{}' type='result'/>", clients[1].jid).as_bytes());
+    fixture.gateway.send(b"<message to='alice@users.lit'/>");
+    assert_eq!(clients.map(|client| fixture.read(client.stream).matches('<').count()), [1, 2, 0]);
+}
+
+#[test]
+fn delivery_for_an_ended_session_does_not_reach_its_successor() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    assert_eq!(fixture.send(alice.stream, "</stream:stream>"), "</stream:stream>");
+    assert_eq!(fixture.ended(&alice), Some((EndReason::Closed, false)));
+    let hatter = fixture.connect("hatter");
+    assert_eq!(hatter.session.slot(), alice.session.slot());
+    fixture.broadcast(&[&alice], "secret");
+    assert_eq!(fixture.read(hatter.stream), "");
+}
+
+#[test]
+fn revocation_ends_sessions_and_logins_in_progress_of_that_credential() {
+    let mut fixture = Fixture::new(settings());
+    let (online, detached) = (fixture.connect("alice"), fixture.connect("alice"));
+    let other = fixture.connect_as(Login { credential: 2, ..login("alice") });
+    fixture.enable(&detached);
+    fixture.gateway.connection_lost(detached.stream, fixture.now);
+    let in_progress = fixture.negotiate(login("alice"), Framing::Tcp);
+    fixture.gateway.revoke(&login("alice").account, Some(1), "revoked".to_owned(), fixture.now);
+    assert_contains(&fixture.read(online.stream), "<not-authorized");
+    let revoked = Some((EndReason::Revoked, false));
+    assert_eq!([&online, &detached, &other].map(|client| fixture.ended(client)), [revoked, revoked, None]);
+    let late = fixture.attach(in_progress);
+    assert_contains(&fixture.read(late), "<not-authorized");
+    fixture.advance(1);
+    fixture.connect("alice");
+}
