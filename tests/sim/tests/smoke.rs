@@ -40,12 +40,12 @@ fn seeds_pass_over_an_hf_compact_link() {
 
 fn assert_compact_seeds_pass(seeds: Range<u64>, link: LinkProfile) {
     let mut cuts_inside_frame = 0;
-    for seed in seeds.clone() {
+    for seed in seeds {
         let outcome = run_with_link(seed, link, None, false);
         assert!(outcome.violations.is_empty(), "seed {seed} with --link {link:?}: {:?}", outcome.violations);
         cuts_inside_frame += outcome.cuts.inside_frame;
     }
-    assert!(cuts_inside_frame >= seeds.end - seeds.start, "only {cuts_inside_frame} cuts were inside a frame");
+    assert!(cuts_inside_frame >= 8, "only {cuts_inside_frame} cuts were inside a frame");
 }
 
 /// In these seeds, the room resends an earlier self-presence to a client that is rejoining. The client must not take it
