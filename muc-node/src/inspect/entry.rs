@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 use warren_model::{LogKind, LogRow};
-use warren_room::Moderation;
 use warren_room::ids::Keys;
 use warren_room::payload::{Cause, Payload};
+use warren_room::{Moderation, notice_type};
 use warren_xmpp::{Content, ns};
 
 /// One log entry. The field names are a public interface, because programs parse the JSON.
@@ -19,9 +19,9 @@ pub struct Entry {
     at: String,
     /// The time that clients see. For an entry from a federated site, it is the time of the event at that site.
     origin: String,
-    /// One of `message`, `subject`, `join`, `leave`, `nick`, `role`, `config` and `waiting`. A `waiting` entry occurs
-    /// only in `PrimaryReplica` federation, where the room at one site (the primary) decides the order of all messages.
-    /// It is a message that this room has accepted, but that the primary has not yet sent back.
+    /// One of `message`, `notice`, `subject`, `join`, `leave`, `nick`, `role`, `config` and `waiting`. A `notice` is a
+    /// message from the room itself. A `waiting` entry is a message that the room could not show when it arrived: a
+    /// replica waited for its primary to send it back, or the `vouch` setting did not cover its author.
     kind: &'static str,
     nick: Box<str>,
     /// The stanza id (XEP-0359) that clients see.
@@ -78,7 +78,12 @@ impl Entry {
             ..Self::default()
         };
         match Payload::decode(&row.payload) {
-            Some(payload) => entry.add(payload),
+            Some(payload) => {
+                if notice_type(row, &payload).is_some() {
+                    entry.kind = "notice";
+                }
+                entry.add(payload);
+            }
             None => entry.unreadable = true,
         }
         entry
@@ -192,6 +197,16 @@ mod tests {
         assert_eq!((&*nick, moderated.as_deref(), reason.as_deref()), ("Alice", Some("m7"), Some("Rude")));
         let retracted = Message { retracted: Some(b"<retracted/>".to_vec().into()), ..Message::default() };
         assert!(Entry::of(&row(LogKind::Message, &Payload::Message(retracted)), &keys()).retracted);
+    }
+
+    #[test]
+    fn only_the_room_itself_writes_a_notice() {
+        let content = b"<body>Back</body><notice xmlns='urn:warren:fmuc:0' type='restored'/>".to_vec().into();
+        let mut row = row(LogKind::Message, &Payload::Message(Message { content, ..Message::default() }));
+        assert_eq!(Entry::of(&row, &keys()).kind, "message");
+        (row.nick, row.jid) = ("".into(), None);
+        let Entry { kind, body, .. } = Entry::of(&row, &keys());
+        assert_eq!((kind, body.as_deref()), ("notice", Some("Back")));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use tokio::{
     task::JoinHandle,
     time::{Instant, Interval, interval, timeout},
 };
-use warren_testkit::peers::{Site, User, body_of, error_of, user::has_status};
+use warren_testkit::peers::{Site, User, body_of, error_of, notice_type, user::has_status};
 
 use crate::STEP_TIMEOUT;
 
@@ -285,6 +285,9 @@ impl ClientTask {
         else {
             return;
         };
+        if notice_type(stanza).is_some() {
+            return;
+        }
         let nick = nick.to_owned();
         let error = error_of(stanza);
         let is_own = nick == self.nick;

@@ -175,6 +175,8 @@ pub enum EntryKind {
     Message(Token),
     /// The subject change with this token.
     Subject(Token),
+    /// A notice of the room itself.
+    Notice(Notice),
     /// A message of unknown origin: no simulated client sent it, and neither did the malicious peer.
     Unknown,
     /// A message from the malicious peer.
@@ -191,6 +193,17 @@ pub enum EntryKind {
     Nick(String),
     /// Any other entry.
     Other,
+}
+
+/// A notice that a room has logged about another site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// The notice's type, such as `unreachable`.
+    pub type_: String,
+    /// The room that the notice concerns.
+    pub peer: String,
+    /// The number of late messages that the notice reports.
+    pub late: usize,
 }
 
 /// An entry of a room log.

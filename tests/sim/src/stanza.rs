@@ -5,7 +5,7 @@ use warren_xmpp::stanza::{Content, Head};
 use warren_xmpp::writer::El;
 use warren_xmpp::{Condition, ErrorType, IqType, MessageType, PresenceType, Stanza, StanzaType, error_reply, ns};
 
-use crate::history::{AdminCommand, MessageKind, Token};
+use crate::history::{AdminCommand, MessageKind, Notice, Token};
 use crate::names::bare;
 
 fn build(type_: impl Into<StanzaType>, from: &Jid, to: &Jid, id: Option<&str>, content: Content) -> Stanza {
@@ -50,8 +50,8 @@ pub fn user_message(from: &Jid, room: &BareJid, token: Token, kind: &MessageKind
 pub enum Tampering {
     /// Padding of this many bytes.
     Padding(usize),
-    /// Elements that only the room may generate: an `<fmuc/>` element that names another author (XEP-0289), a stanza id
-    /// and an occupant id. Both ids are set to `id`, which is copied from another message.
+    /// Elements that only the room may generate: an `<fmuc/>` element that names another author (XEP-0289), the marker
+    /// of a notice, a stanza id and an occupant id. Both ids are set to `id`, which is copied from another message.
     RoomElements { id: Box<str>, room: BareJid },
 }
 
@@ -63,6 +63,7 @@ pub fn tamper(stanza: Stanza, tampering: &Tampering) -> Stanza {
         Tampering::RoomElements { id, room } => content
             .with(El::ns("stanza-id", ns::SID).attr("by", room.as_str()).attr("id", &**id))
             .with(El::ns("occupant-id", ns::OCCUPANT_ID).attr("id", &**id))
+            .with(El::ns("notice", ns::WARREN_FMUC).attr("type", "restored"))
             .with(El::ns("fmuc", ns::FMUC).attr("from", "alice@wonderland.lit/r0")),
     };
     Stanza::new(head, content)
@@ -188,6 +189,16 @@ pub fn parse_token(text: &str) -> Option<Token> {
 /// Returns the token in a message's body or subject.
 pub fn message_token(content: &Content) -> Option<Token> {
     parse_token(&content.find("body", ns::CLIENT).or_else(|| content.find("subject", ns::CLIENT))?.text())
+}
+
+/// Parses a room's notice.
+pub fn parse_notice(content: &Content) -> Option<Notice> {
+    let marker = content.find("notice", ns::WARREN_FMUC)?;
+    let text = content.find("body", ns::CLIENT).map(|body| body.text()).unwrap_or_default();
+    // The sentence has the form "3 messages written between…".
+    let late = text.split_once(" written ").and_then(|(start, _)| start.rsplit(' ').nth(1)?.parse().ok());
+    let attr = |name| marker.attr(name).unwrap_or_default().into_owned();
+    Some(Notice { type_: attr("type"), peer: attr("peer"), late: late.unwrap_or_default() })
 }
 
 /// Returns the delay stamp that `room` added, in Unix milliseconds.

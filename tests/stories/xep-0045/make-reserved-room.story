@@ -42,6 +42,7 @@ alice receives
         <option><value>moderator</value></option><option><value>participant</value></option>
         <option><value>visitor</value></option></field>
       <field var='{urn:warren:fmuc:0}joins' type='text-single'><value/></field>
+      <field var='{urn:warren:fmuc:0}outage-notices' type='boolean'><value>1</value></field>
       <field var='muc#roomconfig_roomadmins' type='jid-multi'/>
       <field var='muc#roomconfig_roomowners' type='jid-multi'><value>alice@wonderland.lit</value></field>
     </x></query></iq>

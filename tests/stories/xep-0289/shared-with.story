@@ -28,7 +28,7 @@ alice receives
   <iq type='result' id='d3' from='den@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'>{*}
     <x xmlns='jabber:x:data' type='result'>
       <field var='FORM_TYPE' type='hidden'><value>http://jabber.org/protocol/muc#roominfo</value></field>
-      <field var='muc#roominfo_description' type='text-single'><value/></field>
+      <field var='muc#roominfo_description' type='text-single'><value>This room is shared with {*}</value></field>
       <field var='muc#roominfo_occupants' type='text-single'><value>1</value></field>
       <field var='muc#maxhistoryfetch' type='text-single'><value>50</value></field>
       <field var='muc#roominfo_changesubject' type='boolean'><value>0</value></field>

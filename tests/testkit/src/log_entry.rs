@@ -8,7 +8,7 @@ use serde_json::Value;
 pub struct LogEntry {
     /// The entry's sequence number, which gives its order in the room log.
     pub seq: u64,
-    /// One of `message`, `subject`, `join`, `leave`, `nick`, `role` and `config`.
+    /// One of `message`, `notice`, `subject`, `join`, `leave`, `nick`, `role` and `config`.
     pub kind: String,
     /// The nickname of the occupant that the entry concerns.
     pub nick: String,

@@ -47,6 +47,6 @@ fn every_muc_behaviour_is_covered() {
 
 #[test]
 fn all_but_three_federation_behaviours_are_covered() {
-    let uncovered = uncovered_behaviours("xep-0289/scenarios.txt", 126);
+    let uncovered = uncovered_behaviours("xep-0289/scenarios.txt", 135);
     assert_eq!(uncovered.len(), 3, "{uncovered:?}: update this count if coverage has improved");
 }

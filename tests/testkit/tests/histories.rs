@@ -12,7 +12,7 @@ use minidom::Element;
 use proptest::prelude::*;
 use warren_testkit::memory::CoreHarness;
 use warren_testkit::peers::user::has_status;
-use warren_testkit::peers::{body_of, element};
+use warren_testkit::peers::{body_of, element, notice_type};
 use warren_testkit::story::{Harness, ObservationPoint, Scenario, Until};
 
 const USER_COUNT: usize = 50;
@@ -62,6 +62,9 @@ struct ClientView {
 
 impl ClientView {
     fn receive(&mut self, stanza: &Element) {
+        if notice_type(stanza).is_some() {
+            return;
+        }
         if let Some(text) = body_of(stanza) {
             return self.messages.push(text);
         }
@@ -189,7 +192,8 @@ impl World {
             let mut last = None;
             for result in results {
                 let forwarded = result.get_child("forwarded", "urn:xmpp:forward:0").unwrap();
-                texts.extend(body_of(forwarded.get_child("message", "jabber:client").unwrap()));
+                let message = forwarded.get_child("message", "jabber:client").unwrap();
+                texts.extend(body_of(message).filter(|_| notice_type(message).is_none()));
                 last = result.attr("id");
             }
             let Some(last) = last else { return texts };

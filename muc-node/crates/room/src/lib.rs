@@ -40,5 +40,6 @@ pub use federation::{
 };
 pub use io::{Effect, Input, ReadId, Site};
 pub use load::{NewRoom, stored_config};
+pub use notice::notice_type;
 pub use room::Room;
 pub use state::{FaultInjection, HISTORY_WINDOW};

@@ -8,7 +8,7 @@
 
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
-use warren_model::{LogKind, UnixMs};
+use warren_model::{LogKind, LogRow, UnixMs};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
 use crate::confusables::skeletons;
@@ -70,29 +70,35 @@ pub(crate) fn post(room: &mut Room, kind: NoticeKind, peer: &BareJid, text: &str
     room.broadcast(Some(logged.row.seq), stanza);
 }
 
-/// Renders a notice about the room `peer` that is not logged.
-pub(crate) fn transient(info: &RoomInfo, kind: NoticeKind, peer: &BareJid, text: &str) -> Template {
+/// Renders a notice that is not logged.
+pub(crate) fn transient(info: &RoomInfo, kind: NoticeKind, peer: Option<&BareJid>, text: &str) -> Template {
     let writer = StanzaWriter::new(MessageType::Groupchat).from_parts(info.jid().as_str(), Some(nick(info)));
-    writer.raw(content(kind, Some(peer), text).bytes()).finish()
+    writer.raw(content(kind, peer, text).bytes()).finish()
 }
 
 /// Sends a notice about the room `peer` to one client, without logging it.
 pub(crate) fn send(info: &RoomInfo, outbox: &mut Outbox, to: &Jid, kind: NoticeKind, peer: &BareJid, text: &str) {
-    outbox.send(to, transient(info, kind, peer, text).to(to));
+    outbox.send(to, transient(info, kind, Some(peer), text).to(to));
 }
 
 /// The child elements of a notice.
-pub(crate) fn content(kind: NoticeKind, peer: Option<&BareJid>, text: &str) -> Content {
+fn content(kind: NoticeKind, peer: Option<&BareJid>, text: &str) -> Content {
     let marker = El::ns("notice", ns::WARREN_FMUC).attr("type", kind.as_str());
     Content::from_iter([El::new("body").text(text), marker.attr_opt("peer", peer.map(|peer| peer.as_str()))])
 }
 
 /// Whether a log row is a notice.
 pub(crate) fn is_notice(logged: &DecodedRow) -> bool {
-    let (row, Payload::Message(message)) = (&logged.row, &logged.payload) else { return false };
-    row.nick.is_empty()
-        && row.ingress.is_none()
-        && Content::parse(&message.content).is_ok_and(|content| content.has("notice", ns::WARREN_FMUC))
+    notice_type(&logged.row, &logged.payload).is_some()
+}
+
+/// The `type` of the notice in a log row, such as `unreachable`, or `None` if the row is not a notice.
+pub fn notice_type(row: &LogRow, payload: &Payload) -> Option<String> {
+    let Payload::Message(message) = payload else { return None };
+    if !row.nick.is_empty() || row.ingress.is_some() {
+        return None;
+    }
+    Some(Content::parse(&message.content).ok()?.find("notice", ns::WARREN_FMUC)?.attr("type")?.into_owned())
 }
 
 /// The nick under which clients see a logged message, or `None` if it comes from the room's bare JID.

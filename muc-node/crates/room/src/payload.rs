@@ -23,7 +23,8 @@ pub enum Payload {
     /// `LogKind::Config`.
     Config(ConfigChange),
     /// `LogKind::Waiting`: a message that awaits confirmation from the primary room, which is the federated room that
-    /// orders the messages of all sites. The value becomes `None` when the wait ends.
+    /// orders the messages of all sites. If the row has an `ingress`, the message instead waits until that peer may
+    /// relay its author. The value becomes `None` when the wait ends.
     Waiting(Option<Message>),
     /// `LogKind::Waiting`: a message that the primary room did not confirm. This room has reported the failure to the
     /// author.

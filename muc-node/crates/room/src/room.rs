@@ -96,7 +96,7 @@ impl Room {
         let mut room = Self {
             log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, &info),
             affiliations: Affiliations::restore(rows.affiliations),
-            federation: FederationState::restore(rows.peerings, &rows.fmuc_keys, now),
+            federation: FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now),
             features: FeatureState::restore(rows.vcard),
             ..Self::empty(info, now)
         };
@@ -113,6 +113,7 @@ impl Room {
         room.federation().resume();
         retract::resume(&mut room, &messages);
         room.federation().update_health(first_effect);
+        room.federation().announce_outages();
         room.outbox.finish(effects);
         room
     }
@@ -173,6 +174,7 @@ impl Room {
                 if !archive::on_read(self, read, &mut answer)
                     && !retract::on_read(self, read, &mut answer)
                     && !self.federation().on_read(read, &mut answer)
+                    && !self.federation().on_held_page(read, &mut answer)
                     && !fast_reconnect::on_read(self, read, &mut answer)
                 {
                     catchup::on_page(self, read, answer);
@@ -225,6 +227,7 @@ impl Room {
             groups::reconcile_noted(self);
             change_notices::flush(self);
             self.federation().update_health(first_effect);
+            self.federation().announce_outages();
         }
         self.outbox.count_sent_since(first_effect, &self.occupants);
         self.outbox.finish(effects);
@@ -249,6 +252,7 @@ impl Room {
         self.occupants.is_empty()
             && self.delivery.is_idle()
             && !self.features.is_resuming_join()
+            && !self.federation.is_reading()
             && self.next_deadline().is_none()
     }
 

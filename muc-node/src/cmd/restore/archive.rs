@@ -15,8 +15,8 @@ use crate::cmd::plural::counted;
 
 /// The kinds of record that are not restored. They describe the state of the exporting site's room, not the
 /// conversation that the sites share.
-const SITE_LOCAL_KINDS: [&str; 9] =
-    ["room", "affiliation", "hat", "join", "leave", "nick", "role", "config", "waiting"];
+const SITE_LOCAL_KINDS: [&str; 10] =
+    ["room", "affiliation", "hat", "notice", "join", "leave", "nick", "role", "config", "waiting"];
 
 /// The fields that all records have in common.
 #[derive(Deserialize)]

@@ -22,8 +22,10 @@ pub fn descendant<'a>(element: &'a Element, name: &str) -> Option<&'a Element> {
     element.children().find_map(|child| if child.name() == name { Some(child) } else { descendant(child, name) })
 }
 
+/// The text of a user's message. Returns `None` for the room's own notices.
 pub fn body(stanza: &Element) -> Option<String> {
-    stanza.children().find(|child| child.name() == "body").map(Element::text)
+    let body = stanza.children().find(|child| child.name() == "body");
+    body.filter(|_| warren_testkit::peers::notice_type(stanza).is_none()).map(Element::text)
 }
 
 /// A mock network between two sites. It routes stanzas only while a test waits in [`Self::expect`].

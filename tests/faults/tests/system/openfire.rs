@@ -8,8 +8,8 @@ use anyhow::{Context, Result, ensure};
 use minidom::Element;
 use tokio::time::sleep;
 use warren_faults::run_within;
-use warren_testkit::node::Node;
-use warren_testkit::peers::{Openfire, Site, User, World, body_of, error_of, user::has_status};
+use warren_testkit::node::{Node, program};
+use warren_testkit::peers::{Child, Openfire, Site, User, World, body_of, error_of, user::has_status};
 
 /// Warren's upstream room, which [`OPENFIRE_DOWNSTREAM`] joins.
 const WARREN_UPSTREAM: &str = "rabbithole@rooms.wonderland.lit";
@@ -244,14 +244,21 @@ async fn run_with_openfire_upstream(fixture: &mut Fixture) -> Result<()> {
     sleep(Duration::from_secs(2)).await;
     exchange(&mut alice, WARREN_DOWNSTREAM, &mut romeo, OPENFIRE_UPSTREAM, "two").await?;
 
-    // The owner of Openfire's room kicks and then bans Alice. She can rejoin and chat both times, because Openfire's
-    // bans do not apply to users of other sites.
+    // The owner of Openfire's room kicks and then bans Alice. Warren remembers the ban until an administrator lifts
+    // it. She can then rejoin and chat, because Openfire does not apply its bans to users of other sites.
     let mut admin = fixture.login_and_join("admin", OPENFIRE_UPSTREAM, "Mod").await?;
     for (item, tag) in
         [("nick='Alice' role='none'", "kick"), ("jid='alice@wonderland.lit' affiliation='outcast'", "ban")]
     {
         remove_occupant(&mut admin, OPENFIRE_UPSTREAM, item).await?;
         expect_removal(&mut alice, &format!("{WARREN_DOWNSTREAM}/Alice"), "307").await?;
+        if tag == "ban" {
+            ensure!(alice.join(WARREN_DOWNSTREAM, "Alice", STEP_TIMEOUT).await.is_err(), "the ban was forgotten");
+            let store = format!("sqlite:{}", fixture.node.store().display());
+            let unban = ["unban", "alice@wonderland.lit", "--room", WARREN_DOWNSTREAM, "--store", &store];
+            let mut unban = Child::start(program("muc-node", unban)?)?;
+            ensure!(unban.wait(STEP_TIMEOUT).await?.success(), "{}", unban.report());
+        }
         alice.join(WARREN_DOWNSTREAM, "Alice", STEP_TIMEOUT).await?;
         expect_presence(&mut alice, &romeo_on_warren, false).await?;
         exchange(&mut alice, WARREN_DOWNSTREAM, &mut romeo, OPENFIRE_UPSTREAM, tag).await?;

@@ -28,7 +28,8 @@ async fn query_archive(reader: &mut User, room: &str) -> Result<Vec<[String; 3]>
     let messages = reader.inbox().take().into_iter().filter_map(|arrival| {
         let result = arrival.stanza.get_child("result", "urn:xmpp:mam:2")?.clone();
         let message = result.get_child("forwarded", "urn:xmpp:forward:0")?.get_child("message", "jabber:client")?;
-        let nick = message.attr("from")?.split_once('/')?.1;
+        let nick =
+            message.attr("from").filter(|_| warren_testkit::peers::notice_type(message).is_none())?.split_once('/')?.1;
         Some([result.attr("id")?.into(), nick.into(), message.get_child("body", "jabber:client")?.text()])
     });
     Ok(messages.collect())

@@ -6,6 +6,7 @@
 
 mod federation;
 mod messages;
+mod notices;
 mod occupants;
 mod receipts;
 mod subjects;
@@ -60,6 +61,7 @@ pub fn check(history: &History) -> Findings {
     }
     messages::check(history, &mut findings);
     federation::check(history, &mut findings);
+    notices::check(history, &mut findings);
     receipts::check(history, &mut findings);
     occupants::check(history, &mut findings);
     users::check(history, &mut findings);

@@ -18,7 +18,7 @@ use super::queue::Event;
 use super::site::Process;
 use crate::history::{Entry, EntryKind, FinalSession, MessageKind, Occupant};
 use crate::names::{Location, Micros, SEC, SITES, room};
-use crate::stanza::{message_token, subject_text};
+use crate::stanza::{message_token, parse_notice, subject_text};
 
 /// The longest time that a node may take to either log or refuse a received message, even if its store is slow or
 /// failing.
@@ -197,7 +197,7 @@ pub(super) fn read_log(store: &Model, site: usize) -> Vec<Entry> {
             remote: row.ingress.is_some() && !returned(&row),
             seq: row.seq.0,
             epoch: row.epoch.0,
-            kind: classify_row(row.kind, &row.payload),
+            kind: classify_row(&row),
             jid: row.jid.as_ref().map_or_else(String::new, Jid::to_string),
             nick: row.nick.into(),
             at: row.at.0,
@@ -214,8 +214,9 @@ fn read_bans(store: &Model, site: usize) -> BTreeSet<String> {
     rows.into_iter().filter(|row| row.value == Affiliation::Outcast).map(|row| row.jid.to_string()).collect()
 }
 
-fn classify_row(kind: LogKind, payload: &[u8]) -> EntryKind {
-    match (kind, Payload::decode(payload)) {
+fn classify_row(row: &LogRow) -> EntryKind {
+    let kind = row.kind;
+    match (kind, Payload::decode(&row.payload)) {
         (LogKind::Join, _) => EntryKind::Join,
         (LogKind::Leave, Some(Payload::Leave(leave))) if matches!(leave.cause, Cause::Kicked | Cause::Banned) => {
             EntryKind::Removed
@@ -224,6 +225,9 @@ fn classify_row(kind: LogKind, payload: &[u8]) -> EntryKind {
         (LogKind::Leave, _) => EntryKind::Leave,
         (LogKind::Message | LogKind::Subject, Some(Payload::Message(message))) => {
             let content = Content::parse(&message.content).unwrap_or_default();
+            if let Some(notice) = parse_notice(&content) {
+                return EntryKind::Notice(notice);
+            }
             let variant = if kind == LogKind::Subject { EntryKind::Subject } else { EntryKind::Message };
             match (message_token(&content), subject_text(&content)) {
                 (Some(token), _) => variant(token),

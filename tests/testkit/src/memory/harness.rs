@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use jid::Jid;
 use minidom::Element;
-use warren_model::{Now, ServiceConfig, UnixMs};
+use warren_model::{Now, ServiceConfig, UnixMs, Vouch};
 use warren_node::Input;
 use warren_xmpp::{Condition, ErrorType, IqType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
 
@@ -300,6 +300,19 @@ impl Harness for CoreHarness {
                 let decl = self.topology.sites.iter().find(|site| site.name == *name).context("no such site")?;
                 let service = ServiceConfig { maintenance_until: Some(now.wall.plus(*span)), ..declared_service(decl) };
                 self.sites.get_mut(name).context("no such site")?.apply(service, Vec::new(), Vec::new(), now)?;
+            }
+            Fault::Probe(name, peer) => {
+                let (now, (_, domain)) = (self.now(name), self.direction(name, peer)?);
+                self.sites.get_mut(name).context("no such site")?.probe(&domain, now);
+            }
+            Fault::Vouch(name, peer, domains) => {
+                let (now, (_, domain)) = (self.now(name), self.direction(name, peer)?);
+                let decl = self.topology.sites.iter().find(|site| site.name == *name).context("no such site")?;
+                let allowed = decl.allow_list.iter().find(|allowed| *allowed.config.domain == *domain);
+                let mut config = allowed.with_context(|| format!("{name} does not allow {peer}"))?.config.clone();
+                config.vouch = Vouch::Domains(domains.iter().cloned().collect());
+                let site = self.sites.get_mut(name).context("no such site")?;
+                site.apply(declared_service(decl), vec![config], Vec::new(), now)?;
             }
             Fault::Destroy(room) | Fault::Declare(room) => {
                 let named = |decl: &SiteDecl| decl.rooms.iter().find(|declared| declared.jid == *room).cloned();

@@ -35,7 +35,7 @@ pub use prosody::Prosody;
 pub use proxy::{Counters, Mode, Proxy};
 pub use user::User;
 pub use world::{ComponentAccess, ProxyGroup, Site, World, WorldBuilder};
-pub use xml::{StanzaError, body_of, element, error_of};
+pub use xml::{StanzaError, body_of, element, error_of, notice_type};
 
 #[cfg(test)]
 mod tests;

@@ -120,3 +120,8 @@ pub fn body_of(stanza: &Element) -> Option<String> {
     }
     stanza.children().find(|child| child.name() == "body").map(Element::text)
 }
+
+/// If the stanza is a notice of a room, returns the notice's type, such as `unreachable`.
+pub fn notice_type(stanza: &Element) -> Option<&str> {
+    stanza.get_child("notice", "urn:warren:fmuc:0")?.attr("type")
+}

@@ -95,6 +95,10 @@ pub enum Fault {
     Clock(String, u64),
     /// Makes the site announce a maintenance window of this length.
     Maintain(String, Duration),
+    /// Replaces the domains whose users the first site lets the second site or peer relay.
+    Vouch(String, String, Vec<Box<str>>),
+    /// Makes the first site ping the second site or peer, as a running node does while their rooms are quiet.
+    Probe(String, String),
     /// Deletes a room's FederatedRoom object, which destroys the room.
     Destroy(BareJid),
     /// Recreates a room's FederatedRoom object as the scenario first declared it.

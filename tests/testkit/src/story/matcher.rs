@@ -10,6 +10,7 @@ use minidom::Element;
 
 use super::harness::Level;
 use super::print::inline;
+use crate::peers::notice_type;
 
 pub(super) const CLIENT: &str = "jabber:client";
 const STANZAS: &str = "urn:ietf:params:xml:ns:xmpp-stanzas";
@@ -477,10 +478,13 @@ fn is_sequencing_ns(ns: &str) -> bool {
     ns == WARREN_FMUC || ns == PRESENCE_SESSION
 }
 
-/// Whether the stanza is background traffic that a scenario need not list. There are three kinds: acknowledgements
-/// between sites, room list queries between sites, and the empty groupchat message with which a room checks that an
-/// occupant's client is still connected.
+/// Whether the stanza is background traffic that a scenario need not list. There are four kinds: acknowledgements
+/// between sites, room list queries between sites, most notices, and the empty groupchat message with which a room
+/// checks that an occupant's client is still connected.
 pub fn is_housekeeping(stanza: &Element) -> bool {
+    if notice_type(stanza).is_some_and(|type_| type_ != "blocked") {
+        return true;
+    }
     if stanza.get_child("query", DISCO_ITEMS).is_some() {
         return ["from", "to"].into_iter().all(|end| stanza.attr(end).is_some_and(|jid| !jid.contains(['@', '/'])));
     }

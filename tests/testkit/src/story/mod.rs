@@ -5,7 +5,8 @@
 
 pub mod harness;
 pub mod matcher;
-pub mod parse;
+pub mod notices;
+mod parse;
 mod print;
 pub mod runner;
 pub mod script;

@@ -247,9 +247,18 @@ impl Parser {
                 StepKind::ExpectNothing { points: vec![self.receiver(participant)?] }
             }
             [participant, "receives"] => StepKind::Expect { point: self.receiver(participant)?, stanzas },
+            [user, "is", "told", text] => {
+                let user = self.require_kind(user, NameKind::User)?;
+                StepKind::ExpectNotice { user, text: (text != "nothing").then(|| text.to_owned()) }
+            }
+            ["vouch", site, "<-", peer, domains] => {
+                let (site, domains) = (self.require_kind(site, NameKind::Site)?, parse_domains(domains));
+                StepKind::Fault(Fault::Vouch(site, peer.into(), domains.into_iter().collect()))
+            }
             ["time", span] => StepKind::Advance(parse_duration(span)?),
             ["cut", a, b] => self.network_fault(Fault::Cut, a, b)?,
             ["heal", a, b] => self.network_fault(Fault::Heal, a, b)?,
+            ["probe", a, b] => self.network_fault(Fault::Probe, a, b)?,
             ["lose", "next", a, b] => self.network_fault(Fault::LoseNext, a, b)?,
             ["crash", site] => StepKind::Fault(Fault::Crash(self.require_kind(site, NameKind::Site)?)),
             ["restart", site] => StepKind::Fault(Fault::Restart(self.require_kind(site, NameKind::Site)?)),

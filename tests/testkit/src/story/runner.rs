@@ -10,6 +10,7 @@ use minidom::Element;
 
 use super::harness::{Harness, Level, ObservationPoint, Until};
 use super::matcher::{Bindings, MatchContext, compare, is_housekeeping};
+use super::notices::Notices;
 use super::print::pretty;
 use super::script::{Scenario, StepKind};
 
@@ -176,6 +177,7 @@ pub fn run(scenario: &Scenario, harness: &mut impl Harness, level: Level) -> Res
         bindings: Bindings::default(),
         pending: BTreeMap::new(),
         nicks: BTreeMap::new(),
+        notices: Notices::of(scenario),
         expecting: false,
     };
     let mut line = scenario.steps.first().map_or(1, |step| step.line);
@@ -193,6 +195,7 @@ struct Runner<'a, S> {
     bindings: Bindings,
     pending: BTreeMap<ObservationPoint, VecDeque<Element>>,
     nicks: BTreeMap<(String, BareJid), String>,
+    notices: Notices,
     /// Whether the scenario has stated an expectation since its last action, such as sending a stanza. If so, the next
     /// action fails unless the scenario's expectations have matched every observed stanza.
     expecting: bool,
@@ -221,6 +224,10 @@ impl<S: Harness> Runner<'_, S> {
                     }
                 }
                 return Ok(());
+            }
+            StepKind::ExpectNotice { user, text } => {
+                self.swallow()?;
+                return self.notices.expect(user, text.as_deref());
             }
             StepKind::Swallow => return self.swallow(),
             StepKind::Join { .. } | StepKind::Leave { .. } => {
@@ -255,7 +262,10 @@ impl<S: Harness> Runner<'_, S> {
             }
             StepKind::Advance(by) => self.harness.advance(*by).map_err(|e| format!("{e:#}")),
             StepKind::Fault(fault) => self.harness.fault(fault).map_err(|e| format!("{e:#}")),
-            StepKind::Expect { .. } | StepKind::ExpectNothing { .. } | StepKind::Swallow => Ok(()),
+            StepKind::Expect { .. }
+            | StepKind::ExpectNothing { .. }
+            | StepKind::ExpectNotice { .. }
+            | StepKind::Swallow => Ok(()),
         }?;
         self.expecting = matches!(step, StepKind::Join { .. } | StepKind::Leave { .. });
         Ok(())
@@ -359,7 +369,7 @@ impl<S: Harness> Runner<'_, S> {
     fn check_no_pending(&mut self, when: &str) -> Result<(), String> {
         self.collect(Until::Quiet)?;
         let points: Vec<ObservationPoint> = self.pending.keys().cloned().collect();
-        let mut listing = String::new();
+        let mut listing = self.notices.unmatched();
         for point in points {
             self.drop_housekeeping(&point);
             for stanza in self.queue(&point).iter() {
@@ -388,6 +398,7 @@ impl<S: Harness> Runner<'_, S> {
             {
                 continue;
             }
+            self.notices.record(&observation);
             self.queue(&observation.point).push_back(observation.stanza);
         }
         Ok(())

@@ -182,9 +182,16 @@ pub enum StepKind {
         /// The points at which no stanza may be observed.
         points: Vec<ObservationPoint>,
     },
+    /// `X is told 'TEXT'`, `X is told nothing`
+    ExpectNotice {
+        /// The name of the user.
+        user: String,
+        /// The text of the user's next notice, or `None` if the user must have none.
+        text: Option<String>,
+    },
     /// `time 61s`: lets this much time pass.
     Advance(Duration),
-    /// `cut`, `heal`, `lose next`, `crash`, `restart`, `clock`, `maintain`, `destroy`, `declare`
+    /// `cut`, `heal`, `lose next`, `crash`, `restart`, `clock`, `maintain`, `vouch`, `probe`, `destroy`, `declare`
     Fault(Fault),
     /// `swallow`: discards all stanzas observed so far without checking them.
     Swallow,

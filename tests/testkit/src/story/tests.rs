@@ -435,8 +435,12 @@ fn repository_scenarios_are_valid() {
     assert!(count(Level::Core) >= 70 && count(Level::Node) >= 60 && count(Level::Real) >= 10);
     for scenario in &scenarios {
         let file = scenario.file.display();
-        let is_expectation =
-            |step: &Step| matches!(step.kind, StepKind::Expect { .. } | StepKind::ExpectNothing { .. });
+        let is_expectation = |step: &Step| {
+            matches!(
+                step.kind,
+                StepKind::Expect { .. } | StepKind::ExpectNothing { .. } | StepKind::ExpectNotice { .. }
+            )
+        };
         assert!(scenario.steps.iter().any(is_expectation), "{file} has no expectation");
         if scenario.levels.contains(&Level::Real) {
             let domains = ["rooms.wonderland.lit", "talk.denmark.lit"];

@@ -89,6 +89,7 @@ pub(crate) fn set(
         user,
         value,
     );
+    let was_banned = room.affiliations.get(user).is_some_and(|row| row.value == Affiliation::Outcast);
     // The new entry inherits the old entry's other fields if the user is now at least a member, or if the affiliation
     // is unchanged. A member therefore keeps the reserved nick (XEP-0045 9.1). A repeated ban keeps its `legacy_jid`
     // flag, which makes the ban match Unicode variants of the address.
@@ -105,6 +106,9 @@ pub(crate) fn set(
     }
     room.outbox.push(Effect::AffiliationChanged);
     room.features.grants.note_change(user);
+    if value != Affiliation::Outcast {
+        room.federation().on_ban_lifted(user, was_banned);
+    }
     if value == Affiliation::Outcast && is_domain_entry(user) {
         register::release_nicks_of_domain(&mut room.affiliations, &mut room.outbox, user);
     }
@@ -147,6 +151,6 @@ pub(super) fn is_domain_entry(entry: &BareJid) -> bool {
 
 /// Whether an affiliation list entry may apply to `user`. `entry` is the entry's address: a user's JID, a domain or
 /// `*@domain`.
-pub(super) fn entry_applies_to(entry: &BareJid, user: &BareJid) -> bool {
+pub(crate) fn entry_applies_to(entry: &BareJid, user: &BareJid) -> bool {
     entry == user || (is_domain_entry(entry) && entry.domain() == user.domain())
 }

@@ -354,6 +354,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         room.outbox.refuse(&stanza.head, ErrorType::Auth, Condition::Forbidden, reason);
         return true;
     }
+    if incoming.sender.is_none() && room.topology().is_banned_remotely(&from.to_bare(), room.outbox.now()) {
+        let text = "you are banned at another site that shares this room";
+        room.outbox.refuse(&stanza.head, ErrorType::Auth, Condition::Forbidden, text);
+        return true;
+    }
     match (&stanza.head.type_, child.name) {
         (StanzaType::Iq(IqType::Get), "query") => {
             room.outbox.send_result(&stanza.head, Some(El::ns("query", ns::MAM).child(filter_form())));
@@ -404,9 +409,13 @@ pub(super) fn may_read(view: RoomView<'_>, from: &Jid) -> Result<(), &'static st
 /// Handles the result of a store read. Returns false if the read does not belong to an archive query.
 pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -> bool {
     let Some(request) = room.features.archive.running.remove(&read) else { return false };
+    let reader = request.page.as_ref().and(request.head.from.clone());
     let Parts { view, features, outbox, .. } = room.split();
     let is_finished = features.archive.advance(request, answer, view, outbox);
     if is_finished {
+        if let Some(reader) = reader {
+            room.federation().disclose_to(&reader);
+        }
         start_queued_queries(room);
     }
     true

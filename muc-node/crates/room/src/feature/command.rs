@@ -135,7 +135,12 @@ fn unban(room: &mut Room, user: &BareJid) -> Result<Impact, Error> {
     for entry in &entries {
         affiliation::set(room, entry, Affiliation::None, None, None, false);
     }
-    let mut impact = Impact::on_room(!entries.is_empty(), 0);
+    let was_banned_remotely = room.topology().is_banned_remotely(user, room.outbox.now());
+    let mut impact = Impact::on_room(!entries.is_empty() || was_banned_remotely, 0);
+    if was_banned_remotely {
+        room.federation().on_ban_lifted(user, false);
+        impact.notes.push("The ban came from another site, which repeats it unless it was lifted there.".to_owned());
+    }
     if let Some(row) = room.affiliations.entry_for(user).filter(|row| row.value == Affiliation::Outcast) {
         impact.notes.push(format!("The room's ban of {} still applies.", row.jid));
     }

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use jid::BareJid;
 use warren_model::Anonymity;
 use warren_xmpp::form::{DataForm, FieldType, field, is_true, result_form};
 use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, ns};
@@ -10,7 +11,7 @@ use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity};
 use super::settings::{ControlledBy, Kind, Setting, flag};
 use super::vcard::Vcard;
 use super::{ALL, Feature, Incoming, activity};
-use crate::federation::{FederationState, shared};
+use crate::federation::{FederationState, disclosure, shared};
 use crate::payload::Payload;
 use crate::room::Room;
 use crate::state::{RoomLog, RoomView};
@@ -37,7 +38,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         controlled_by: ControlledBy::Declaration,
         get: |config| config.description.clone(),
         set: |config, value| {
-            value.clone_into(&mut config.description);
+            disclosure::without_statement(value).clone_into(&mut config.description);
             Ok(())
         },
     },
@@ -103,7 +104,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "the room has no such node");
         }
     } else if info {
-        let query = build_info(room.view(), &room.federation, &room.features.vcard);
+        let query = build_info(room.view(), &room.federation, &room.features.vcard, &incoming.from.to_bare());
         room.outbox.send_result(head, Some(query));
     } else {
         // The item list is always empty. Only occupants learn who is in the room, through presence.
@@ -131,7 +132,7 @@ pub fn conference_info<'a>(name: &str, features: impl IntoIterator<Item = &'a st
     })
 }
 
-fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard) -> El {
+fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, requester: &BareJid) -> El {
     let config = view.info.config();
     let one_of = |flag: bool, yes: &'static str, no: &'static str| if flag { yes } else { no };
     let name =
@@ -155,7 +156,7 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard) -
     let text = |var: &str, value: &str| field(var, FieldType::TextSingle, [value]);
     let flag = |var: &str, value: bool| field(var, FieldType::Boolean, [flag(value)]);
     let mut fields = vec![
-        text("muc#roominfo_description", &config.description),
+        text("muc#roominfo_description", &disclosure::description(view, federation, requester)),
         text("muc#roominfo_occupants", &view.occupants.len().to_string()),
         text("muc#maxhistoryfetch", &config.history.max_messages.to_string()),
         flag("muc#roominfo_changesubject", config.participants_may_set_subject),

@@ -183,6 +183,9 @@ fn admit(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
     if affiliation == Affiliation::Outcast {
         return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, "you are banned from this room");
     }
+    if let Some(text) = room.federation().check_remote_ban(&user) {
+        return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, &text);
+    }
     if let Err(reason) = on_demand::check_on_demand_access(&room.info, &incoming.from) {
         return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, &reason);
     }
@@ -377,6 +380,10 @@ fn complete_join(room: &mut Room, incoming: &Incoming<'_>, nick: &Nick, limits: 
     }
     room.occupants.put_in_group(nick, seq, &room.info, &mut room.outbox);
     room.federation().federate_row(&logged);
+    // Otherwise the statement follows the client's first archive query.
+    if room.info.config().archive_disabled {
+        room.federation().disclose_to(&incoming.from);
+    }
 }
 
 /// Sends a kick presence to a non-occupant, so that its client learns that it is not joined (XEP-0045 7.2.18).

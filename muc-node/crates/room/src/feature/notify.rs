@@ -11,7 +11,7 @@ use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
 use super::pending_joins::PendingJoins;
 use super::{activity, archive};
-use crate::federation::FederationState;
+use crate::federation::{FederationState, Topology};
 use crate::io::Effect;
 use crate::payload::{Message, Payload};
 use crate::render::DELAY_THRESHOLD;
@@ -70,7 +70,11 @@ impl Notifier {
             return;
         }
         // Notify only users who could read the message in the archive.
-        let may_read = |user: &BareJid| user.node().is_some() && activity::may_read_while_absent(view, user);
+        let may_read = |user: &BareJid| {
+            user.node().is_some()
+                && activity::may_read_while_absent(view, user)
+                && !Topology::new(view.info, federation, view.occupants).is_banned_remotely(user, view.now)
+        };
         let is_absent_reader = |user: &&BareJid| !is_present(view.occupants, pending_joins, user) && may_read(user);
         let mentioned: Vec<BareJid> = mentioned.iter().filter(is_absent_reader).take(MAX_MENTIONED).cloned().collect();
         let others: Vec<BareJid> =

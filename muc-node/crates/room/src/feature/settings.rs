@@ -15,7 +15,7 @@ use super::admin::{self, Change, max_changes};
 use super::{
     Feature, Incoming, affiliation, archive, config, destroy, disco, invite, join, presence_broadcast, private, subject,
 };
-use crate::federation::shared;
+use crate::federation::{outage, shared};
 use crate::room::Room;
 use crate::state::{Affiliations, Occupants, RoomInfo};
 
@@ -32,6 +32,7 @@ const SETTINGS: &[&[Setting]] = &[
     admin::SETTINGS,
     presence_broadcast::SETTINGS,
     shared::SETTINGS,
+    outage::SETTINGS,
 ];
 
 /// The form fields that edit affiliations instead of settings: name, label and affiliation.
@@ -168,7 +169,7 @@ impl Setting {
 }
 
 /// Formats a boolean as a form value: `1` or `0`.
-pub(super) fn flag(yes: bool) -> String {
+pub(crate) fn flag(yes: bool) -> String {
     u8::from(yes).to_string()
 }
 

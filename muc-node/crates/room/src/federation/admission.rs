@@ -7,6 +7,7 @@ use warren_xmpp::{Condition, PresenceType, StanzaWriter, ns};
 
 use super::downstream::peer_occupant_jid;
 use super::policy::Policy;
+use super::remote_bans::BanSignal;
 use super::wire::{self, Privileges};
 use super::{Federation, JoinRefusal, PeeringEvent, render};
 use crate::feature::{leave, role};
@@ -77,7 +78,10 @@ impl Federation<'_> {
                 "this room is members-only",
             );
         }
-        let bytes = render::leave(&self.room.info, peer, remote_nick, user, leave, wire::user_element(user));
+        let is_tracked =
+            leave.cause == Cause::Banned && self.room.federation.is_warren(peer) && self.tracks_ban_of(&user.to_bare());
+        let about = wire::user_element(user).children(is_tracked.then(|| BanSignal::Tracked.to_element()));
+        let bytes = render::leave(&self.room.info, peer, remote_nick, user, leave, about);
         self.room.outbox.send_to_peer(peer, bytes);
     }
 

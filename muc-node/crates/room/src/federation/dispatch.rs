@@ -126,6 +126,12 @@ impl Federation<'_> {
             self.record_gap(peer, GapDirection::Inbound, fmuc.gap.unwrap_or_default());
         } else if let Some(until) = fmuc.away_until {
             self.handle_peer_maintenance(peer, until);
+        } else if let Some(rooms) = &fmuc.unreachable {
+            self.handle_outage_report(peer, rooms);
+        } else if let Some(report) = &fmuc.unheard {
+            self.handle_unheard(peer, report);
+        } else if let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) {
+            self.handle_ban_signal(peer, signal);
         } else {
             return fmuc.from.is_none() && !fmuc.peering;
         }

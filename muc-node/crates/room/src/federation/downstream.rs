@@ -251,7 +251,7 @@ impl Federation<'_> {
         }
         self.room.delivery.stop_catchup(&Target::Peer(peer.clone()));
         // Remove the peering before its occupants, so that the peer is not notified when they leave.
-        self.room.federation.remove(peer);
+        self.room.federation.remove(peer, &mut self.room.outbox);
         self.remove_peer_occupants(peer, Cause::Left);
         self.room.outbox.persist(Row::PeeringGone(peer.clone()));
         let closed = PeeringEvent::Changed(PeeringStatus::Idle, PeeringReason::Closed);

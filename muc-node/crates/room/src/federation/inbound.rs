@@ -320,7 +320,7 @@ impl Federation<'_> {
             (Some(Cow::Owned(user)), nick)
         } else {
             let Some(nick) = self.resolve_remote_author(peer, from, stanza, fmuc, kind, syncing) else {
-                return self.reject_forwarded_message(peer, stanza, fmuc);
+                return self.hold_or_drop(peer, from, stanza, fmuc, kind);
             };
             (fmuc.from.as_ref().filter(|user| user.to_bare() != *peer).map(Cow::Borrowed), nick)
         };
@@ -367,6 +367,14 @@ impl Federation<'_> {
         if kind == LogKind::Message && fmuc.t.is_some() && !is_history {
             self.room.outbox.push(Effect::PeerMessageLogged { sent_at });
         }
+        if let Payload::Message(message) = &logged.payload
+            && kind == LogKind::Message
+            && !is_reflection
+            && moderation.is_none()
+            && content.has("body", ns::CLIENT)
+        {
+            self.count_if_late(peer, message.origin.as_ref(), sent_at, content.has("delay", ns::DELAY));
+        }
         message::publish(self.room, &logged, &content);
     }
 }
@@ -389,7 +397,7 @@ pub(super) fn acked_position(info: &RoomInfo, log: &RoomLog, h: &str) -> Option<
 
 /// The time at which a peer's message was first sent. `t` is the time that a Warren peer reports, and takes precedence
 /// over `delayed`, the stamp of the `<delay/>` element. A missing or future timestamp is replaced by the current time.
-fn origin_time(now: Now, t: Option<UnixMs>, delayed: Option<UnixMs>) -> UnixMs {
+pub(super) fn origin_time(now: Now, t: Option<UnixMs>, delayed: Option<UnixMs>) -> UnixMs {
     t.or(delayed).filter(|stamp| is_plausible_timestamp(now, *stamp)).unwrap_or(now.wall)
 }
 

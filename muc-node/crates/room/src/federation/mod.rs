@@ -34,6 +34,11 @@
 //! - `nicks`: nickname conflicts
 //! - `unlogged`: private messages and kicks, which bypass the room log
 //! - `moderation`: kicks, bans and message moderation across sites
+//! - `remote_bans`: the remembered bans of other sites
+//! - `held`, `unheard`: messages that this room refuses, and the notification of their authors
+//! - `outage`: notices about outages and late messages
+//! - `disclosure`: the statement of the sites with which the room is shared
+//! - `records`: storage for the state of `remote_bans`, `held`, `outage` and `disclosure`
 //! - `maintenance`: announced downtime of a site
 //! - `on_demand`: local rooms that are created to join a peer's room
 //! - `shared`: the form fields that list and configure federated rooms
@@ -42,10 +47,12 @@
 //! - `throttle`: limits on bulk transfers and on peerings per service
 
 mod admission;
+pub(crate) mod disclosure;
 mod dispatch;
 mod downstream;
 mod gap;
 mod health;
+mod held;
 mod inbound;
 mod link;
 mod maintenance;
@@ -53,11 +60,14 @@ mod moderation;
 mod nicks;
 pub(crate) mod on_demand;
 mod openfire;
+pub(crate) mod outage;
 mod outbound;
 mod peering;
 mod policy;
 mod reason;
 mod reconcile;
+mod records;
+mod remote_bans;
 mod remote_occupants;
 mod render;
 mod replica;
@@ -69,6 +79,7 @@ mod state;
 mod throttle;
 mod topology;
 mod tree;
+mod unheard;
 mod unlogged;
 mod uplinks;
 mod upstream;
@@ -127,6 +138,8 @@ impl<'a> Federation<'a> {
         self.apply_policy();
         self.recheck_remote_occupants();
         self.readmit_vouched_users();
+        self.review_held_messages();
+        self.report_lifted_service_bans(old);
     }
 
     /// Applies a change of the room's configuration.
@@ -213,11 +226,14 @@ impl<'a> Federation<'a> {
         self.drive_all_peerings(Event::Loaded);
         self.select_uplink();
         self.recover_pending_messages();
+        self.review_held_messages();
+        self.update_disclosure(false);
     }
 
     /// Closes the peerings that are no longer allowed and joins an upstream room if necessary. Called after a change of
     /// the room's configuration or the site's list of allowed peers.
     fn apply_policy(&mut self) {
+        self.update_disclosure(true);
         let lapsed: Vec<_> = self
             .room
             .federation
@@ -305,7 +321,9 @@ impl<'a> Federation<'a> {
             if self.room.federation.has_uplink_to(peer) {
                 return;
             }
-            if !self.room.occupants.any_of_peer(peer) {
+            // A peer whose users this room refuses is not empty. If this room ended the peering, that peer would rejoin.
+            let has_refused_users = self.room.federation.peering(peer).is_some_and(Peering::has_unvouched_users);
+            if !self.room.occupants.any_of_peer(peer) && !has_refused_users {
                 self.drive_peering(peer, Event::LastOccupantLeft);
             }
         }

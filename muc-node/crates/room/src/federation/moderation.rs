@@ -8,6 +8,7 @@ use warren_xmpp::broadcast::{Audience, Variants};
 use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
+use super::remote_bans::BanSignal;
 use super::wire::{self, Fmuc, MucUser};
 use super::{Federation, nicks};
 use crate::feature::{MAX_REASON_CHARS, Moderation, affiliation, leave, moderation_notice};
@@ -41,8 +42,8 @@ impl Federation<'_> {
     /// Handles a peer's kick or ban of a user who joined here or through another peer (XEP-0289 5.5). Returns true if
     /// the stanza was such a removal.
     ///
-    /// A ban by the peer only kicks the user from this room, because each site has its own affiliation list. If the
-    /// user rejoins, the peer sees the join and sends the ban again.
+    /// A ban by the peer does not change this room's affiliation list, because each site has its own. This room kicks
+    /// the user and remembers the ban separately (see [`super::remote_bans`]).
     pub(super) fn handle_remote_kick(&mut self, peer: &BareJid, user: &Jid, stanza: &Stanza, fmuc: &Fmuc) -> bool {
         let MucUser { codes, reason, actor, .. } = MucUser::read(&stanza.content);
         let removal = stanza.head.type_ == PresenceType::Unavailable
@@ -60,10 +61,15 @@ impl Federation<'_> {
         if !removal || !is_connected || is_peer_user {
             return false;
         }
+        // A sequenced stanza only reports that the user has left the peer room, so it is no ban to remember.
+        let (is_ban, is_tracked) = (codes.contains(&301) && fmuc.id.is_none(), fmuc.ban == Some(BanSignal::Tracked));
         let Some(nick) = self.room.occupants.by_jid(user).map(|occupant| occupant.nick.clone()) else {
             let Some((home, remote_nick)) = self.topology().route_via_other_peer(peer, user) else { return false };
             self.accept_sequenced(peer, fmuc);
             if self.room.info.remote_policy(peer).kick == RemoteKick::Honour {
+                if is_ban {
+                    self.remember_ban(peer, user, reason.as_deref(), is_tracked);
+                }
                 // Forward the removal towards the user's own site, which applies its own policy.
                 let cause = if codes.contains(&301) { Cause::Banned } else { Cause::Kicked };
                 let actor = nicks::local_actor_nick(self.room.view(), peer, actor);
@@ -87,6 +93,9 @@ impl Federation<'_> {
         }
         let actor = nicks::local_actor_nick(self.room.view(), peer, actor);
         if self.room.info.remote_policy(peer).kick == RemoteKick::Honour {
+            if is_ban {
+                self.remember_ban(peer, user, reason.as_deref(), is_tracked);
+            }
             if let Some(peering) = self.room.federation.peering_mut(peer).filter(|peering| peering.is_openfire()) {
                 peering.queue_leave(user.clone(), nick.clone());
             }
@@ -108,7 +117,7 @@ impl Federation<'_> {
                 // The peer names no actor if the user was already banned there before joining this room.
                 None => format!("{nick} is in this room, but {peer} does not receive this user's messages{suffix}."),
             };
-            self.room.broadcast(None, notice::transient(&self.room.info, NoticeKind::Blocked, peer, &text));
+            self.room.broadcast(None, notice::transient(&self.room.info, NoticeKind::Blocked, Some(peer), &text));
         }
         true
     }
@@ -192,7 +201,7 @@ impl Federation<'_> {
         } else {
             format!("{} remains in {peer}, but this room does not receive that user's messages.", about.to_bare())
         };
-        let text = notice::transient(&self.room.info, NoticeKind::Blocked, peer, &text);
+        let text = notice::transient(&self.room.info, NoticeKind::Blocked, Some(peer), &text);
         self.room.broadcast(None, Variants { audience: Audience::Moderators, ..text.into() });
         true
     }

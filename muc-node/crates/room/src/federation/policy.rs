@@ -41,21 +41,28 @@ impl<'a> Policy<'a> {
 
     /// Whether the peer room may join this one.
     pub(super) fn allows_downlink_from(self, peer: &BareJid) -> bool {
-        let Some(config) = self.info.site().peers.get(peer.domain().as_str()).filter(|config| !config.suspended) else {
-            return false;
-        };
         // Refuse the peer if this room is configured to join a different room on the peer's site. This room would then
         // relay messages between two rooms of that site. The site would drop them, because it never accepts its own
         // users' stanzas from another site.
         if self.uplink_candidates().any(|room| room.domain() == peer.domain() && room != peer) {
             return false;
         }
-        let listed = self
-            .info
-            .config()
-            .federation
-            .as_ref()
-            .is_some_and(|federation| federation.downlinks.contains(peer.domain().as_str()));
+        self.admits_site(peer.domain().as_str())
+    }
+
+    /// The domains of the sites that may join this room, or that this room may join, with duplicates.
+    pub(super) fn permitted_sites(self) -> impl Iterator<Item = &'a str> {
+        let upstream = self.uplink_candidates().filter(move |room| self.is_allowed_peer(room));
+        let downstream =
+            self.info.site().peers.keys().map(AsRef::as_ref).filter(move |domain| self.admits_site(domain));
+        upstream.map(|room| room.domain().as_str()).chain(downstream)
+    }
+
+    /// Whether the configuration lets rooms of the site `domain` join this room.
+    fn admits_site(self, domain: &str) -> bool {
+        let Some(config) = self.info.site().peers.get(domain).filter(|config| !config.suspended) else { return false };
+        let listed =
+            self.info.config().federation.as_ref().is_some_and(|federation| federation.downlinks.contains(domain));
         let admitted = match &config.rooms {
             PeerRooms::Listed => false,
             PeerRooms::Only(rooms) => self.info.jid().node().is_some_and(|node| rooms.contains(node.as_str())),

@@ -8,6 +8,9 @@ use jid::BareJid;
 /// The maximum length of the text with which a peer explains a rejection. Longer text is truncated.
 const MAX_QUOTED_CHARS: usize = 160;
 
+/// Ends the explanation of a rejection whose cause is a cycle.
+const CYCLE_SUFFIX: &str = "(circular federation)";
+
 /// The cause of a peering's state. Its text never names a user, but it may quote the peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum PeeringReason {
@@ -44,6 +47,11 @@ impl PeeringReason {
     /// A rejection with the peer's explanation, which is truncated.
     pub(super) fn rejected_by_peer(explanation: &str) -> Self {
         Self::RejectedByPeer(explanation.trim().chars().take(MAX_QUOTED_CHARS).collect::<String>().into())
+    }
+
+    /// Whether this room or a Warren peer has refused the peering because the rooms are already connected.
+    pub(super) fn is_cycle(&self) -> bool {
+        matches!(self, Self::Cycle) || matches!(self, Self::RejectedByPeer(text) if text.ends_with(CYCLE_SUFFIX))
     }
 
     /// Whether the peering works or is not needed.
@@ -155,9 +163,9 @@ impl JoinRefusal {
             Self::SiteNotAllowed => "this site does not federate with yours",
             Self::NoSuchRoom => "there is no such room",
             Self::RoomNotShared => "this room does not allow federation with yours",
-            Self::MutualJoin => "this room is already joining yours (circular federation)",
+            Self::MutualJoin => return format!("this room is already joining yours {CYCLE_SUFFIX}"),
             Self::Cycle(via) => {
-                return format!("this room has already joined yours through {via} (circular federation)");
+                return format!("this room has already joined yours through {via} {CYCLE_SUFFIX}");
             }
             Self::ReplicasOnly => "this room is a replica, and only replicas may join it: join its primary",
             Self::NotVouched(_) | Self::UserNotAdmitted => "this user is not allowed to join the room",

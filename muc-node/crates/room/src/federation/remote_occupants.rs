@@ -195,8 +195,12 @@ impl Federation<'_> {
     /// Handles a remote occupant's unavailable presence, which is a leave or the first half of a nickname change.
     fn handle_remote_leave(&mut self, peer: &BareJid, user: &Jid, stanza: &Stanza) {
         let Some(known) = self.room.occupants.by_peer_jid(peer, user).map(|occupant| occupant.nick.clone()) else {
-            if let Some(peering) = self.room.federation.peering_mut(peer) {
-                peering.health_mut().refused_here().remove_if(|refused| refused == user);
+            // After a nickname change (status 303), the user is still in the peer room.
+            if !MucUser::read(&stanza.content).codes.contains(&303)
+                && let Some(peering) = self.room.federation.peering_mut(peer)
+                && peering.health_mut().refused_here().remove_if(|refused| refused == user)
+            {
+                self.on_leave(Some(peer));
             }
             return;
         };

@@ -53,11 +53,16 @@ pub(crate) fn check_uplink_change(info: &RoomInfo, owner: &Jid, config: &RoomCon
     check_upstream_access(owner, room, info.site())
 }
 
+/// Whether any user may learn with which sites the room is shared.
+pub(super) fn is_public(info: &RoomInfo) -> bool {
+    let config = info.config();
+    !config.members_only && config.password.is_none() && (!config.owners.hidden || info.is_on_demand())
+}
+
 /// Builds the `shared-with` field of the room information. It lists the preferred upstream room and all allowed peers
 /// whose peering was not rejected. Returns `None` for a room that is members-only, password-protected or hidden.
 pub(crate) fn shared_rooms_field(info: &RoomInfo, federation: &FederationState) -> Option<Field> {
-    let config = info.config();
-    if config.members_only || config.password.is_some() || config.owners.hidden && !info.is_on_demand() {
+    if !is_public(info) {
         return None;
     }
     let is_peered = |peer: &&BareJid| !matches!(federation.peering_state(peer), None | Some(PeeringState::Rejected));

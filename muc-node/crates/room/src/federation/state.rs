@@ -5,14 +5,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{ArchiveRef, Direction, FmucKeyRow, Now, PeeringRow, PeeringState, PeeringStatus, Row};
+use warren_model::{ArchiveRef, Direction, FmucKeyRow, Now, PeeringRow, PeeringState, PeeringStatus, RecordRow, Row};
 use warren_xmpp::{El, ns};
 
+use super::disclosure::Disclosure;
 use super::health::PeeringHealth;
+use super::held::HeldMessages;
+use super::outage::Outages;
 use super::peering::Peering;
 use super::policy::Policy;
+use super::remote_bans::RemoteBans;
 use super::replica::ReplicaQueue;
 use super::seen::SeenMessages;
+use super::unheard::RecentReports;
 use super::wire::{self, Fmuc};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Delivery, Outbox, RoomInfo};
@@ -25,14 +30,26 @@ pub(crate) struct FederationState {
     pub(super) seen: SeenMessages,
     /// The messages that this room, as a replica, has sent to its primary and that await confirmation.
     pub(super) replica: ReplicaQueue,
+    pub(super) outages: Outages,
+    pub(super) remote_bans: RemoteBans,
+    pub(super) held: HeldMessages,
+    pub(super) unheard: RecentReports,
+    pub(super) disclosure: Disclosure,
     upstream_deadline: Option<Duration>,
 }
 
 impl FederationState {
-    /// Restores the state from the stored peerings and message ids.
-    pub(crate) fn restore(peerings: Vec<PeeringRow>, ids: &[FmucKeyRow], now: Now) -> Self {
+    /// Restores the state from the stored peerings, records and message ids.
+    pub(crate) fn restore(peerings: Vec<PeeringRow>, records: &[RecordRow], ids: &[FmucKeyRow], now: Now) -> Self {
         let peerings = peerings.into_iter().map(|row| (row.peer.clone(), Peering::from_row(row, now))).collect();
-        let mut state = Self { peerings, ..Self::default() };
+        let mut state = Self {
+            peerings,
+            outages: Outages::restore(records, now),
+            remote_bans: RemoteBans::restore(records),
+            held: HeldMessages::restore(records),
+            disclosure: Disclosure::restore(records),
+            ..Self::default()
+        };
         for row in ids {
             state.seen.insert(row);
         }
@@ -90,9 +107,17 @@ impl FederationState {
         self.peerings.entry(peer.clone()).or_insert_with(create)
     }
 
-    /// Removes a peering from memory. The caller must also delete it from the store.
-    pub(super) fn remove(&mut self, peer: &BareJid) {
+    /// Removes a peering from memory, and forgets the peer's bans and held messages. The caller must also delete the
+    /// peering from the store.
+    pub(super) fn remove(&mut self, peer: &BareJid, outbox: &mut Outbox) {
         self.peerings.remove(peer);
+        self.remote_bans.forget_peer(peer, outbox);
+        self.held.forget_peer(peer, outbox);
+    }
+
+    /// Whether the room is reading held messages from the store.
+    pub(crate) fn is_reading(&self) -> bool {
+        self.held.is_scanning()
     }
 
     /// The time by which the upstream room must answer this room's first join. Set only in a new on-demand room, which

@@ -192,13 +192,17 @@ impl<'a> Topology<'a> {
     }
 
     /// When the next federation timer expires. The timers are those of each peering, the failover to a standby upstream
-    /// room, and the timeouts for a replica's pending messages and for an on-demand room's first join.
+    /// room, the timeouts for a replica's pending messages and for an on-demand room's first join, and outage notices.
     pub(crate) fn deadline(self, delivery: &Delivery, now: Now) -> Option<Duration> {
         let due = |(peer, peering): (&BareJid, &Peering)| {
             peering.deadline(self.policy().peer_timers(peer), self.occupants.any_of_peer(peer))
         };
-        let others =
-            [self.failover_deadline(now), replica::replica_deadline(self, delivery), self.state.upstream_deadline()];
+        let others = [
+            self.failover_deadline(now),
+            replica::replica_deadline(self, delivery),
+            self.state.upstream_deadline(),
+            self.state.outages.deadline(now),
+        ];
         self.state.peerings().filter_map(due).chain(others.into_iter().flatten()).min()
     }
 }

@@ -13,6 +13,7 @@ use super::topology::Topology;
 use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, JoinRefusal, Loss, admission, inbound, seen};
 use crate::feature::join::HistoryLimits;
+use crate::notice;
 use crate::payload::Payload;
 use crate::state::{RoomInfo, RoomLog, RoomView, Target};
 
@@ -67,6 +68,7 @@ impl Federation<'_> {
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         let rx_last = peering.accept_join(join, now);
         let warren = peering.is_warren();
+        self.room.federation.outages.on_peer_join(peer, warren);
         self.room.delivery.stop_catchup(&Target::Peer(peer.clone()));
         self.room.federation.save(peer, &mut self.room.outbox);
         // If the peer gets the whole archive, send the occupants after the messages instead of now. The timestamps in
@@ -162,7 +164,7 @@ impl Federation<'_> {
             .history()
             .since(since)
             .rev()
-            .filter(|logged| !self.room.federation.peer_already_has(peer, logged))
+            .filter(|logged| !self.room.federation.peer_already_has(peer, logged) && !notice::is_notice(logged))
             .take(limits.max_stanzas())
             .cloned()
             .collect();
@@ -187,6 +189,7 @@ impl Federation<'_> {
         let Some(mut stale) = peering.end_occupant_list(fmuc.diff.as_ref()) else {
             return self.drive_peering(peer, Event::Lost(Loss::Gap));
         };
+        self.room.federation.outages.on_synced(peer);
         if let Some(confirmed_user) = &fmuc.confirmed_user
             && let Some(confirmed) = self.room.occupants.by_peer_jid(peer, confirmed_user)
         {

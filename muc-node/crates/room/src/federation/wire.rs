@@ -10,8 +10,11 @@ use warren_model::{Affiliation, Role, RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
 use super::gap::Gap;
+use super::outage::MAX_REPORTED_ROOMS;
 use super::reconcile::{OccupantDiff, OccupantSketch};
+use super::remote_bans::BanSignal;
 use super::sketch::Sketch;
+use super::unheard::Unheard;
 
 /// A parsed `<fmuc/>` element.
 #[expect(clippy::struct_excessive_bools, reason = "each is the presence of one child")]
@@ -74,6 +77,10 @@ pub(super) struct Fmuc {
     /// The sender did not apply the receiver's ban of the user in `from`. If `from` is the receiving room itself, the
     /// sender instead kept a message that the receiver's moderators had removed.
     pub removal_ignored: bool,
+    /// The rooms that the sender cannot reach, directly or through its other peers.
+    pub unreachable: Option<Vec<BareJid>>,
+    pub ban: Option<BanSignal>,
+    pub unheard: Option<Unheard>,
     /// A compact summary of which of the receiving room's occupants the sending room already knows.
     pub sketch: Option<OccupantSketch>,
     /// The response to a `sketch` from the receiving room: the entries of that summary that are outdated. If present,
@@ -153,7 +160,15 @@ impl Fmuc {
                     let by = child.attr("by").and_then(|by| BareJid::new(&by).ok());
                     parsed.seen.extend(by.zip(text("id")));
                 }
-                ("path", ns::WARREN_FMUC) => parsed.path = Some(parse_path(&child.text())),
+                ("path", ns::WARREN_FMUC) => parsed.path = Some(parse_rooms(&child.text(), MAX_PATH_ROOMS)),
+                ("unreachable", ns::WARREN_FMUC) => {
+                    parsed.unreachable = Some(parse_rooms(&child.text(), MAX_REPORTED_ROOMS));
+                }
+                ("ban", ns::WARREN_FMUC) => {
+                    let jid = child.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
+                    parsed.ban = BanSignal::parse(text("type").as_deref(), jid);
+                }
+                ("unheard", ns::WARREN_FMUC) => parsed.unheard = Unheard::parse(&child),
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,
                 ("people", ns::WARREN_FMUC) => {
@@ -182,14 +197,19 @@ fn read_session(child: &ChildRef<'_>) -> Option<RoomInstance> {
 /// The maximum number of rooms in a `<path/>`, far above the depth of any real tree.
 const MAX_PATH_ROOMS: usize = 64;
 
-fn parse_path(text: &str) -> Vec<BareJid> {
-    text.split_ascii_whitespace().take(MAX_PATH_ROOMS).filter_map(|room| BareJid::new(room).ok()).collect()
+fn parse_rooms(text: &str, max: usize) -> Vec<BareJid> {
+    text.split_ascii_whitespace().take(max).filter_map(|room| BareJid::new(room).ok()).collect()
 }
 
 /// Builds `<path/>`, which lists this room's chain of upstream rooms up to the root of the federation tree.
 pub(super) fn path_element(rooms: &[BareJid]) -> El {
-    let rooms: Vec<_> = rooms.iter().take(MAX_PATH_ROOMS).map(|room| room.as_str()).collect();
-    El::ns("path", ns::WARREN_FMUC).text(&rooms.join(" "))
+    room_list_element("path", &rooms[..rooms.len().min(MAX_PATH_ROOMS)])
+}
+
+/// Builds an element whose text is a list of room addresses.
+pub(super) fn room_list_element(name: &str, rooms: &[BareJid]) -> El {
+    let rooms: Vec<_> = rooms.iter().map(|room| room.as_str()).collect();
+    El::ns(name, ns::WARREN_FMUC).text(&rooms.join(" "))
 }
 
 /// Builds `<changed/>`, which lists the outdated entries of the peer's occupant summary.

@@ -85,7 +85,8 @@ fn query_all(harness: &mut RoomHarness, max: usize, backwards: bool) -> Vec<Stri
 
 fn parse_page(stanzas: &[String]) -> Page {
     let (mut ids, mut fin) = (Vec::new(), None);
-    for stanza in parse(stanzas).iter() {
+    // In a federated room, a notice follows a client's first query.
+    for stanza in parse(stanzas).iter().filter(|stanza| !stanza.children().has("notice", ns::WARREN_FMUC)) {
         let children = stanza.children();
         ids.extend(children.find("result", ns::MAM).map(|result| result.attr("id").unwrap().to_string()));
         assert!(!children.has("error", ns::CLIENT), "{children:?}");

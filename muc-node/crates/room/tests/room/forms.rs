@@ -71,7 +71,8 @@ fn registered_type(var: &str) -> &'static str {
         | "passwordprotectedroom"
         | "persistentroom"
         | "publicroom"
-        | "subjectmod" => "boolean",
+        | "subjectmod"
+        | "{urn:warren:fmuc:0}outage-notices" => "boolean",
         "allowpm" | "maxusers" | "whois" | "{urn:warren:muc:0}notify" => "list-single",
         "getmemberlist" | "presencebroadcast" => "list-multi",
         "roomadmins" | "roomowners" => "jid-multi",

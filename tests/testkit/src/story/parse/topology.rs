@@ -85,6 +85,7 @@ impl Parser {
             let number = || value.and_then(|v| v.parse().ok()).ok_or_else(|| format!("{key} needs a number"));
             match (key, value) {
                 ("members-only", None) => config.members_only = true,
+                ("no-outage-notices", None) => config.outage_notices = Some(false),
                 ("moderated", None) => config.moderated = true,
                 ("participants-set-subject", None) => config.participants_may_set_subject = true,
                 ("anonymity", Some("NonAnonymous")) => config.anonymity = Anonymity::NonAnonymous,

@@ -142,6 +142,11 @@ impl Peering {
         &mut self.health
     }
 
+    /// Whether the peer has occupants whom this room refuses because of its `vouch` setting.
+    pub(in crate::federation) fn has_unvouched_users(&self) -> bool {
+        !self.health.refused_here.is_empty()
+    }
+
     /// The health as of the last [`Self::update_health`]. `room` is the local room.
     pub(in crate::federation) fn health<'a>(&'a self, room: &'a BareJid) -> PeeringHealth<'a> {
         let Health { state, ref reason, since, backlog, waiting_since, bytes_sent, bytes_received, .. } = self.health;

@@ -1,0 +1,166 @@
+//! Shows users with which sites a room is shared, because those sites learn their addresses.
+//!
+//! Clients do not display unknown fields of the room information, so the room appends the statement to its description.
+//! Dino displays no description either, so each client also gets the statement once as a message.
+//!
+//! That message follows the client's first archive query. Converse.js fetches only the messages that are newer than the
+//! last one that it has received, so a message in the response to its join would hide the whole archive.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use jid::{BareJid, Jid};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use warren_model::{Affiliation, RecordRow};
+
+use super::Federation;
+use super::policy::Policy;
+use super::records::Record;
+use super::shared::is_public;
+use super::state::FederationState;
+use crate::notice::{self, NoticeKind};
+use crate::state::RoomView;
+
+const PREFIX: &str = "This room is shared with ";
+const SUFFIX: &str = ". Each site that takes part, directly or through another, receives your messages and learns \
+                      your address (JID).";
+/// The maximum number of sites that the statement names. The others are only counted.
+const MAX_NAMED_SITES: usize = 20;
+/// The maximum number of clients that are remembered as informed. The oldest one is forgotten, and informed again.
+const MAX_INFORMED_CLIENTS: usize = 1000;
+
+/// The sites that may take part in the room, and the clients that know about them.
+#[derive(Debug, Default)]
+pub(super) struct Disclosure {
+    sites: BTreeSet<Box<str>>,
+    informed: Informed,
+}
+
+/// The clients that have received the statement. They are stored, because a client that received it at every join would
+/// show an unread message each time that it reconnects.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Informed {
+    /// The sites that these clients know about.
+    sites: BTreeSet<Box<str>>,
+    /// Hashes of the full JIDs, oldest first. The record thus holds no addresses.
+    clients: VecDeque<u32>,
+}
+
+impl Record for Informed {
+    const KIND: &str = "informed";
+}
+
+impl Informed {
+    /// Records that `client` knows about `sites`. Returns false if it already did.
+    fn insert(&mut self, client: &Jid, sites: &BTreeSet<Box<str>>) -> bool {
+        if !sites.is_subset(&self.sites) {
+            *self = Self { sites: sites.clone(), clients: VecDeque::new() };
+        }
+        let digest = Sha256::digest(client.as_str());
+        let hash = u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]]);
+        if self.clients.contains(&hash) {
+            return false;
+        }
+        if self.clients.len() == MAX_INFORMED_CLIENTS {
+            self.clients.pop_front();
+        }
+        self.clients.push_back(hash);
+        true
+    }
+}
+
+impl Disclosure {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        let informed = Informed::restore(rows).next().map(|(_, informed)| informed);
+        Self { sites: BTreeSet::new(), informed: informed.unwrap_or_default() }
+    }
+
+    fn statement(&self) -> Option<String> {
+        let named: Vec<&str> = self.sites.iter().take(MAX_NAMED_SITES).map(AsRef::as_ref).collect();
+        let others = self.sites.len() - named.len();
+        let others = if others > 0 { format!(" and {others} more") } else { String::new() };
+        (!named.is_empty()).then(|| format!("{PREFIX}{}{others}{SUFFIX}", named.join(", ")))
+    }
+}
+
+impl Federation<'_> {
+    /// Determines the sites that may take part in the room. A site counts even if it is not connected, because it can
+    /// connect at any time. With `announce`, the occupants are notified if a site was added.
+    pub(super) fn update_disclosure(&mut self, announce: bool) {
+        let sites: BTreeSet<Box<str>> = Policy::of(&self.room.info).permitted_sites().map(Box::from).collect();
+        let disclosure = &mut self.room.federation.disclosure;
+        let has_grown = !sites.is_subset(&disclosure.sites);
+        disclosure.sites = sites;
+        if announce
+            && has_grown
+            && self.room.occupants.any_local()
+            && let Some(statement) = disclosure.statement()
+        {
+            self.room.broadcast(None, notice::transient(&self.room.info, NoticeKind::Shared, None, &statement));
+        }
+    }
+
+    /// Sends the statement to a client in the room, unless it has received it before.
+    pub(crate) fn disclose_to(&mut self, client: &Jid) {
+        let disclosure = &mut self.room.federation.disclosure;
+        if !disclosure.sites.is_empty()
+            && self.room.occupants.nick_of(client).is_some()
+            && disclosure.informed.insert(client, &disclosure.sites)
+            && let Some(statement) = disclosure.statement()
+        {
+            disclosure.informed.save(self.room.info.jid(), &mut self.room.outbox);
+            let stanza = notice::transient(&self.room.info, NoticeKind::Shared, None, &statement);
+            self.room.outbox.send(client, stanza.to(client));
+        }
+    }
+}
+
+/// The description that `requester` sees in the room information. Only occupants and members of a room that is not
+/// public learn with which sites it is shared.
+pub(crate) fn description(view: RoomView<'_>, federation: &FederationState, requester: &BareJid) -> String {
+    let description = &view.info.config().description;
+    let is_insider = || {
+        view.affiliation(requester) >= Affiliation::Member
+            || view.occupants.local_clients_of(requester).next().is_some()
+    };
+    match federation.disclosure.statement().filter(|_| is_public(view.info) || is_insider()) {
+        None => description.clone(),
+        Some(statement) if description.is_empty() => statement,
+        Some(statement) => format!("{description}\n\n{statement}"),
+    }
+}
+
+/// Removes the statement from a submitted description. Clients fill their dialogs from the room information, so they
+/// send the statement back.
+pub(crate) fn without_statement(description: &str) -> &str {
+    match description.trim_end().strip_suffix(SUFFIX).and_then(|rest| rest.rsplit_once(PREFIX)) {
+        Some((own, _)) => own.strip_suffix("\n\n").unwrap_or(own),
+        None => description,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn client_is_informed_again_only_about_a_new_site_or_after_eviction() {
+        let sites = |names: &[&str]| names.iter().copied().map(Box::from).collect();
+        let client = |n: usize| Jid::new(&format!("alice@wonderland.lit/{n}")).unwrap();
+        let mut informed = Informed::default();
+        assert!(informed.insert(&client(0), &sites(&["a", "b"])));
+        assert!(!informed.insert(&client(0), &sites(&["a"])));
+        assert!(informed.insert(&client(0), &sites(&["c"])));
+        assert!((1..=MAX_INFORMED_CLIENTS).all(|n| informed.insert(&client(n), &sites(&["c"]))));
+        assert!(informed.insert(&client(0), &sites(&["c"])));
+        assert_eq!(informed.clients.len(), MAX_INFORMED_CLIENTS);
+    }
+
+    #[test]
+    fn resubmitted_description_loses_only_the_statement() {
+        let statement = Disclosure { sites: ["a.lit".into()].into(), ..Disclosure::default() }.statement().unwrap();
+        assert_eq!(without_statement(&format!("Tea\n\n{statement}")), "Tea");
+        assert_eq!(without_statement(&statement), "");
+        assert_eq!(without_statement("This room is shared with friends."), "This room is shared with friends.");
+    }
+}

@@ -1,0 +1,294 @@
+//! Announces outages and late messages to the room's occupants.
+//!
+//! - `tracker`: when a notice is due
+//! - `text`: the wording
+//! - `reports`: outages elsewhere in a tree of rooms
+
+mod reports;
+mod text;
+mod tracker;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{Direction, Now, PeeringState, PeeringStatus, RecordRow, UnixMs};
+use warren_xmpp::form::is_true;
+
+use reports::Reports;
+use tracker::{Announcement, Connection, Episode, Fault, Timing, Tracker};
+
+use super::peering::Peering;
+use super::policy::Policy;
+use super::records::Record;
+use super::{Federation, PeeringReason, wire};
+use crate::feature::settings::{ControlledBy, Kind, Setting, flag};
+use crate::notice;
+use crate::room::Room;
+
+pub(super) use reports::MAX_REPORTED_ROOMS;
+
+pub(crate) const SETTINGS: &[Setting] = &[Setting {
+    var: "{urn:warren:fmuc:0}outage-notices",
+    label: "Announce outages of other sites and messages that arrive late",
+    kind: Kind::Boolean,
+    controlled_by: ControlledBy::DeclarationIf(|config| config.outage_notices.is_some()),
+    get: |config| flag(config.announces_outages()),
+    set: |config, value| {
+        // The value from a FederatedRoom outlives the resource. Clear it only when an owner chooses the other value.
+        if is_true(value) != config.announces_outages() {
+            (config.outage_notices, config.owners.outage_notices_disabled) = (None, !is_true(value));
+        }
+        Ok(())
+    },
+}];
+
+/// The outages of the rooms that this room is federated with, directly or through its peers.
+#[derive(Debug, Default)]
+pub(super) struct Outages {
+    /// Keyed by the remote room.
+    trackers: BTreeMap<BareJid, Tracker>,
+    /// Keyed by the peer. An entry lasts until the peering is lost.
+    sessions: BTreeMap<BareJid, Session>,
+}
+
+/// The state that is reset whenever a peering synchronises.
+#[derive(Debug, Default)]
+struct Session {
+    /// The downstream peer has joined, and has not sent all its missed messages yet.
+    awaits_synced: bool,
+    reports: Reports,
+}
+
+impl Outages {
+    pub(super) fn restore(rows: &[RecordRow], now: Now) -> Self {
+        let trackers = Episode::restore(rows).map(|(room, episode)| (room, Tracker::new(episode, now))).collect();
+        Self { trackers, sessions: BTreeMap::new() }
+    }
+
+    pub(super) fn deadline(&self, now: Now) -> Option<Duration> {
+        let reports = self.sessions.values().filter_map(|session| session.reports.deadline(now.mono));
+        self.trackers.values().filter_map(Tracker::deadline).chain(reports).min()
+    }
+
+    /// Called when this room accepts the join of a downstream peer. Only a Warren peer sends `<synced/>`.
+    pub(super) fn on_peer_join(&mut self, peer: &BareJid, is_warren: bool) {
+        self.sessions.insert(peer.clone(), Session { awaits_synced: is_warren, ..Session::default() });
+    }
+
+    /// Called when a downstream peer has sent all its missed messages.
+    pub(super) fn on_synced(&mut self, peer: &BareJid) {
+        if let Some(session) = self.sessions.get_mut(peer) {
+            session.awaits_synced = false;
+        }
+    }
+
+    /// The unreachable rooms that `peer` does not know about by itself.
+    fn report_for(&self, peer: &BareJid) -> Vec<BareJid> {
+        let is_news = |(room, tracker): &(&BareJid, &Tracker)| {
+            tracker.episode().unreachable && *room != peer && tracker.episode().via.as_ref() != Some(peer)
+        };
+        self.trackers.iter().filter(is_news).map(|(room, _)| room.clone()).take(MAX_REPORTED_ROOMS).collect()
+    }
+}
+
+impl Federation<'_> {
+    /// Posts the notices that are due, and reports outages to the peers. Called after each input, once the health of
+    /// the peerings is up to date.
+    pub(crate) fn announce_outages(&mut self) {
+        if !self.room.federation.has_peers() && self.room.federation.outages.trackers.is_empty() {
+            return;
+        }
+        let mut outages = std::mem::take(&mut self.room.federation.outages);
+        self.track_peers(&mut outages);
+        let Outages { trackers, sessions } = &mut outages;
+        trackers.retain(|remote, tracker| self.advance_tracker(remote, tracker, sessions));
+        self.send_reports(&mut outages);
+        self.room.federation.outages = outages;
+    }
+
+    /// Starts to track new peers, and discards the sessions of lost peerings.
+    fn track_peers(&self, outages: &mut Outages) {
+        let federation = &self.room.federation;
+        outages
+            .sessions
+            .retain(|peer, _| matches!(federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up)));
+        for (peer, peering) in federation.peerings() {
+            let known = outages.trackers.get(peer).map(Tracker::episode);
+            // A room that was known only from reports can become a peer, after a failover.
+            if known.is_none_or(|episode| episode.via.is_some()) {
+                let episode = Episode { via: None, ..known.cloned().unwrap_or_default() };
+                outages.trackers.insert(peer.clone(), Tracker::new(episode, self.now));
+            }
+            if peering.direction() == Direction::Uplink && peering.state() != PeeringState::Idle {
+                // A standby upstream room delivers the messages that this room has missed since it joined the first one.
+                let others = outages.trackers.values().filter_map(|tracker| tracker.episode().needed_since);
+                let since = others.min().unwrap_or(self.now.wall);
+                if let Some(tracker) = outages.trackers.get_mut(peer) {
+                    tracker.need_messages_since(since);
+                }
+            }
+        }
+    }
+
+    /// Updates the tracker of one remote room, and posts its notice if one is due. Returns false if the tracker is no
+    /// longer needed.
+    fn advance_tracker(
+        &mut self,
+        remote: &BareJid,
+        tracker: &mut Tracker,
+        sessions: &BTreeMap<BareJid, Session>,
+    ) -> bool {
+        let peer = tracker.episode().via.as_ref().unwrap_or(remote);
+        let Some(peering) = self.room.federation.peering(peer) else {
+            let Episode { opening, late, .. } = *tracker.episode();
+            if opening.is_some() || late.is_some() {
+                self.post_outage_notice(remote, tracker.episode(), None);
+            }
+            Episode::delete(remote, &mut self.room.outbox);
+            return false;
+        };
+        let (timers, session) = (self.policy().peer_timers(peer), sessions.get(peer));
+        let awaits_synced = session.is_some_and(|session| session.awaits_synced);
+        let mut timing = Timing::of(timers);
+        if awaits_synced {
+            // `<synced/>` can be lost, so silence also ends the catch-up.
+            timing.settle = timers.ack_timeout * 2;
+        }
+        let mut connection = connection_of(self.room, peering, awaits_synced, self.now);
+        let is_reported = tracker.episode().via.is_some();
+        if is_reported {
+            // The peer has already waited for the outage to last.
+            timing.announce_after = Duration::ZERO;
+            connection = match connection {
+                _ if session.is_some_and(|session| session.reports.lists(remote, self.now.mono)) => {
+                    Connection::Down(Fault::Unreachable, self.now.wall)
+                }
+                Connection::Down(..) => Connection::Recovering,
+                other => other,
+            };
+        }
+        let has_audience = self.room.occupants.any_local() && self.room.info.config().announces_outages();
+        if let Some(announcement) = tracker.advance(connection, has_audience, timing, self.now) {
+            self.post_outage_notice(remote, tracker.episode(), Some(announcement));
+        }
+        if is_reported && tracker.is_dormant(timing, self.now) {
+            Episode::delete(remote, &mut self.room.outbox);
+            return false;
+        }
+        if let Some(episode) = tracker.take_unsaved() {
+            episode.save(remote, &mut self.room.outbox);
+        }
+        true
+    }
+
+    /// Posts `announcement`, or else the notice that this room no longer federates with `remote`.
+    fn post_outage_notice(&mut self, remote: &BareJid, episode: &Episode, announcement: Option<Announcement>) {
+        if !self.room.info.config().announces_outages() {
+            return;
+        }
+        let peering = self.room.federation.peering(remote);
+        let context = text::Context {
+            remote,
+            via: episode.via.as_ref(),
+            // The software of an upstream room is unknown until it has responded to a join.
+            is_lossy: self.topology().is_openfire(remote)
+                || peering.is_some_and(|peering| peering.is_plain_downlink() || peering.has_synced_as_plain()),
+            replica: self.room.info.outage_policy().filter(|_| self.topology().is_primary(remote)),
+            maintenance_until: peering.map(|peering| peering.row().away_until).filter(|until| *until > self.now.wall),
+            now: self.now.wall,
+        };
+        let (kind, text) = match announcement {
+            Some(announcement) => context.describe(announcement),
+            None => context.describe_closure(episode.late),
+        };
+        notice::post(self.room, kind, remote, &text);
+    }
+
+    fn send_reports(&mut self, outages: &mut Outages) {
+        let mut due = Vec::new();
+        let is_connected = |peering: &Peering| peering.is_warren() && peering.state() == PeeringState::Up;
+        for (peer, _) in self.room.federation.peerings().filter(|(_, peering)| is_connected(peering)) {
+            let rooms = outages.report_for(peer);
+            if !rooms.is_empty() && !outages.sessions.contains_key(peer) {
+                outages.sessions.insert(peer.clone(), Session::default());
+            }
+            let report =
+                outages.sessions.get_mut(peer).and_then(|session| session.reports.update(rooms, self.now.mono));
+            due.extend(report.map(|rooms| (peer.clone(), wire::room_list_element("unreachable", rooms))));
+        }
+        for (peer, report) in due {
+            self.send_control(&peer, wire::control_element().child(report));
+        }
+    }
+
+    /// Handles `<unreachable/>`, in which a peer lists the rooms that it cannot reach. A peer may name only rooms whose
+    /// messages it may relay.
+    pub(super) fn handle_outage_report(&mut self, peer: &BareJid, rooms: &[BareJid]) {
+        let (federation, policy, now) = (&mut self.room.federation, Policy::of(&self.room.info), self.now);
+        if !matches!(federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up)) {
+            return;
+        }
+        let is_credible = |room: &&BareJid| !federation.is_peer(room) && policy.may_relay_ids_of(peer, room);
+        let rooms: Vec<_> = rooms.iter().filter(is_credible).cloned().collect();
+        let Outages { trackers, sessions } = &mut federation.outages;
+        for room in &rooms {
+            let tracked = trackers.values().filter(|tracker| tracker.episode().via.as_ref() == Some(peer)).count();
+            if tracked < MAX_REPORTED_ROOMS && !trackers.contains_key(room) {
+                trackers
+                    .insert(room.clone(), Tracker::new(Episode { via: Some(peer.clone()), ..Episode::default() }, now));
+            }
+        }
+        sessions.entry(peer.clone()).or_default().reports.receive(rooms, now.mono);
+    }
+
+    /// Counts a message from `peer` if it is late. `origin` is the room in which the message was written, and
+    /// `is_resent` is true if the message is marked as delayed.
+    pub(super) fn count_if_late(&mut self, peer: &BareJid, origin: Option<&BareJid>, sent_at: UnixMs, is_resent: bool) {
+        let timing = Timing::of(self.policy().peer_timers(peer));
+        if !self.room.info.config().announces_outages() {
+            return;
+        }
+        let trackers = &mut self.room.federation.outages.trackers;
+        let is_reported =
+            |room: &&BareJid| trackers.get(*room).is_some_and(|tracker| tracker.episode().via.as_ref() == Some(peer));
+        let remote = origin.filter(is_reported).unwrap_or(peer);
+        if let Some(tracker) = trackers.get_mut(remote) {
+            tracker.record_message(sent_at, is_resent, timing, self.now);
+        }
+    }
+}
+
+/// Derives the state of the connection to a peer from the peering's health.
+fn connection_of(room: &Room, peering: &Peering, awaits_synced: bool, now: Now) -> Connection {
+    let health = peering.health(room.info.jid());
+    match (health.state, health.reason) {
+        (PeeringStatus::Unreachable, _) => {
+            // The outage began no later than the oldest unacknowledged stanza was sent.
+            let waited = health.waiting_since.map_or(Duration::ZERO, |since| now.mono.saturating_sub(since));
+            let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+            return Connection::Down(Fault::Unreachable, UnixMs(now.wall.0.saturating_sub(waited_ms)));
+        }
+        // In a cycle, the messages cross by the remaining route.
+        (_, reason) if reason.is_cycle() => return Connection::Up,
+        (_, PeeringReason::RejectedByPeer(_)) => return Connection::Down(Fault::Refused, now.wall),
+        _ => {}
+    }
+    // In a quiet room, only unanswered pings reveal an outage, long before the peering counts as lost. On a slow link,
+    // they may merely wait behind other traffic.
+    if peering.state() == PeeringState::Up
+        && !room.delivery.path_is_up(health.peer.domain().as_str())
+        && !room.info.has_slow_link(health.peer)
+    {
+        return Connection::Down(Fault::Unreachable, now.wall);
+    }
+    // A downstream room sends its missed messages only after it has received this room's.
+    let is_sending = || peering.unacknowledged() > 0 || room.delivery.is_syncing(health.peer);
+    match (peering.state(), peering.direction()) {
+        (PeeringState::Up, _) if awaits_synced && is_sending() => Connection::Recovering,
+        // A downlink becomes idle only when its peer reports that it is empty, which shows that the peer is reachable.
+        (PeeringState::Up | PeeringState::Leaving, _) | (PeeringState::Idle, Direction::Downlink) => Connection::Up,
+        (PeeringState::Idle, Direction::Uplink) => Connection::Unused,
+        _ => Connection::Recovering,
+    }
+}

@@ -1,0 +1,405 @@
+//! Decides when to announce the outages and the late messages of one remote room.
+//!
+//! An *episode* starts with an outage or a late message, and ends with one closing notice that summarises its late
+//! messages. An episode that starts soon after the previous one is announced as an unstable connection, and ends only
+//! after a long calm. A flapping connection therefore causes few notices, and the newest notice is never wrong for long.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+use warren_model::{Now, PeerTimers, UnixMs};
+
+use crate::federation::records::Record;
+use crate::render::DELAY_THRESHOLD;
+
+/// The lower bound of [`Timing::announce_after`]. It exceeds the time in which a node fails over.
+const MIN_ANNOUNCE_AFTER: Duration = Duration::from_secs(5);
+const MIN_STABLE_AFTER: Duration = Duration::from_mins(10);
+const MAX_STABLE_AFTER: Duration = Duration::from_hours(1);
+
+/// The thresholds for one peer. They follow from its timers, so that they suit the speed of its connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Timing {
+    /// How long an outage lasts before it is announced. The notice precedes the removal of the peer's occupants.
+    pub announce_after: Duration,
+    /// A message is late if it arrives more than this long after it was written.
+    pub late_after: Duration,
+    /// How long the peering must work, without a late message, before an episode ends.
+    pub settle: Duration,
+    /// The period of calm after which the connection counts as stable.
+    pub stable_after: Duration,
+}
+
+impl Timing {
+    pub(super) fn of(timers: PeerTimers) -> Self {
+        let announce_after = (timers.ack_timeout * 2).min(timers.peering_grace).max(MIN_ANNOUNCE_AFTER);
+        Self {
+            announce_after,
+            late_after: timers.ack_timeout.max(DELAY_THRESHOLD),
+            settle: timers.ack_timeout / 4,
+            stable_after: (announce_after * 30).clamp(MIN_STABLE_AFTER, MAX_STABLE_AFTER),
+        }
+    }
+}
+
+/// The current state of the connection to a remote room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Connection {
+    /// No messages cross, and none have since this time.
+    Down(Fault, UnixMs),
+    /// The rooms are connecting, or exchanging missed messages.
+    Recovering,
+    Up,
+    /// This room does not need the remote room, and so does not know whether it is reachable.
+    Unused,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fault {
+    Unreachable,
+    Refused,
+}
+
+/// The late messages of an episode, and the period in which they were written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct LateMessages {
+    pub count: u64,
+    pub first: UnixMs,
+    pub last: UnixMs,
+}
+
+/// A notice to post.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Announcement {
+    Down(Fault, UnixMs),
+    /// Late messages have been arriving for a while, although no outage was announced.
+    Delayed,
+    Unstable,
+    /// The episode has ended. The first field is the notice that opened it, if there was one.
+    Ended(Option<Opening>, Option<LateMessages>),
+}
+
+/// The notice that opened an episode, or that last replaced that notice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Opening {
+    Unreachable,
+    Refused,
+    Delayed,
+    Unstable,
+}
+
+/// The part of a [`Tracker`] that survives a restart. It is committed together with the notices and the messages that
+/// change it, so no notice is lost or repeated.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Episode {
+    /// The peer that reported the outage, if the remote room is not a peer itself.
+    pub via: Option<BareJid>,
+    /// The room has been unreachable for long enough to announce it, and has not recovered yet.
+    pub unreachable: bool,
+    pub opening: Option<Opening>,
+    pub late: Option<LateMessages>,
+    /// When the previous episode ended.
+    pub ended_at: UnixMs,
+    /// For an upstream room, the time from which this room has needed its messages. Earlier ones are history.
+    pub needed_since: Option<UnixMs>,
+}
+
+impl Record for Episode {
+    const KIND: &str = "outage";
+}
+
+/// The outages and late messages of one remote room. Times of type `Duration` are monotonic.
+#[derive(Debug, Default)]
+pub(super) struct Tracker {
+    episode: Episode,
+    is_saved: bool,
+    /// When the current outage was detected, and when it began.
+    down_since: Option<(Duration, UnixMs)>,
+    /// Since when the connection has been up without a late message.
+    up_since: Option<Duration>,
+    /// When the episode's first late message arrived.
+    late_since: Option<Duration>,
+    /// The end of the last outage, or the arrival of the last late message.
+    disturbed_at: Duration,
+    deadline: Option<Duration>,
+}
+
+impl Tracker {
+    pub(super) fn new(episode: Episode, now: Now) -> Self {
+        Self { episode, is_saved: true, disturbed_at: now.mono, ..Self::default() }
+    }
+
+    pub(super) fn episode(&self) -> &Episode {
+        &self.episode
+    }
+
+    /// Returns the episode if it has changed since the last call.
+    pub(super) fn take_unsaved(&mut self) -> Option<&Episode> {
+        (!std::mem::replace(&mut self.is_saved, true)).then_some(&self.episode)
+    }
+
+    /// When [`Self::advance`] must be called again, even if the connection does not change.
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.deadline
+    }
+
+    /// Whether no episode is in progress, and the previous one no longer damps the next.
+    pub(super) fn is_dormant(&self, timing: Timing, now: Now) -> bool {
+        let Episode { unreachable, opening, late, .. } = &self.episode;
+        !unreachable && opening.is_none() && late.is_none() && !self.ended_recently(timing, now)
+    }
+
+    /// Records that this room needs the messages of an upstream room from `since` onwards, unless it already does.
+    pub(super) fn need_messages_since(&mut self, since: UnixMs) {
+        if self.episode.needed_since.is_none() {
+            self.edit().needed_since = Some(since);
+        }
+    }
+
+    /// Counts a message if it is late. `is_resent` is true if the sender marked the message as delayed.
+    pub(super) fn record_message(&mut self, sent_at: UnixMs, is_resent: bool, timing: Timing, now: Now) {
+        let Episode { unreachable, opening, late, needed_since, .. } = self.episode;
+        // Count every message of a catch-up, so that the period extends to the end of the outage.
+        let is_catching_up = unreachable || late.is_some() && opening != Some(Opening::Unstable);
+        let is_late = now.wall.since(sent_at) > timing.late_after || is_resent && is_catching_up;
+        if !is_late || needed_since.is_some_and(|since| sent_at < since) {
+            return;
+        }
+        let late = self.edit().late.get_or_insert(LateMessages { count: 0, first: sent_at, last: sent_at });
+        *late = LateMessages { count: late.count + 1, first: late.first.min(sent_at), last: late.last.max(sent_at) };
+        self.late_since.get_or_insert(now.mono);
+        (self.up_since, self.disturbed_at) = (None, now.mono);
+    }
+
+    /// Applies the current state of the connection, and returns the notice that is due, if any. An outage is announced
+    /// only while the room `has_audience`, so that an empty room does not fill its archive.
+    pub(super) fn advance(
+        &mut self,
+        connection: Connection,
+        has_audience: bool,
+        timing: Timing,
+        now: Now,
+    ) -> Option<Announcement> {
+        self.deadline = None;
+        match connection {
+            Connection::Down(fault, since) => self.on_down(fault, since, has_audience, timing, now),
+            Connection::Recovering => {
+                self.up_since = None;
+                self.open_if_still_late(timing, now)
+            }
+            Connection::Up => self.on_up(timing, now),
+            Connection::Unused => self.on_unused(timing, now),
+        }
+    }
+
+    fn on_down(
+        &mut self,
+        fault: Fault,
+        since: UnixMs,
+        has_audience: bool,
+        timing: Timing,
+        now: Now,
+    ) -> Option<Announcement> {
+        self.up_since = None;
+        let (detected_at, since) = *self.down_since.get_or_insert((now.mono, since));
+        if !self.episode.unreachable && !self.has_reached(detected_at + timing.announce_after, now) {
+            return None;
+        }
+        self.disturbed_at = now.mono;
+        if self.episode.unreachable != (fault == Fault::Unreachable) {
+            self.edit().unreachable = fault == Fault::Unreachable;
+        }
+        if !has_audience {
+            return None;
+        }
+        let is_news = match self.episode.opening {
+            None if self.ended_recently(timing, now) => {
+                self.has_reached(detected_at + timing.stable_after, now);
+                return Some(self.open(Opening::Unstable, Announcement::Unstable));
+            }
+            None | Some(Opening::Delayed) => true,
+            Some(Opening::Unstable) => self.has_reached(detected_at + timing.stable_after, now),
+            Some(Opening::Unreachable) => fault == Fault::Refused,
+            Some(Opening::Refused) => false,
+        };
+        let opening = if fault == Fault::Refused { Opening::Refused } else { Opening::Unreachable };
+        is_news.then(|| self.open(opening, Announcement::Down(fault, since)))
+    }
+
+    fn on_up(&mut self, timing: Timing, now: Now) -> Option<Announcement> {
+        let Episode { unreachable, opening, late, .. } = self.episode;
+        if !unreachable && opening.is_none() && late.is_none() && self.down_since.is_none() {
+            return None;
+        }
+        let up_since = *self.up_since.get_or_insert(now.mono);
+        if !self.has_reached(up_since + timing.settle, now) {
+            return self.open_if_still_late(timing, now);
+        }
+        self.down_since = None;
+        if unreachable {
+            self.edit().unreachable = false;
+            self.disturbed_at = now.mono;
+        }
+        let has_ended = match opening {
+            Some(Opening::Unstable) => self.has_reached(self.disturbed_at + timing.stable_after, now),
+            None if late.is_some() && self.ended_recently(timing, now) => {
+                self.has_reached(self.disturbed_at + timing.stable_after, now);
+                return Some(self.open(Opening::Unstable, Announcement::Unstable));
+            }
+            None => late.is_some(),
+            Some(_) => true,
+        };
+        has_ended.then(|| self.end(now))
+    }
+
+    /// An announced outage stays open, because only the next join shows whether it has ended.
+    fn on_unused(&mut self, timing: Timing, now: Now) -> Option<Announcement> {
+        (self.down_since, self.up_since) = (None, None);
+        if self.episode.unreachable {
+            self.edit().unreachable = false;
+        }
+        if self.episode.opening.is_some() {
+            return None;
+        }
+        if self.episode.needed_since.is_some() {
+            self.edit().needed_since = None;
+        }
+        let wait = timing.stable_after.saturating_sub(now.wall.since(self.episode.ended_at));
+        (self.episode.late.is_some() && self.has_reached(now.mono + wait, now)).then(|| self.end(now))
+    }
+
+    /// Opens the episode if late messages have been arriving for so long that users should not wait for the summary.
+    fn open_if_still_late(&mut self, timing: Timing, now: Now) -> Option<Announcement> {
+        let since = self.late_since.filter(|_| self.episode.opening.is_none())?;
+        if !self.has_reached(since + timing.announce_after, now) {
+            None
+        } else if self.ended_recently(timing, now) {
+            Some(self.open(Opening::Unstable, Announcement::Unstable))
+        } else {
+            Some(self.open(Opening::Delayed, Announcement::Delayed))
+        }
+    }
+
+    fn open(&mut self, opening: Opening, announcement: Announcement) -> Announcement {
+        self.edit().opening = Some(opening);
+        announcement
+    }
+
+    fn end(&mut self, now: Now) -> Announcement {
+        (self.late_since, self.up_since) = (None, None);
+        let episode = self.edit();
+        episode.ended_at = now.wall;
+        Announcement::Ended(episode.opening.take(), episode.late.take())
+    }
+
+    fn ended_recently(&self, timing: Timing, now: Now) -> bool {
+        now.wall < self.episode.ended_at.plus(timing.stable_after)
+    }
+
+    /// Whether `at` has been reached. If not, makes it the deadline, unless an earlier one is set.
+    fn has_reached(&mut self, at: Duration, now: Now) -> bool {
+        if at > now.mono {
+            self.deadline = Some(self.deadline.map_or(at, |deadline| deadline.min(at)));
+        }
+        at <= now.mono
+    }
+
+    fn edit(&mut self) -> &mut Episode {
+        self.is_saved = false;
+        &mut self.episode
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const START: UnixMs = UnixMs(1 << 40);
+
+    /// Drives a tracker as a room does: after each change, and at each deadline.
+    struct Driver {
+        tracker: Tracker,
+        timing: Timing,
+        now: Now,
+        posted: Vec<(Duration, Announcement)>,
+    }
+
+    impl Driver {
+        fn new(timers: PeerTimers) -> Self {
+            let now = Now { mono: Duration::ZERO, wall: START };
+            Self { tracker: Tracker::new(Episode::default(), now), timing: Timing::of(timers), now, posted: Vec::new() }
+        }
+
+        fn run(&mut self, connection: Connection, time: Duration) {
+            let end = self.now.mono + time;
+            loop {
+                let due = self.tracker.advance(connection, true, self.timing, self.now);
+                self.posted.extend(due.map(|announcement| (self.now.mono, announcement)));
+                let deadline = self.tracker.deadline().filter(|at| *at <= end);
+                assert!(deadline.is_none_or(|at| at > self.now.mono), "the deadline must lie in the future");
+                let mono = deadline.unwrap_or(end);
+                self.now = Now { mono, wall: START.plus(mono) };
+                if deadline.is_none() {
+                    return;
+                }
+            }
+        }
+    }
+
+    fn connection() -> impl Strategy<Value = Connection> {
+        prop_oneof![
+            4 => Just(Connection::Down(Fault::Unreachable, START)),
+            1 => Just(Connection::Down(Fault::Refused, START)),
+            2 => Just(Connection::Recovering),
+            6 => Just(Connection::Up),
+            1 => Just(Connection::Unused),
+        ]
+    }
+
+    #[test]
+    fn thresholds_grow_with_the_timers_of_a_slow_link() {
+        let mut driver = Driver::new(PeerTimers::SLOW);
+        driver.tracker.record_message(UnixMs(START.0 - 59_000), false, driver.timing, driver.now);
+        driver.run(Connection::Down(Fault::Unreachable, START), Duration::from_secs(119));
+        driver.run(Connection::Up, Duration::from_hours(1));
+        assert_eq!(driver.posted, []);
+        driver.run(Connection::Down(Fault::Unreachable, START), Duration::from_mins(2));
+        assert_eq!(driver.posted.len(), 1);
+    }
+
+    proptest! {
+        #[test]
+        fn notices_are_rare_and_account_for_every_late_message(
+            steps in prop::collection::vec((connection(), prop_oneof![0..40_u64, 0..900_u64], 0..3_u8, 0..20_u8), 0..200),
+        ) {
+            let mut driver = Driver::new(PeerTimers::default());
+            let mut late_messages = 0;
+            for (connection, seconds, late, restart) in steps {
+                if restart == 0 {
+                    driver.tracker = Tracker::new(driver.tracker.episode().clone(), driver.now);
+                }
+                if late == 0 && matches!(connection, Connection::Up | Connection::Recovering) {
+                    driver.tracker.record_message(UnixMs(START.0 - 60_000), true, driver.timing, driver.now);
+                    late_messages += 1;
+                }
+                driver.run(connection, Duration::from_secs(seconds));
+            }
+            driver.run(Connection::Up, Duration::from_hours(1));
+
+            for window in driver.posted.windows(6) {
+                prop_assert!(window[0].0 + driver.timing.stable_after <= window[5].0, "a flood: {window:?}");
+            }
+            let reported = driver.posted.iter().filter_map(|(_, announcement)| match announcement {
+                Announcement::Ended(_, late) => late.map(|late| late.count),
+                _ => None,
+            });
+            prop_assert_eq!(reported.sum::<u64>(), late_messages);
+            let is_closed = driver.posted.last().is_none_or(|(_, last)| matches!(last, Announcement::Ended(..)));
+            prop_assert!(is_closed);
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! Stores small pieces of federation state as records. A record's key is a kind and an address, and its value is CBOR.
+//!
+//! Releases that predate the records neither read nor change them.
+
+use jid::BareJid;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use warren_model::{RecordRow, Row};
+
+use crate::state::Outbox;
+
+/// A value that is stored for an address.
+pub(super) trait Record: Serialize + DeserializeOwned {
+    /// The prefix of the keys. It must never change.
+    const KIND: &str;
+
+    /// Decodes the records of this kind. A record that a later release wrote in another format is skipped.
+    fn restore(rows: &[RecordRow]) -> impl Iterator<Item = (BareJid, Self)> {
+        rows.iter().filter_map(|row| {
+            let address = row.key.strip_prefix(Self::KIND)?.strip_prefix(' ')?;
+            Some((BareJid::new(address).ok()?, ciborium::from_reader(&row.body[..]).ok()?))
+        })
+    }
+
+    fn save(&self, address: &BareJid, outbox: &mut Outbox) {
+        let mut body = Vec::new();
+        // Serialising plain data into a `Vec` cannot fail.
+        let _ = ciborium::into_writer(self, &mut body);
+        outbox.persist(Row::Record(RecordRow { key: key(Self::KIND, address), body }));
+    }
+
+    fn delete(address: &BareJid, outbox: &mut Outbox) {
+        outbox.persist(Row::RecordGone(key(Self::KIND, address)));
+    }
+}
+
+fn key(kind: &str, address: &BareJid) -> Box<str> {
+    format!("{kind} {address}").into()
+}

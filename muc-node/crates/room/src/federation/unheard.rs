@@ -1,0 +1,128 @@
+//! Notifies a sender that another site does not show their messages.
+//!
+//! The refusing room sends `<unheard/>` to the Warren peer that relayed the message. Each room passes it on towards the
+//! sender's own room, which sends the notice.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+use warren_xmpp::{ChildRef, El, ns};
+
+use super::{Federation, wire};
+use crate::notice::{self, NoticeKind};
+
+/// The minimum time between two equal reports about one user.
+const REPORT_INTERVAL: Duration = Duration::from_mins(5);
+/// The maximum number of reports within [`REPORT_INTERVAL`]. Further ones are dropped.
+const MAX_RECENT_REPORTS: usize = 256;
+
+/// What the refusing room has done with a user's messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Outcome {
+    /// It holds them until its `vouch` setting covers the user.
+    Held,
+    Dropped,
+    /// It has published the messages that it held.
+    Published,
+}
+
+impl Outcome {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::Held => "held",
+            Self::Dropped => "dropped",
+            Self::Published => "published",
+        }
+    }
+}
+
+/// A parsed `<unheard/>` element.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Unheard {
+    user: Jid,
+    /// The refusing room.
+    by: BareJid,
+    outcome: Outcome,
+}
+
+impl Unheard {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        let type_ = element.attr("type")?;
+        let outcome =
+            [Outcome::Held, Outcome::Dropped, Outcome::Published].into_iter().find(|o| o.as_str() == type_)?;
+        Some(Self {
+            user: Jid::new(&element.attr("jid")?).ok()?,
+            by: BareJid::new(&element.attr("by")?).ok()?,
+            outcome,
+        })
+    }
+
+    fn to_element(&self) -> El {
+        let element = El::ns("unheard", ns::WARREN_FMUC).attr("type", self.outcome.as_str());
+        element.attr("jid", self.user.as_str()).attr("by", self.by.as_str())
+    }
+
+    fn text(&self) -> String {
+        let site = self.by.domain();
+        match self.outcome {
+            Outcome::Held => format!(
+                "Users at {site} do not see your messages, because that site does not accept users of {} from here. \
+                 It shows them if its administrator allows that within a week.",
+                self.user.domain()
+            ),
+            Outcome::Dropped => format!("Users at {site} do not see your messages, because that site refuses them."),
+            Outcome::Published => format!("Users at {site} now see your messages, including those that were held."),
+        }
+    }
+}
+
+/// The reports that this room has recently sent or shown, each with the time until which it is not repeated.
+#[derive(Debug, Default)]
+pub(super) struct RecentReports(BTreeMap<Unheard, Duration>);
+
+impl RecentReports {
+    /// Records a report. Returns false if it must be suppressed.
+    fn admit(&mut self, report: &Unheard, now: Duration) -> bool {
+        self.0.retain(|_, until| *until > now);
+        let is_new = self.0.len() < MAX_RECENT_REPORTS && !self.0.contains_key(report);
+        if is_new {
+            self.0.insert(report.clone(), now + REPORT_INTERVAL);
+        }
+        is_new
+    }
+}
+
+impl Federation<'_> {
+    /// Notifies `peer` of what this room has done with a message of `user`.
+    pub(super) fn report_unheard(&mut self, peer: &BareJid, user: &Jid, outcome: Outcome) {
+        self.send_unheard(peer, &Unheard { user: user.clone(), by: self.room.info.jid().clone(), outcome });
+    }
+
+    fn send_unheard(&mut self, peer: &BareJid, report: &Unheard) {
+        if self.room.federation.is_warren(peer) && self.room.federation.unheard.admit(report, self.now.mono) {
+            self.send_control(peer, wire::control_element().child(report.to_element()));
+        }
+    }
+
+    /// Handles a peer's `<unheard/>`: notifies the user, or passes the report on towards the user's site.
+    pub(super) fn handle_unheard(&mut self, peer: &BareJid, report: &Unheard) {
+        if !self.room.federation.is_peer(peer) {
+            return;
+        }
+        // A peer may name only itself, or a room whose messages it may relay.
+        let by = if self.policy().may_relay_ids_of(peer, &report.by) { &report.by } else { peer };
+        let report = Unheard { by: by.clone(), ..report.clone() };
+        if let Some(occupant) = self.room.occupants.by_jid(&report.user) {
+            // Limit the notices for each peer, because a peer can invent rooms.
+            if self.room.federation.unheard.admit(&Unheard { by: peer.clone(), ..report.clone() }, self.now.mono) {
+                let (info, text) = (&self.room.info, report.text());
+                for session in &occupant.sessions {
+                    notice::send(info, &mut self.room.outbox, &session.jid, NoticeKind::Unheard, &report.by, &text);
+                }
+            }
+        } else if let Some((home, _)) = self.topology().route_via_other_peer(peer, &report.user) {
+            self.send_unheard(&home, &report);
+        }
+    }
+}

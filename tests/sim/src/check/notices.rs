@@ -1,0 +1,148 @@
+//! Checks the notices about outages: they stay on their site, are rare, do not repeat, and do not omit late messages.
+
+use std::collections::BTreeMap;
+
+use super::{Findings, site_name};
+use crate::history::{Entry, EntryKind, History, Notice};
+use crate::names::{SITES, room};
+
+/// A room may log this many notices about one site within [`FLOOD_WINDOW_MS`] (docs/limits.md).
+const MAX_NOTICES_PER_WINDOW: usize = 5;
+const FLOOD_WINDOW_MS: u64 = 600_000;
+/// A message that is logged this long after it was written must be announced. The room's own threshold is 10 s.
+const CERTAINLY_LATE_MS: u64 = 15_000;
+
+pub(super) fn check(history: &History, findings: &mut Findings) {
+    for site in 0..SITES {
+        let mut by_peer: BTreeMap<&str, Vec<(&Entry, &Notice)>> = BTreeMap::new();
+        for entry in &history.sites[site].log {
+            let EntryKind::Notice(notice) = &entry.kind else { continue };
+            if entry.remote || !entry.jid.is_empty() {
+                findings.add("notice not written by the room", format!("row {} of {}", entry.seq, site_name(site)));
+            } else if notice.type_ != "gap" {
+                by_peer.entry(&notice.peer).or_default().push((entry, notice));
+            }
+        }
+        for notices in by_peer.values() {
+            check_sequence(history, site, notices, findings);
+        }
+        let about_other_site = by_peer.remove(room(1 - site).as_str()).unwrap_or_default();
+        check_completeness(history, site, &about_other_site, findings);
+    }
+}
+
+/// Checks the rate and the order of a room's notices about one peer.
+fn check_sequence(history: &History, site: usize, notices: &[(&Entry, &Notice)], findings: &mut Findings) {
+    // The nodes of a site measure the window with different clocks.
+    let (slowest, fastest) = history.sites[site].clock_skew;
+    let window = FLOOD_WINDOW_MS.saturating_sub(fastest.abs_diff(slowest));
+    for burst in notices.windows(MAX_NOTICES_PER_WINDOW + 1) {
+        let (first, last) = (burst[0].0, burst[MAX_NOTICES_PER_WINDOW].0);
+        if last.at < first.at + window {
+            findings.add("flood of notices", format!("rows {} to {} of {}", first.seq, last.seq, site_name(site)));
+        }
+    }
+    let mut open: Option<&str> = None;
+    for (entry, notice) in notices {
+        let is_in_order = match &*notice.type_ {
+            "restored" => open.is_some(),
+            "late" => open.is_none(),
+            "unreachable" | "refused" => open != Some(&notice.type_),
+            _ => true,
+        };
+        if !is_in_order {
+            let text = format!("row {} of {}: {} after {open:?}", entry.seq, site_name(site), notice.type_);
+            findings.add("notice repeated or out of order", text);
+        }
+        open = Some(&*notice.type_).filter(|type_| ["unreachable", "refused", "unstable"].contains(type_));
+    }
+}
+
+/// Checks the notices about the other site, which is reachable at the end of the run.
+fn check_completeness(history: &History, site: usize, notices: &[(&Entry, &Notice)], findings: &mut Findings) {
+    let log = &history.sites[site].log;
+    let last = notices.last();
+    if let Some((entry, _)) = last.filter(|(_, notice)| notice.type_ == "unreachable") {
+        findings.add("outage never announced as over", format!("row {} of {}", entry.seq, site_name(site)));
+    }
+    let remote_messages = || log.iter().filter(|entry| entry.remote && matches!(entry.kind, EntryKind::Message(_)));
+    // The other site also relays the messages of the malicious peer.
+    let forged = log.iter().filter(|entry| entry.kind == EntryKind::ForgedMessage).count();
+    let reported: usize = notices.iter().map(|(_, notice)| notice.late).sum();
+    if reported > remote_messages().count() + forged {
+        findings.add("too many late messages reported", format!("{reported} in {}", site_name(site)));
+    }
+    // The warning of an unstable connection covers the late messages after it. Their summary follows ten minutes later,
+    // which is after the end of the run.
+    if last.is_some_and(|(_, notice)| notice.type_ == "unstable") {
+        return;
+    }
+    let announced = last.map_or(0, |(entry, _)| entry.seq);
+    // A downstream room receives the messages from before its users joined as history.
+    let since = if site == 0 { 0 } else { occupied_since(log) };
+    let is_late = |entry: &&Entry| entry.sent_at > since && entry.at > entry.sent_at + CERTAINLY_LATE_MS;
+    if let Some(entry) = remote_messages().filter(is_late).find(|entry| entry.seq > announced) {
+        findings.add("late message not announced", format!("row {} of {}", entry.seq, site_name(site)));
+    }
+}
+
+/// The time since which the room has had local occupants without interruption.
+fn occupied_since(log: &[Entry]) -> u64 {
+    let (mut sessions, mut since) = (0_usize, u64::MAX);
+    for entry in log.iter().filter(|entry| !entry.remote) {
+        match entry.kind {
+            EntryKind::Join => {
+                since = if sessions == 0 { entry.at } else { since };
+                sessions += 1;
+            }
+            EntryKind::Leave | EntryKind::Removed => sessions = sessions.saturating_sub(1),
+            _ => {}
+        }
+    }
+    since
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the rules that a log of site 0 violates. Each row is the type of a notice, or `delayed` for a message
+    /// that arrives a minute late. The rows are `interval` seconds apart.
+    fn violated_rules(rows: &[&str], interval: u64) -> Vec<&'static str> {
+        let mut history = History::default();
+        for (seq, type_) in (1..).zip(rows) {
+            let (at, remote) = (1_000_000 + seq * interval * 1000, *type_ == "delayed");
+            let notice = Notice { type_: (*type_).to_owned(), peer: room(1).to_string(), late: 0 };
+            history.sites[0].log.push(Entry {
+                seq,
+                epoch: 1,
+                id: seq.to_string().into(),
+                kind: if remote { EntryKind::Message(0) } else { EntryKind::Notice(notice) },
+                jid: String::new(),
+                nick: String::new(),
+                at,
+                sent_at: at - 60_000,
+                remote,
+                returned: false,
+            });
+        }
+        let mut findings = Findings::default();
+        check(&history, &mut findings);
+        findings.violations.into_iter().map(|violation| violation.rule).collect()
+    }
+
+    #[test]
+    fn each_rule_detects_its_violation() {
+        let three_outages = ["unreachable", "restored"].repeat(3);
+        assert_eq!(violated_rules(&three_outages, 200), [""; 0]);
+        assert_eq!(violated_rules(&three_outages, 60), ["flood of notices"]);
+        assert_eq!(violated_rules(&["restored"], 60), ["notice repeated or out of order"]);
+        assert_eq!(
+            violated_rules(&["unreachable", "unreachable", "restored"], 60),
+            ["notice repeated or out of order"]
+        );
+        assert_eq!(violated_rules(&["unreachable"], 60), ["outage never announced as over"]);
+        assert_eq!(violated_rules(&["delayed", "late"], 60), [""; 0]);
+        assert_eq!(violated_rules(&["late", "delayed"], 60), ["late message not announced"]);
+    }
+}
