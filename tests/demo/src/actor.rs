@@ -14,7 +14,7 @@ use tokio::{
 };
 use warren_testkit::{
     node::room,
-    peers::{Site, User, World, body_of, error_of},
+    peers::{Site, User, World, body_of, error_of, notice_type},
 };
 
 use crate::transcript::Transcript;
@@ -37,6 +37,8 @@ pub struct MessageKey {
 pub struct Screen {
     /// How often each groupchat message was received, including the user's own messages as echoed by the room.
     pub shown: BTreeMap<MessageKey, usize>,
+    /// The type and the text of each notice of the room, in order of arrival.
+    pub notices: Vec<(String, String)>,
     /// The nicknames of the other occupants.
     pub present: BTreeSet<String>,
     /// The error condition of each of the user's messages that bounced, by stanza id.
@@ -129,6 +131,16 @@ impl Actor {
         self.wait_for(&message.id, deadline, |screen| screen.shown.contains_key(message)).await
     }
 
+    /// Waits until the user has received a notice of this type, and returns the text of the first one.
+    ///
+    /// # Errors
+    /// See [`Actor::wait_for`].
+    pub async fn wait_for_notice(&self, type_: &str, deadline: Duration) -> Result<String> {
+        let find = |screen: &Screen| screen.notices.iter().find(|(other, _)| other == type_).cloned();
+        self.wait_for(&format!("the notice {type_:?}"), deadline, |screen| find(screen).is_some()).await?;
+        Ok(find(&self.screen()).map(|(_, text)| text).unwrap_or_default())
+    }
+
     /// Sends the next line of the script, and waits until the room has echoed it to the sender.
     ///
     /// # Errors
@@ -176,6 +188,10 @@ impl ClientTask {
         let (from, nick) = from.split_once('/').unwrap_or((from, ""));
         if from != room(self.site) {
             return;
+        }
+        if let (Some(type_), Some(text)) = (notice_type(stanza), body_of(stanza)) {
+            self.transcript.notice(self.site, &text);
+            return self.screen_tx.send_modify(|screen| screen.notices.push((type_.to_owned(), text)));
         }
         let id = stanza.attr("id").unwrap_or_default().to_owned();
         let line = match (stanza.name(), error_of(stanza), body_of(stanza)) {

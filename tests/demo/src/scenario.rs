@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use tokio::time::sleep;
 use warren_testkit::{
     node::{Node, room},
@@ -20,7 +20,7 @@ use crate::{
 const MESSAGE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The number of messages that each user sends during the simulated network outage. Sending them takes long enough for
-/// the nodes to detect the outage, which needs `suspectAfter` (4 s) and `ackTimeout` (2 s) to expire.
+/// the nodes to detect the outage (`ackTimeout`, 2 s), and to announce it 5 s later.
 const OUTAGE_ROUNDS: usize = 11;
 
 /// The time allowed for missed messages to arrive after an outage or a restart.
@@ -126,11 +126,19 @@ impl Scenario {
             sleep(MESSAGE_INTERVAL).await;
             last.1 = self.hamlet.send_and_confirm().await?;
         }
+        for actor in [&self.alice, &self.hamlet] {
+            actor.wait_for_notice("unreachable", CATCH_UP_TIMEOUT).await?;
+        }
         self.transcript
             .narrate("NETWORK RESTORED: the connections are reset, and each site receives the messages it missed");
         self.world.proxies().heal();
         self.hamlet.wait_for_message(&last.0, CATCH_UP_TIMEOUT).await?;
         self.alice.wait_for_message(&last.1, CATCH_UP_TIMEOUT).await?;
+        for actor in [&self.alice, &self.hamlet] {
+            let text = actor.wait_for_notice("restored", CATCH_UP_TIMEOUT).await?;
+            let count = format!(" {OUTAGE_ROUNDS} messages ");
+            ensure!(text.contains(&count), "{} missed{count}but was told: {text}", actor.nick);
+        }
         self.talk(2).await
     }
 

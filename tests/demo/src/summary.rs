@@ -19,6 +19,8 @@ use crate::actor::{Actor, MessageKey, Screen};
 pub struct Summary {
     /// The messages in each site's room log, in log order, indexed by [`Site`].
     logs: [Vec<MessageKey>; 2],
+    /// The texts of the notices in each site's room log, indexed by [`Site`].
+    notices: [Vec<String>; 2],
     /// For each user: the nickname, everything received, and the number of messages sent.
     screens: Vec<(&'static str, Screen, usize)>,
     /// The bytes that the proxy between the sites discarded to simulate a network outage. `None` if the scenario has no
@@ -39,9 +41,12 @@ impl Summary {
     /// Builds a summary from room logs that were already read.
     pub fn from_logs(logs: [Vec<LogEntry>; 2], actors: [&Actor; 2], discarded_bytes: Option<u64>) -> Self {
         let name = |entry: LogEntry| MessageKey { nick: entry.nick, id: entry.client_id.unwrap_or(entry.id) };
+        let notices = logs.each_ref().map(|log| {
+            log.iter().filter(|entry| entry.kind == "notice").filter_map(|entry| entry.body.clone()).collect()
+        });
         let logs = logs.map(|log| log.into_iter().filter(LogEntry::is_message).map(name).collect());
         let screens = actors.map(|actor| (actor.nick, actor.screen(), actor.sent())).to_vec();
-        Self { logs, screens, discarded_bytes }
+        Self { logs, notices, screens, discarded_bytes }
     }
 
     /// Whether both sites have the same messages.
@@ -49,7 +54,8 @@ impl Summary {
         Site::BOTH.into_iter().all(|site| self.only_at(site).is_empty())
     }
 
-    /// Checks that both logs have every message exactly once, and each sender's messages in the same order.
+    /// Checks that both logs have every message exactly once, and each sender's messages in the same order. Also checks
+    /// that each user's notices are in the log of that user's site.
     ///
     /// # Errors
     /// Describes the first check that failed.
@@ -76,6 +82,10 @@ impl Summary {
                 self.messages_from(Site::Wonderland, nick) == self.messages_from(Site::Denmark, nick),
                 "the sites have the messages of {nick} in different orders"
             );
+        }
+        for ((nick, screen, _), logged) in self.screens.iter().zip(&self.notices) {
+            let missing = screen.notices.iter().find(|(_, text)| !logged.contains(text));
+            ensure!(missing.is_none(), "{nick} received a notice that is missing from the log: {missing:?}");
         }
         ensure!(self.discarded_bytes != Some(0), "the proxy discarded no data, so there was no outage");
         Ok(())
@@ -111,11 +121,12 @@ impl fmt::Display for Summary {
         for site in Site::BOTH {
             writeln!(
                 f,
-                "  {:32} {:3} messages, {} duplicated, {} missing at the other site",
+                "  {:32} {:3} messages, {} duplicated, {} missing at the other site; notices: {}",
                 room(site),
                 self.set(site).len(),
                 self.duplicates(site).len(),
                 self.only_at(site).len(),
+                self.notices[site as usize].len(),
             )?;
         }
         let mut difference = self.only_at(Site::Wonderland);

@@ -35,6 +35,23 @@ impl Transcript {
         }
     }
 
+    /// Prints a notice of the room on the screen of the user at `site`, wrapped to the screen's width.
+    pub fn notice(&self, site: Site, text: &str) {
+        const MARK: &str = "!!";
+        // Keep the lines together, although the other screen may print at the same time.
+        let _lock = io::stdout().lock();
+        let mut line = MARK.to_owned();
+        for word in text.split(' ') {
+            if line.len() + 1 + word.len() >= SCREEN_WIDTH {
+                self.screen(site, &line);
+                line.truncate(MARK.len());
+            }
+            line.push(' ');
+            line.push_str(word);
+        }
+        self.screen(site, &line);
+    }
+
     /// The time since the demo started, in seconds.
     pub fn seconds(&self) -> f64 {
         self.0.elapsed().as_secs_f64()
@@ -54,6 +71,6 @@ pub fn print_line(text: &str) {
 /// Prints the headers of the two screens.
 pub fn print_headers() {
     let [left, right] = ["alice's client at wonderland.lit", "hamlet's client at denmark.lit"];
-    print_line(&format!("\n         {left:SCREEN_WIDTH$}│ {right}   (* delayed delivery)"));
+    print_line(&format!("\n         {left:SCREEN_WIDTH$}│ {right}   (* delayed delivery, !! notice)"));
     print_line(&format!("         {}┼{}", "─".repeat(SCREEN_WIDTH), "─".repeat(SCREEN_WIDTH)));
 }

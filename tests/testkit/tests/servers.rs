@@ -1,6 +1,7 @@
 //! System tests that run scenarios and third-party clients against real processes.
 
 mod system {
+    mod browser;
     mod converse;
     mod dashboard;
     mod feature_parity;

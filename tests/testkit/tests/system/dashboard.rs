@@ -2,20 +2,15 @@
 //! assertions about the page, and saves screenshots in Cargo's temporary directory.
 
 use std::fmt::Write as _;
-use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::process::{ChildStdin, ChildStdout, Command};
-use tokio::time::{Instant, sleep, timeout};
+use anyhow::{Result, ensure};
+use tokio::time::{Instant, sleep};
 use warren_testkit::node::{Node, program};
 use warren_testkit::peers::{Child, Mode, Site, World, body_of};
 
-/// Longer than the timeout in `dashboard.mjs`, so that the script fails first and reports what is missing from the
-/// page.
-const STEP_TIMEOUT: Duration = Duration::from_mins(3);
+use super::browser::Browser;
+
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Enough rooms for several pages of the table.
 const EXTRA_ROOMS: usize = 100;
@@ -33,7 +28,7 @@ async fn dashboard_follows_an_outage_and_the_recovery() -> Result<()> {
 
     let store = format!("sqlite:{}", node.store().display());
     let mut dashboard = Child::start(program("muc-node", ["dashboard", "--store", &store])?)?;
-    let mut browser = Browser::start(&address_of(&mut dashboard).await?)?;
+    let mut browser = start_browser(&address_of(&mut dashboard).await?)?;
     for step in ["without-token", "healthy", "rooms"] {
         browser.expect(step).await?;
     }
@@ -87,44 +82,13 @@ fn extra_rooms() -> String {
     yaml
 }
 
-/// The running `dashboard.mjs`. It reads the name of a step, checks the page, and prints `ok`. It writes the details of
-/// a failure to the test's standard error.
-struct Browser {
-    script: tokio::process::Child,
-    steps: ChildStdin,
-    results: Lines<BufReader<ChildStdout>>,
-}
-
-impl Browser {
-    fn start(url: &str) -> Result<Self> {
-        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../browser");
-        ensure!(directory.join("node_modules").is_dir(), "Puppeteer is not installed: run tests/browser/install");
-        let args = serde_json::json!({
-            "url": url,
-            "peer": Site::Denmark.rooms(),
-            "title": HOSTILE_TITLE,
-            "rooms": EXTRA_ROOMS + 1,
-            "screenshots": env!("CARGO_TARGET_TMPDIR"),
-        });
-        let mut command = Command::new("node");
-        command.arg(directory.join("dashboard.mjs")).arg(args.to_string());
-        let mut script = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
-        let steps = script.stdin.take().context("no standard input")?;
-        let results = BufReader::new(script.stdout.take().context("no standard output")?).lines();
-        Ok(Self { script, steps, results })
-    }
-
-    async fn expect(&mut self, step: &str) -> Result<()> {
-        self.steps.write_all(format!("{step}\n").as_bytes()).await?;
-        let result = timeout(STEP_TIMEOUT, self.results.next_line()).await;
-        let result = result.with_context(|| format!("the step {step} timed out"))??;
-        ensure!(result.as_deref() == Some("ok"), "the step {step} failed");
-        Ok(())
-    }
-
-    async fn close(mut self) -> Result<()> {
-        drop(self.steps);
-        ensure!(timeout(TIMEOUT, self.script.wait()).await??.success(), "the browser script failed");
-        Ok(())
-    }
+fn start_browser(url: &str) -> Result<Browser> {
+    let args = serde_json::json!({
+        "url": url,
+        "peer": Site::Denmark.rooms(),
+        "title": HOSTILE_TITLE,
+        "rooms": EXTRA_ROOMS + 1,
+        "screenshots": env!("CARGO_TARGET_TMPDIR"),
+    });
+    Browser::start("dashboard.mjs", &args)
 }

@@ -367,13 +367,8 @@ impl Federation<'_> {
         if kind == LogKind::Message && fmuc.t.is_some() && !is_history {
             self.room.outbox.push(Effect::PeerMessageLogged { sent_at });
         }
-        if let Payload::Message(message) = &logged.payload
-            && kind == LogKind::Message
-            && !is_reflection
-            && moderation.is_none()
-            && content.has("body", ns::CLIENT)
-        {
-            self.count_if_late(peer, message.origin.as_ref(), sent_at, content.has("delay", ns::DELAY));
+        if !is_reflection && moderation.is_none() {
+            self.count_if_late(peer, &logged, &content);
         }
         message::publish(self.room, &logged, &content);
     }

@@ -12,8 +12,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{Direction, Now, PeeringState, PeeringStatus, RecordRow, UnixMs};
+use warren_model::{Direction, LogKind, Now, PeeringState, PeeringStatus, RecordRow, UnixMs};
 use warren_xmpp::form::is_true;
+use warren_xmpp::{Content, ns};
 
 use reports::Reports;
 use tracker::{Announcement, Connection, Episode, Fault, Timing, Tracker};
@@ -24,7 +25,9 @@ use super::records::Record;
 use super::{Federation, PeeringReason, wire};
 use crate::feature::settings::{ControlledBy, Kind, Setting, flag};
 use crate::notice;
+use crate::payload::Payload;
 use crate::room::Room;
+use crate::state::DecodedRow;
 
 pub(super) use reports::MAX_REPORTED_ROOMS;
 
@@ -121,7 +124,7 @@ impl Federation<'_> {
                 outages.trackers.insert(peer.clone(), Tracker::new(episode, self.now));
             }
             if peering.direction() == Direction::Uplink && peering.state() != PeeringState::Idle {
-                // A standby upstream room delivers the messages that this room has missed since it joined the first one.
+                // A standby upstream room delivers what this room has missed since it joined the first one.
                 let others = outages.trackers.values().filter_map(|tracker| tracker.episode().needed_since);
                 let since = others.min().unwrap_or(self.now.wall);
                 if let Some(tracker) = outages.trackers.get_mut(peer) {
@@ -242,19 +245,19 @@ impl Federation<'_> {
         sessions.entry(peer.clone()).or_default().reports.receive(rooms, now.mono);
     }
 
-    /// Counts a message from `peer` if it is late. `origin` is the room in which the message was written, and
-    /// `is_resent` is true if the message is marked as delayed.
-    pub(super) fn count_if_late(&mut self, peer: &BareJid, origin: Option<&BareJid>, sent_at: UnixMs, is_resent: bool) {
-        let timing = Timing::of(self.policy().peer_timers(peer));
-        if !self.room.info.config().announces_outages() {
+    /// Counts a message from `peer` if it is late and has a body. Reactions and the like do not mislead a reader.
+    pub(super) fn count_if_late(&mut self, peer: &BareJid, logged: &DecodedRow, content: &Content) {
+        let (Payload::Message(message), LogKind::Message) = (&logged.payload, logged.row.kind) else { return };
+        if !self.room.info.config().announces_outages() || !content.has("body", ns::CLIENT) {
             return;
         }
+        let timing = Timing::of(self.policy().peer_timers(peer));
         let trackers = &mut self.room.federation.outages.trackers;
         let is_reported =
             |room: &&BareJid| trackers.get(*room).is_some_and(|tracker| tracker.episode().via.as_ref() == Some(peer));
-        let remote = origin.filter(is_reported).unwrap_or(peer);
+        let remote = message.origin.as_ref().filter(is_reported).unwrap_or(peer);
         if let Some(tracker) = trackers.get_mut(remote) {
-            tracker.record_message(sent_at, is_resent, timing, self.now);
+            tracker.record_message(logged.row.sent_at, content.has("delay", ns::DELAY), timing, self.now);
         }
     }
 }

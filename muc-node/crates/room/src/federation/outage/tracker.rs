@@ -2,7 +2,7 @@
 //!
 //! An *episode* starts with an outage or a late message, and ends with one closing notice that summarises its late
 //! messages. An episode that starts soon after the previous one is announced as an unstable connection, and ends only
-//! after a long calm. A flapping connection therefore causes few notices, and the newest notice is never wrong for long.
+//! after a long calm. A flapping connection therefore causes few notices, none of which stays wrong for long.
 
 use std::time::Duration;
 
@@ -360,6 +360,10 @@ mod tests {
         ]
     }
 
+    fn seconds() -> impl Strategy<Value = u64> {
+        prop_oneof![0..40_u64, 0..900_u64]
+    }
+
     #[test]
     fn thresholds_grow_with_the_timers_of_a_slow_link() {
         let mut driver = Driver::new(PeerTimers::SLOW);
@@ -374,7 +378,7 @@ mod tests {
     proptest! {
         #[test]
         fn notices_are_rare_and_account_for_every_late_message(
-            steps in prop::collection::vec((connection(), prop_oneof![0..40_u64, 0..900_u64], 0..3_u8, 0..20_u8), 0..200),
+            steps in prop::collection::vec((connection(), seconds(), 0..3_u8, 0..20_u8), 0..200),
         ) {
             let mut driver = Driver::new(PeerTimers::default());
             let mut late_messages = 0;
