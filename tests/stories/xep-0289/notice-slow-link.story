@@ -14,7 +14,7 @@ time 2m
 cut wonderland denmark
 alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m1'><body>Slowly</body></message>
-time 170s
+time 115s
 alice is told nothing
 time 10m
 alice is told 'talk.denmark.lit has been unreachable since {*}'
