@@ -134,6 +134,6 @@ sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK
 
 fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }
-	for target in codec wire incoming outgoing compact web client; do \
+	for target in codec wire incoming outgoing compact web client account; do \
 	  RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run --fuzz-dir tests/fuzz $$target -s none -- -max_total_time=$(SECONDS) -rss_limit_mb=1024 -timeout=10 || exit 1; \
 	done

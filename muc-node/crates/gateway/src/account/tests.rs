@@ -1,5 +1,8 @@
 //! The requests that clients send to their accounts, and the replies and notifications that they get.
 
+#[path = "../../../../../tests/fuzz/account_check.rs"]
+mod account_check;
+
 use warren_model::UnixMs;
 
 use super::*;
@@ -233,4 +236,18 @@ fn only_meaningful_messages_are_stored_and_dated_once() {
     assert!(String::from_utf8_lossy(&mention.stanza).contains("stamp='1970-01-01T00:00:00Z'"));
     let again = OfflineMessage::new(&Stanza::parse(&mention.stanza).unwrap(), UnixMs(5000)).unwrap();
     assert_eq!((again.stanza, again.topic), (mention.stanza, mention.topic));
+}
+
+#[test]
+fn fuzz_invariants_hold_when_any_byte_of_a_valid_input_is_missing() {
+    let lines = [
+        "n,,n=ann,r=abc".to_owned(),
+        bookmark("tea@rooms.example.org", "name='&lt;'", "<nick>A</nick>"),
+        "<vCard xmlns='vcard-temp'><NICKNAME>A</NICKNAME><PHOTO><BINVAL>YWJj</BINVAL></PHOTO></vCard>".to_owned(),
+        private("<storage xmlns='storage:bookmarks'><conference jid='a@b'/><url/></storage>"),
+    ];
+    let input = lines.join("\n").into_bytes();
+    for at in 0..input.len() {
+        account_check::check(&[&input[..at], &input[at + 1..]].concat());
+    }
 }

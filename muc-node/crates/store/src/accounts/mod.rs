@@ -33,8 +33,6 @@ pub(crate) trait Connection: Send {
     fn commit(&mut self, changed: bool) -> Result<(), StoreError>;
     /// Ends the transaction, if necessary by closing the connection.
     fn roll_back(&mut self);
-    /// Whether the store has been migrated to a schema with the account tables.
-    fn has_tables(&mut self) -> Result<bool, StoreError>;
 }
 
 /// A connection to the account tables of a store. It connects on first use, and again after a failure. All methods
@@ -56,14 +54,6 @@ impl AccountStore {
     /// [`StoreError::Unreachable`] if `dsn` is invalid.
     pub fn postgres(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
         Ok(Self(Box::new(PostgresAccounts::new(dsn, options)?)))
-    }
-
-    /// Whether the store has the account tables. A store that only earlier releases have opened does not.
-    pub fn has_tables(&mut self) -> Result<bool, StoreError> {
-        self.0.begin_read()?;
-        let found = self.0.has_tables();
-        self.0.roll_back();
-        found
     }
 
     /// Runs `body` on a consistent snapshot.

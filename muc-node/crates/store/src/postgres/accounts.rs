@@ -145,9 +145,4 @@ impl accounts::Connection for PostgresAccounts {
         // After an error, `put_back` closes the connection, which also ends the transaction.
         drop(self.connection.put_back(session, result));
     }
-
-    fn has_tables(&mut self) -> Result<bool, StoreError> {
-        let sql = "SELECT true WHERE to_regclass('account_meta') IS NOT NULL";
-        Ok(!self.run(Statement::new(sql, []))?.is_empty())
-    }
 }

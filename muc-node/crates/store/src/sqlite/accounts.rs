@@ -161,9 +161,4 @@ impl accounts::Connection for SqliteAccounts {
     fn roll_back(&mut self) {
         self.conn.take_if(|conn| !conn.is_autocommit() && statement(conn, "ROLLBACK").is_err());
     }
-
-    fn has_tables(&mut self) -> Result<bool, StoreError> {
-        let sql = "SELECT name FROM sqlite_schema WHERE name = 'account_meta'";
-        Ok(!self.run(Statement::new(sql, []))?.is_empty())
-    }
 }

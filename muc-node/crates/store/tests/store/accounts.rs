@@ -53,7 +53,6 @@ fn names(rows: Vec<AccountRow>) -> Vec<String> {
 }
 
 fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
-    assert!(connect().has_tables().unwrap());
     rows_round_trip(connect);
     failed_transaction_changes_nothing(connect);
     changes_and_deletions_are_visible_to_other_connections(connect);
@@ -222,7 +221,6 @@ mod system {
             PostgresOptions { connect_timeout: patience, statement_timeout: patience, idle_timeout: patience };
         let dsn = Server::shared().database().unwrap();
         let connect = || AccountStore::postgres(&dsn, options).unwrap();
-        assert!(!connect().has_tables().unwrap());
         suite(&mut Postgres::open(&dsn, options).unwrap(), &connect);
     }
 }
