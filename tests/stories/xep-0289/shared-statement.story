@@ -24,7 +24,7 @@ alice sends
 alice receives
   <iq type='result' id='d3' from='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'>{*}
     <x xmlns='jabber:x:data' type='result'>{*}<field var='muc#roominfo_description' type='text-single'>
-      <value>Tea{*}This room is shared with talk.denmark.lit. Each site that takes part, directly or through another, receives your messages and learns your address (JID).</value></field></x></query></iq>
+      <value>Tea — This room is shared with talk.denmark.lit. Each site that takes part, directly or through another, receives your messages and learns your address (JID).</value></field></x></query></iq>
 
 # Each client also gets the statement once as a message, after its first archive query.
 alice joins rabbithole@rooms.wonderland.lit as Alice

@@ -21,6 +21,8 @@ use super::state::FederationState;
 use crate::notice::{self, NoticeKind};
 use crate::state::RoomView;
 
+/// Separates the statement from the owner's description. Converse.js would drop a line break.
+const SEPARATOR: &str = " — ";
 const PREFIX: &str = "This room is shared with ";
 const SUFFIX: &str = ". Each site that takes part, directly or through another, receives your messages and learns \
                       your address (JID).";
@@ -126,7 +128,7 @@ pub(crate) fn description(view: RoomView<'_>, federation: &FederationState, requ
     match federation.disclosure.statement().filter(|_| is_public(view.info) || is_insider()) {
         None => description.clone(),
         Some(statement) if description.is_empty() => statement,
-        Some(statement) => format!("{description}\n\n{statement}"),
+        Some(statement) => format!("{description}{SEPARATOR}{statement}"),
     }
 }
 
@@ -134,7 +136,7 @@ pub(crate) fn description(view: RoomView<'_>, federation: &FederationState, requ
 /// send the statement back.
 pub(crate) fn without_statement(description: &str) -> &str {
     match description.trim_end().strip_suffix(SUFFIX).and_then(|rest| rest.rsplit_once(PREFIX)) {
-        Some((own, _)) => own.strip_suffix("\n\n").unwrap_or(own),
+        Some((own, _)) => own.strip_suffix(SEPARATOR).unwrap_or(own),
         None => description,
     }
 }
@@ -159,7 +161,7 @@ mod tests {
     #[test]
     fn resubmitted_description_loses_only_the_statement() {
         let statement = Disclosure { sites: ["a.lit".into()].into(), ..Disclosure::default() }.statement().unwrap();
-        assert_eq!(without_statement(&format!("Tea\n\n{statement}")), "Tea");
+        assert_eq!(without_statement(&format!("Tea — {statement}")), "Tea");
         assert_eq!(without_statement(&statement), "");
         assert_eq!(without_statement("This room is shared with friends."), "This room is shared with friends.");
     }
