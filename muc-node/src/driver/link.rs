@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use warren_admin::PeeringState;
-use warren_model::{Now, ServiceConfig};
+use warren_model::{Now, ServiceConfig, Transport};
 use warren_node::Input;
 
 use super::{Driver, Fatal};
@@ -70,9 +70,11 @@ impl Driver {
         if std::mem::replace(&mut self.link, Link::new(&service, options, now)).is_some() {
             tracing::info!("the transport settings changed; reconnecting");
         }
-        if self.link.is_none() {
-            // A node without a transport has nothing to connect to, and is ready at once.
-            self.health.set_link_online(true);
+        // A node without a transport has nothing to connect to, so its link counts as online.
+        let had_no_transport = self.link_config.as_ref().is_some_and(|before| before.transport == Transport::None);
+        if self.link.is_none() || had_no_transport {
+            self.health.set_link_online(self.link.is_none());
+            self.metrics.set_link_online(self.link.is_none());
         }
         self.link_config = Some(service);
         Ok(())
@@ -80,7 +82,9 @@ impl Driver {
 
     /// Drops the link because another node holds the component connection.
     fn drop_link(&mut self, now: Now) -> Result<(), Fatal> {
-        self.link_config = None;
+        if self.link_config.take().is_some() {
+            self.metrics.set_link_online(false);
+        }
         if let Some(link) = self.link.take()
             && link.is_online()
         {

@@ -4,10 +4,12 @@ use jid::{BareJid, Jid};
 use warren_control::{Applied, Change, ObjectReport, PeeringReport, Refusal, UndeclaredOwners};
 use warren_egress::Latency;
 use warren_model::{
-    Body, Direction, Epoch, Generation, Incarnation, Object, ObjectKind, ObjectName, PeeringStatus, RoomConfig, Shard,
+    Body, Direction, Epoch, Generation, Incarnation, Object, ObjectKind, ObjectName, PeeringStatus, RoomConfig, RoomId,
+    Seq, Shard,
 };
-use warren_node::{Entry, Frame, Outcome};
-use warren_xmpp::{Content, El, Head, Kind, Stanza, StanzaType};
+use warren_node::{Entry, Frame, GatewayFrame, Outcome, Record, RowMark};
+use warren_xmpp::direct::ConnectionId;
+use warren_xmpp::{Content, El, Head, Kind, Stanza, StanzaType, StanzaWriter};
 
 /// Consumes one number per decision. When the numbers run out, every decision takes its first option.
 pub struct Generator<'a>(std::slice::Iter<'a, u32>);
@@ -172,8 +174,31 @@ impl<'a> Generator<'a> {
         }
     }
 
+    fn gateway_frame(&mut self) -> GatewayFrame {
+        if self.bool() {
+            GatewayFrame::Output { number: self.u64(), records: self.vec(Self::record) }
+        } else {
+            GatewayFrame::Ack { number: self.u64(), claims: self.vec(Self::u64) }
+        }
+    }
+
+    fn record(&mut self) -> Record {
+        let row =
+            self.option(|d| RowMark { room: RoomId(d.u64()), seq: Seq(d.u64()), epoch: d.epoch(), replayed: d.bool() });
+        let copy =
+            |d: &mut Self| (StanzaWriter::from_head(&d.stanza().head).finish(), d.vec(|d| ConnectionId(d.u64())));
+        match self.below(6) {
+            0 => Record::Multicast { copies: self.vec(copy).into(), row },
+            1 => Record::Unicast { stanzas: self.stanza().to_bytes(), row },
+            2 => Record::ToAccount { query: self.u64(), account: self.bare(), stanza: self.stanza().to_bytes() },
+            3 => Record::Locate { query: self.u64(), account: self.bare(), room: self.bare() },
+            4 => Record::Verify { room: self.bare(), session: self.bare().into() },
+            _ => Record::Publish(self.text().into()),
+        }
+    }
+
     pub fn frame(&mut self) -> Frame {
-        match self.below(13) {
+        match self.below(14) {
             0 => {
                 Frame::Stanza { n: self.u64(), shard: self.shard(), epoch: self.epoch(), stanza: self.stanza().into() }
             }
@@ -192,6 +217,7 @@ impl<'a> Generator<'a> {
             9 => Frame::Reports { call: self.u64(), reports: self.vec(Self::report) },
             10 => Frame::Sizes(self.vec(|d| (d.bare(), d.u32() as usize)).into_iter().collect()),
             11 => Frame::Latencies(self.vec(|d| (d.domain(), if d.bool() { Latency::High } else { Latency::Low }))),
+            12 => Frame::Gateway(self.gateway_frame()),
             _ => Frame::ConnectionRefused(self.incarnation()),
         }
     }

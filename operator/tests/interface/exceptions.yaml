@@ -10,6 +10,12 @@
   - '*: pattern ^[0-9]+(\.[0-9]+)?m?$ -> ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$'
   - '*: pattern ^[0-9]+(\.[0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$ -> ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][-+]?[0-9]+)?$'
 
+- releases: [83d0614, 18bf57b]
+  reason: Every object of these releases satisfies both rules, because it had to set transport and could not set clients.
+  changes:
+  - 'MucService.v1alpha1.spec: new rule has(self.transport) || has(self.clients)'
+  - 'MucService.v1alpha1.spec: new rule !has(self.clients) || self.clients.domain in self.homeDomains'
+
 - releases: [18bf57b]
   reason: The default is the same duration, now written without a unit.
   changes:

@@ -7,6 +7,7 @@ mod system {
     mod dead_stream;
     mod depth;
     mod dialback;
+    mod direct_clients;
     mod failover;
     mod forged;
     mod health;

@@ -1,7 +1,10 @@
-//! Direct client access in tests: a node with client listeners, and a client that connects to one.
+//! Direct client access in tests: a node with client listeners, a client that connects to one, and a crowd of such
+//! clients.
 
 mod client;
+mod crowd;
 mod node;
 
 pub use client::{Connector, DirectClient, Socket};
+pub use crowd::{Crowd, CrowdConfig};
 pub use node::{DOMAIN, DirectConfig, DirectNode, PASSWORD, ROOM, SERVICE};

@@ -74,6 +74,13 @@ impl Config {
         self
     }
 
+    /// Accepts direct clients on `port`. The manifests must also set `spec.clients`.
+    #[must_use]
+    pub fn client_port(mut self, port: &Port) -> Self {
+        self.client_addr = Some(port.addr());
+        self
+    }
+
     /// In S2S mode, resolves other servers through this DNS server.
     #[must_use]
     pub fn dns_server(mut self, dns: SocketAddr) -> Self {
@@ -188,6 +195,10 @@ impl Config {
         node.args.extend(["--manifests".into(), manifests.into()].into_iter().chain(mesh));
         if let TransportMode::S2s(args) = &self.mode {
             node.args.extend_from_slice(args);
+        }
+        if let Some(addr) = self.client_addr {
+            node.args.extend(["--c2s", &addr.to_string()].map(Into::into));
+            node.env.push(("WARREN_HTTP", "off".into()));
         }
         if let Some(host) = &self.host {
             let (nsenter, args) = host.command_prefix();

@@ -13,6 +13,8 @@ mod orphans;
 mod outgoing;
 mod sessions;
 mod switch;
+#[cfg(test)]
+mod tests;
 
 use std::time::Duration;
 
