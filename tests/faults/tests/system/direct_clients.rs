@@ -211,7 +211,7 @@ async fn share_a_room(s2s: bool) -> Result<()> {
     let mut alice = join(1 - owner, "alice").await.with_context(|| nodes[1 - owner].report())?;
     for (user, room, body) in [(&mut others.0, ROOM, "from Prosody"), (&mut others.1, denmark.room(), "from Denmark")] {
         // The user who has not returned leaves after the grace, together with alice's former session.
-        ensure!(nick(&user.expect("a leave", TIMEOUT, is_leave).await?) == "hare");
+        ensure!(nick(&user.expect("a leave", TIMEOUT, is_leave).await?) == "hare", "in {room}");
         user.send(&format!("<message to='{room}' type='groupchat'><body>{body}</body></message>")).await?;
         alice.expect_body(body).await?;
     }

@@ -41,7 +41,8 @@ impl Federation<'_> {
 
     /// Called when one client (session) of an occupant leaves and the occupant's other clients stay. Peers know an
     /// occupant only by the JID of its first session, so they are notified only if that session has left. They then get
-    /// an unavailable presence for the old JID and a join for the next session's JID.
+    /// an unavailable presence for the old JID and a join for the next session's JID. The former names the next
+    /// session, so that a Warren peer does not show the occupant as leaving.
     fn send_session_leave(&mut self, peer: &BareJid, logged: &DecodedRow, leave: &Leave) {
         let (row, nick) = (&logged.row, &logged.row.nick);
         let Some(old) = row.jid.clone() else { return };
@@ -53,7 +54,11 @@ impl Federation<'_> {
             return self.send_leave_to_peer(peer, logged, leave);
         };
         let id = self.room.info.position_id(row);
-        let fmuc = self.add_sequence_ids(peer, logged, &format!("{id}-"), wire::user_element(&old));
+        let mut fmuc = wire::user_element(&old);
+        if self.room.federation.is_warren(peer) {
+            fmuc = fmuc.child(El::ns("successor", ns::WARREN_FMUC).text(new.as_str()));
+        }
+        let fmuc = self.add_sequence_ids(peer, logged, &format!("{id}-"), fmuc);
         let bytes = render::leave(&self.room.info, peer, nick, &old, leave, fmuc);
         self.room.outbox.send_to_peer(peer, bytes);
         self.send_presence_to_peer(peer, logged, &new, nick, presence.bytes(), None);

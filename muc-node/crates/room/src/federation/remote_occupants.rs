@@ -40,6 +40,9 @@ impl Federation<'_> {
             return;
         }
         if stanza.head.type_ == PresenceType::Unavailable {
+            if let Some(successor) = &fmuc.successor {
+                self.add_successor(peer, user, successor);
+            }
             return self.handle_remote_leave(peer, user, stanza);
         }
         if stanza.head.type_ != PresenceType::Available {
@@ -127,6 +130,28 @@ impl Federation<'_> {
             let actor = nicks::local_actor_nick(self.room.view(), peer, actor);
             role::publish_role_change(self.room, &local_nick, privileges.role, reason, actor);
         }
+    }
+
+    /// Adds `successor` as a further session of the remote occupant `user`, so that the occupant stays when `user`
+    /// leaves. The successor must belong to the same account, which has already been admitted.
+    fn add_successor(&mut self, peer: &BareJid, user: &Jid, successor: &Jid) {
+        let is_known = self.room.occupants.by_jid(successor).is_some()
+            || self.room.occupants.by_peer_jid(peer, successor).is_some()
+            || self.topology().occupant_via_other_peer(peer, successor).is_some();
+        let is_valid = successor.to_bare() == user.to_bare() && !is_known;
+        let Some(occupant) = self.room.occupants.by_peer_jid(peer, user).filter(|_| is_valid).cloned() else { return };
+        let Home::Peer { affiliation, .. } = occupant.home else { return };
+        let (nick, presence) = (occupant.nick.clone(), ByteBuf::from(occupant.presence.bytes().to_vec()));
+        let join = Join { affiliation, role: occupant.role, presence, again: true, hidden: occupant.hidden };
+        let logged = self.room.append(Entry {
+            jid: Some(successor),
+            nick: &nick,
+            ingress: Some(peer),
+            ..Entry::new(LogKind::Join, Payload::Join(join))
+        });
+        self.room.occupants.add(&nick, successor, logged.row.seq, || occupant);
+        self.room.occupants.persist_session(&nick, successor, &mut self.room.outbox);
+        self.federate_row(&logged);
     }
 
     /// Adds a remote user to the room, and logs and broadcasts the join.

@@ -65,6 +65,8 @@ pub(super) struct Fmuc {
     /// The intended recipient of a private message. The nickname alone is not enough, because another user may take it
     /// while the message is in transit.
     pub recipient: Option<BareJid>,
+    /// In a leave: the occupant stays, and the sender now identifies it by this other session.
+    pub successor: Option<Jid>,
     /// The end of the announced maintenance of the sender's site.
     pub away_until: Option<UnixMs>,
     /// The sender cannot resend all log entries that the receiver missed, because some have been deleted.
@@ -149,6 +151,7 @@ impl Fmuc {
                     parsed.confirmed_user = child.attr("with").and_then(|jid| Jid::new(&jid).ok());
                 }
                 ("gap", ns::WARREN_FMUC) => parsed.gap = Gap::read(&child),
+                ("successor", ns::WARREN_FMUC) => parsed.successor = Jid::new(&child.text()).ok(),
                 ("gone", ns::WARREN_FMUC) => parsed.gone = true,
                 ("for", ns::WARREN_FMUC) => parsed.recipient = BareJid::new(&child.text()).ok(),
                 ("away", ns::WARREN_FMUC) => {
