@@ -124,6 +124,8 @@ impl DirectConfig {
         let files = [("--manifests", dir.join("site.yaml")), ("--c2s-cert", file("crt")), ("--c2s-key", file("key"))];
         node.args.extend(files.into_iter().flat_map(|(flag, path)| [flag.into(), path.into_os_string()]));
         node.args.extend_from_slice(&self.args);
+        // Nodes would otherwise compete for the default HTTP port. A flag in `args` overrides this.
+        node.env.push(("WARREN_HTTP", "off".into()));
         Child::start(node)
     }
 }
