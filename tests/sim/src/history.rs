@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use warren_model::OutagePolicy;
+use warren_model::{OutagePolicy, PeerTimers};
 
 use crate::names::{Domain, Micros, SITES};
 
@@ -291,6 +291,8 @@ pub struct History {
     /// If set, the room on site 1 is a replica that follows the message order of the room on site 0. The policy decides
     /// whether the replica accepts messages while it cannot reach site 0.
     pub replica: Option<OutagePolicy>,
+    /// The timers of the sites for each other.
+    pub peer_timers: PeerTimers,
     /// The messages that clients sent, indexed by token.
     pub sent: Vec<SentMessage>,
     /// The final state of every client session.

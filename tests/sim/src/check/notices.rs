@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use warren_model::UnixMs;
+
 use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History, Notice};
 use crate::names::{SITES, room};
@@ -9,8 +11,8 @@ use crate::names::{SITES, room};
 /// A room may log this many notices about one site within [`FLOOD_WINDOW_MS`] (docs/limits.md).
 const MAX_NOTICES_PER_WINDOW: usize = 5;
 const FLOOD_WINDOW_MS: u64 = 600_000;
-/// A message that is logged this long after it was written must be announced. The room's own threshold is 10 s.
-const CERTAINLY_LATE_MS: u64 = 15_000;
+/// A message must be announced if its delay exceeds the peer's `ackTimeout`, which is the room's threshold, by this much.
+const LATE_MARGIN_MS: u64 = 5000;
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
     for site in 0..SITES {
@@ -80,7 +82,9 @@ fn check_completeness(history: &History, site: usize, notices: &[(&Entry, &Notic
     let announced = last.map_or(0, |(entry, _)| entry.seq);
     // A downstream room receives the messages from before its users joined as history.
     let since = if site == 0 { 0 } else { occupied_since(log) };
-    let is_late = |entry: &&Entry| entry.sent_at > since && entry.at > entry.sent_at + CERTAINLY_LATE_MS;
+    let threshold = history.peer_timers.ack_timeout;
+    let is_late =
+        |entry: &&Entry| entry.sent_at > since && entry.at > UnixMs(entry.sent_at).plus(threshold).0 + LATE_MARGIN_MS;
     if let Some(entry) = remote_messages().filter(is_late).find(|entry| entry.seq > announced) {
         findings.add("late message not announced", format!("row {} of {}", entry.seq, site_name(site)));
     }

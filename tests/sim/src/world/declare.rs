@@ -70,6 +70,7 @@ impl World {
             Some(LinkProfile::Slow) => PeerConfig { slow: true, timers: PeerTimers::SLOW, ..peer },
             Some(LinkProfile::Hf) => PeerConfig { slow: true, hf: true, timers: PeerTimers::HF, ..peer },
         };
+        self.history.peer_timers = peer.timers;
         let uplink = (site == 1).then(|| Uplink {
             replica: self.plan.replica,
             always: self.plan.always_join,
