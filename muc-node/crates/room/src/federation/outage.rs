@@ -123,7 +123,9 @@ impl Federation<'_> {
                 let episode = Episode { via: None, ..known.cloned().unwrap_or_default() };
                 outages.trackers.insert(peer.clone(), Tracker::new(episode, self.now));
             }
-            if peering.direction() == Direction::Uplink && peering.state() != PeeringState::Idle {
+            if peering.direction() == Direction::Uplink
+                && (peering.state() != PeeringState::Idle || awaits_rejoin(self.room))
+            {
                 // A standby upstream room delivers what this room has missed since it joined the first one.
                 let others = outages.trackers.values().filter_map(|tracker| tracker.episode().needed_since);
                 let since = others.min().unwrap_or(self.now.wall);
@@ -262,6 +264,12 @@ impl Federation<'_> {
     }
 }
 
+/// Whether the room has occupants but no upstream room. After an upstream room has ended the peering, this lasts for the
+/// peer's `retry` time, which is minutes on a slow link. The messages written meanwhile are late, not history.
+fn awaits_rejoin(room: &Room) -> bool {
+    room.occupants.any_local() && room.federation.uplinks().all(|peering| peering.state() == PeeringState::Idle)
+}
+
 /// Derives the state of the connection to a peer from the peering's health.
 fn connection_of(room: &Room, peering: &Peering, awaits_synced: bool, now: Now) -> Connection {
     let health = peering.health(room.info.jid());
@@ -291,7 +299,7 @@ fn connection_of(room: &Room, peering: &Peering, awaits_synced: bool, now: Now) 
         (PeeringState::Up, _) if awaits_synced && is_sending() => Connection::Recovering,
         // A downlink becomes idle only when its peer reports that it is empty, which shows that the peer is reachable.
         (PeeringState::Up | PeeringState::Leaving, _) | (PeeringState::Idle, Direction::Downlink) => Connection::Up,
-        (PeeringState::Idle, Direction::Uplink) => Connection::Unused,
+        (PeeringState::Idle, Direction::Uplink) if !awaits_rejoin(room) => Connection::Unused,
         _ => Connection::Recovering,
     }
 }
