@@ -19,6 +19,10 @@ use warren_terminal::{EscapedFields, SafeWriter};
 
 use super::api::audit;
 
+/// The modules of libraries that log whole WebSocket messages or SQL parameters, which include passwords and keys. No
+/// filter enables them.
+const SECRET_TARGETS: [&str; 3] = ["tungstenite::protocol", "tungstenite::protocol::frame", "tokio_postgres::query"];
+
 /// The format of the process log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {
@@ -88,6 +92,9 @@ fn install(args: &LogArgs, file: Option<Arc<File>>) -> anyhow::Result<()> {
     })?;
     // A quieter filter must not suppress the audit lines.
     let filter = filter.add_directive(format!("{}=info", audit::TARGET).parse()?);
+    let filter = SECRET_TARGETS.iter().try_fold(filter, |filter, target| {
+        format!("{target}=off").parse().map(|directive| filter.add_directive(directive))
+    })?;
     let is_terminal = file.is_none() && std::io::stderr().is_terminal();
     let text = match args.format {
         Format::Auto => is_terminal || file.is_some(),

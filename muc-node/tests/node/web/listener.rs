@@ -118,3 +118,12 @@ async fn remote_client_without_tls_is_refused() {
     assert_eq!(http(site.addr, "GET /", &[], "").await.status, 200);
     assert_eq!(http(site.addr, "GET /", &[("X-Forwarded-For", "192.0.2.1")], "").await.status, 403);
 }
+
+#[tokio::test]
+async fn trace_log_omits_the_content_of_websocket_messages() {
+    let clients = "publicUrl: 'http://localhost:PORT', requireTls: false";
+    let site = WebSite::start(clients, &["--log=info,tungstenite=trace"]).await;
+    site.occupant().await;
+    let log = site.node.log();
+    assert!(!log.contains("Received message") && !log.contains("received frame"), "{log}");
+}
