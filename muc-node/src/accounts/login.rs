@@ -196,6 +196,7 @@ impl Exchange {
             (Some(State::Anonymous), _) => {
                 let settings = accounts.current_settings()?;
                 guests::check_open(&settings.clients)?;
+                accounts.throttle().admit_guest(self.from, clock::boot())?;
                 let account = address(&guests::new_name()?, &settings.clients)?;
                 (Login { account, credential: ANONYMOUS, guest: true, room: None }, Vec::new())
             }

@@ -234,3 +234,19 @@ async fn uninvited_guests_are_admitted_only_while_guests_are_open() {
         node.expect(&format!("disconnect {guest}")).await;
     }
 }
+
+#[tokio::test]
+async fn anonymous_logins_are_rate_limited_for_each_address() {
+    let site = Site::new();
+    site.configure(|settings| settings.clients.guests = Guests::Open);
+    let node = site.node();
+    let is_admitted = async |from: IpAddr| {
+        matches!(node.accounts.exchange("ANONYMOUS", from).respond_to(None).await, SaslStep::Success { .. })
+    };
+    let mut admitted = 0;
+    while admitted < 1000 && is_admitted(FROM).await {
+        admitted += 1;
+    }
+    assert!((30..1000).contains(&admitted), "{admitted}");
+    assert!(is_admitted(Ipv4Addr::new(192, 0, 2, 2).into()).await);
+}
