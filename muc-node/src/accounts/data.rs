@@ -19,7 +19,7 @@ use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapsh
 use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply};
 
 use super::credentials::is_valid;
-use super::online::{ANONYMOUS, Loaded};
+use super::online::Loaded;
 use super::pool::Pool;
 use super::{Accounts, Error, Result, address, check_active, existing, guests, name_of, parse_name};
 use crate::clock;
@@ -112,7 +112,7 @@ impl Accounts {
         let mut online = self.online();
         let is_unchecked = online.add_login(&login.account, login.credential, Duration::ZERO);
         online.add_session(session);
-        if is_unchecked && login.credential != ANONYMOUS {
+        if is_unchecked {
             match self.0.queues.reserve(&login.account) {
                 Some(place) => place.send(Job::Reload(login.account.clone())),
                 None => online.disconnect(&login.account, "the service is overloaded: try again", &*self.0.host),

@@ -250,3 +250,17 @@ async fn anonymous_logins_are_rate_limited_for_each_address() {
     assert!((30..1000).contains(&admitted), "{admitted}");
     assert!(is_admitted(Ipv4Addr::new(192, 0, 2, 2).into()).await);
 }
+
+#[tokio::test]
+async fn anonymous_guest_that_binds_after_guests_were_disabled_is_disconnected() {
+    let site = Site::new();
+    site.configure(|settings| settings.clients.guests = Guests::Open);
+    let node = site.node();
+    let step = node.accounts.exchange("ANONYMOUS", FROM).respond_to(None).await;
+    let SaslStep::Success { login, .. } = step else { panic!("the guest was refused") };
+    site.configure(|settings| settings.clients.guests = Guests::Disabled);
+    node.accounts.settings().await.unwrap();
+
+    node.accounts.session_bound(&login.account.with_resource_str("a").unwrap(), &login);
+    node.expect(&format!("disconnect {}", login.account)).await;
+}
