@@ -82,7 +82,9 @@ impl Admission {
             return Ok(Some(stanza));
         }
         let (cost, limits) = (Cost::of(&stanza), &site.limits);
-        let foreign = (!site.home_domains.contains(domain)).then_some((domain, limits.users_per_domain));
+        // Anybody can become many guests, so the guests share one limit as if they were a foreign domain.
+        let is_home_user = stanza.head.from.as_ref().is_some_and(|from| site.is_home_user(from));
+        let foreign = (!is_home_user).then_some((domain, limits.users_per_domain));
         let by_user = self.users.check((user, 1), cost, limits, now).map(|exceeded| (exceeded, user));
         let by_domain = foreign.and_then(|sender| Some((self.domains.check(sender, cost, limits, now)?, domain)));
         let exceeded = by_user.into_iter().chain(by_domain).max_by_key(|(exceeded, _)| exceeded.until);

@@ -160,6 +160,14 @@ fn a_foreign_domain_has_one_share_for_all_its_accounts() {
 }
 
 #[test]
+fn guests_have_one_share_that_does_not_delay_the_users_of_their_domain() {
+    let mut harness = Harness::new();
+    harness.site.direct_domain = Some("wonderland.lit".into());
+    assert_eq!(harness.burst(1000, |n| message(&format!("guest-{n}@wonderland.lit/a"), n)), 601);
+    assert_eq!(harness.burst(1000, |n| message(&format!("u{n}@wonderland.lit/a"), n)), 1000);
+}
+
+#[test]
 fn registrations_count_as_presences() {
     let register = stanza("iq type='set'", ALICE, 0, "<query xmlns='jabber:iq:register'/>");
     assert_eq!(Harness::new().burst(1300, |_| register.clone()), 1201);
