@@ -63,7 +63,7 @@ impl Subscribers {
         }
         let refuse =
             |kind, condition, text| Subscription::Refused(error_reply(head, None, kind, condition, Some(text)));
-        Some(if !site.home_domains.contains(client.domain().as_str()) {
+        Some(if !site.is_home_user(client) {
             refuse(ErrorType::Cancel, Condition::NotAllowed, "only users of this site may subscribe to room activity")
         } else if self.add(client) {
             Subscription::Changed { pending_activity: self.pending_activity(client, &site.domain) }
@@ -175,6 +175,22 @@ mod tests {
 
     fn client(user: usize, client: usize) -> Jid {
         Jid::new(&format!("u{user}@wonderland.lit/{client}")).unwrap()
+    }
+
+    #[test]
+    fn guest_may_not_subscribe() {
+        let site = Site {
+            home_domains: ["wonderland.lit".into()].into(),
+            direct_domain: Some("wonderland.lit".into()),
+            ..Site::default()
+        };
+        let is_refused = |user: &str| {
+            let xml =
+                format!("<presence from='{user}@wonderland.lit/a' to='rooms'><rai xmlns='urn:xmpp:rai:0'/></presence>");
+            let outcome = Subscribers::default().handle(&Stanza::parse(xml.as_bytes()).unwrap(), &site);
+            matches!(outcome, Some(Subscription::Refused(_)))
+        };
+        assert!(is_refused("guest-1") && !is_refused("alice"));
     }
 
     #[test]
