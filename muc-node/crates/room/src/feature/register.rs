@@ -19,9 +19,9 @@ pub(super) const FEATURE: Feature = Feature { vars: &[ns::REGISTER], handle };
 const NICK: &str = "muc#register_roomnick";
 /// The limit on reserved nicks in one room.
 const MAX_RESERVED_NICKS: usize = 10_000;
-/// The maximum number of nicks that the non-members from one domain may reserve in total. The domains of this site's
-/// own users (`home_domains`) are exempt. The limit is high because most users of a public room may have their accounts
-/// on one large server.
+/// The maximum number of nicks that the non-members from one domain may reserve in total. This site's own users are
+/// exempt, but its guests are not. The limit is high because most users of a public room may have their accounts on
+/// one large server.
 const MAX_RESERVED_PER_DOMAIN: usize = 1000;
 const TOO_MANY_RESERVED_NICKS: Refusal =
     (ErrorType::Wait, Condition::ResourceConstraint, "too many nicks are reserved in this room");
@@ -72,7 +72,7 @@ fn is_domain_at_reservation_limit(info: &RoomInfo, affiliations: &Affiliations, 
     let domain = user.domain();
     let is_from_same_domain =
         |row: &&AffiliationRow| row.value == Affiliation::None && row.jid != *user && row.jid.domain() == domain;
-    !info.site().home_domains.contains(domain.as_str())
+    !info.site().is_home_user(user)
         && affiliations.effective(user, info) < Affiliation::Member
         && affiliations.iter().filter(is_from_same_domain).count() >= MAX_RESERVED_PER_DOMAIN
 }

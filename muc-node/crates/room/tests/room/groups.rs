@@ -168,3 +168,21 @@ fn guest_has_only_the_rights_of_its_invitation() {
     let may_create = |user: &str| may_create_rooms(&user.parse().unwrap(), &site_with(&[])).is_ok();
     assert!(may_create(ANN) && !may_create(GUEST));
 }
+
+#[test]
+fn guests_cannot_use_up_the_nick_reservations_of_a_room() {
+    let mut harness = RoomHarness::new(ROOM, RoomConfig::default(), site_with(&[]));
+    let mut reserve = |nick: &str| {
+        let user = format!("{nick}@home.lit/a");
+        let query = format!(
+            "<query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>\
+             <field var='muc#register_roomnick'><value>of {nick}</value></field></x></query>"
+        );
+        harness.join(&user, nick);
+        let reply = harness.send_iq(&user, "set", &query).sent_to(&user).concat();
+        harness.leave(&user, nick);
+        reply.contains("type='result'")
+    };
+    assert_eq!((0..1002).filter(|n| reserve(&format!("guest-{n}"))).count(), 1000);
+    assert!(reserve("ann"));
+}
