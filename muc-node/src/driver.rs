@@ -329,6 +329,7 @@ impl Driver {
         if std::mem::take(&mut self.config_changed) || self.metrics_at <= now.mono {
             self.reconcile_link(now)?;
             self.direct.publish_settings(&self.node);
+            self.clear_listener_wait();
             self.health.set_link_optional(self.can_serve_without_link());
         }
         // The link and the clients share one read allowance, so they take turns at using it first.

@@ -26,6 +26,16 @@ impl Driver {
         self.node.has_link() && service.is_some_and(is_optional)
     }
 
+    /// Stops readiness from waiting for client listeners that will not open. The listeners report only after a change of
+    /// the published settings, and there is none if `spec.clients` is removed before it was first published.
+    pub(super) fn clear_listener_wait(&self) {
+        // The link's options arrive after the manifests, which may still add `spec.clients`, have been applied.
+        let service = self.node.registry().service(self.node.domain());
+        if self.link_options.is_some() && service.is_some_and(|service| service.clients.is_none()) {
+            self.health.set_client_listeners_down(false);
+        }
+    }
+
     /// Passes the gateway's events to the node, under the same back-pressure as the link.
     pub(super) fn read_direct(&mut self, now: Now) -> Result<(), Fatal> {
         let (mut read, mut allowed) = (0, 0);
