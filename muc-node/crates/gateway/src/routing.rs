@@ -122,6 +122,9 @@ fn local_iq(mut iq: Stanza, login: &Login, settings: &Settings) -> Route {
     if head.to.as_ref().is_some_and(Jid::is_full) {
         return refuse(head, Condition::ServiceUnavailable, "clients can reach each other only inside a room");
     }
+    if login.room.is_some() && !is_for_own_account {
+        return refuse(head, Condition::ServiceUnavailable, "an invited guest can read profiles only through the room");
+    }
     iq.head.to.get_or_insert_with(|| login.account.clone().into());
     Route::Account(iq)
 }

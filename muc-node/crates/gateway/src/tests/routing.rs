@@ -89,6 +89,17 @@ fn invited_guest_reaches_only_the_room_of_the_invitation() {
 }
 
 #[test]
+fn invited_guest_reaches_only_its_own_account() {
+    let mut fixture = Fixture::new(settings());
+    let guest = fixture.connect_as(Login { room: Some("r@rooms.lit".parse().unwrap()), ..login("guest-1") });
+    let request = |name: &str| format!("<iq type='get' id='1' to='{name}@users.lit'><vCard xmlns='vcard-temp'/></iq>");
+    assert_contains(&fixture.send(guest.stream, &request("alice")), "service-unavailable");
+    assert_eq!(fixture.take_stanzas()[1], "");
+    assert_eq!(fixture.send(guest.stream, &request("guest-1")), "");
+    assert_contains(&fixture.take_stanzas()[1], "vcard-temp");
+}
+
+#[test]
 fn only_the_first_presence_makes_a_session_available() {
     let mut fixture = Fixture::new(settings());
     let alice = fixture.connect("alice");
