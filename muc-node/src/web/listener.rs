@@ -12,10 +12,11 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
+use warren_model::ProxyConfig;
 use warren_tls::{BoxedIo, ConnectionLimit};
 
 use super::origin::PublicUrl;
@@ -27,7 +28,7 @@ use crate::c2s::proxy;
 /// The limit for each listener. A WebSocket counts against the limits of the client gateway instead.
 const MAX_CONNECTIONS: usize = 1024;
 const MAX_HEADER_BYTES: usize = 32 << 10;
-/// The time for the PROXY header and the TLS handshake together.
+/// The time for the PROXY header, and again for the TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time in which the headers of a request must arrive. It also closes idle connections.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
@@ -75,12 +76,42 @@ pub(super) async fn run(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver
     };
     tracing::info!(addr = %listener.local_addr().unwrap_or(addr), "the {name} listener is up");
 
-    let mut limit = ConnectionLimit::new(MAX_CONNECTIONS);
+    let proxy_of = |peer: IpAddr| {
+        let site = sites.borrow().clone();
+        let config = &site.clients().proxy;
+        (scheme == Scheme::Https && proxy::expects_header(peer, config)).then(|| config.clone())
+    };
+    accept(listener, name, MAX_CONNECTIONS, proxy_of, |socket, from| serve(scheme, socket, from, sites.clone())).await;
+}
+
+/// Passes each connection to `handle`, with the client's address. `proxy_of` returns the configuration for a peer that
+/// sends a PROXY header. Its connections have a limit of their own until the header names the client.
+async fn accept<F: Future<Output = ()> + Send + 'static>(
+    listener: TcpListener,
+    name: &'static str,
+    max_connections: usize,
+    proxy_of: impl Fn(IpAddr) -> Option<ProxyConfig>,
+    handle: impl Fn(TcpStream, IpAddr) -> F,
+) {
+    let (mut clients, mut proxied) = (ConnectionLimit::new(max_connections), ConnectionLimit::new(max_connections));
+    let (identified, mut arrivals) = mpsc::channel::<(TcpStream, IpAddr)>(1);
     loop {
-        match listener.accept().await {
+        let accepted = tokio::select! {
+            biased;
+            Some((socket, from)) = arrivals.recv() => {
+                clients.serve(from, handle(socket, from)).await;
+                continue;
+            }
+            accepted = listener.accept() => accepted,
+        };
+        match accepted {
             Ok((socket, from)) => {
                 let from = from.ip().to_canonical();
-                limit.serve(from, serve(scheme, socket, from, sites.clone())).await;
+                if let Some(config) = proxy_of(from) {
+                    proxied.serve(from, identify(socket, from, config, identified.clone())).await;
+                } else {
+                    clients.serve(from, handle(socket, from)).await;
+                }
             }
             Err(error) => {
                 // This is usually a temporary shortage of file descriptors.
@@ -91,9 +122,24 @@ pub(super) async fn run(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver
     }
 }
 
+/// Reads the PROXY header, and returns the connection to the listener with the client's address.
+async fn identify(
+    mut socket: TcpStream,
+    from: IpAddr,
+    config: ProxyConfig,
+    identified: mpsc::Sender<(TcpStream, IpAddr)>,
+) {
+    let header = timeout(HANDSHAKE_TIMEOUT, proxy::client_address(&mut socket, from, &config)).await;
+    match header {
+        Ok(Ok(client)) => drop(identified.send((socket, client)).await),
+        Ok(Err(error)) => tracing::debug!(%error, %from, "an HTTP connection failed"),
+        Err(_) => {}
+    }
+}
+
 async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Receiver<Arc<Site>>) {
     let site = sites.borrow().clone();
-    let (io, from) = match timeout(HANDSHAKE_TIMEOUT, handshake(scheme, socket, from, site)).await {
+    let io = match timeout(HANDSHAKE_TIMEOUT, handshake(scheme, socket, site)).await {
         Ok(Ok(established)) => established,
         Ok(Err(error)) => return tracing::debug!(%error, %from, "an HTTP connection failed"),
         Err(_) => return,
@@ -117,22 +163,16 @@ async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Re
     drop(timeout(KEEP_ALIVE_LIMIT, connection).await);
 }
 
-/// Reads the PROXY header and performs the TLS handshake, as far as they are configured.
-async fn handshake(
-    scheme: Scheme,
-    mut socket: TcpStream,
-    from: IpAddr,
-    site: Arc<Site>,
-) -> io::Result<(BoxedIo, IpAddr)> {
+/// Performs the TLS handshake, if the scheme has one.
+async fn handshake(scheme: Scheme, socket: TcpStream, site: Arc<Site>) -> io::Result<BoxedIo> {
     socket.set_nodelay(true)?;
     if scheme == Scheme::Http {
-        return Ok((Box::pin(socket), from));
+        return Ok(Box::pin(socket));
     }
-    let from = proxy::client_address(&mut socket, from, &site.clients().proxy).await?;
     let shared = site.services().c2s.tls_config().ok_or_else(|| io::Error::other("there is no certificate"))?;
     let mut config = ServerConfig::clone(&shared);
     config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    Ok((Box::pin(TlsAcceptor::from(Arc::new(config)).accept(socket).await?), from))
+    Ok(Box::pin(TlsAcceptor::from(Arc::new(config)).accept(socket).await?))
 }
 
 /// A proxy in front of the HTTP listener ends TLS and reports the client in `X-Forwarded-For`. A proxy in front of the
@@ -146,4 +186,38 @@ fn peer(site: &Site, scheme: Scheme, from: IpAddr, request: &HeaderMap) -> Peer 
     let is_trusted = |addr| networks.iter().any(|network| network.contains(addr));
     let addr = headers::forwarded_for(&hops.join(","), from, is_trusted);
     Peer { addr, secure: addr.is_loopback() || site.public_url().is_ok_and(PublicUrl::is_https) }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    async fn echo(mut socket: TcpStream, _: IpAddr) {
+        while let Ok(byte) = socket.read_u8().await {
+            socket.write_u8(byte).await.unwrap();
+        }
+    }
+
+    async fn is_served(socket: &mut TcpStream) -> bool {
+        socket.write_u8(1).await.is_ok() && socket.read_u8().await.is_ok()
+    }
+
+    #[tokio::test]
+    async fn connection_limit_counts_the_clients_behind_a_proxy() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addr = listener.local_addr().unwrap();
+        let config = ProxyConfig { protocol: true, trusted_networks: vec!["127.0.0.0/8".parse().unwrap()] };
+        tokio::spawn(accept(listener, "HTTPS", 3, move |_| Some(config.clone()), echo));
+        let mut sockets = Vec::new();
+        for client in ["192.0.2.1", "192.0.2.2", "192.0.2.2", "192.0.2.2"] {
+            let mut socket = TcpStream::connect(addr).await.unwrap();
+            socket.write_all(format!("PROXY TCP4 {client} 127.0.0.1 50000 443\r\n").as_bytes()).await.unwrap();
+            assert!(is_served(&mut socket).await);
+            sockets.push(socket);
+        }
+        assert!(is_served(&mut sockets[0]).await);
+        assert!(!is_served(&mut sockets[1]).await);
+    }
 }
