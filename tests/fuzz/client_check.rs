@@ -119,6 +119,7 @@ impl Run {
             return self.gateway.receive(stream, bytes, self.now);
         }
         let Some(mut negotiation) = self.negotiation.take() else { return };
+        negotiation.record_read(bytes.len());
         negotiation.feed(bytes);
         loop {
             match negotiation.poll() {

@@ -221,6 +221,7 @@ fn mechanisms(shared: &Shared) -> Vec<&'static str> {
 fn read(connection: &mut Connection, negotiation: &mut Negotiation, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
     let mut buffer = [0; READ_BYTES];
     let bytes = ready!(connection.poll_read(cx, &mut buffer))?;
+    negotiation.record_read(bytes.len());
     Poll::Ready(match connection.decode(bytes, |xml| negotiation.feed(xml)) {
         Ok(()) => Ok(()),
         Err(DecodeError::Closed) => Err(ErrorKind::UnexpectedEof.into()),

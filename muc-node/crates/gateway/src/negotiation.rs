@@ -92,12 +92,17 @@ impl Negotiation {
         Self { settings, wire, offer, state: State::Idle, failures: 0, input_bytes: 0, connected_at: now, seed }
     }
 
-    /// Appends received input.
-    pub fn feed(&mut self, bytes: &[u8]) {
-        self.input_bytes += bytes.len();
+    /// Counts the bytes of one read against the limit on input. They include WebSocket framing and pings, which
+    /// [`Negotiation::feed`] never sees.
+    pub fn record_read(&mut self, bytes: usize) {
+        self.input_bytes += bytes;
         if self.input_bytes > MAX_INPUT_BYTES {
-            return self.fail(StreamCondition::PolicyViolation, "too much input before authentication");
+            self.fail(StreamCondition::PolicyViolation, "too much input before authentication");
         }
+    }
+
+    /// Appends received XML, after [`Negotiation::record_read`] has counted it.
+    pub fn feed(&mut self, bytes: &[u8]) {
         self.wire.feed(bytes);
     }
 

@@ -121,6 +121,14 @@ impl Xmpp {
         self.0.send(Message::text(xml)).await.unwrap();
     }
 
+    /// Sends `count` WebSocket pings of the maximum size.
+    pub async fn ping(&mut self, count: usize) {
+        for _ in 0..count {
+            self.0.feed(Message::Ping(vec![0; 125].into())).await.unwrap();
+        }
+        self.0.flush().await.unwrap();
+    }
+
     pub async fn join(&mut self, room: &str, nick: &str) {
         let muc = "<x xmlns='http://jabber.org/protocol/muc'/>";
         self.send(&format!("<presence xmlns='jabber:client' to='{room}/{nick}'>{muc}</presence>")).await;

@@ -59,6 +59,14 @@ async fn oversized_headers_and_forms_are_refused() {
 }
 
 #[tokio::test]
+async fn websocket_pings_count_as_input_before_login() {
+    let site = WebSite::on_loopback("").await;
+    let mut xmpp = Xmpp::connect(site.addr, None).await.unwrap();
+    xmpp.ping(520).await;
+    xmpp.expect("too much input before authentication").await;
+}
+
+#[tokio::test]
 async fn node_without_the_web_client_says_how_to_get_it() {
     let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &["--web-client=/nonexistent"]).await;
     let page = http(site.addr, "GET /chat", &[("Cookie", &site.log_in().await)], "").await;

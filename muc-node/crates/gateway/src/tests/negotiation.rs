@@ -13,6 +13,7 @@ fn negotiation(starttls: bool, mechanisms: &[&'static str]) -> Negotiation {
 }
 
 fn send(negotiation: &mut Negotiation, xml: &str) -> (Step, String) {
+    negotiation.record_read(xml.len());
     negotiation.feed(xml.as_bytes());
     (negotiation.poll(), String::from_utf8(negotiation.take_output()).unwrap())
 }
