@@ -3,6 +3,9 @@
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+const UNVERIFIED_EMAIL: &str = "the login provider has not verified your email address: verify it there. If the provider \
+                                never sends email_verified, an administrator must change spec.clients.oidc.usernameClaim";
+
 /// What the provider states about one user.
 #[derive(Debug, Deserialize)]
 pub(super) struct Claims {
@@ -32,9 +35,13 @@ impl Claims {
     }
 
     /// Adds the claims of `other` that are missing here. Fails if they describe another user.
-    pub fn merge(&mut self, other: Self) -> Result<(), String> {
+    pub fn merge(&mut self, mut other: Self) -> Result<(), String> {
         if other.sub != self.sub {
             return Err("the provider returned the claims of another user".to_owned());
+        }
+        if self.get("email").is_some_and(|email| other.get("email") != Some(email)) {
+            // The flag describes another address.
+            other.others.remove("email_verified");
         }
         for (name, value) in other.others {
             self.others.entry(name).or_insert(value);
@@ -44,10 +51,10 @@ impl Claims {
 
     pub fn username(&self, claim: &str) -> Result<&str, String> {
         // Some providers send the flag as a string.
-        let is_unverified = self.get("email_verified").is_some_and(|value| *value == false || *value == "false");
+        let is_verified = self.get("email_verified").is_some_and(|value| *value == true || *value == "true");
         match claim {
             "sub" => Ok(&self.sub),
-            "email" if is_unverified => Err("your email address is not verified at the login provider".to_owned()),
+            "email" if !is_verified && self.get(claim).is_some() => Err(UNVERIFIED_EMAIL.to_owned()),
             _ => self.get(claim).and_then(Value::as_str).ok_or_else(|| {
                 format!(
                     "the login provider sent no claim {claim}: an administrator must check usernameClaim and scopes in \
@@ -100,6 +107,16 @@ mod tests {
         let with = |verified| claims(json!({"sub": "1", "email": "ann@example.org", "email_verified": verified}));
         assert_eq!(with(json!(true)).username("email"), Ok("ann@example.org"));
         assert!(with(json!(false)).username("email").is_err() && with(json!("false")).username("email").is_err());
+    }
+
+    #[test]
+    fn email_address_needs_a_flag_that_describes_it() {
+        let mut ann = claims(json!({"sub": "1", "email": "ann@example.org"}));
+        assert!(ann.username("email").is_err());
+        ann.merge(claims(json!({"sub": "1", "email": "eve@example.org", "email_verified": true}))).unwrap();
+        assert!(ann.username("email").is_err());
+        ann.merge(claims(json!({"sub": "1", "email": "ann@example.org", "email_verified": "true"}))).unwrap();
+        assert_eq!(ann.username("email"), Ok("ann@example.org"));
     }
 
     #[test]

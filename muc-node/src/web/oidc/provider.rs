@@ -198,7 +198,8 @@ impl Provider {
             let id_token = tokens.extra_fields().id_token.as_deref().context("the provider sent no ID token")?;
             let mut claims = self.verify(&provider, id_token, Some(&attempt.nonce())).await?;
             let wanted = [&self.config.username_claim, &self.config.groups_claim];
-            if wanted.iter().any(|claim| claims.get(claim).is_none()) {
+            let lacks_flag = self.config.username_claim == "email" && claims.get("email_verified").is_none();
+            if lacks_flag || wanted.iter().any(|claim| claims.get(claim).is_none()) {
                 add_user_info(&provider, &tokens, &mut claims).await?;
             }
             Ok(Identity { claims, refresh_token: refresh_token(&tokens) })
