@@ -12,14 +12,16 @@ use crate::command::{Error, Post, PostOutcome};
 use crate::confusables::skeletons;
 use crate::payload::Payload;
 use crate::room::Room;
-use crate::state::{Nick, RoomInfo};
+use crate::state::{Nick, Occupants, RoomInfo};
 
 /// The start of a webhook's localpart. No account's name contains `#`.
 const LOCALPART_PREFIX: &str = "webhook#";
 
-/// Whether `user` is the address of a webhook of this site or of a peer.
-pub(crate) fn is_webhook(user: &Jid) -> bool {
+/// Whether `user` is a webhook of this site or of a peer. A user of another server can have such an address too, but
+/// must be an occupant to speak.
+pub(crate) fn is_webhook(occupants: &Occupants, user: &Jid) -> bool {
     user.node().is_some_and(|localpart| localpart.as_str().starts_with(LOCALPART_PREFIX))
+        && occupants.of_account(&user.to_bare()).next().is_none()
 }
 
 /// Whether `nick` is, or looks like, the nick of one of the room's webhooks.

@@ -285,7 +285,7 @@ impl Federation<'_> {
         let moderation = Moderation::parse(&stanza.content).filter(|_| from.is_bare() && kind == LogKind::Message);
         // A webhook's message has a delay element even if it is new, and clients do not notify of delayed messages.
         // The entry's time still marks the message as delayed if it is late.
-        let is_from_webhook = fmuc.from.as_ref().is_some_and(webhook::is_webhook);
+        let is_from_webhook = fmuc.from.as_ref().is_some_and(|user| webhook::is_webhook(&self.room.occupants, user));
         let content = normalize_delay(&stanza.content).filter(|child| {
             (moderation.is_some() || !is_reserved_element(child))
                 && !matches!(child.ns, ns::FMUC | ns::OCCUPANT_ID | ns::MUC | ns::MUC_USER | ns::ADDRESSES)

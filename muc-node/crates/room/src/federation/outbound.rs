@@ -134,7 +134,7 @@ impl Federation<'_> {
         let id = self.room.info.position_id(row);
         let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc);
         // A peer takes the author of an undelayed message for an occupant, which a webhook is not.
-        let delayed = delayed || user.as_ref().is_some_and(webhook::is_webhook);
+        let delayed = delayed || user.as_ref().is_some_and(|user| webhook::is_webhook(&self.room.occupants, user));
         let bytes = render::message(&self.room.info, peer, logged, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
     }

@@ -69,3 +69,12 @@ fn narrowing_vouch_removes_remote_occupants() {
     harness.handle(Input::Site(Arc::new(site_with_vouch(&["verona.lit"]))));
     assert_eq!(nicks(&harness), ["Juliet"]);
 }
+
+#[test]
+fn occupant_with_the_address_of_a_webhook_is_federated_like_any_user() {
+    const USER: &str = "webhook#ci@wonderland.lit/webhook";
+    let mut harness = federated_room();
+    harness.join(USER, "Hook");
+    let sent = harness.send_message(USER, "<body>tea</body>").sent_to_peers().concat();
+    assert!(sent.contains("<body>tea</body>") && !sent.contains("<delay"), "{sent}");
+}
