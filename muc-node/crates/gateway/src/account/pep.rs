@@ -1,5 +1,7 @@
 //! The subset of the personal eventing protocol (XEP-0163) that bookmarks and profiles need. The set of nodes is fixed.
 
+use std::collections::BTreeSet;
+
 use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, ns};
 
 use super::profile::{self, CURRENT};
@@ -50,8 +52,9 @@ pub(super) fn get(data: &AccountData, pubsub: &ChildRef<'_>, is_owner: bool) -> 
         return Err(unsupported("retrieve-subscriptions", "only the items of a node can be retrieved"));
     };
     let name = request.attr("node").unwrap_or_default();
-    let wanted = request.children();
-    let is_wanted = |id: &str| wanted.is_empty() || wanted.iter().any(|item| item.attr("id").as_deref() == Some(id));
+    let requested = request.children();
+    let wanted: BTreeSet<String> = requested.iter().filter_map(|item| item.attr("id").map(String::from)).collect();
+    let is_wanted = |id: &str| requested.is_empty() || wanted.contains(id);
     let item = |id: &str| is_wanted(id).then(|| El::new("item").attr("id", id));
     let items: Vec<El> = match Node::named(&name) {
         Some(Node::Bookmarks) if is_owner => (bookmarks::list(data).iter())
