@@ -134,7 +134,8 @@ fn retract(edit: &mut Edit<'_>, request: &ChildRef<'_>) -> Result<(), Refusal> {
         let id = item.attr("id");
         match node {
             Node::Bookmarks => bookmarks::remove(edit, &bookmarks::parse_room(id.as_deref())?)?,
-            Node::LegacyBookmarks => bookmarks::remove_all(edit)?,
+            // The node has one item, and removing it parses every bookmark, so further ids are ignored.
+            Node::LegacyBookmarks => return bookmarks::remove_all(edit),
             Node::Profile(collection) => edit.delete(collection, id.as_deref().unwrap_or(CURRENT)),
         }
     }
