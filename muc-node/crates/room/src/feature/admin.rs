@@ -155,7 +155,7 @@ fn apply_admin_items(room: &mut Room, incoming: &Incoming<'_>) -> Result<(), Ref
         match change {
             Change::Role { nick, role, reason } => role::set(room, &nick, role, reason, actor.nick.as_ref()),
             Change::Affiliation { user, value, reason, nick } => {
-                affiliation::set(room, &user, value, reason.as_deref(), actor.nick.as_ref(), false);
+                affiliation::set_by_admin(room, &user, value, reason.as_deref(), actor.nick.as_ref());
                 if let Some(nick) = nick {
                     register::assign_reserved_nick(&room.info, &mut room.affiliations, &mut room.outbox, &user, &nick);
                 }

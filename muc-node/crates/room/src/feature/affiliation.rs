@@ -106,8 +106,8 @@ pub(crate) fn set(
     }
     room.outbox.push(Effect::AffiliationChanged);
     room.features.grants.note_change(user);
-    if value != Affiliation::Outcast {
-        room.federation().on_ban_lifted(user, was_banned);
+    if was_banned && value != Affiliation::Outcast {
+        room.federation().on_ban_lifted(user, true);
     }
     if value == Affiliation::Outcast && is_domain_entry(user) {
         register::release_nicks_of_domain(&mut room.affiliations, &mut room.outbox, user);
@@ -142,6 +142,21 @@ pub(crate) fn set(
         }
         let role = room.info.role_after_affiliation_change(occupant.role, old, new);
         role::publish_role_change(room, &nick, role, reason.map(Into::into), actor.clone());
+    }
+}
+
+/// Sets an affiliation at an admin's request. Unlike a change by a group, a manifest or an invitation, that also
+/// overrides a ban by another site.
+pub(super) fn set_by_admin(
+    room: &mut Room,
+    user: &BareJid,
+    value: Affiliation,
+    reason: Option<&str>,
+    actor: Option<&Nick>,
+) {
+    set(room, user, value, reason, actor, false);
+    if value != Affiliation::Outcast {
+        room.federation().on_ban_lifted(user, false);
     }
 }
 

@@ -300,7 +300,7 @@ fn apply_settings_form(room: &mut Room, incoming: &Incoming<'_>, fields: &Conten
     room.outbox.send_result(&incoming.stanza.head, None);
     for change in changes {
         if let Change::Affiliation { user, value, reason, .. } = change {
-            affiliation::set(room, &user, value, reason.as_deref(), incoming.sender.as_ref(), false);
+            affiliation::set_by_admin(room, &user, value, reason.as_deref(), incoming.sender.as_ref());
         }
     }
     if let Some(made) = &mut config.owners.user_created {

@@ -190,8 +190,8 @@ impl Federation<'_> {
         }
     }
 
-    /// Called after the affiliation of a user or a domain was set to anything but outcast. `was_banned` is true if that
-    /// ended a ban in this room.
+    /// Called after this room's ban of a user or a domain has ended (`was_banned`), or after an admin has set the
+    /// affiliation to anything but outcast.
     ///
     /// A remembered ban of the user ends too. That lets an admin override a site that is no longer reachable.
     pub(crate) fn on_ban_lifted(&mut self, entry: &BareJid, was_banned: bool) {

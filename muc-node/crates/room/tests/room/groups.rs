@@ -103,6 +103,35 @@ fn bans_override_groups() {
 }
 
 #[test]
+fn ban_by_another_site_outlasts_changes_of_groups_and_manifest() {
+    let federation =
+        Some(FederationConfig { remote_members: Some(RemoteMembers::Listed), ..FederationConfig::default() });
+    let config = RoomConfig { federation, ..config(&[("juliet@far.lit", Affiliation::Member)]) };
+    let mut harness = RoomHarness::new(ROOM, config.clone(), site_with(&[("sre", ANN)]));
+    join(&mut harness, ANN);
+    harness.stanza(&format!(
+        "<presence from='ops@rooms.far.lit/Juliet' to='{ROOM}/Juliet'><x xmlns='http://jabber.org/protocol/muc'/>\
+         <fmuc xmlns='http://isode.com/protocol/fmuc' from='juliet@far.lit/a'/></presence>"
+    ));
+    harness.stanza(&format!(
+        "<presence type='unavailable' from='ops@rooms.far.lit/ann' to='{ROOM}/ann'>\
+         <fmuc xmlns='http://isode.com/protocol/fmuc' from='{ANN}'/><x xmlns='http://jabber.org/protocol/muc#user'>\
+         <item affiliation='outcast' role='none'/><status code='301'/></x></presence>"
+    ));
+    let is_refused = |harness: &mut RoomHarness| join(harness, ANN).contains("you are banned at rooms.far.lit");
+    assert!(is_refused(&mut harness));
+
+    set_groups(&mut harness, &[]);
+    set_groups(&mut harness, &[("sre", ANN)]);
+    assert!(is_refused(&mut harness), "after a change of the groups");
+    set_groups(&mut harness, &[]);
+    let mut listed = config;
+    listed.affiliations.insert("ann@home.lit".parse().unwrap(), Affiliation::Member);
+    harness.declare(listed);
+    assert!(is_refused(&mut harness), "after a change of the manifest");
+}
+
+#[test]
 fn own_affiliation_outlasts_the_group() {
     let mut harness =
         RoomHarness::new(ROOM, config(&[("ann@home.lit", Affiliation::Member)]), site_with(&[("leads", ANN)]));
