@@ -245,6 +245,7 @@ impl Federation<'_> {
     /// users have left. A downstream peer gets `<left/>`.
     pub(super) fn close_peering(&mut self, peer: &BareJid) {
         let Some(direction) = self.room.federation.peering(peer).map(Peering::direction) else { return };
+        self.flush_gap_notices(peer);
         match direction {
             Direction::Downlink => self.send_left(peer),
             Direction::Uplink => self.send_gone(peer),

@@ -1,7 +1,10 @@
 //! Reports *gaps*: messages that retention deleted before a peer had received them. Both rooms archive a notice with
 //! the number and the period of those messages, and both nodes log and count them.
 
+use std::time::Duration;
+
 use jid::BareJid;
+use serde::{Deserialize, Serialize};
 use warren_model::backlog::DeletedBacklog;
 use warren_model::{Seq, UnixMs};
 use warren_xmpp::{ChildRef, El, ns};
@@ -12,7 +15,7 @@ use crate::io::Effect;
 use crate::notice::{self, NoticeKind};
 
 /// Messages that one room of a peering will never receive.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     /// The number of messages, or 0 if the peer runs a release that does not report it.
     pub messages: u64,
@@ -54,6 +57,14 @@ impl Gap {
             messages: deleted.messages.saturating_sub(delivered).max(1),
             period: Some((first_at.min(deleted.last_at), deleted.last_at)),
         })
+    }
+
+    /// The sum of two gaps.
+    pub(super) fn merge(self, other: Self) -> Self {
+        Self {
+            messages: self.messages.saturating_add(other.messages),
+            period: self.period.zip(other.period).map(|(a, b)| (a.0.min(b.0), a.1.max(b.1))),
+        }
     }
 
     /// Parses a `<gap/>` element.
@@ -101,18 +112,25 @@ impl Federation<'_> {
 
     pub(super) fn record_gap(&mut self, peer: &BareJid, direction: GapDirection, gap: Gap) {
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.record_gap(direction, gap);
+            peering.record_gap(direction, gap, &mut self.room.outbox);
             self.post_gap_notices(peer);
         }
     }
 
     /// Posts the notices that are due, and reports their gaps to the node.
     pub(super) fn post_gap_notices(&mut self, peer: &BareJid) {
+        self.post_gap_notices_due_at(peer, self.now.mono);
+    }
+
+    /// Posts all pending notices, because the peering is about to be removed.
+    pub(super) fn flush_gap_notices(&mut self, peer: &BareJid) {
+        self.post_gap_notices_due_at(peer, Duration::MAX);
+    }
+
+    fn post_gap_notices_due_at(&mut self, peer: &BareJid, at: Duration) {
         for direction in GapDirection::ALL {
-            let peering = self.room.federation.peering_mut(peer);
-            let Some(gap) = peering.and_then(|peering| peering.take_due_gap(direction, self.now.mono)) else {
-                continue;
-            };
+            let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+            let Some(gap) = peering.take_due_gap(direction, at, &mut self.room.outbox) else { continue };
             let text = gap.notice(direction, peer.domain().as_str(), self.now.wall);
             notice::post(self.room, NoticeKind::Gap, peer, &text);
             self.room.outbox.push(Effect::Peering(peer.clone(), PeeringEvent::Gap(direction, gap)));

@@ -25,7 +25,6 @@ use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, Seq, UnixMs};
 use warren_xmpp::broadcast::LinkActivity;
 
-use gaps::Gaps;
 use health::Health;
 use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
 
@@ -34,6 +33,7 @@ use crate::payload::Cause;
 use crate::state::has_elapsed;
 
 pub(super) use event::{Action, Event, PeeringContext};
+pub(super) use gaps::Gaps;
 pub(super) use health::Surroundings;
 pub(super) use sequence::SequenceCheck;
 pub(super) use sync::JoinRequest;
@@ -60,8 +60,7 @@ pub(super) struct Peering {
     options: PeerOptions,
     health: Health,
     link: LinkActivity,
-    /// Indexed by [`super::GapDirection`].
-    gaps: [Gaps; 2],
+    gaps: Gaps,
     /// The chain of upstream rooms up to the root of the federation tree, as listed in the last `<path/>` element
     /// exchanged with the peer. An upstream room sends that element, and a downstream room receives it.
     path_to_root: Vec<BareJid>,
@@ -104,7 +103,7 @@ impl Peering {
             options: PeerOptions::default(),
             health: Health::new(&row),
             link: LinkActivity::default(),
-            gaps: Default::default(),
+            gaps: Gaps::default(),
             path_to_root: Vec::new(),
             echo_times: VecDeque::new(),
             notified_blocked_users: BTreeMap::new(),

@@ -12,8 +12,9 @@ use super::disclosure::Disclosure;
 use super::health::PeeringHealth;
 use super::held::HeldMessages;
 use super::outage::Outages;
-use super::peering::Peering;
+use super::peering::{Gaps, Peering};
 use super::policy::Policy;
+use super::records::Record;
 use super::remote_bans::RemoteBans;
 use super::replica::ReplicaQueue;
 use super::seen::SeenMessages;
@@ -50,6 +51,11 @@ impl FederationState {
             disclosure: Disclosure::restore(records),
             ..Self::default()
         };
+        for (peer, gaps) in Gaps::restore(records) {
+            if let Some(peering) = state.peering_mut(&peer) {
+                peering.restore_gaps(gaps, now.mono);
+            }
+        }
         for row in ids {
             state.seen.insert(row);
         }
@@ -107,10 +113,12 @@ impl FederationState {
         self.peerings.entry(peer.clone()).or_insert_with(create)
     }
 
-    /// Removes a peering from memory, and forgets the peer's bans and held messages. The caller must also delete the
-    /// peering from the store.
+    /// Removes a peering from memory, and forgets the peer's gaps, bans and held messages. The caller must also delete
+    /// the peering from the store.
     pub(super) fn remove(&mut self, peer: &BareJid, outbox: &mut Outbox) {
-        self.peerings.remove(peer);
+        if let Some(peering) = self.peerings.remove(peer) {
+            peering.delete_gaps(outbox);
+        }
         self.remote_bans.forget_peer(peer, outbox);
         self.held.forget_peer(peer, outbox);
     }

@@ -1,9 +1,10 @@
 //! Tests of gaps: messages that retention deleted before a federated room had received them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use warren_model::{LogKind, RoomConfig, Seq};
-use warren_room::{Effect, GapDirection, PeeringEvent};
+use warren_room::{Effect, GapDirection, Input, PeeringEvent};
 
 use crate::harness::{Effects, RoomHarness, incoming, peer, site};
 
@@ -140,4 +141,56 @@ fn gaps_of_a_peer_are_archived_at_most_once_a_minute_and_none_is_lost() {
     assert!(harness.log_contains("32 messages from talk.denmark.lit, sent between 20:01:00 and 20:02:30 UTC,"));
     let is_gap = |payload: &[u8]| payload.windows(10).any(|part| part == b"type='gap'");
     assert_eq!(harness.log().iter().filter(|row| row.kind == LogKind::Message && is_gap(&row.payload)).count(), 2);
+}
+
+/// Delivers the peer's report of a gap between two times of 2023-11-14, the day on which the tests run.
+fn report_gap(harness: &mut RoomHarness, messages: u32, first: &str, last: &str) -> Vec<(GapDirection, u64)> {
+    reported(&harness.stanza(&control(&format!(
+        "<presence-session xmlns='urn:xmpp:presence-session:0' type='truncated'/><gap xmlns='urn:warren:fmuc:0' \
+         messages='{messages}' first='2023-11-14T{first}:00Z' last='2023-11-14T{last}:00Z'/>"
+    ))))
+}
+
+/// A room that has posted the notice for one gap, and delays the notice for a second gap of 7 messages.
+fn room_with_pending_gap() -> RoomHarness {
+    let (mut harness, ..) = room_with_backlog(0);
+    assert_eq!(report_gap(&mut harness, 20, "20:00", "20:01"), [(GapDirection::Inbound, 20)]);
+    assert_eq!(report_gap(&mut harness, 7, "20:02", "20:03"), []);
+    harness
+}
+
+#[test]
+fn pending_gap_is_reported_once_after_a_restart() {
+    let mut harness = room_with_pending_gap();
+    for expected in [vec![(GapDirection::Inbound, 7)], vec![]] {
+        harness.restart();
+        assert_eq!(reported(&harness.advance(Duration::from_mins(1))), expected);
+    }
+    assert!(harness.log_contains("7 messages from talk.denmark.lit"));
+}
+
+#[test]
+fn pending_gap_is_reported_when_the_peering_closes() {
+    let mut harness = room_with_pending_gap();
+    let effects = harness.handle(Input::Site(Arc::new(site("rooms.lit", []))));
+    assert_eq!(reported(&effects), [(GapDirection::Inbound, 7)]);
+    assert!(harness.log_contains("7 messages from talk.denmark.lit"));
+}
+
+#[test]
+fn report_that_spans_earlier_gaps_counts_only_the_new_messages() {
+    let mut harness = room_with_pending_gap();
+    assert_eq!(report_gap(&mut harness, 30, "20:00", "20:04"), []);
+    assert_eq!(reported(&harness.advance(Duration::from_mins(1))), [(GapDirection::Inbound, 10)]);
+}
+
+#[test]
+fn gap_is_not_counted_again_after_a_restart() {
+    let (mut harness, position, messages) = room_with_backlog(5);
+    harness.trim_log(messages[2]);
+    for expected in [vec![(GapDirection::Outbound, 3)], vec![]] {
+        harness.restart();
+        let effects = harness.stanza(&join(Some(&position)));
+        assert_eq!((count_sent(&effects, "messages='3'"), reported(&effects)), (1, expected));
+    }
 }

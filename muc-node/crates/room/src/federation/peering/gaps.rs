@@ -1,57 +1,107 @@
 //! Collects the gaps of one peering for their notices. A repeated report counts once, and gaps that follow each other
-//! closely share a notice.
+//! closely share a notice. The state is stored with the room, so both also hold across a restart.
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::Peering;
 use crate::federation::gap::{Gap, GapDirection};
+use crate::federation::records::Record;
+use crate::state::Outbox;
 
 /// The shortest interval between the notices for one peering and direction.
 const NOTICE_INTERVAL: Duration = Duration::from_mins(1);
+/// The number of recent gaps that are remembered, because a catch-up that starts over reports them again.
+const MAX_RECENT_GAPS: usize = 8;
+
+/// The gaps of one peering.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::federation) struct Gaps {
+    /// Indexed by [`GapDirection`].
+    directions: [Reports; 2],
+}
+
+impl Record for Gaps {
+    const KIND: &str = "gaps";
+}
 
 /// The gaps in one direction.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Gaps {
-    last: Option<Gap>,
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct Reports {
+    /// The latest gaps whose period is known, oldest first.
+    recent: Vec<Gap>,
     /// The sum of the gaps that have no notice yet.
     pending: Option<Gap>,
+    #[serde(skip)]
     next_notice: Duration,
 }
 
-impl Gaps {
-    fn record(&mut self, gap: Gap) {
-        // A catch-up that starts over reports its gap again, and retention may have extended that gap meanwhile.
-        let new = match (self.last.replace(gap).and_then(|last| Some((last.messages, last.period?))), gap.period) {
-            (Some((known, (first, last))), Some(period)) if first == period.0 && known <= gap.messages => {
-                if known == gap.messages {
-                    return;
-                }
-                Gap { messages: gap.messages - known, period: Some((last, period.1)) }
+impl Reports {
+    /// Remembers `gap`, and returns the part of it that was not reported before.
+    fn new_part(&mut self, gap: Gap) -> Option<Gap> {
+        let Some((first, last)) = gap.period else { return Some(gap) };
+        // A repeated report starts or ends like an earlier one. It then also covers the gaps that followed that one,
+        // and retention may have extended it meanwhile.
+        let is_repeated = |known: &Gap| known.period.is_some_and(|period| period.0 == first || period.1 == last);
+        let start = self.recent.iter().position(is_repeated).unwrap_or(self.recent.len());
+        let covered = self.recent.iter().skip(start).copied().reduce(Gap::merge);
+        let new = match covered.and_then(|known| Some((known.messages, known.period?.1))) {
+            Some((known, known_last)) if known < gap.messages => {
+                self.recent.truncate(start);
+                let since = if known_last < last { known_last } else { first };
+                Gap { messages: gap.messages - known, period: Some((since, last)) }
             }
+            Some((_, known_last)) if last <= known_last => return None,
             _ => gap,
         };
-        self.pending = Some(self.pending.map_or(new, |pending| Gap {
-            messages: pending.messages.saturating_add(new.messages),
-            period: pending.period.zip(new.period).map(|(a, b)| (a.0.min(b.0), a.1.max(b.1))),
-        }));
+        if self.recent.len() >= MAX_RECENT_GAPS {
+            self.recent.remove(0);
+        }
+        self.recent.push(gap);
+        Some(new)
     }
 }
 
 impl Peering {
-    pub(in crate::federation) fn record_gap(&mut self, direction: GapDirection, gap: Gap) {
-        self.gaps[direction as usize].record(gap);
+    /// Restores the stored gaps. Their pending notices are due at once.
+    pub(in crate::federation) fn restore_gaps(&mut self, gaps: Gaps, now: Duration) {
+        self.gaps = gaps;
+        for reports in &mut self.gaps.directions {
+            reports.next_notice = now;
+        }
+    }
+
+    /// Deletes the stored gaps, because the peering ends.
+    pub(in crate::federation) fn delete_gaps(&self, outbox: &mut Outbox) {
+        if self.gaps != Gaps::default() {
+            Gaps::delete(&self.row.peer, outbox);
+        }
+    }
+
+    pub(in crate::federation) fn record_gap(&mut self, direction: GapDirection, gap: Gap, outbox: &mut Outbox) {
+        let reports = &mut self.gaps.directions[direction as usize];
+        let Some(new) = reports.new_part(gap) else { return };
+        reports.pending = Some(reports.pending.map_or(new, |pending| pending.merge(new)));
+        self.gaps.save(&self.row.peer, outbox);
     }
 
     /// When the next notice is due.
     pub(super) fn gap_deadline(&self) -> Option<Duration> {
-        self.gaps.iter().filter(|gaps| gaps.pending.is_some()).map(|gaps| gaps.next_notice).min()
+        self.gaps.directions.iter().filter(|reports| reports.pending.is_some()).map(|reports| reports.next_notice).min()
     }
 
-    /// Takes the gap whose notice is due.
-    pub(in crate::federation) fn take_due_gap(&mut self, direction: GapDirection, now: Duration) -> Option<Gap> {
-        let gaps = &mut self.gaps[direction as usize];
-        let gap = gaps.pending.take_if(|_| gaps.next_notice <= now)?;
-        gaps.next_notice = now + NOTICE_INTERVAL;
+    /// Takes the gap whose notice is due at `now`.
+    pub(in crate::federation) fn take_due_gap(
+        &mut self,
+        direction: GapDirection,
+        now: Duration,
+        outbox: &mut Outbox,
+    ) -> Option<Gap> {
+        let reports = &mut self.gaps.directions[direction as usize];
+        let gap = reports.pending.take_if(|_| reports.next_notice <= now)?;
+        reports.next_notice = now.saturating_add(NOTICE_INTERVAL);
+        self.gaps.save(&self.row.peer, outbox);
         Some(gap)
     }
 }
