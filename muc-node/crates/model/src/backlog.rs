@@ -40,7 +40,7 @@ pub struct Owed {
 
 /// The owed messages that retention has deleted. The store records them in the transaction that deletes them. It starts
 /// a new record after the peer has acknowledged a position beyond the old one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeletedBacklog {
     /// The number of messages.
     pub messages: u64,

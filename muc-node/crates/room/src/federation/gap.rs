@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_model::backlog::DeletedBacklog;
-use warren_model::{Seq, UnixMs};
+use warren_model::UnixMs;
 use warren_xmpp::{ChildRef, El, ns};
 
 use super::peering::Peering;
@@ -46,19 +45,6 @@ impl GapDirection {
 }
 
 impl Gap {
-    /// The part of `deleted` that follows the position `cursor`, up to which the peer has or will get all entries.
-    /// `cursor_at` is the time of the entry at that position, if it is known.
-    pub(super) fn after(deleted: DeletedBacklog, cursor: Seq, cursor_at: Option<UnixMs>) -> Option<Self> {
-        // The store also counts the messages whose acknowledgement it had not seen. Those are no longer available, so
-        // assume that each of their positions held a message.
-        let delivered = cursor.next().0.saturating_sub(deleted.first_seq.0);
-        let first_at = cursor_at.filter(|_| delivered > 0).unwrap_or(deleted.first_at);
-        (deleted.last_seq > cursor).then(|| Self {
-            messages: deleted.messages.saturating_sub(delivered).max(1),
-            period: Some((first_at.min(deleted.last_at), deleted.last_at)),
-        })
-    }
-
     /// The sum of two gaps.
     pub(super) fn merge(self, other: Self) -> Self {
         Self {

@@ -5,6 +5,7 @@
 //! performs the returned actions.
 
 mod deadlines;
+mod deletions;
 mod event;
 mod gaps;
 mod health;

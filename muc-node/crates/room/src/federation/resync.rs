@@ -8,7 +8,6 @@ use warren_model::backlog::DeletedBacklog;
 use warren_model::{Direction, LogKind, LogRow, Seq};
 use warren_xmpp::{El, ns};
 
-use super::gap::Gap;
 use super::peering::Peering;
 use super::{Federation, wire};
 use crate::payload::Payload;
@@ -30,7 +29,9 @@ impl Federation<'_> {
         deleted: Option<DeletedBacklog>,
     ) {
         let (mark, (cursor, cursor_at)) = (self.room.outbox.mark(), catchup.cursor());
-        if let Some(gap) = deleted.and_then(|deleted| Gap::after(deleted, cursor, cursor_at)) {
+        if let Some(peering) = self.room.federation.peering_mut(peer)
+            && let Some(gap) = peering.gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox)
+        {
             self.report_outbound_gap(peer, gap);
         }
         let has_more = catchup.advance(&page);
@@ -45,6 +46,9 @@ impl Federation<'_> {
                 Some(peering) if !peering.is_warren() => peering.await_page_written(self.now.mono),
                 _ => self.resume_peer_catchup(peer),
             };
+        }
+        if let Some(peering) = self.room.federation.peering_mut(peer) {
+            peering.forget_catchup_pages();
         }
         for logged in catchup.buffered() {
             self.send_resync_row(peer, &catchup, logged);

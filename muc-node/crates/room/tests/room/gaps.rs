@@ -194,3 +194,24 @@ fn gap_is_not_counted_again_after_a_restart() {
         assert_eq!((count_sent(&effects, "messages='3'"), reported(&effects)), (1, expected));
     }
 }
+
+#[test]
+fn second_deletion_before_an_acknowledgement_counts_only_messages() {
+    let (mut harness, position, _) = room_with_backlog(0);
+    let send = |_| {
+        harness.skip_to(harness.now.mono + SECOND);
+        harness.join("tybalt@capulet.lit/a", "Tybalt");
+        harness.leave("tybalt@capulet.lit/a", "Tybalt");
+        harness.send_message("romeo@montague.lit/a", "<body>soft</body>").log_rows()[0].seq
+    };
+    let messages: Vec<_> = (0..1100).map(send).collect();
+    harness.trim_log(messages[199]);
+    let first_pages = harness.stanza(&join(Some(&position)));
+    assert_eq!(reported(&first_pages), [(GapDirection::Outbound, 200)]);
+    let sent = count_sent(&first_pages, "<body>");
+    assert!(sent < 800, "the catch-up must wait for an acknowledgement");
+    harness.trim_log(messages[999]);
+    let rest =
+        harness.stanza(&control(&format!("<s xmlns='urn:warren:fmuc:0' h='{}'/>", last_sequence_id(&first_pages))));
+    assert_eq!(count_sent(&rest, &format!("messages='{}'", 800 - sent)), 1);
+}

@@ -4,8 +4,11 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use warren_model::backlog::DeletedBacklog;
+use warren_model::{LogRow, Seq, UnixMs};
 
 use super::Peering;
+use super::deletions::Deletions;
 use crate::federation::gap::{Gap, GapDirection};
 use crate::federation::records::Record;
 use crate::state::Outbox;
@@ -20,6 +23,7 @@ const MAX_RECENT_GAPS: usize = 8;
 pub(in crate::federation) struct Gaps {
     /// Indexed by [`GapDirection`].
     directions: [Reports; 2],
+    deletions: Deletions,
 }
 
 impl Record for Gaps {
@@ -84,6 +88,28 @@ impl Peering {
         let Some(new) = reports.new_part(gap) else { return };
         reports.pending = Some(reports.pending.map_or(new, |pending| pending.merge(new)));
         self.gaps.save(&self.row.peer, outbox);
+    }
+
+    /// Records a page that the catch-up has read after `cursor`. Returns the gap that precedes the page, if any.
+    pub(in crate::federation) fn gap_before_page(
+        &mut self,
+        (cursor, cursor_at): (Seq, Option<UnixMs>),
+        page: &[LogRow],
+        deleted: Option<DeletedBacklog>,
+        outbox: &mut Outbox,
+    ) -> Option<Gap> {
+        let deletions = &mut self.gaps.deletions;
+        let gap = deleted.and_then(|deleted| deletions.gap_after(deleted, cursor, cursor_at));
+        deletions.record_page(&self.row.peer, deleted.map_or(cursor, |deleted| deleted.last_seq.max(cursor)), page);
+        if deleted.is_some_and(|deleted| deletions.add_checkpoint(deleted)) {
+            self.gaps.save(&self.row.peer, outbox);
+        }
+        gap
+    }
+
+    /// Called after the last page of a catch-up.
+    pub(in crate::federation) fn forget_catchup_pages(&mut self) {
+        self.gaps.deletions.forget_pages();
     }
 
     /// When the next notice is due.
