@@ -5,18 +5,21 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_model::UnixMs;
+use warren_model::{Now, UnixMs};
 use warren_xmpp::{ChildRef, El, ns};
 
 use super::peering::Peering;
-use super::{Federation, PeeringEvent, wire};
+use super::{Federation, PeeringEvent, inbound, wire};
 use crate::io::Effect;
 use crate::notice::{self, NoticeKind};
+
+/// A peer's report of a larger gap is treated as one of unknown size.
+const MAX_REPORTED_MESSAGES: u64 = 100_000_000;
 
 /// Messages that one room of a peering will never receive.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
-    /// The number of messages, or 0 if the peer runs a release that does not report it.
+    /// The number of messages, or 0 if the peer has not reported a plausible number.
     pub messages: u64,
     /// When the first and the last of them were sent, if that is known.
     pub period: Option<(UnixMs, UnixMs)>,
@@ -50,6 +53,14 @@ impl Gap {
         Self {
             messages: self.messages.saturating_add(other.messages),
             period: self.period.zip(other.period).map(|(a, b)| (a.0.min(b.0), a.1.max(b.1))),
+        }
+    }
+
+    /// Removes the figures of a peer's report that are implausible.
+    pub(super) fn plausible(self, now: Now) -> Self {
+        Self {
+            messages: if self.messages <= MAX_REPORTED_MESSAGES { self.messages } else { 0 },
+            period: self.period.filter(|(_, last)| inbound::is_plausible_timestamp(now, *last)),
         }
     }
 

@@ -397,7 +397,7 @@ pub(super) fn origin_time(now: Now, t: Option<UnixMs>, delayed: Option<UnixMs>) 
 }
 
 /// Whether a peer's timestamp is not in the future, allowing for clock skew.
-fn is_plausible_timestamp(now: Now, stamp: UnixMs) -> bool {
+pub(super) fn is_plausible_timestamp(now: Now, stamp: UnixMs) -> bool {
     stamp <= now.wall.plus(MAX_CLOCK_SKEW)
 }
 

@@ -215,3 +215,14 @@ fn second_deletion_before_an_acknowledgement_counts_only_messages() {
         harness.stanza(&control(&format!("<s xmlns='urn:warren:fmuc:0' h='{}'/>", last_sequence_id(&first_pages))));
     assert_eq!(count_sent(&rest, &format!("messages='{}'", 800 - sent)), 1);
 }
+
+#[test]
+fn implausible_figures_of_a_peer_are_omitted() {
+    let (mut harness, ..) = room_with_backlog(0);
+    assert_eq!(report_gap(&mut harness, 5, "20:00", "23:59"), [(GapDirection::Inbound, 5)]);
+    assert!(harness.log_contains("5 messages from talk.denmark.lit will not arrive here"));
+
+    let (mut harness, ..) = room_with_backlog(0);
+    assert_eq!(report_gap(&mut harness, u32::MAX, "20:00", "20:01"), [(GapDirection::Inbound, 0)]);
+    assert!(harness.log_contains("Some messages from talk.denmark.lit, sent between 20:00:00 and 20:01:00 UTC,"));
+}

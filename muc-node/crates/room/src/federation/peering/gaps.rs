@@ -86,6 +86,8 @@ impl Peering {
     pub(in crate::federation) fn record_gap(&mut self, direction: GapDirection, gap: Gap, outbox: &mut Outbox) {
         let reports = &mut self.gaps.directions[direction as usize];
         let Some(new) = reports.new_part(gap) else { return };
+        // Repetitions are detected first, because the period identifies a report even if the peer's clock is wrong.
+        let new = if direction == GapDirection::Inbound { new.plausible(outbox.now()) } else { new };
         reports.pending = Some(reports.pending.map_or(new, |pending| pending.merge(new)));
         self.gaps.save(&self.row.peer, outbox);
     }
