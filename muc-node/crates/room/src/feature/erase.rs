@@ -1,6 +1,6 @@
 //! Erases a user from a running room, in steps that each handle one page of the room log.
 //!
-//! The room keeps no state between the steps. Each result holds the next [`EraseStep`], so an erasure continues after a
+//! The room does not track the progress. Each result holds the next [`EraseStep`], so an erasure continues after a
 //! reload or on another node, and a step can be repeated.
 
 use std::time::Duration;
@@ -90,11 +90,14 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
     let Some(scan) = step.scan else {
         remove_sessions(room, &mut erasure);
         let scan = Scan { room: room.info.id(), pass: Pass::CollectNicks, after: Seq(0), end: room.log.head() };
+        room.federation().begin_held_erasure(erasure.user(), scan.end);
         return next(erasure, scan);
     };
     if scan.room != room.info.id() {
         return Ok(step.room_destroyed());
     }
+    // The room may have been reloaded since the first step.
+    room.federation().begin_held_erasure(erasure.user(), scan.end);
     let page = &step.page[..step.page.partition_point(|row| row.seq <= scan.end)];
     match scan.pass {
         Pass::CollectNicks => erasure.collect_nicks(page, room.info.config()),
@@ -106,6 +109,7 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
             next(erasure, Scan { pass: Pass::Redact, after: Seq(0), ..scan })
         }
         None => {
+            room.federation().end_held_erasure(erasure.user());
             erase_from_lists(room, &mut erasure);
             Ok(Response::Erased(erasure.into_report()))
         }
@@ -150,6 +154,7 @@ fn redact_page(room: &mut Room, erasure: &mut Erasure, page: &[LogRow]) -> Resul
         room.log.rewrite(row, &mut room.outbox);
     }
     retract::repeat_lookups(room);
+    room.federation().repeat_held_scan();
     Ok(())
 }
 

@@ -91,16 +91,22 @@ struct Scan {
 pub(super) struct HeldMessages {
     holds: BTreeMap<BareJid, Hold>,
     scan: Option<Scan>,
+    /// The users who are being erased, and the last log position that each erasure covers.
+    erasures: BTreeMap<BareJid, Seq>,
 }
 
 impl HeldMessages {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
-        Self { holds: Hold::restore(rows).collect(), scan: None }
+        Self { holds: Hold::restore(rows).collect(), ..Self::default() }
     }
 
     /// Whether the room is reading held messages from the store.
     pub(super) fn is_scanning(&self) -> bool {
         self.scan.is_some()
+    }
+
+    fn is_being_erased(&self, held: &HeldMessage) -> bool {
+        self.erasures.get(&held.author.to_bare()).is_some_and(|end| held.row.seq <= *end)
     }
 
     /// Gives up the messages of a peer with which the room no longer federates. Retention deletes their log entries.
@@ -163,6 +169,27 @@ impl Federation<'_> {
         }
     }
 
+    /// Prevents the publication of the messages of `user` up to position `end`. Their copies would follow that
+    /// position, where the erasure does not look for them.
+    pub(crate) fn begin_held_erasure(&mut self, user: &BareJid, end: Seq) {
+        let held = &mut self.room.federation.held;
+        if !held.holds.is_empty() {
+            held.erasures.insert(user.clone(), end);
+        }
+    }
+
+    /// Called after the erasure of `user` has redacted all its log entries.
+    pub(crate) fn end_held_erasure(&mut self, user: &BareJid) {
+        self.room.federation.held.erasures.remove(user);
+    }
+
+    /// Restarts a running scan, because log entries that it may have read were rewritten.
+    pub(crate) fn repeat_held_scan(&mut self) {
+        if self.room.federation.held.scan.take().is_some() {
+            self.review_held_messages();
+        }
+    }
+
     fn may_release(&self, peer: &BareJid, domain: &str) -> bool {
         self.policy().is_allowed_peer(peer) && self.policy().may_vouch_in(peer, domain)
     }
@@ -208,7 +235,7 @@ impl Federation<'_> {
         self.room.federation.held.forget_peer(peer, &mut self.room.outbox);
         let (mut remaining, mut heard) = (None, BTreeSet::new());
         for held in found {
-            if self.now.wall.since(held.row.at) > MAX_HELD_AGE {
+            if self.now.wall.since(held.row.at) > MAX_HELD_AGE || self.room.federation.held.is_being_erased(&held) {
                 clear(held.row, &mut self.room.outbox);
             } else if self.may_release(peer, held.author.domain().as_str()) {
                 let head = self.room.log.head();

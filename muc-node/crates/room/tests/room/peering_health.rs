@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use warren_model::PeeringStatus::{Connecting, Idle, Joined, Rejected, Unreachable};
 use warren_model::{FederationConfig, PeerConfig, PeerRooms, PeeringStatus, RoomConfig, RoomInstance, Secret, Uplink};
+use warren_room::command::{EraseStep, Response};
 use warren_room::{Effect, Input, JoinRefusal, Loss, NewRoom, PeeringEvent, PeeringHealth, PeeringReason, Site};
 use warren_xmpp::broadcast::PathState;
 
@@ -255,4 +256,34 @@ fn both_rooms_count_about_the_same_bytes() {
         assert!(sent > 0 && sent.abs_diff(received) < sent / 10, "{sent} sent, {received} received");
     }
     assert!(pair.health(UP).bytes_sent > 5000 && pair.health(DOWN).bytes_sent < 5000);
+}
+
+#[test]
+fn held_message_is_not_published_if_its_author_is_erased_during_the_read() {
+    for steps_before_answer in 1..=3 {
+        let mut pair = Pair::occupied(correct());
+        for (user, nick) in [("iago@venice.lit/x", "Iago"), ("emilia@venice.lit/x", "Emilia")] {
+            pair.act(DOWN, |room| room.join(user, nick));
+            pair.act(DOWN, |room| room.send_message(user, &format!("<body>{nick} speaks</body>")));
+        }
+        let room = &mut pair.rooms[UP];
+        assert!(room.log_contains("Iago speaks"));
+        room.deliver(Input::Site(Arc::new(site_with(UP, peer(DOMAINS[DOWN], &["denmark.lit", "venice.lit"])))));
+        let mut answer = room.take_next_answer();
+        assert!(answer.is_some());
+
+        let mut next = Some(EraseStep::first("iago@venice.lit".parse().unwrap()));
+        for count in 1..=3 {
+            if let Response::Erasing(step) = room.erase(next.take().unwrap()) {
+                next = Some(*step);
+            }
+            if let Some(answer) = answer.take_if(|_| count == steps_before_answer) {
+                room.handle(answer);
+            }
+        }
+        assert!(next.is_none() && !room.log_contains("Iago speaks"), "{steps_before_answer}");
+        let log = room.log();
+        assert!(log.iter().all(|row| &*row.nick != "Iago"), "{steps_before_answer}");
+        assert!(log.iter().any(|row| row.kind == warren_model::LogKind::Message && &*row.nick == "Emilia"));
+    }
 }
