@@ -169,3 +169,37 @@ fn histogram(metric: &mut MetricEncoder<'_>, values: &Histogram) -> fmt::Result 
     let buckets: Vec<_> = values.buckets().map(|(bound, count)| (seconds(bound), count)).collect();
     metric.encode_histogram::<NoLabelSet>(values.sum().as_secs_f64(), values.count(), &buckets, None)
 }
+
+#[cfg(test)]
+mod tests {
+    use prometheus_client::encoding::text;
+    use prometheus_client::registry::Registry;
+
+    use super::*;
+
+    #[derive(Debug)]
+    struct OutboundGaps;
+
+    impl Collector for OutboundGaps {
+        fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+            let mut peer = PeerSample::default();
+            peer.summary.domain = "talk.denmark.lit".into();
+            peer.gaps[GapDirection::Outbound as usize] = GapTotals { gaps: 2, messages: 27 };
+            encode_gaps(&mut encoder, &[peer])
+        }
+    }
+
+    #[test]
+    fn gaps_are_exported_by_peer_and_direction() {
+        let (mut registry, mut output) = (Registry::with_prefix("warren"), String::new());
+        registry.register_collector(Box::new(OutboundGaps));
+        text::encode(&mut output, &registry).unwrap();
+        for expected in [
+            r#"warren_peer_gaps_total{peer="talk.denmark.lit",direction="inbound"} 0"#,
+            r#"warren_peer_gaps_total{peer="talk.denmark.lit",direction="outbound"} 2"#,
+            r#"warren_peer_gap_messages_total{peer="talk.denmark.lit",direction="outbound"} 27"#,
+        ] {
+            assert!(output.lines().any(|line| line == expected), "{output}");
+        }
+    }
+}

@@ -7,7 +7,7 @@ use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use warren_model::{PeerConfig, UnixMs};
-use warren_room::Loss;
+use warren_room::{Gap, GapDirection, Loss};
 
 use super::refusals::{MAX_REFUSALS_PER_ROOM, MAX_ROOMS};
 use super::*;
@@ -125,4 +125,23 @@ fn outage_of_many_peerings_is_summarised() {
     fixture.advance(10);
     let log = fixture.take_log();
     assert!(matches!(&log[..], [line] if line.starts_with("WARN") && line.contains("changes=9940")), "{log:?}");
+}
+
+#[test]
+fn gap_is_logged_and_counted_with_its_size_and_period() {
+    let mut fixture = Fixture::new();
+    let period = ("2026-03-02T12:00:05Z".parse::<UnixMs>().unwrap(), "2026-03-02T12:01:40Z".parse().unwrap());
+    for messages in [20, 7] {
+        let gap = PeeringEvent::Gap(GapDirection::Outbound, Gap { messages, period: Some(period) });
+        fixture.observe("lobby", "elsinore@talk.denmark.lit", &gap);
+    }
+    let log = fixture.take_log();
+    assert_eq!(log.len(), 2);
+    let fields = format!(
+        "room=lobby@rooms.lit peer=elsinore@talk.denmark.lit direction=\"outbound\" messages=20 first=\"{}\" last=\"{}\"",
+        period.0, period.1
+    );
+    assert!(log[0].starts_with("WARN message=retention deleted") && log[0].ends_with(&fields), "{log:?}");
+    let totals = fixture.monitor.traffic(PEER).unwrap().gaps;
+    assert_eq!(totals, [GapTotals::default(), GapTotals { gaps: 2, messages: 27 }]);
 }
