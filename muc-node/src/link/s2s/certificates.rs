@@ -312,6 +312,7 @@ impl ClientCertVerifier for DeferredVerifier {
 
 #[cfg(test)]
 mod tests {
+    use warren_model::PeerConfig;
     use warren_testkit::peers::Ca;
 
     use super::*;
@@ -411,6 +412,17 @@ mod tests {
             let totals = traffic.totals();
             assert!(totals.sent + totals.received <= max_bytes, "{totals:?}");
         }
+
+        // A resumed session must meet the current pins.
+        let streams = PeerStreams { keys: ["00".repeat(32).into()].into(), ..PeerStreams::default() };
+        let mut site = warren_room::Site::default();
+        site.peers.insert("rooms.lit".into(), PeerConfig { streams: streams.clone(), ..PeerConfig::default() });
+        let (a, b) = tokio::io::duplex(64 << 10);
+        let (connected, accepted) = tokio::join!(
+            local.connect(("ship.lit", &streams), Box::pin(a), offer),
+            remote.accept(Box::pin(b), Peers::new(Arc::new(site)).1, || true)
+        );
+        assert!(!connected.unwrap().certificate && !(accepted.unwrap().certificate)("rooms.lit"));
     }
 
     /// TLS 1.3 early data (0-RTT) must stay off, because an attacker can replay it (RFC 8446 section 8).

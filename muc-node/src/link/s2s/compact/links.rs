@@ -1,6 +1,7 @@
 //! The event loop's side of the compact links: one [`Peer`] for each peer that may use one.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use warren_mesh::grpc::proto;
@@ -24,6 +25,8 @@ const MAX_DRAIN_ROUND_TRIP: Duration = Duration::from_secs(1);
 /// The compact links of one node.
 pub(in crate::link::s2s) struct Links {
     peers: BTreeMap<Box<str>, Peer>,
+    /// The configuration that was last applied.
+    site: Arc<Site>,
     negotiations: Negotiations,
     traffic: TrafficTable,
     backoff: Backoff,
@@ -59,6 +62,7 @@ impl Links {
     pub fn new(negotiations: Negotiations, traffic: TrafficTable, backoff: Backoff, seed: u64) -> Self {
         Self {
             peers: BTreeMap::new(),
+            site: Arc::default(),
             negotiations,
             traffic,
             backoff,
@@ -70,9 +74,16 @@ impl Links {
     }
 
     /// Applies the FederationPeer objects. An existing XML stream to a peer that may now use the compact link is closed.
-    pub fn set_peers(&mut self, site: &Site, now: Duration) {
+    ///
+    /// A peer whose addresses or authentication rules have changed must connect again. A compact link never idles out,
+    /// so the owner of a revoked key would otherwise keep receiving the site's output.
+    pub fn set_peers(&mut self, site: &Arc<Site>, now: Duration) {
+        let previous = std::mem::replace(&mut self.site, site.clone());
         self.negotiations.set_peers(site);
-        self.remove_peers(|domain| !site.peers.get(domain).is_some_and(is_enabled));
+        self.remove_peers(|domain| {
+            let configs = site.peers.get(domain).zip(previous.peers.get(domain));
+            configs.is_none_or(|(config, before)| !is_enabled(config) || config.streams != before.streams)
+        });
         for (domain, config) in site.peers.iter().filter(|(_, config)| is_enabled(config)) {
             let Some(link) = &Tuning::of(config.profile()).constrained else { continue };
             if !self.peers.contains_key(domain) {
@@ -245,4 +256,44 @@ impl Links {
 fn has_output(node: &Node, domain: &str) -> bool {
     let egress = node.egress();
     egress.domains_with_output().chain(egress.domains_with_replies()).any(|waiting| **waiting == *domain)
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::mpsc::error::TryRecvError;
+    use tokio::sync::oneshot;
+    use warren_model::{PeerConfig, PeerStreams};
+
+    use super::*;
+
+    const PEER: &str = "ship.lit";
+
+    #[test]
+    fn removing_a_peer_or_changing_its_authentication_closes_its_link() {
+        let pinned = |key: &str| PeerConfig {
+            slow: true,
+            streams: PeerStreams { keys: [key.into()].into(), ..PeerStreams::default() },
+            ..PeerConfig::default()
+        };
+        let site = |peer: Option<PeerConfig>| {
+            Arc::new(Site { peers: peer.map(|peer| (PEER.into(), peer)).into_iter().collect(), ..Site::default() })
+        };
+        for (peer, is_closed) in [
+            (Some(PeerConfig { hf: true, ..pinned("aa") }), false),
+            (Some(pinned("bb")), true),
+            (Some(PeerConfig { slow: false, ..pinned("aa") }), true),
+            (None, true),
+        ] {
+            let (backoff, now) = (Backoff::new(Duration::from_secs(1), Duration::from_secs(8)), Duration::ZERO);
+            let mut links = Links::new(Negotiations::default(), TrafficTable::default(), backoff, 1);
+            links.set_peers(&site(Some(pinned("aa"))), now);
+            let (adopt, mut adopted) = oneshot::channel();
+            links.handle(PEER, Rank::new(1, 0), Event::Established { dialled: false, adopt }, now);
+            let mut output = adopted.try_recv().unwrap();
+
+            links.set_peers(&site(peer.clone()), now);
+            assert_eq!(output.try_recv() == Err(TryRecvError::Disconnected), is_closed, "{peer:?}");
+            assert_eq!(links.may_dial(PEER, now), is_closed, "{peer:?}");
+        }
+    }
 }
