@@ -23,6 +23,9 @@ const MIN_LIFETIME: Duration = Duration::from_secs(5);
 const HEAD_START_ROUND_TRIPS: u32 = 4;
 const MIN_HEAD_START: Duration = Duration::from_millis(500);
 const MAX_HEAD_START: Duration = Duration::from_mins(2);
+/// How long after the end of an XML stream the compact link is offered again. The peer may have enabled it meanwhile,
+/// and may be unable to dial this site.
+const XML_REDIAL_DELAY: Duration = Duration::from_hours(1);
 
 /// An action for the caller of a [`Peer`] method.
 #[derive(Debug)]
@@ -44,7 +47,7 @@ pub(super) struct Peer {
     diallers: BTreeSet<Incarnation>,
     /// The earliest time for a dial.
     not_before: Duration,
-    /// When to dial although there is no output. `None` for a peer that has answered in XML.
+    /// When to dial although there is no output. `None` while this node has an XML stream.
     idle_dial_at: Option<Duration>,
     idle_dial_delay: Duration,
     backoff: Backoff,
@@ -164,6 +167,8 @@ impl Peer {
         self.end_attempt(false);
         if matches!(reason, CloseReason::Error { condition: StreamCondition::Reset, .. }) {
             self.idle_dial_at = Some(now);
+        } else {
+            self.idle_dial_at.get_or_insert(now + XML_REDIAL_DELAY);
         }
     }
 

@@ -145,14 +145,15 @@ fn repeated_faults_back_off_on_all_nodes() {
 }
 
 #[test]
-fn a_peer_that_answered_in_xml_is_dialled_only_for_output_or_after_a_reset() {
+fn a_peer_that_answered_in_xml_is_dialled_for_output_after_a_reset_or_much_later() {
     let mut nodes = Nodes::new(1);
     let peer = &mut nodes.peers[0];
     assert!(peer.wants_idle_dial(NOW));
     peer.on_dial();
     peer.on_xml_online();
     peer.on_xml_closed(&CloseReason::ByPeer, NOW);
-    assert!(peer.may_dial(NOW) && !peer.wants_idle_dial(NOW));
+    assert!(peer.may_dial(NOW) && !peer.wants_idle_dial(NOW + XML_REDIAL_DELAY / 2));
+    assert!(peer.wants_idle_dial(NOW + XML_REDIAL_DELAY));
     peer.on_xml_closed(&CloseReason::Error { condition: StreamCondition::Reset, explanation: String::new() }, NOW);
     assert!(peer.wants_idle_dial(NOW));
 }
