@@ -283,6 +283,10 @@ impl Peer {
                 if from < me && self.own == Attempt::Dialling {
                     self.abandon_attempt();
                 }
+                // The node has ignored this connection if it still knew a dead one with a higher rank.
+                if self.is_holder() {
+                    self.announce_to(from);
+                }
             }
             (What::DialEnded(failed), _) => {
                 self.diallers.remove(&from);

@@ -132,6 +132,22 @@ fn the_site_that_dialled_redials_first_when_the_holder_dies() {
     }
 }
 
+/// A restart resets a node's generations, so a new connection can have a lower rank than the dead one.
+#[test]
+fn a_node_that_notices_the_holders_death_late_finds_the_new_connection() {
+    let (mut nodes, new) = (Nodes::new(3), Rank::new(1, 0));
+    let _dead = nodes.peers[2].adopt(Rank::new(5, 0), false, NOW);
+    nodes.settle();
+    nodes.peers.pop();
+    nodes.peers[0].on_disconnected(Incarnation(2), NOW);
+    let _output = nodes.peers[0].adopt(new, false, NOW);
+    nodes.settle();
+    nodes.peers[1].on_disconnected(Incarnation(2), NOW);
+    nodes.peers[1].on_dial();
+    nodes.settle();
+    assert_eq!(nodes.peers[1].rank(), Some(new));
+}
+
 #[test]
 fn repeated_faults_back_off_on_all_nodes() {
     let mut nodes = Nodes::new(2);
