@@ -36,8 +36,8 @@ web-client:      ## Download the web client into target/web-client, where a buil
 deps:            ## Install the servers and clients that system tests use, from the distribution
 	@./tests/install-servers curl postgresql prometheus prometheus-alertmanager iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
 
-browser:         ## Install Chromium, Converse.js and an OpenID provider for system tests
-	@./tests/install-servers chromium $(if $(shell command -v npm),,npm)
+browser:         ## Install Chromium, Converse.js and an OpenID provider for system tests (CHROMIUM=PATH uses another browser)
+	@./tests/install-servers $(if $(CHROMIUM),,chromium) $(if $(shell command -v npm),,npm)
 	@./tests/browser/install
 	@./packages/web-client $(TARGET)/web-client
 
@@ -66,13 +66,13 @@ test-upgrade: deps ## Test a rolling upgrade from RELEASE and federation with it
 	$(BUILD)
 	previous=$$(./tests/build-release $(RELEASE)) && WARREN_PREVIOUS_BINARY=$$previous $(TEST) --test node -- --ignored releases::system::
 
-cluster-test: deps cluster-tools ## Install the charts on a local Kubernetes with pods (as root; STORY=part-of-a-name, BEFORE=DIR, IP_FAMILY=ipv6)
+cluster-test: deps browser cluster-tools ## Install the charts on a local Kubernetes with pods (as root; STORY=part-of-a-name, BEFORE=DIR, IP_FAMILY=ipv6)
 	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl
 	$(BUILD)
 	@echo "skipping the test that needs cert-manager$(if $(BEFORE),, and the upgrade test that needs BEFORE=DIR)"
 	IP_FAMILY=$(IP_FAMILY) WARREN_BEFORE=$(BEFORE) $(TEST) --test pods -- --ignored --nocapture --skip certificate:: $(if $(BEFORE),,--skip upgrade::) $(STORY)
 
-cluster-kind: deps cluster-tools images ## Run the same tests on kind (needs Docker, not root)
+cluster-kind: deps browser cluster-tools images ## Run the same tests on kind (needs Docker, not root)
 	@./images/build $(OUT) $(TARGET)/images/next localhost/next
 	@./tests/cluster/images $(TARGET)/images
 	./tests/cluster/kind $(TARGET)/images $(TEST) --test pods -- --ignored --nocapture $(STORY)

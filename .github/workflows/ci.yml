@@ -86,7 +86,7 @@ jobs:
       - run: |
           kubectl apply -f https://github.com/cert-manager/cert-manager/releases/download/v1.21.3/cert-manager.yaml
           kubectl wait deployment --all -n cert-manager --for=condition=Available --timeout=180s
-      - run: make cluster-kind
+      - run: make cluster-kind CHROMIUM=/usr/bin/google-chrome
 
   # Runs the tests that kind cannot support on a cluster that the harness starts, and tests an upgrade from yesterday's build.
   cluster:
@@ -101,4 +101,4 @@ jobs:
       - run: |
           git worktree add "$RUNNER_TEMP/before" "$(git rev-list --first-parent -1 --before='1 day ago' HEAD)"
           make -C "$RUNNER_TEMP/before" images
-          sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE make cluster-test BEFORE="$RUNNER_TEMP/before"
+          sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE make cluster-test BEFORE="$RUNNER_TEMP/before" CHROMIUM=/usr/bin/google-chrome

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: warren-site
-description: A highly available XMPP group chat site, with a database, certificates and an optional XMPP server for user accounts. Requires the operator from the warren chart.
+description: A highly available XMPP group chat site, with a database, certificates, and user accounts on the nodes or on an optional XMPP server. Requires the operator from the warren chart.
 type: application
 version: 0.1.0
 appVersion: "0.1.0"

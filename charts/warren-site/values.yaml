@@ -14,9 +14,9 @@ prefixRoomNames: false
 # Maps NAME to the `spec` of a FederationPeer, which is another site that may share rooms with this one.
 peers: {}
 # Additional fields for the `spec` of the MucService, such as admins or archive (see `kubectl explain mucs.spec`). A field set here
-# replaces the value that the chart would generate, except that `networking` is merged with it.
+# replaces the value that the chart would generate, except that `networking` and `clients` are merged with it.
 service: {}
-# The type of the XMPP Service. Use LoadBalancer to let clients and other servers connect from outside the cluster. In S2S
+# The type of the XMPP Services. Use LoadBalancer to let clients and other servers connect from outside the cluster. In S2S
 # mode, docs/production.md#loss-of-a-machine recommends further settings under service.networking.
 serviceType: ClusterIP
 # Omit runAsUser, runAsGroup and fsGroup from all pods, as OpenShift's default security context constraints require.
@@ -25,7 +25,8 @@ omitFixedIds: false
 ipFamilyPolicy: ""
 
 certificate:
-  # A cert-manager ClusterIssuer for the certificate of DOMAIN and rooms.DOMAIN. It must use DNS-01 challenges.
+  # A cert-manager ClusterIssuer for the certificate of DOMAIN, rooms.DOMAIN and the host of clients.publicUrl. It must use DNS-01
+  # challenges.
   issuer: ""
   # Alternatively, an existing Secret with tls.crt and tls.key. Default: a self-signed certificate, which clients do not trust.
   secret: ""
@@ -59,7 +60,36 @@ database:
   resources:
     requests: {cpu: 100m, memory: 256Mi}
 
-# A single-pod Prosody server with user accounts and a web client. If it is disabled, users need accounts on other XMPP servers.
+# Users connect to the nodes directly, with a browser or an XMPP client. Further fields of the MucService's `spec.clients`, such as guests,
+# proxy, limits and networking, go under service.clients.
+clients:
+  # Requires server.enabled=false.
+  enabled: false
+  # The local accounts that the chart manages. Removing a name disconnects that user. The passwords are stored in a Secret;
+  # `helm get notes` shows how to read it. Default: alice and bob, or none with `oidc` or service.clients.accountsSecretRef.
+  users: null
+  # The address that users open in a browser, such as https://chat.example.org. Default: http://localhost:8080, for kubectl port-forward.
+  publicUrl: ""
+  # Company login: issuer, clientId, clientSecretRef and the other fields of `kubectl explain mucs.spec.clients.oidc`.
+  oidc: null
+  # With a certificate, also use S2S mode, which serves federated sites and the users of other XMPP servers.
+  s2s: true
+  # An Ingress for the host of publicUrl. Without it or an HTTPRoute, browsers connect to port 443 of the Service RELEASE-clients.
+  ingress:
+    enabled: false
+    # Default: the cluster's default ingress class.
+    className: ""
+    annotations: {}
+    # A Secret with the certificate of the Ingress. Default: that of `certificate`, or else the ingress controller's own.
+    tlsSecret: ""
+  # A Gateway API HTTPRoute for the host of publicUrl.
+  httpRoute:
+    enabled: false
+    # The Gateway's HTTPS listener, such as [{name: public, namespace: gateways, sectionName: https}].
+    parentRefs: []
+
+# A single-pod Prosody server with user accounts and a web client. If it is disabled, users connect directly (`clients`) or need accounts
+# on other XMPP servers.
 server:
   enabled: true
   # The accounts that the chart manages. Removing a name deletes that account and its data. The passwords are stored in a Secret;
@@ -100,7 +130,7 @@ affinity: {}
 priorityClassName: ""
 
 # `helm test` logs in as `jid`, joins `room`, sends a message and waits for the room to reflect it. Without `jid`, it uses the first
-# account of the chart's XMPP server. Without any account, it checks that the service and its rooms are ready.
+# of server.users or clients.users. Without any account, it checks that the service and its rooms are ready.
 test:
   jid: ""
   # A Secret in the release's namespace whose key `password` holds the account's password.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::{DOMAIN, DurationText, SecretKeyRef};
 use crate::units;
+use crate::workload::{ClientNetworkingSpec, ClientTlsSpec};
 
 /// The pattern for the name of a webhook, which is part of its URL.
 const WEBHOOK_NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
@@ -62,6 +63,13 @@ pub struct ClientsSpec {
     /// resumed. A user who rejoins within this time is not seen to leave. 0s to 24h. Default 60s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reconnect_grace: Option<DurationText>,
+    /// The certificate that the pods present to clients. Without it, clients can connect only by WebSocket through a
+    /// proxy that terminates TLS, unless requireTls is false. Kubernetes only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls: Option<ClientTlsSpec>,
+    /// The Kubernetes Services through which clients connect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub networking: Option<ClientNetworkingSpec>,
 }
 
 /// The load balancers and reverse proxies in front of the client listeners.
@@ -112,6 +120,10 @@ pub struct OidcSpec {
     /// How long logins stay valid while the provider is unreachable. 0s to 24h. Default 1h.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outage_grace: Option<DurationText>,
+    /// The Secret key that holds at least 32 random bytes, with which the pods encrypt refresh tokens. A change restarts
+    /// the pods, and users must log in again. Default: a key in the database. Kubernetes only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_key_secret_ref: Option<SecretKeyRef>,
 }
 
 /// Who may log in without an account. Disabled: no guests. Invited: guests with an invitation link. Open: any client.

@@ -150,6 +150,16 @@ pub const ENV: [&str; 17] = [
 pub const DATABASE_CA_ENV: [&str; 2] = ["PGSSLROOTCERT", "PGSSLMODE"];
 /// The environment variable that the operator also sets if `transport.s2s.caSecretRef` is set.
 pub const SERVER_CA_ENV: &str = "WARREN_S2S_CA";
+/// The environment variables that the operator also sets if `clients` is set.
+pub const CLIENT_ENV: [&str; 7] = [
+    "WARREN_C2S",
+    "WARREN_C2S_CERT",
+    "WARREN_C2S_KEY",
+    "WARREN_C2S_TLS",
+    "WARREN_HTTP",
+    "WARREN_HTTPS",
+    "WARREN_TOKEN_KEY",
+];
 
 /// An environment variable.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
@@ -254,6 +264,84 @@ pub struct NetworkingSpec {
     /// refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy_protocol: Option<bool>,
+}
+
+/// The certificate for direct clients.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientTlsSpec {
+    /// The name of a Secret in the same namespace that contains tls.crt and tls.key, such as one issued by cert-manager.
+    /// The certificate must be valid for clients.domain, and also for the host of publicUrl if browsers connect to the
+    /// pods without a proxy. The pods reload it after a renewal.
+    #[schemars(length(min = 1, max = 253), regex(pattern = OBJECT_NAME))]
+    pub secret_name: String,
+}
+
+/// The Kubernetes Services for direct clients: NAME-clients for XMPP and HTTPS, and NAME-web for an Ingress or a Gateway.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientNetworkingSpec {
+    /// The type of the Service NAME-clients. ClusterIP (default): reachable only inside the cluster. NodePort: also
+    /// reachable on ports of every Kubernetes node. LoadBalancer: also reachable through a load balancer.
+    #[serde(default)]
+    pub service_type: ServiceType,
+    /// The ports on the Kubernetes nodes, for NodePort and LoadBalancer. They must be in the cluster's node port range.
+    /// Default: Kubernetes chooses them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node_ports: Option<ClientNodePorts>,
+    /// How a NodePort or LoadBalancer Service routes connections. Cluster (default): through any Kubernetes node, so
+    /// clients share the limits of that node's address. Local: only through nodes that run a pod, which preserves source
+    /// addresses.
+    #[serde(default)]
+    pub external_traffic_policy: TrafficPolicy,
+    /// Annotations to add to the Service NAME-clients, for example for external-dns. At most 16 entries.
+    #[serde(default)]
+    #[schemars(schema_with = "labels")]
+    pub annotations: BTreeMap<String, String>,
+    /// The IP family policy of both Services: SingleStack (default), PreferDualStack or RequireDualStack.
+    #[serde(default)]
+    pub ip_family_policy: IpFamilyPolicy,
+    /// The ClusterIP Service NAME-web, which serves plain HTTP on port 80 to a proxy that terminates TLS.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub web: Option<WebServiceSpec>,
+}
+
+/// The node port for each port of the Service for direct clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ClientNodePorts {
+    /// The node port for port 5222, XMPP with STARTTLS.
+    #[schemars(range(min = 1, max = 65535))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub xmpp: Option<i32>,
+    /// The node port for port 5223, XMPP with direct TLS.
+    #[schemars(range(min = 1, max = 65535))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub xmpps: Option<i32>,
+    /// The node port for port 80, which exists only if requireTls is false.
+    #[schemars(range(min = 1, max = 65535))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub http: Option<i32>,
+    /// The node port for port 443.
+    #[schemars(range(min = 1, max = 65535))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub https: Option<i32>,
+}
+
+/// The Service behind an Ingress or a Gateway.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WebServiceSpec {
+    /// Annotations to add to the Service, for example for an ingress controller. At most 16 entries.
+    #[serde(default)]
+    #[schemars(schema_with = "labels")]
+    pub annotations: BTreeMap<String, String>,
+    /// The namespaces whose pods the NetworkPolicy lets connect with plain HTTP, such as those of the ingress controller
+    /// and of Alertmanager. At most 32 entries. Default: any source may connect.
+    #[serde(default)]
+    #[schemars(length(max = 32), inner(length(min = 1, max = 63), regex(pattern = OBJECT_NAME)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub allowed_namespaces: Vec<String>,
 }
 
 /// ClusterIP: reachable only inside the cluster. NodePort and LoadBalancer: also reachable from outside.

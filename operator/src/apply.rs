@@ -22,7 +22,7 @@ use crate::build::{Details, Item, ServiceKey, Verdict};
 use crate::certificates;
 use crate::engine::Context;
 use crate::stores::{Cache, Stores};
-use crate::workload::{Child, public_name};
+use crate::workload::{Child, optional_service_names};
 
 /// How often a MucService checks whether it is its turn to upgrade its pods to a new Warren release. Services upgrade
 /// one at a time.
@@ -258,10 +258,13 @@ async fn sync_children(ctx: &Context, item: &Item, children: &[Child]) -> ChildR
             Err(error) => return Err((name, error)),
         }
     }
-    prune_child::<Deployment>(ctx, item, children).await?;
-    prune_child::<Service>(ctx, item, children).await?;
-    prune_child::<NetworkPolicy>(ctx, item, children).await?;
-    prune_child::<PodDisruptionBudget>(ctx, item, children).await?;
+    let name = &item.name.name;
+    prune_child::<Deployment>(ctx, item, name, children).await?;
+    for service in optional_service_names(name) {
+        prune_child::<Service>(ctx, item, &service, children).await?;
+    }
+    prune_child::<NetworkPolicy>(ctx, item, name, children).await?;
+    prune_child::<PodDisruptionBudget>(ctx, item, name, children).await?;
     Ok(None)
 }
 
@@ -316,14 +319,11 @@ fn preserve_replicas(body: &mut Value, existing: &Value) {
     }
 }
 
-/// Deletes the object of kind `C` that the MucService owns, unless `children` still lists it. An object with another
-/// owner is left alone. A MucService can own two Services, and only the one for other XMPP servers is ever deleted
-/// here.
-async fn prune_child<C: ChildKind>(ctx: &Context, item: &Item, children: &[Child]) -> ChildResult<()> {
+/// Deletes the object `name` of kind `C`, unless `children` still lists it. An object with another owner is left alone.
+async fn prune_child<C: ChildKind>(ctx: &Context, item: &Item, name: &str, children: &[Child]) -> ChildResult<()> {
     let kind = C::kind(&()).into_owned();
     let namespace = &item.name.namespace;
-    let name = &if kind == "Service" { public_name(&item.name.name) } else { item.name.name.clone() };
-    if children.iter().any(|child| child.kind == kind && child.name == *name) {
+    if children.iter().any(|child| child.kind == kind && child.name == name) {
         return Ok(());
     }
     let found: Option<Arc<C>> = C::store(&ctx.stores).get(&ObjectRef::new(name).within(namespace));

@@ -18,7 +18,7 @@ use warren_model::{Generation, Object, ObjectKind, ObjectName};
 use crate::PAUSED_ANNOTATION;
 use crate::dereference::{Pem, Snapshot};
 use crate::validate::{Findings, Refusal, sanitise_message};
-use crate::workload::{Child, PodDefaults, certificate_name, children, selector_text};
+use crate::workload::{Child, PodDefaults, SecretHashes, certificate_name, children, selector_text};
 
 pub use plan::Plan;
 
@@ -151,9 +151,15 @@ pub fn build_sites(
         let postgres = service.spec.store.as_ref().and_then(|store| store.postgres.as_ref());
         let seal = |text: &[u8]| declared.secrets.seal(&key.0, &postgres?.dsn_secret_ref.name, text);
         let dsn = postgres.and_then(|postgres| declared.secrets.get(&key.0, &postgres.dsn_secret_ref)).and_then(seal);
+        let oidc = service.spec.clients.as_ref().and_then(|clients| clients.oidc.as_ref());
+        let token_key = oidc.and_then(|oidc| {
+            let reference = oidc.token_key_secret_ref.as_ref()?;
+            declared.secrets.seal(&key.0, &reference.name, declared.secrets.get(&key.0, reference)?)
+        });
+        let hashes = SecretHashes { dsn: dsn.as_deref(), token_key: token_key.as_deref() };
         let location = warren_crds::validate::database(service, declared);
         let details = Details::Service {
-            children: children(service, defaults, dsn.as_deref()),
+            children: children(service, defaults, hashes),
             database: if postgres.is_some() {
                 location.and_then(|location| seal(location.as_bytes()))
             } else {

@@ -220,7 +220,8 @@ pub fn service_secrets(service: &MucService) -> BTreeSet<SecretName> {
     let spec = &service.spec;
     let component = spec.transport.component.as_ref().map(|c| &c.secret_ref.name);
     let postgres = spec.store.as_ref().and_then(|store| store.postgres.as_ref());
-    let s2s = spec.transport.s2s.as_ref().filter(|_| spec.store.is_some());
+    let has_pods = spec.store.is_some();
+    let s2s = spec.transport.s2s.as_ref().filter(|_| has_pods);
     let clients = spec.clients.as_ref();
     let oidc = clients.and_then(|clients| clients.oidc.as_ref());
     let namespace = service.metadata.namespace.clone().unwrap_or_default();
@@ -233,6 +234,8 @@ pub fn service_secrets(service: &MucService) -> BTreeSet<SecretName> {
         clients.and_then(|clients| Some(&clients.accounts_secret_ref.as_ref()?.name)),
         oidc.and_then(|oidc| Some(&oidc.client_secret_ref.as_ref()?.name)),
         oidc.and_then(|oidc| Some(&oidc.ca_secret_ref.as_ref()?.name)),
+        clients.filter(|_| has_pods).and_then(|clients| Some(&clients.tls.as_ref()?.secret_name)),
+        oidc.filter(|_| has_pods).and_then(|oidc| Some(&oidc.token_key_secret_ref.as_ref()?.name)),
     ];
     let given = given.into_iter().flatten().cloned();
     given.chain(certificate_name(service)).map(|name| (namespace.clone(), name)).collect()

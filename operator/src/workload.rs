@@ -1,17 +1,19 @@
 //! Builds the Kubernetes objects that a `MucService` owns, called its children: its Deployment, Services, certificate
 //! Secret, NetworkPolicy and PodDisruptionBudget. This module performs no I/O.
 
+mod clients;
 mod ip_family;
+mod volumes;
 
 use serde_json::{Value, json};
 use warren_crds::MucService;
 use warren_crds::build::digest;
-use warren_crds::types::SecretKeyRef;
 use warren_crds::workload::{Amounts, DATABASE_CA_ENV, SERVER_CA_ENV, ServiceType, StoreSpec};
 
 use crate::{CONTROL_LABEL, NAME};
 
 pub use ip_family::IpFamily;
+use volumes::Volumes;
 
 /// Port of the control listener, the gRPC server through which the operator configures a pod.
 pub const CONTROL_PORT: u16 = 9190;
@@ -21,14 +23,6 @@ pub const MESH_PORT: u16 = 9182;
 const SERVER_PORT: u16 = 5269;
 /// Port of the admin listener, which serves the health probes and the metrics.
 pub const ADMIN_PORT: u16 = 9180;
-/// Mount path of the certificate for mutual TLS with the operator and with the service's other pods.
-const TLS: &str = "/etc/warren/tls";
-/// Mount path of the certificate for S2S streams.
-const SERVER_TLS: &str = "/etc/warren/server-tls";
-/// Mount path of the CAs that verify other XMPP servers.
-const SERVER_CA: &str = "/etc/warren/server-ca";
-/// Mount path of the CAs that verify the database server.
-const DATABASE_CA: &str = "/etc/warren/database-ca";
 /// Mount path of the volume with the SQLite file.
 const DATA: &str = "/var/lib/warren";
 /// The pods' termination grace period. A graceful shutdown normally takes a few seconds. If neither the XMPP server nor
@@ -59,6 +53,11 @@ pub fn control_name(service: &str) -> String {
 /// Name of the Service that other XMPP servers connect to.
 pub fn public_name(service: &str) -> String {
     service_object_name(service, "")
+}
+
+/// Names of the Services that a MucService owns only with certain settings.
+pub fn optional_service_names(service: &str) -> [String; 3] {
+    [public_name(service), clients::clients_name(service), clients::web_name(service)]
 }
 
 /// Returns the name of a Kubernetes Service for the MucService `service`: normally `service` followed by `suffix`.
@@ -112,11 +111,18 @@ pub struct PodDefaults {
     pub ip_family: IpFamily,
 }
 
+/// Hashes of the secret values that a node reads only at startup. They go into the pod template, so that a change of a
+/// value replaces the pods.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SecretHashes<'a> {
+    /// The hash of the database connection string.
+    pub dsn: Option<&'a str>,
+    /// The hash of the key that encrypts refresh tokens.
+    pub token_key: Option<&'a str>,
+}
+
 /// Builds the Kubernetes objects that a MucService owns.
-///
-/// `dsn` is a hash of the database connection string. It goes into the pod template, so that a change of the connection
-/// string replaces the pods.
-pub fn children(service: &MucService, defaults: &PodDefaults, dsn: Option<&str>) -> Vec<Child> {
+pub fn children(service: &MucService, defaults: &PodDefaults, hashes: SecretHashes<'_>) -> Vec<Child> {
     let mut all = vec![control_service(service)];
     if let Some(store) = &service.spec.store {
         if service.spec.tls.is_none() {
@@ -125,7 +131,10 @@ pub fn children(service: &MucService, defaults: &PodDefaults, dsn: Option<&str>)
         if service.spec.transport.s2s.is_some() {
             all.push(public_service(service));
         }
-        all.extend([deployment(service, store, defaults, dsn), network_policy(service)]);
+        if let Some(spec) = &service.spec.clients {
+            all.extend(clients::services(service, spec));
+        }
+        all.extend([deployment(service, store, defaults, hashes), network_policy(service)]);
         // A disruption budget is needed only for several pods. If `spec.replicas` is unset, an autoscaler may run
         // several.
         if store.postgres.is_some() && service.spec.replicas.is_none_or(|replicas| replicas > 1) {
@@ -213,64 +222,45 @@ fn certificate_secret(service: &MucService) -> Child {
     Child { kind: "Secret", name, body }
 }
 
-/// Adds a volume with only the referenced key of a Secret, which may also hold the CA's private key. Returns the path of
-/// the file.
-fn mount_ca(
-    ca: &SecretKeyRef,
-    (name, directory): (&str, &str),
-    volumes: &mut Vec<Value>,
-    mounts: &mut Vec<Value>,
-) -> String {
-    volumes
-        .push(json!({"name": name, "secret": {"secretName": ca.name, "items": [{"key": ca.key, "path": "ca.crt"}]}}));
-    mounts.push(json!({"name": name, "mountPath": directory, "readOnly": true}));
-    format!("{directory}/ca.crt")
-}
-
 /// Builds the Deployment.
 ///
 /// Any change to the pod template restarts the pods, and `spec.image` may pin an image of an earlier release. A new
 /// setting must therefore leave the template of an existing service unchanged.
-fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, dsn: Option<&str>) -> Child {
+fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, hashes: SecretHashes<'_>) -> Child {
     let PodDefaults { image, ip_family, .. } = defaults;
     let name = service.metadata.name.clone().unwrap_or_default();
     let spec = &service.spec;
     let template = spec.pod_template.clone().unwrap_or_default();
-    // Mount only these keys. The Secret may also contain the CA's private key.
-    let items: Vec<_> = ["tls.crt", "tls.key", "ca.crt"].iter().map(|key| json!({"key": key, "path": key})).collect();
-    let tls = json!({"secretName": certificate_name(service), "items": items});
-    let mut volumes = vec![json!({"name": "tls", "secret": tls})];
-    let mut mounts = vec![json!({"name": "tls", "mountPath": TLS, "readOnly": true})];
+    let mut volumes = Volumes::default();
+    let certificate = certificate_name(service).unwrap_or_default();
+    let [cert, key, ca] = volumes.mount_keys("tls", &certificate, ["tls.crt", "tls.key", "ca.crt"]);
     let mut env = vec![
         json!({"name": "WARREN_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}),
         json!({"name": "WARREN_CONTROL", "value": ip_family.listen_address(CONTROL_PORT)}),
         json!({"name": "WARREN_ADMIN", "value": ip_family.listen_address(ADMIN_PORT)}),
-        json!({"name": "WARREN_TLS_CERT", "value": format!("{TLS}/tls.crt")}),
-        json!({"name": "WARREN_TLS_KEY", "value": format!("{TLS}/tls.key")}),
-        json!({"name": "WARREN_TLS_CA", "value": format!("{TLS}/ca.crt")}),
+        json!({"name": "WARREN_TLS_CERT", "value": cert}),
+        json!({"name": "WARREN_TLS_KEY", "value": key}),
+        json!({"name": "WARREN_TLS_CA", "value": ca}),
         // The domain lets `muc-node` recognise a database that belongs to another service, and refuse to use that
         // database before it has modified anything.
         json!({"name": "WARREN_DOMAIN", "value": spec.domain}),
     ];
     if let Some(tls) = spec.transport.s2s.as_ref().and_then(|s2s| s2s.tls.as_ref()) {
-        let items: Vec<_> = ["tls.crt", "tls.key"].iter().map(|key| json!({"key": key, "path": key})).collect();
-        volumes.push(json!({"name": "server-tls", "secret": {"secretName": tls.secret_name, "items": items}}));
-        mounts.push(json!({"name": "server-tls", "mountPath": SERVER_TLS, "readOnly": true}));
+        let [cert, key] = volumes.mount_keys("server-tls", &tls.secret_name, ["tls.crt", "tls.key"]);
         env.extend([
-            json!({"name": "WARREN_S2S_CERT", "value": format!("{SERVER_TLS}/tls.crt")}),
-            json!({"name": "WARREN_S2S_KEY", "value": format!("{SERVER_TLS}/tls.key")}),
+            json!({"name": "WARREN_S2S_CERT", "value": cert}),
+            json!({"name": "WARREN_S2S_KEY", "value": key}),
         ]);
     }
     if let Some(ca) = spec.transport.s2s.as_ref().and_then(|s2s| s2s.ca_secret_ref.as_ref()) {
-        let file = mount_ca(ca, ("server-ca", SERVER_CA), &mut volumes, &mut mounts);
+        let file = volumes.mount_key_as("server-ca", ca, "ca.crt");
         env.push(json!({"name": SERVER_CA_ENV, "value": file}));
     }
     // During a rolling update, rooms move from old pods to new ones, one pod at a time. With SQLite, the strategy is
     // `Recreate` instead, because only one process may open the database file.
     let mut strategy = json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}});
     if let Some(sqlite) = &store.sqlite {
-        volumes.push(json!({"name": "data", "persistentVolumeClaim": {"claimName": sqlite.claim_name}}));
-        mounts.push(json!({"name": "data", "mountPath": DATA}));
+        volumes.mount_claim("data", &sqlite.claim_name, DATA);
         env.push(json!({"name": "WARREN_STORE", "value": format!("sqlite:{DATA}/rooms.db")}));
         strategy = json!({"type": "Recreate"});
     }
@@ -293,7 +283,7 @@ fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, d
             json!({"name": "WARREN_MESH_NAME", "value": control_host(namespace, &name)}),
         ]);
         if let Some(ca) = &postgres.ca_secret_ref {
-            let file = mount_ca(ca, ("database-ca", DATABASE_CA), &mut volumes, &mut mounts);
+            let file = volumes.mount_key_as("database-ca", ca, "ca.crt");
             let [root, mode] = DATABASE_CA_ENV;
             env.extend([json!({"name": root, "value": file}), json!({"name": mode, "value": "verify-full"})]);
         }
@@ -302,8 +292,14 @@ fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, d
     if spec.transport.s2s.is_some() {
         ports.push(json!({"name": "xmpp-server", "containerPort": SERVER_PORT, "protocol": "TCP"}));
     }
+    if let Some(clients) = &spec.clients {
+        ports.extend(clients::container_ports(clients));
+        env.extend(clients::listener_env(clients));
+        env.extend(clients::mount_secrets(clients, &mut volumes));
+    }
     // Validation has already rejected user-defined variables that would override the ones above.
     env.extend(template.env.iter().map(|var| json!(var)));
+    let (volumes, mounts) = volumes.into_lists();
     let probe = |path: &str, seconds: u32, failures: u32| json!({"httpGet": {"path": path, "port": "admin"}, "periodSeconds": seconds, "failureThreshold": failures});
     let mut container = json!({
         "name": "muc-node",
@@ -324,6 +320,11 @@ fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, d
         // there and reports it in the MucService's status.
         "terminationMessagePolicy": "FallbackToLogsOnError",
     });
+    // With SQLite, there is no other pod to which clients could reconnect.
+    let drain_seconds = if spec.clients.is_some() && store.postgres.is_some() { clients::DRAIN_SECONDS } else { 0 };
+    if drain_seconds > 0 {
+        container["lifecycle"] = json!({"preStop": {"sleep": {"seconds": drain_seconds}}});
+    }
     let resources = spec.resources.clone().unwrap_or_default();
     for (resource, amount) in DEFAULT_REQUESTS {
         // If the user has set a limit, add no default request, because Kubernetes then uses the limit as the request.
@@ -341,8 +342,8 @@ fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, d
         }
     }
     let mut annotations = template.annotations.clone();
-    if let Some(dsn) = dsn {
-        annotations.insert("warren.chat/database".to_owned(), dsn.to_owned());
+    for (name, hash) in [("warren.chat/database", hashes.dsn), ("warren.chat/token-key", hashes.token_key)] {
+        annotations.extend(hash.map(|hash| (name.to_owned(), hash.to_owned())));
     }
     let mut metadata = metadata(service, &name);
     metadata["annotations"] = json!({
@@ -362,7 +363,7 @@ fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, d
                 "metadata": {"labels": selector(service), "annotations": annotations},
                 "spec": {
                     "automountServiceAccountToken": false,
-                    "terminationGracePeriodSeconds": GRACE_SECONDS,
+                    "terminationGracePeriodSeconds": GRACE_SECONDS + drain_seconds,
                     "securityContext": {"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}},
                     "topologySpreadConstraints": [{
                         "maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway",
@@ -435,6 +436,7 @@ fn network_policy(service: &MucService) -> Child {
     if service.spec.transport.s2s.is_some() {
         ingress.push(json!({"ports": port(SERVER_PORT)}));
     }
+    ingress.extend(service.spec.clients.iter().flat_map(clients::ingress_rules));
     let body = json!({
         "apiVersion": "networking.k8s.io/v1",
         "kind": "NetworkPolicy",

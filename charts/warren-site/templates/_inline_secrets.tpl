@@ -7,6 +7,9 @@ only if it can read the cluster, and if the Secrets are missing or belong to the
 {{- if .server }}
 {{- $names = list (include "warren.serverName" $root) (printf "%s-users" (include "warren.serverName" $root)) }}
 {{- end }}
+{{- with .clients }}
+{{- $names = list .name }}
+{{- end }}
 {{- with .database }}
 {{- $names = append $names . }}
 {{- end }}
@@ -24,6 +27,21 @@ only if it can read the cluster, and if the Secrets are missing or belong to the
 {{- if $inline }}true{{ end }}
 {{- end }}
 
+{{- /* Adds the domain, the kind of database and a self-signed certificate to a Secret's `data`. Arguments: `data`, `domain` and
+`detectedDatabase`. */}}
+{{- define "site.addDomainKeys" }}
+{{- $data := .data }}
+{{- $_ := set $data "domain" (b64enc .domain) }}
+{{- with .detectedDatabase }}
+{{- $_ := set $data "database" (get $data "database" | default (b64enc .)) }}
+{{- end }}
+{{- if not (get $data "tls.crt") }}
+{{- $certificate := genSelfSignedCert .domain nil (list .domain (printf "rooms.%s" .domain)) 3650 }}
+{{- $_ := set $data "tls.crt" (b64enc $certificate.Cert) }}
+{{- $_ := set $data "tls.key" (b64enc $certificate.Key) }}
+{{- end }}
+{{- end }}
+
 {{- /* The Secrets, with the existing values and random ones for the missing keys. Arguments: as for "warren.secrets". */}}
 {{- define "site.inlineSecrets" }}
 {{- $root := .root }}
@@ -34,15 +52,7 @@ only if it can read the cluster, and if the Secrets are missing or belong to the
 {{- $component := get $data "component" | b64dec | default (randAlphaNum 32) }}
 {{- $_ := set $data "component" (b64enc $component) }}
 {{- $_ := set $data "component.yaml" (printf "apiVersion: v1\nkind: Secret\nmetadata: {name: server}\nstringData: {component: %s}\n" $component | b64enc) }}
-{{- $_ := set $data "domain" (b64enc .domain) }}
-{{- with $.detectedDatabase }}
-{{- $_ := set $data "database" (get $data "database" | default (b64enc .)) }}
-{{- end }}
-{{- if not (get $data "tls.crt") }}
-{{- $certificate := genSelfSignedCert .domain nil (list .domain (printf "rooms.%s" .domain)) 3650 }}
-{{- $_ := set $data "tls.crt" (b64enc $certificate.Cert) }}
-{{- $_ := set $data "tls.key" (b64enc $certificate.Key) }}
-{{- end }}
+{{- include "site.addDomainKeys" (dict "data" $data "domain" .domain "detectedDatabase" $.detectedDatabase) }}
 {{- $_ := set $secrets $name $data }}
 {{- $known := (lookup "v1" "Secret" $root.Release.Namespace (printf "%s-users" $name)).data | default dict }}
 {{- $passwords := dict }}
@@ -50,6 +60,20 @@ only if it can read the cluster, and if the Secrets are missing or belong to the
 {{- $_ := set $passwords . (get $known . | default (randAlphaNum 16 | b64enc)) }}
 {{- end }}
 {{- $_ := set $secrets (printf "%s-users" $name) $passwords }}
+{{- end }}
+{{- with .clients }}
+{{- $known := (lookup "v1" "Secret" $root.Release.Namespace .name).data | default dict }}
+{{- $data := pick $known "database" "tls.crt" "tls.key" }}
+{{- include "site.addDomainKeys" (dict "data" $data "domain" .domain "detectedDatabase" $.detectedDatabase) }}
+{{- $_ := set $data "token-key" (get $known "token-key" | default (randAlphaNum 48 | b64enc)) }}
+{{- $accounts := "" }}
+{{- range .users }}
+{{- $password := get $known (printf "password.%s" .) | b64dec | default (randAlphaNum 16) }}
+{{- $_ := set $data (printf "password.%s" .) (b64enc $password) }}
+{{- $accounts = printf "%s%s:%s\n" $accounts . $password }}
+{{- end }}
+{{- $_ := set $data "accounts" (b64enc $accounts) }}
+{{- $_ := set $secrets .name $data }}
 {{- end }}
 {{- with .database }}
 {{- $known := (lookup "v1" "Secret" $root.Release.Namespace .).data | default dict }}

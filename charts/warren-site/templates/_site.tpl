@@ -19,7 +19,7 @@ pod
 {{ include "warren.name" . }}-database
 {{- end }}
 
-{{- /* The name of the Secret with the domains' certificate. If it is empty, the server uses a self-signed certificate. */}}
+{{- /* The name of the Secret with the domains' certificate. If it is empty, users get a self-signed certificate. */}}
 {{- define "site.certificate" -}}
 {{- if .Values.certificate.secret -}}
 {{ .Values.certificate.secret }}
@@ -29,7 +29,13 @@ pod
 {{- end }}
 
 {{- define "site.rooms" -}}
-{{- .Values.rooms | default (dict "lobby" (dict "title" "Lobby")) | toYaml }}
+{{- $lobby := dict "title" "Lobby" }}
+{{- if (.Values.clients).enabled }}
+{{- /* The web client opens bookmarked rooms, and a room bookmarks itself for its members. */}}
+{{- $members := list (dict "jid" .Values.domain "affiliation" "Member") }}
+{{- $lobby = merge $lobby (dict "bookmark" true "affiliations" (dict "entries" $members)) }}
+{{- end }}
+{{- .Values.rooms | default (dict "lobby" $lobby) | toYaml }}
 {{- end }}
 
 {{- /* The `server` argument of the shared server templates. */}}
@@ -64,6 +70,10 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- if not (kindIs "invalid" .Values.replicas) }}
 {{- $_ := set $spec "replicas" .Values.replicas }}
 {{- end }}
+{{- $clients := include "site.clients" . | fromYaml }}
+{{- if $clients }}
+{{- $_ := set $own "clients" (include "site.clientsSpec" . | fromYaml) }}
+{{- end }}
 {{- if .Values.server.enabled }}
 {{- range list "domain" "transport" }}
 {{- if hasKey $own . }}
@@ -72,10 +82,14 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- end }}
 {{- $secret := dict "name" (include "warren.serverName" .) "key" "component" }}
 {{- $_ := set $spec "transport" (dict "component" (dict "host" (include "warren.componentHost" .) "port" 5347 "secretRef" $secret)) }}
+{{- else if and $clients (not (hasKey $own "transport")) (not (and $clients.s2s (include "site.certificate" .))) }}
+{{- if .Values.peers }}
+{{- fail "peers: federation needs S2S mode. Set certificate.issuer or certificate.secret, and leave clients.s2s at true" }}
+{{- end }}
 {{- else if not (hasKey $own "transport") }}
 {{- $secret := include "site.certificate" . }}
 {{- if not $secret }}
-{{- fail "certificate: S2S mode requires a certificate that other servers trust. Set certificate.issuer or certificate.secret, or set service.transport.component to connect to your own XMPP server" }}
+{{- fail "certificate: S2S mode requires a certificate that other servers trust. Set certificate.issuer or certificate.secret, or set service.transport.component to connect to your own XMPP server, or clients.enabled=true to let users connect directly" }}
 {{- end }}
 {{- $s2s := dict "tls" (dict "secretName" $secret) }}
 {{- with .Values.certificate.caSecret }}
@@ -97,7 +111,7 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- $_ := set $spec $field $value }}
 {{- end }}
 {{- /* These two values also apply if `service` replaces the field that contains them. */}}
-{{- if and .Values.ipFamilyPolicy (hasKey $spec.transport "s2s") }}
+{{- if and .Values.ipFamilyPolicy (hasKey ($spec.transport | default dict) "s2s") }}
 {{- $_ := set $spec "networking" (merge ($spec.networking | default dict) (dict "ipFamilyPolicy" .Values.ipFamilyPolicy)) }}
 {{- end }}
 {{- if and .Values.omitFixedIds (not (hasKey ($spec.podTemplate | default dict) "omitFixedIds")) }}
@@ -125,5 +139,7 @@ spec: {{- index . 3 | toYaml | nindent 2 }}
 {{- include "warren.accountTalk" . }}
 {{- else if .Values.server.enabled }}
 {{- include "warren.serverTalk" (dict "root" . "server" (include "site.server" . | fromYaml) "rooms" (include "site.rooms" . | fromYaml)) }}
+{{- else if (include "site.clients" . | fromYaml).users }}
+{{- include "site.clientsTalk" . }}
 {{- end }}
 {{- end }}

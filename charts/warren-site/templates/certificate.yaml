@@ -3,8 +3,13 @@
 {{- fail "certificate.issuer: cert-manager is not in this cluster. Install it (https://cert-manager.io), or set certificate.secret (with helm template, add --api-versions cert-manager.io/v1)" }}
 {{- end }}
 {{- $names := list (include "site.service" . | fromYaml).domain }}
-{{- if .Values.server.enabled }}
+{{- $clients := include "site.clients" . | fromYaml }}
+{{- if or .Values.server.enabled $clients }}
 {{- $names = prepend $names .Values.domain }}
+{{- end }}
+{{- /* A Gateway has its own certificate, and so has an Ingress with tlsSecret. */}}
+{{- if and $clients.host (not (or $clients.httpRoute.enabled (and $clients.ingress.enabled $clients.ingress.tlsSecret))) }}
+{{- $names = append $names $clients.host | uniq }}
 {{- end }}
 apiVersion: cert-manager.io/v1
 kind: Certificate

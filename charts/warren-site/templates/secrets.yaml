@@ -3,6 +3,9 @@
 {{- if .Values.server.enabled }}
 {{- $_ := set $parts "server" (include "site.server" . | fromYaml) }}
 {{- end }}
+{{- with include "site.clients" . | fromYaml }}
+{{- $_ := set $parts "clients" . }}
+{{- end }}
 {{- if eq $kind "pod" }}
 {{- $_ := set $parts "database" (include "site.databaseName" .) }}
 {{- end }}
@@ -13,4 +16,12 @@
 {{- include "site.inlineSecrets" $parts }}
 {{- else }}
 {{- include "warren.secrets" $parts }}
+{{- with $parts.clients }}
+{{- /* A Secret that Helm has generated stays in the release until the Job has adopted it, so that Helm can roll back. Helm applies
+it after the Job has run, so it must list the current accounts. */}}
+{{- $annotations := dig "metadata" "annotations" dict (lookup "v1" "Secret" $.Release.Namespace .name) }}
+{{- if and (eq (get $annotations "meta.helm.sh/release-name") $.Release.Name) (not (hasKey $annotations "warren.chat/generated")) }}
+{{- include "site.inlineSecrets" (omit $parts "database") }}
+{{- end }}
+{{- end }}
 {{- end }}

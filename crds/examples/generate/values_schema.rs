@@ -26,6 +26,9 @@ pub(crate) fn update(file: &str) -> Result<String> {
         if crd.spec.names.kind != "FederationPeer" {
             spec.remove("required");
         }
+        if let Some(Value::Object(clients)) = spec["properties"].get_mut("clients") {
+            clients.remove("required");
+        }
         spec.insert("$comment".into(), NOTICE.into());
         definitions.insert(crd.spec.names.kind, spec.into());
     }

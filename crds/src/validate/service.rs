@@ -199,11 +199,16 @@ fn s2s(spec: &S2sSpec, finding: &mut Findings) -> S2sConfig {
 
 /// Returns the fields set in `spec` that have no effect outside Kubernetes.
 pub(crate) fn kubernetes_only_fields(spec: &MucServiceSpec) -> Vec<&'static str> {
+    let clients = spec.clients.as_ref();
+    let oidc = clients.and_then(|clients| clients.oidc.as_ref());
     [
         ("spec.store", spec.store.is_some()),
         ("spec.tls", spec.tls.is_some()),
         ("spec.transport.s2s.tls", spec.transport.s2s.as_ref().is_some_and(|s2s| s2s.tls.is_some())),
         ("spec.transport.s2s.caSecretRef", spec.transport.s2s.as_ref().is_some_and(|s2s| s2s.ca_secret_ref.is_some())),
+        ("spec.clients.tls", clients.is_some_and(|clients| clients.tls.is_some())),
+        ("spec.clients.networking", clients.is_some_and(|clients| clients.networking.is_some())),
+        ("spec.clients.oidc.tokenKeySecretRef", oidc.is_some_and(|oidc| oidc.token_key_secret_ref.is_some())),
         ("spec.networking", spec.networking.is_some()),
         ("spec.replicas", spec.replicas.is_some()),
         ("spec.image", spec.image.is_some()),

@@ -1,10 +1,14 @@
 //! Checks of the `MucService` fields that describe its pods.
 
 use super::ValidationContext;
+use crate::clients::ClientsSpec;
 use crate::problem::{Findings, Reason, Resource};
 use crate::service::{MucServiceSpec, S2sSpec};
 use crate::types::SecretKeyRef;
-use crate::workload::{DATABASE_CA_ENV, ENV, PostgresSpec, SERVER_CA_ENV, ServiceType};
+use crate::workload::{CLIENT_ENV, DATABASE_CA_ENV, ENV, PostgresSpec, SERVER_CA_ENV, ServiceType};
+
+/// A node refuses to start with a shorter key for refresh tokens.
+const MIN_TOKEN_KEY_BYTES: usize = 32;
 
 /// Validates the fields that describe the pods, such as `store` and `podTemplate`. They take effect only on Kubernetes.
 pub(super) fn check(spec: &MucServiceSpec, ns: &str, context: &ValidationContext<'_>, finding: &mut Findings) {
@@ -31,6 +35,10 @@ pub(super) fn check(spec: &MucServiceSpec, ns: &str, context: &ValidationContext
         if let Some(ca) = &s2s.ca_secret_ref {
             context.secrets.resolve_ca_bundle(ns, "spec.transport.s2s.caSecretRef", ca, finding);
         }
+    }
+    if let Some(clients) = &spec.clients {
+        check_client_secrets(clients, ns, context, finding);
+        check_client_ports(clients, finding);
     }
     match (&store.sqlite, &store.postgres) {
         (Some(_), None) if spec.replicas.is_some_and(|n| n > 1) => {
@@ -64,14 +72,65 @@ fn check_server_certificate(s2s: &S2sSpec, ns: &str, context: &ValidationContext
         }
         return;
     };
+    check_key_pair("spec.transport.s2s.tls.secretName", &tls.secret_name, ns, context, finding);
+}
+
+/// Checks that the Secret `name` has a certificate and its key.
+fn check_key_pair(field: &str, name: &str, ns: &str, context: &ValidationContext<'_>, finding: &mut Findings) {
     for key in ["tls.crt", "tls.key"] {
-        let reference = SecretKeyRef { name: tls.secret_name.clone(), key: key.to_owned() };
+        let reference = SecretKeyRef { name: name.to_owned(), key: key.to_owned() };
         if context.secrets.get(ns, &reference).is_none() {
-            let message = format!("there is no Secret {:?} with {key} in namespace {ns:?}", tls.secret_name);
+            let message = format!("there is no Secret {name:?} with {key} in namespace {ns:?}");
             let remedy = "create it in the same namespace, or correct the name";
-            finding.refuse("spec.transport.s2s.tls.secretName", Reason::SecretNotFound, message, remedy).because =
-                Some(Resource::new("Secret", ns, &tls.secret_name));
+            finding.refuse(field, Reason::SecretNotFound, message, remedy).because =
+                Some(Resource::new("Secret", ns, name));
             return;
+        }
+    }
+}
+
+/// Checks the Secrets that the pods mount for direct clients, because a pod needs them to start.
+fn check_client_secrets(clients: &ClientsSpec, ns: &str, context: &ValidationContext<'_>, finding: &mut Findings) {
+    if let Some(tls) = &clients.tls {
+        check_key_pair("spec.clients.tls.secretName", &tls.secret_name, ns, context, finding);
+    }
+    let Some(reference) = clients.oidc.as_ref().and_then(|oidc| oidc.token_key_secret_ref.as_ref()) else { return };
+    let field = "spec.clients.oidc.tokenKeySecretRef";
+    if context.secrets.find(ns, field, reference, finding).is_some_and(|key| key.len() < MIN_TOKEN_KEY_BYTES) {
+        let SecretKeyRef { name, key } = reference;
+        finding.refuse(
+            format!("{field}.key"),
+            Reason::InvalidObject,
+            format!("the value of {key:?} in Secret {ns}/{name} has fewer than {MIN_TOKEN_KEY_BYTES} bytes"),
+            "fill it with `head -c 32 /dev/urandom`",
+        );
+    }
+}
+
+/// Checks that the Service for direct clients has the ports that `spec.clients.networking` exposes.
+fn check_client_ports(clients: &ClientsSpec, finding: &mut Findings) {
+    const ADD_CERTIFICATE: &str = "set spec.clients.tls, or delete the field";
+    let Some(networking) = &clients.networking else { return };
+    let (has_tls, allows_plaintext) = (clients.tls.is_some(), clients.require_tls == Some(false));
+    let is_exposed = networking.service_type != ServiceType::ClusterIP;
+    if is_exposed && !has_tls && !allows_plaintext {
+        let message = "clients must use TLS, but the pods have no certificate, so there is no port to expose";
+        finding.refuse("spec.clients.networking.serviceType", Reason::InvalidObject, message, ADD_CERTIFICATE);
+        return;
+    }
+    let ports = networking.node_ports.unwrap_or_default();
+    for (name, port, is_open, remedy) in [
+        ("xmpp", ports.xmpp, has_tls || allows_plaintext, ADD_CERTIFICATE),
+        ("xmpps", ports.xmpps, has_tls, ADD_CERTIFICATE),
+        ("http", ports.http, allows_plaintext, "use https, or set spec.clients.requireTls to false"),
+        ("https", ports.https, has_tls, ADD_CERTIFICATE),
+    ] {
+        let field = format!("spec.clients.networking.nodePorts.{name}");
+        if port.is_some() && !is_exposed {
+            let remedy = "set serviceType to NodePort or LoadBalancer, or delete the field";
+            finding.refuse(field, Reason::InvalidObject, "a ClusterIP Service has no node port", remedy);
+        } else if port.is_some() && !is_open {
+            finding.refuse(field, Reason::InvalidObject, format!("the Service has no {name} port"), remedy);
         }
     }
 }
@@ -80,6 +139,7 @@ fn check_server_certificate(s2s: &S2sSpec, ns: &str, context: &ValidationContext
 fn is_reserved(spec: &MucServiceSpec, name: &str) -> bool {
     let postgres = spec.store.as_ref().and_then(|store| store.postgres.as_ref());
     ENV.contains(&name)
+        || CLIENT_ENV.contains(&name) && spec.clients.is_some()
         || DATABASE_CA_ENV.contains(&name) && postgres.is_some_and(|postgres| postgres.ca_secret_ref.is_some())
         || name == SERVER_CA_ENV && spec.transport.s2s.as_ref().is_some_and(|s2s| s2s.ca_secret_ref.is_some())
 }

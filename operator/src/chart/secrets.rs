@@ -18,6 +18,9 @@ use crate::certificates;
 const FIELD_MANAGER: &str = "warren-chart-secrets";
 const USER_PASSWORD_CHARS: usize = 16;
 const SERVICE_PASSWORD_CHARS: usize = 32;
+const TOKEN_KEY_CHARS: usize = 48;
+/// In the Secret for direct clients, the key of an account's password is this prefix followed by the account's name.
+const PASSWORD_KEY_PREFIX: &str = "password.";
 /// The maximum number of attempts to update a Secret that another writer changes at the same time.
 const MAX_ATTEMPTS: usize = 5;
 
@@ -28,19 +31,22 @@ pub struct Args {
     #[arg(long, value_name = "NAME")]
     release: String,
     /// Secret for the XMPP server's component secret and self-signed certificate
-    #[arg(long, value_name = "NAME", requires = "domain")]
+    #[arg(long, value_name = "NAME", requires = "domain", group = "site")]
     server_secret: Option<String>,
-    /// Domain of the XMPP server. A change is refused
-    #[arg(long, value_name = "DOMAIN", requires = "server_secret")]
+    /// Secret for direct clients: the accounts, a self-signed certificate and the key for refresh tokens
+    #[arg(long, value_name = "NAME", requires = "domain", groups = ["site", "passwords"])]
+    clients_secret: Option<String>,
+    /// Domain of the users. A change is refused
+    #[arg(long, value_name = "DOMAIN", requires = "site")]
     domain: Option<String>,
     /// Kind of database that the chart selected by itself. A change is refused
-    #[arg(long, value_name = "KIND", requires = "server_secret")]
+    #[arg(long, value_name = "KIND", requires = "site")]
     detected_database: Option<String>,
     /// Secret for the accounts' passwords. Keys that no --user names are removed
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", group = "passwords")]
     users_secret: Option<String>,
     /// Name of an account; may be repeated
-    #[arg(long, value_name = "NAME", requires = "users_secret")]
+    #[arg(long, value_name = "NAME", requires = "passwords")]
     user: Vec<String>,
     /// Secret for the password and connection string of the PostgreSQL Service with the same name
     #[arg(long, value_name = "NAME")]
@@ -51,11 +57,14 @@ type Data = BTreeMap<String, ByteString>;
 
 pub(super) async fn run(args: &Args, client: Client) -> anyhow::Result<()> {
     let api = Api::default_namespaced(client);
-    // Only the server's Secret can refuse a change (of domain or database). Update it first, so that a refusal leaves
-    // the other Secrets untouched.
+    // Only the Secret of the server or of the clients can refuse a change (of domain or database). Update it first, so
+    // that a refusal leaves the other Secrets untouched.
+    let database = args.detected_database.as_deref();
     if let (Some(name), Some(domain)) = (&args.server_secret, &args.domain) {
-        let database = args.detected_database.as_deref();
         update(&api, &args.release, name, |data| complete_server(data, domain, database)).await?;
+    }
+    if let (Some(name), Some(domain)) = (&args.clients_secret, &args.domain) {
+        update(&api, &args.release, name, |data| complete_clients(data, domain, database, &args.user)).await?;
     }
     if let Some(name) = &args.users_secret {
         update(&api, &args.release, name, |data| complete_users(data, &args.user)).await?;
@@ -115,7 +124,8 @@ async fn update(
     bail!("another writer keeps changing the Secret {name}; if a controller manages it, set secrets.generate=false")
 }
 
-fn complete_server(data: &mut Data, domain: &str, detected_database: Option<&str>) -> anyhow::Result<()> {
+/// Records the site's domain and the kind of its database, and refuses a change of either.
+fn record_site(data: &mut Data, domain: &str, detected_database: Option<&str>) -> anyhow::Result<()> {
     let recorded = get_or_insert(data, "domain", || Ok(domain.to_owned()))?;
     ensure!(
         recorded == domain,
@@ -129,6 +139,11 @@ fn complete_server(data: &mut Data, domain: &str, detected_database: Option<&str
              would be empty. Set database.kind={recorded}"
         );
     }
+    Ok(())
+}
+
+fn complete_server(data: &mut Data, domain: &str, detected_database: Option<&str>) -> anyhow::Result<()> {
+    record_site(data, domain, detected_database)?;
     let secret = get_or_insert(data, "component", || password(SERVICE_PASSWORD_CHARS))?;
     // A node that runs without the operator reads the component secret from a Secret manifest in a file, so store that
     // form too.
@@ -137,6 +152,31 @@ fn complete_server(data: &mut Data, domain: &str, detected_database: Option<&str
     let manifest =
         format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: server}}\nstringData: {{component: {scalar}}}\n");
     set(data, "component.yaml", manifest);
+    complete_certificate(data, domain)
+}
+
+fn complete_clients(
+    data: &mut Data,
+    domain: &str,
+    detected_database: Option<&str>,
+    users: &[String],
+) -> anyhow::Result<()> {
+    record_site(data, domain, detected_database)?;
+    get_or_insert(data, "token-key", || password(TOKEN_KEY_CHARS))?;
+    data.retain(|key, _| key.strip_prefix(PASSWORD_KEY_PREFIX).is_none_or(|name| users.iter().any(|u| u == name)));
+    let mut accounts = String::new();
+    for name in users {
+        let key = format!("{PASSWORD_KEY_PREFIX}{name}");
+        let password = get_or_insert(data, &key, || password(USER_PASSWORD_CHARS))?;
+        // A line break would end the account's line, and could declare another account.
+        ensure!(!password.contains(char::is_control), "the key {key} must hold one line, without a line break");
+        accounts.extend([name.as_str(), ":", &password, "\n"]);
+    }
+    set(data, "accounts", accounts);
+    complete_certificate(data, domain)
+}
+
+fn complete_certificate(data: &mut Data, domain: &str) -> anyhow::Result<()> {
     match (data.contains_key("tls.crt"), data.contains_key("tls.key")) {
         (true, true) => {}
         (false, false) => {
@@ -233,6 +273,22 @@ mod tests {
         assert_eq!(text(&passwords, "alice"), "hers");
         assert_eq!(text(&passwords, "carol").len(), USER_PASSWORD_CHARS);
         assert_ne!(passwords["carol"], passwords["dave"]);
+    }
+
+    #[test]
+    fn accounts_of_direct_clients_follow_the_list_of_users() {
+        let complete = |mut data, users: &[&str]| {
+            let users: Vec<_> = users.iter().map(|name| (*name).to_owned()).collect();
+            complete_clients(&mut data, "example.org", None, &users).map(|()| data)
+        };
+        let first =
+            complete(data(&[("password.alice", "hers"), ("password.bob", "his")]), &["alice", "carol"]).unwrap();
+        assert_eq!(text(&first, "accounts"), format!("alice:hers\ncarol:{}\n", text(&first, "password.carol")));
+        let keys = ["accounts", "domain", "password.alice", "password.carol", "tls.crt", "tls.key", "token-key"];
+        assert_eq!(first.keys().collect::<Vec<_>>(), keys);
+        assert_eq!(complete(first.clone(), &["alice", "carol"]).unwrap(), first);
+        assert!(complete(data(&[("password.alice", "hers\n")]), &["alice"]).is_err());
+        assert!(complete(data(&[("domain", "example.net")]), &[]).is_err());
     }
 
     #[test]

@@ -18,7 +18,11 @@ fn service(more: Value) -> MucService {
 }
 
 fn children(service: &MucService, image: &str, dsn: Option<&str>) -> Vec<Child> {
-    super::children(service, &PodDefaults { image: image.to_owned(), ..PodDefaults::default() }, dsn)
+    super::children(
+        service,
+        &PodDefaults { image: image.to_owned(), ..PodDefaults::default() },
+        SecretHashes { dsn, token_key: None },
+    )
 }
 
 fn postgres() -> Value {
@@ -214,15 +218,16 @@ fn services_get_valid_and_distinct_names_for_every_name_of_a_muc_service() {
     assert_eq!(control_name(&"n".repeat(55)), "n".repeat(55) + "-control");
     let names = ["chat.rooms", "chat-rooms", "1st", &"n".repeat(56), &"n".repeat(63)];
     let labels: std::collections::BTreeSet<_> =
-        names.iter().flat_map(|name| [control_name(name), public_name(name)]).collect();
-    assert_eq!(labels.len(), 2 * names.len());
+        names.iter().flat_map(|name| optional_service_names(name).into_iter().chain([control_name(name)])).collect();
+    assert_eq!(labels.len(), 4 * names.len());
     for label in labels {
         assert!(label.len() <= 63 && label.starts_with(char::is_alphabetic) && !label.contains('.'), "{label}");
     }
 }
 
 fn pod_spec(more: Value, defaults: &PodDefaults) -> Value {
-    let deployment = super::children(&service(more), defaults, None).into_iter().find(|c| c.kind == "Deployment");
+    let deployment =
+        super::children(&service(more), defaults, SecretHashes::default()).into_iter().find(|c| c.kind == "Deployment");
     deployment.unwrap().body["spec"]["template"]["spec"].take()
 }
 

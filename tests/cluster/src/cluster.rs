@@ -95,7 +95,7 @@ pub fn parse_capabilities(list: &str) -> Result<BTreeSet<Capability>> {
 }
 
 /// The number of PersistentVolumes on the local nodes. A volume is not reused after its claim is deleted.
-const VOLUME_COUNT: usize = 16;
+const VOLUME_COUNT: usize = 24;
 
 /// A cluster and the credentials of its administrator.
 #[derive(Debug)]

@@ -1,6 +1,7 @@
 {{- /* The Job that generates the release's Secrets in the cluster, so that every render of the chart is identical. It runs before
 the other objects are applied, and keeps existing values. Arguments: `root`; `server` (domain, users) if the release has an XMPP
-server; `database`, the name of the Secret of a single-pod database; `detectedDatabase`, the kind that database.kind=auto selected. */}}
+server; `clients` (name, domain, users) if it serves direct clients; `database`, the name of the Secret of a single-pod database;
+`detectedDatabase`, the kind that database.kind=auto selected. */}}
 {{- define "warren.secrets" }}
 {{- $root := .root }}
 {{- $secrets := list }}
@@ -17,6 +18,16 @@ server; `database`, the name of the Secret of a single-pod database; `detectedDa
 {{- end }}
 {{- include "warren.releasedSecret" (dict "root" $root "name" $name) }}
 {{- include "warren.releasedSecret" (dict "root" $root "name" (printf "%s-users" $name) "keys" (.users | default list)) }}
+{{- end }}
+{{- with .clients }}
+{{- $secrets = list .name }}
+{{- $args = concat $args (list (printf "--clients-secret=%s" .name) (printf "--domain=%s" .domain)) }}
+{{- range .users }}
+{{- $args = append $args (printf "--user=%s" .) }}
+{{- end }}
+{{- with $.detectedDatabase }}
+{{- $args = append $args (printf "--detected-database=%s" .) }}
+{{- end }}
 {{- end }}
 {{- with .database }}
 {{- $secrets = append $secrets . }}

@@ -2,6 +2,8 @@
 //! images of this source tree into separate namespaces.
 
 mod certificate;
+mod clients;
+mod company_login;
 mod disruption;
 mod gitops;
 mod install;

@@ -1,6 +1,7 @@
 //! Tests the Helm charts. This file has the helpers that render them.
 
 mod alerts;
+mod clients;
 mod gitops;
 mod lifecycle;
 mod operator;
@@ -19,11 +20,14 @@ use warren_cluster::Programs;
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warren");
 const SITE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warren-site");
-/// This flag and the next two make `helm template` render as if the operator, cert-manager or CloudNativePG were
-/// installed.
+/// This flag and the next three make `helm template` render as if the operator, cert-manager, CloudNativePG or the
+/// Gateway API were installed.
 const OPERATOR: &str = "--api-versions=warren.chat/v1alpha1";
 const CERT_MANAGER: &str = "--api-versions=cert-manager.io/v1";
 const CLOUD_NATIVE_PG: &str = "--api-versions=postgresql.cnpg.io/v1";
+const GATEWAY_API: &str = "--api-versions=gateway.networking.k8s.io/v1";
+/// The values that select a site without Prosody.
+const DIRECT: &str = "clients.enabled=true,server.enabled=false";
 const STANDALONE: &str = "standalone.enabled=true";
 const SERVER: &str = "standalone.server.enabled=true";
 

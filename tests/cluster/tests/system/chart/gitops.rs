@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::ensure;
 
 use super::{
-    CHART, CLOUD_NATIVE_PG, OPERATOR, SERVER, SITE, STANDALONE, objects,
+    CHART, CLOUD_NATIVE_PG, DIRECT, OPERATOR, SERVER, SITE, STANDALONE, objects,
     release::{Releases, scenario},
     try_render,
 };
@@ -42,6 +42,7 @@ fn copies_with_build_metadata_render_identically_and_with_valid_labels() {
         (CHART, &["--set", monitoring][..]),
         (CHART, &["--set", monitoring, "--set", STANDALONE, "--set", SERVER]),
         (SITE, &[OPERATOR]),
+        (SITE, &[OPERATOR, "--set", DIRECT]),
         (SITE, &[OPERATOR, CLOUD_NATIVE_PG]),
     ] {
         let dir = tempfile::tempdir().expect("a directory");

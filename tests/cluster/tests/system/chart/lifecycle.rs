@@ -10,9 +10,9 @@ use super::{
 
 /// With a registry set, the site chart generates its Secrets in a hook Job. Without one, Helm's templates generate
 /// them.
-const REGISTRY: &str = "--set=image.registry=registry.test";
+pub(super) const REGISTRY: &str = "--set=image.registry=registry.test";
 
-fn released(chart: &str) -> String {
+pub(super) fn released(chart: &str) -> String {
     format!("{REPOSITORY}/tests/releases/18bf57b/charts/{chart}-0.1.0.tgz")
 }
 
@@ -29,6 +29,9 @@ fn upgrades_from_the_last_release_keep_the_secrets() {
         for step in [&["upgrade", "chat", SITE, "--reuse-values"][..], &["upgrade", "chat", SITE, "--reset-values"]] {
             releases.helm(step).await?;
             assert_eq!(releases.secrets().await?, expected, "{step:?}");
+            let all = releases.list("statefulsets,mucs").await?;
+            let keeps_prosody = all.contains_key("StatefulSet chat-server");
+            ensure!(keeps_prosody && all["MucService chat"]["spec"]["clients"].is_null(), "{step:?}");
         }
         let database = &releases.list("statefulsets").await?["StatefulSet chat-database"];
         assert_eq!(database["metadata"]["generation"], 1, "the upgrade restarted the database");

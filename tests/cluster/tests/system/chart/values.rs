@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::{CERT_MANAGER, CHART, OPERATOR, REPOSITORY, SERVER, SITE, STANDALONE, objects, try_render};
+use super::{
+    CERT_MANAGER, CHART, DIRECT, GATEWAY_API, OPERATOR, REPOSITORY, SERVER, SITE, STANDALONE, objects, try_render,
+};
 
 /// A test case for one Helm value: its path, a non-default setting, and the other `--set` arguments that the value
 /// needs to take effect. Lists and maps are set as a whole.
@@ -39,6 +41,13 @@ fn common_cases() -> Vec<ValueCase> {
 
 fn site_chart_cases() -> Vec<ValueCase> {
     let no_server: &[&str] = &["server.enabled=false", "certificate.secret=x"];
+    let ingress: &[&str] = &[DIRECT, "clients.publicUrl=https://chat.lit"];
+    let with_ingress: &[&str] = &[DIRECT, "clients.publicUrl=https://chat.lit", "clients.ingress.enabled=true"];
+    let route: &[&str] = &[DIRECT, "clients.publicUrl=https://chat.lit", "clients.httpRoute.parentRefs[0].name=a"];
+    let with_route: &[&str] = &[
+        DIRECT,
+        "clients.publicUrl=https://chat.lit,clients.httpRoute.enabled=true,clients.httpRoute.parentRefs[0].name=a",
+    ];
     vec![
         ("domain", json!("denmark.lit"), &[]),
         ("replicas", json!(3), &[]),
@@ -62,6 +71,17 @@ fn site_chart_cases() -> Vec<ValueCase> {
         ("networkPolicy.databaseClients", json!([{"podSelector": {}}]), &[]),
         ("database.image", json!("postgres:18"), &[]),
         ("database.resources.requests", json!({"cpu": "9"}), &[]),
+        ("clients.enabled", json!(true), no_server),
+        ("clients.users", json!([]), &[DIRECT]),
+        ("clients.publicUrl", json!("https://chat.lit"), &[DIRECT]),
+        ("clients.oidc", json!({"issuer": "https://login.lit", "clientId": "chat"}), &[DIRECT]),
+        ("clients.s2s", json!(false), &[DIRECT, "certificate.secret=x"]),
+        ("clients.ingress.enabled", json!(true), ingress),
+        ("clients.ingress.className", json!("nginx"), with_ingress),
+        ("clients.ingress.annotations", json!({"a": "b"}), with_ingress),
+        ("clients.ingress.tlsSecret", json!("web"), with_ingress),
+        ("clients.httpRoute.enabled", json!(true), route),
+        ("clients.httpRoute.parentRefs", json!([{"name": "a"}, {"name": "b"}]), with_route),
         ("server.enabled", json!(false), &["certificate.secret=x"]),
         ("server.users", json!(["hamlet"]), &[]),
         ("server.image", json!("prosody:13"), &[]),
@@ -144,7 +164,8 @@ fn every_value_changes_the_output() {
         assert_eq!(declared, tested, "the cases must cover exactly the values in {chart}/values.yaml");
         let render = |set: &[&str], more: &[&str]| {
             let set = set.iter().flat_map(|value| ["--set", value]);
-            let args: Vec<&str> = [OPERATOR, CERT_MANAGER].into_iter().chain(set).chain(more.iter().copied()).collect();
+            let args: Vec<&str> =
+                [OPERATOR, CERT_MANAGER, GATEWAY_API].into_iter().chain(set).chain(more.iter().copied()).collect();
             objects(&try_render(chart, &args).unwrap_or_else(|error| panic!("{args:?}: {error}")))
         };
         // Each case compares the chart's output with a baseline, which is rendered with only the settings in `with`.
@@ -164,7 +185,7 @@ fn every_value_changes_the_output() {
 #[test]
 fn misspelt_value_is_rejected_by_name() {
     let operator = "replica image.repo crds.keeep standalone.room standalone.storage.sice test.jdi podMonitor.x";
-    let site = "replica room certificate.isuer database.dsn server.user storage.sice image.repo";
+    let site = "replica room certificate.isuer database.dsn clients.enable clients.ingress.host server.user storage.sice image.repo";
     for (chart, paths) in [(CHART, operator), (SITE, site)] {
         for path in paths.split(' ') {
             let error = try_render(chart, &[OPERATOR, "--set", &format!("{path}=1")]).expect_err(path);

@@ -98,6 +98,70 @@ fn operator_creates_and_repairs_only_its_own_workload() {
 }
 
 #[test]
+fn client_listeners_are_exposed_after_their_secrets_appear() {
+    scenario(async |cluster| {
+        cluster.require(REQUIRED_CAPABILITIES)?;
+        let world = World::new(cluster, "clients").await?;
+        let _operator = world.operator("operator", false)?;
+        let original = world.workload("chat", "postgres://warren:one@db.chat/rooms").await?;
+        world.apply(&original).await?;
+        let template = async || anyhow::Ok(world.get("deployment", "chat").await?["spec"]["template"].take());
+        let without_clients = eventually("the Deployment exists", async || template().await).await?;
+
+        let mut chat = original.clone();
+        chat["spec"].as_object_mut().context("no spec")?.remove("transport");
+        let key = |name: &str| json!({"name": name, "key": "secret"});
+        chat["spec"]["clients"] = json!({
+            "domain": chat["spec"]["homeDomains"][0], "publicUrl": "https://chat.lit", "accountsSecretRef": key("accounts"),
+            "tls": {"secretName": "client-tls"}, "networking": {"serviceType": "NodePort"},
+            "oidc": {"issuer": "https://login.lit", "clientId": "c", "tokenKeySecretRef": key("token-key")},
+        });
+        world.apply(&chat).await?;
+        let pem = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "client-tls"},
+            "stringData": {"tls.crt": "c", "tls.key": "k"}});
+        for missing in [secret("accounts", "ann:secret"), pem, secret("token-key", &"a".repeat(32))] {
+            eventually("the missing Secret is reported", async || {
+                let accepted = condition(&world.get("mucs", "chat").await?, "Accepted");
+                let (message, name) = (accepted["message"].as_str(), missing["metadata"]["name"].to_string());
+                ensure!(
+                    accepted["reason"] == "SecretNotFound" && message.is_some_and(|m| m.contains(&name)),
+                    "{accepted}"
+                );
+                Ok(())
+            })
+            .await?;
+            ensure!(template().await? == without_clients, "the pods must not restart while a Secret is missing");
+            world.apply(&missing).await?;
+        }
+        let changed_from = async |before: &serde_json::Value| {
+            eventually("the pod template changes", async || {
+                let current = template().await?;
+                ensure!(current != *before);
+                Ok(current)
+            })
+            .await
+        };
+        let with_clients = changed_from(&without_clients).await?;
+        ensure!(with_clients["spec"]["containers"][0]["lifecycle"]["preStop"]["sleep"].is_object(), "{with_clients}");
+        for (name, type_) in [("chat-clients", "NodePort"), ("chat-web", "ClusterIP")] {
+            ensure!(world.get("service", name).await?["spec"]["type"] == type_, "{name}");
+        }
+        world.apply(&secret("token-key", &"b".repeat(32))).await?;
+        changed_from(&with_clients).await?;
+
+        world.apply(&original).await?;
+        eventually("the listeners and their Services are removed", async || {
+            ensure!(template().await? == without_clients);
+            ensure!(
+                world.get("service", "chat-clients").await.is_err() && world.get("service", "chat-web").await.is_err()
+            );
+            Ok(())
+        })
+        .await
+    });
+}
+
+#[test]
 fn service_status_reports_workload_failures() {
     scenario(async |cluster| {
         cluster.require(REQUIRED_CAPABILITIES)?;

@@ -1,0 +1,123 @@
+{{- /* Templates for a site whose nodes serve the users themselves. After `helm upgrade --reuse-values` from a release that predates
+them, the `clients` values are absent, so every default is repeated here. */}}
+
+{{- /* The settings for direct clients, or nothing without clients.enabled. `name` is the name of both the generated Secret and the
+operator's Service. `host` is the host of `publicUrl`, if that is a DNS name. */}}
+{{- define "site.clients" }}
+{{- $values := .Values.clients | default dict }}
+{{- $own := .Values.service.clients | default dict }}
+{{- $routes := dict "ingress" ($values.ingress | default dict) "httpRoute" ($values.httpRoute | default dict) }}
+{{- if $values.enabled }}
+{{- if .Values.server.enabled }}
+{{- fail "clients.enabled: the nodes and the chart's XMPP server cannot both serve the domain. Set server.enabled=false too. The server's accounts are not migrated (docs/install.md#replacing-prosody)" }}
+{{- end }}
+{{- $name := printf "%s-clients" (include "warren.name" .) }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) }}
+{{- fail "clients.enabled: the release's name is part of Service names, so it must start with a letter and contain no dots" }}
+{{- end }}
+{{- range list "domain" "publicUrl" "oidc" }}
+{{- if hasKey $own . }}
+{{- fail (printf "service.clients.%s: set the value %s instead" . (eq . "domain" | ternary . (printf "clients.%s" .))) }}
+{{- end }}
+{{- end }}
+{{- /* The hook that generates the Secrets also refuses this change. This check only reports it sooner. */}}
+{{- with get ((lookup "v1" "Secret" .Release.Namespace $name).data | default dict) "domain" | b64dec }}
+{{- if ne . $.Values.domain }}
+{{- fail (printf "domain: the accounts and rooms of this release belong to %s. To use %s, install a release with another name" . $.Values.domain) }}
+{{- end }}
+{{- end }}
+{{- $users := $values.users }}
+{{- if and $users $own.accountsSecretRef }}
+{{- fail "clients.users: service.clients.accountsSecretRef replaces the chart's accounts. Remove one of the two values" }}
+{{- else if kindIs "invalid" $users }}
+{{- $users = or $values.oidc $own.accountsSecretRef | empty | ternary (list "alice" "bob") list }}
+{{- end }}
+{{- $url := $values.publicUrl | default "http://localhost:8080" }}
+{{- $host := (urlParse $url).hostname | lower }}
+{{- if regexMatch "^localhost$|^[0-9.]+$|:" $host }}
+{{- $host = "" }}
+{{- end }}
+{{- range $kind, $route := $routes }}
+{{- if and $route.enabled (not (and $host (hasPrefix "https://" $url))) }}
+{{- fail (printf "clients.%s.enabled: set clients.publicUrl to the HTTPS address that users open, such as https://chat.%s" $kind $.Values.domain) }}
+{{- end }}
+{{- end }}
+{{- $settings := dict "name" $name "domain" .Values.domain "users" $users "publicUrl" $url "host" $host "s2s" (dig "s2s" true $values) }}
+{{- merge $settings $routes | toYaml }}
+{{- else if or $values.oidc $values.publicUrl $values.users $routes.ingress.enabled $routes.httpRoute.enabled }}
+{{- fail "clients: these values apply only to a site without an XMPP server. Set clients.enabled=true,server.enabled=false" }}
+{{- end }}
+{{- end }}
+
+{{- /* The `clients` field of the MucService. */}}
+{{- define "site.clientsSpec" }}
+{{- $clients := include "site.clients" . | fromYaml }}
+{{- $tls := dict "secretName" (include "site.certificate" . | default $clients.name) }}
+{{- $networking := dict "serviceType" .Values.serviceType }}
+{{- with .Values.ipFamilyPolicy }}
+{{- $_ := set $networking "ipFamilyPolicy" . }}
+{{- end }}
+{{- $spec := dict "domain" $clients.domain "publicUrl" $clients.publicUrl "tls" $tls "networking" $networking }}
+{{- if $clients.users }}
+{{- $_ := set $spec "accountsSecretRef" (dict "name" $clients.name "key" "accounts") }}
+{{- end }}
+{{- with .Values.clients.oidc }}
+{{- $_ := set $spec "oidc" (merge (deepCopy .) (dict "tokenKeySecretRef" (dict "name" $clients.name "key" "token-key"))) }}
+{{- end }}
+{{- merge (deepCopy (.Values.service.clients | default dict)) $spec | toYaml }}
+{{- end }}
+
+{{- /* The `helm test` pod that logs in as the first generated account and sends a message to the first room. */}}
+{{- define "site.clientsTalk" }}
+{{- $clients := include "site.clients" . | fromYaml }}
+{{- $service := include "site.service" . | fromYaml }}
+{{- $rooms := include "site.rooms" . | fromYaml }}
+{{- $first := keys $rooms | sortAlpha | first }}
+{{- $room := printf "%s@%s" ((get $rooms $first).localpart | default $first) $service.domain }}
+{{- $user := first $clients.users }}
+{{- /* A self-signed certificate must be trusted explicitly. */}}
+{{- $authority := eq $service.clients.tls.secretName $clients.name | ternary $clients.name "" }}
+{{- include "warren.talk" (dict "root" . "jid" (printf "%s@%s" $user $clients.domain) "room" $room "server" (printf "%s:5222" $clients.name) "secret" $clients.name "key" (printf "password.%s" $user) "authority" $authority) }}
+{{- end }}
+
+{{- /* Instructions for logging in to the web client. */}}
+{{- define "site.clientsLogIn" }}
+{{- $clients := include "site.clients" . | fromYaml }}
+{{- $in := printf "-n %s" .Release.Namespace }}
+{{- if $clients.users }}
+
+Print the accounts, as NAME:PASSWORD:
+
+kubectl get secret {{ $clients.name }} {{ $in }} -o go-template='{{ `{{.data.accounts | base64decode}}` }}'
+{{- end }}
+{{- with regexFind "^http://localhost:[0-9]+$" $clients.publicUrl }}
+
+Forward the web client's port:
+
+kubectl port-forward service/{{ include "warren.name" $ }}-web {{ $in }} {{ splitList ":" . | last }}:80
+{{- end }}
+
+Log in at {{ $clients.publicUrl }} in two browser profiles, and send a message.
+{{- if .Values.clients.oidc }}
+At your OpenID provider, register the redirect URI {{ $clients.publicUrl }}/oidc/callback
+{{- end }}
+{{- end }}
+
+{{- /* The items of the production checklist for direct clients. */}}
+{{- define "site.clientsChecklist" }}
+{{- $clients := include "site.clients" . | fromYaml }}
+{{- $spec := include "site.clientsSpec" . | fromYaml }}
+  address        serviceType=LoadBalancer exposes ports 5222, 5223 and 443. Point DNS for {{ $clients.domain }} at the address shown by:
+                 kubectl get service {{ $clients.name }} -n {{ .Release.Namespace }}
+{{- if eq $spec.tls.secretName $clients.name }}
+  certificate    Set certificate.issuer to a cert-manager ClusterIssuer. Clients reject the current self-signed certificate.
+{{- end }}
+{{- if not (hasPrefix "https://" $clients.publicUrl) }}
+  web client     Set clients.publicUrl=https://chat.{{ $clients.domain }}. Point that name at the same address, or enable clients.ingress or clients.httpRoute.
+{{- else if and (or $clients.ingress.enabled $clients.httpRoute.enabled) (not ($spec.proxy).trustedNetworks) }}
+  proxy          List the proxy's networks in service.clients.proxy.trustedNetworks. Otherwise all browsers share one address's login limits.
+{{- end }}
+{{- if not $spec.oidc }}
+  accounts       Set clients.oidc for company login, or run: kubectl warren account add NAME -n {{ .Release.Namespace }}
+{{- end }}
+{{- end }}
