@@ -323,6 +323,114 @@ spec:
                     nullable: true
                     pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
                     x-kubernetes-int-or-string: true
+                  networking:
+                    description: The Kubernetes Services through which clients connect.
+                    nullable: true
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 1024
+                          type: string
+                        default: {}
+                        description: >-
+                          Annotations to add to the Service NAME-clients, for example for external-dns.
+                          At most 16 entries.
+                        maxProperties: 16
+                        type: object
+                      externalTrafficPolicy:
+                        default: Cluster
+                        description: |-
+                          How a NodePort or LoadBalancer Service routes connections. Cluster (default): through any Kubernetes node, so
+                          clients share the limits of that node's address. Local: only through nodes that run a pod, which preserves source
+                          addresses.
+                        enum:
+                        - Cluster
+                        - Local
+                        type: string
+                      ipFamilyPolicy:
+                        default: SingleStack
+                        description: "The IP family policy of both Services: SingleStack (default), PreferDualStack or RequireDualStack."
+                        enum:
+                        - SingleStack
+                        - PreferDualStack
+                        - RequireDualStack
+                        type: string
+                      nodePorts:
+                        description: |-
+                          The ports on the Kubernetes nodes, for NodePort and LoadBalancer. They must be in the cluster's node port range.
+                          Default: Kubernetes chooses them.
+                        nullable: true
+                        properties:
+                          http:
+                            description: The node port for port 80, which exists only if requireTls is false.
+                            format: int32
+                            maximum: 65535.0
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                          https:
+                            description: The node port for port 443.
+                            format: int32
+                            maximum: 65535.0
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                          xmpp:
+                            description: The node port for port 5222, XMPP with STARTTLS.
+                            format: int32
+                            maximum: 65535.0
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                          xmpps:
+                            description: The node port for port 5223, XMPP with direct TLS.
+                            format: int32
+                            maximum: 65535.0
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                        type: object
+                      serviceType:
+                        default: ClusterIP
+                        description: |-
+                          The type of the Service NAME-clients. ClusterIP (default): reachable only inside the cluster. NodePort: also
+                          reachable on ports of every Kubernetes node. LoadBalancer: also reachable through a load balancer.
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        type: string
+                      web:
+                        description: >-
+                          The ClusterIP Service NAME-web, which serves plain HTTP on port 80 to a proxy
+                          that terminates TLS.
+                        nullable: true
+                        properties:
+                          allowedNamespaces:
+                            default: []
+                            description: |-
+                              The namespaces whose pods the NetworkPolicy lets connect with plain HTTP, such as those of the ingress controller
+                              and of Alertmanager. At most 32 entries. Default: any source may connect.
+                            items:
+                              maxLength: 63
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                              type: string
+                            maxItems: 32
+                            type: array
+                            x-kubernetes-list-type: set
+                          annotations:
+                            additionalProperties:
+                              maxLength: 1024
+                              type: string
+                            default: {}
+                            description: >-
+                              Annotations to add to the Service, for example for an ingress controller. At
+                              most 16 entries.
+                            maxProperties: 16
+                            type: object
+                        type: object
+                    type: object
                   oidc:
                     description: The OpenID Connect provider through which users log in.
                     nullable: true
@@ -416,6 +524,29 @@ spec:
                         maxItems: 32
                         nullable: true
                         type: array
+                      tokenKeySecretRef:
+                        description: |-
+                          The Secret key that holds at least 32 random bytes, with which the pods encrypt refresh tokens. A change restarts
+                          the pods, and users must log in again. Default: a key in the database. Kubernetes only.
+                        nullable: true
+                        properties:
+                          key:
+                            description: >-
+                              The key in the Secret's `data` or `stringData`. The value must be text without
+                              a trailing line break.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: The name of the Secret, in the same namespace.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
                       usernameClaim:
                         description: The claim that holds the user's name. Default `preferred_username`.
                         maxLength: 256
@@ -488,6 +619,24 @@ spec:
                     nullable: true
                     pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
                     x-kubernetes-int-or-string: true
+                  tls:
+                    description: |-
+                      The certificate that the pods present to clients. Without it, clients can connect only by WebSocket through a
+                      proxy that terminates TLS, unless requireTls is false. Kubernetes only.
+                    nullable: true
+                    properties:
+                      secretName:
+                        description: |-
+                          The name of a Secret in the same namespace that contains tls.crt and tls.key, such as one issued by cert-manager.
+                          The certificate must be valid for clients.domain, and also for the host of publicUrl if browsers connect to the
+                          pods without a proxy. The pods reload it after a renewal.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - secretName
+                    type: object
                 required:
                 - domain
                 type: object
