@@ -1,4 +1,5 @@
 //! The `FederationPeer` resource: a remote site that may federate with this one.
+#![allow(clippy::struct_field_names, reason = "names match the YAML keys, and the derive copies the structs")]
 
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;

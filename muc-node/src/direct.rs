@@ -301,7 +301,9 @@ impl Endpoint {
         for delivery in &deliveries {
             match delivery {
                 Delivery::Multicast { recipients, .. } => {
-                    recipients.iter().for_each(|connection| concerned[usize::from(connection.port())] = true);
+                    for connection in recipients {
+                        concerned[usize::from(connection.port())] = true;
+                    }
                 }
                 Delivery::Unicast { connection, .. } => concerned[usize::from(connection.port())] = true,
                 Delivery::Offline { .. } | Delivery::Published(_) | Delivery::Resync => concerned.fill(true),

@@ -46,21 +46,21 @@ pub(super) enum Job {
 }
 
 pub(super) struct Queues {
-    queues: Vec<mpsc::Sender<Job>>,
+    senders: Vec<mpsc::Sender<Job>>,
     hasher: RandomState,
     requesters: Mutex<Keyed<Jid>>,
 }
 
 impl Queues {
     pub fn new() -> (Self, Vec<mpsc::Receiver<Job>>) {
-        let (queues, receivers) = (0..QUEUE_COUNT).map(|_| mpsc::channel(MAX_QUEUED_JOBS)).unzip();
-        (Self { queues, hasher: RandomState::new(), requesters: Mutex::default() }, receivers)
+        let (senders, receivers) = (0..QUEUE_COUNT).map(|_| mpsc::channel(MAX_QUEUED_JOBS)).unzip();
+        (Self { senders, hasher: RandomState::new(), requesters: Mutex::default() }, receivers)
     }
 
     /// Reserves a place in the account's queue. `None` if the queue is full.
     fn reserve(&self, account: &BareJid) -> Option<mpsc::Permit<'_, Job>> {
         let index = usize::from(self.hasher.hash_one(account).to_le_bytes()[0]) % QUEUE_COUNT;
-        self.queues[index].try_reserve().ok()
+        self.senders[index].try_reserve().ok()
     }
 
     /// Counts a request, unless the requester is over its limit.
@@ -75,7 +75,7 @@ impl Queues {
 
     /// Waits until the jobs that are queued now have finished.
     pub async fn flush(&self) {
-        for queue in &self.queues {
+        for queue in &self.senders {
             let (done, flushed) = oneshot::channel();
             drop(queue.send(Job::Flush(done)).await);
             drop(flushed.await);
@@ -271,7 +271,9 @@ impl Accounts {
         let name = name_of(account);
         let messages = self.write(move |tx| Ok(tx.take_inbox(&name, clock::wall())?)).await?;
         if self.online().is_available(account) {
-            messages.into_iter().for_each(|message| self.0.host.send_to_session(message.stanza.into()));
+            for message in messages {
+                self.0.host.send_to_session(message.stanza.into());
+            }
             return Ok(());
         }
         // The session ended meanwhile.
@@ -302,7 +304,7 @@ impl Accounts {
 
 /// Whether a stanza for an account comes from the users' domain, and not from a room.
 fn is_from_session(stanza: &Stanza) -> bool {
-    stanza.head.from.as_ref().map(|from| from.domain()) == stanza.head.to.as_ref().map(|to| to.domain())
+    stanza.head.from.as_ref().map(Jid::domain) == stanza.head.to.as_ref().map(Jid::domain)
 }
 
 fn load(db: &mut Snapshot<'_>, account: &BareJid, settings: &ClientSettings) -> Result<Loaded> {

@@ -90,7 +90,9 @@ pub(super) async fn run(args: C2sArgs, shared: Arc<Shared>, health: Arc<Health>)
         }
         let can_serve = clients.is_some_and(|clients| !clients.require_tls || shared.certificate.is_some());
         let is_wanted = can_serve && !*stopping.borrow_and_update();
-        listeners.iter_mut().for_each(|listener| listener.reconcile(is_wanted, &shared));
+        for listener in &mut listeners {
+            listener.reconcile(is_wanted, &shared);
+        }
         has_failed = listeners.iter().any(|listener| listener.has_failed);
         health.set_client_listeners_down(has_failed);
     }

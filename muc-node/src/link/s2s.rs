@@ -336,7 +336,7 @@ impl Streams {
                 open.events.push_back(LinkEvent::Input(Input::StreamLost(domain, clean)));
             }
             StreamEvent::ConnectFailed(domain, failure) => {
-                open.handle_failure(domain, failure, &mut self.failures, now)
+                open.handle_failure(domain, failure, &mut self.failures, now);
             }
             StreamEvent::IncomingRefused(domain, why) => {
                 self.failures.record_incoming(&domain, why, &open.site.borrow(), now);
@@ -352,7 +352,7 @@ impl Streams {
                         self.failures.record_online(&domain);
                     }
                     compact::Event::Closed(End::Fault(error)) => {
-                        self.failures.record_fault(&domain, error.clone(), now)
+                        self.failures.record_fault(&domain, error.clone(), now);
                     }
                     _ => {}
                 }

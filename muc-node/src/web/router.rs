@@ -57,7 +57,7 @@ fn check_host_and_origin(site: &Site, request: &Request) -> Result<(), Refusal> 
 async fn route_browser(site: &Site, peer: Peer, path: &[&str], request: &mut Request) -> Result<Response, Refusal> {
     let method = request.method().clone();
     match (method, path) {
-        (Method::GET | Method::HEAD, [""] | ["login" | "guest"]) => login::start_page(site, request).await,
+        (Method::GET | Method::HEAD, ["" | "login" | "guest"]) => login::start_page(site, request).await,
         (Method::GET | Method::HEAD, ["static", name]) => assets::builtin(name, request.headers()),
         (Method::GET | Method::HEAD, ["client", file @ ..]) => {
             site.services().web_client.serve(&file.join("/"), request.headers()).await

@@ -28,7 +28,7 @@ fn stories_on_three_nodes_for_each_site() {
 }
 
 fn stories_with_several_sites() -> Vec<Scenario> {
-    let mut scenarios = load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../stories")).unwrap();
+    let mut scenarios = load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../stories")).expect("valid scenarios");
     scenarios.retain(|scenario| scenario.topology.sites.len() > 1);
     scenarios
 }

@@ -22,6 +22,8 @@ const MIN_STANZA_LIMIT_BYTES: usize = 10_000;
 const MAX_UNREPORTED_IDS: u64 = MAX_IDS as u64 - ID_WINDOW;
 /// The number of newly received ids after which their count is reported, together with the next stanza.
 const ID_REPORT_INTERVAL: u64 = 1024;
+/// The length to which the texts of a `close` frame are cut, because they end up in the log and the status.
+const MAX_CLOSE_CHARS: usize = 300;
 
 /// An item decoded from the connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -190,7 +192,10 @@ impl Codec {
     fn handle_frame(&mut self, frame: Frame) -> Result<Option<Event>, DecodeError> {
         let event = match frame {
             Frame::Hello(hello) => Event::Hello(self.handle_hello(hello)?),
-            Frame::Close(frame::Close { condition, text }) => Event::Control(Control::Close { condition, text }),
+            Frame::Close(frame::Close { condition, text }) => {
+                let shorten = |text: String| text.chars().take(MAX_CLOSE_CHARS).collect();
+                Event::Control(Control::Close { condition: shorten(condition), text: shorten(text) })
+            }
             _ if self.peer_limit.is_none() => return Err(DecodeError::Malformed("the first frame is not a hello")),
             Frame::Dialback(key) => Event::Control(Control::Dialback { key }),
             Frame::Authenticated(_) => Event::Control(Control::Authenticated),

@@ -177,7 +177,7 @@ impl Queue {
         match item {
             Item::Peer { room, .. } => self.peers.push(room, Entry { item, size }),
             Item::Send { room, row: None, .. } if self.peers.contains(room) => {
-                self.peers.push(room, Entry { item, size })
+                self.peers.push(room, Entry { item, size });
             }
             _ => self.items.push_back(Entry { item, size }),
         }

@@ -173,7 +173,9 @@ impl Gateway {
             match delivery {
                 Delivery::Multicast { template, recipients } => {
                     let stanza = Outgoing::template(template, &self.usage);
-                    recipients.iter().for_each(|connection| self.deliver_to(*connection, &stanza));
+                    for connection in recipients {
+                        self.deliver_to(*connection, &stanza);
+                    }
                 }
                 Delivery::Unicast { connection, stanzas } if connection.port() == self.port => {
                     for stanza in direct::split_stanzas(stanzas) {

@@ -70,6 +70,7 @@ pub struct Object {
 
 /// The configuration that an object contains.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "objects are short-lived, and the registry does not keep a room's body")]
 pub enum Body {
     /// The service and its domain.
     Service(ServiceConfig),

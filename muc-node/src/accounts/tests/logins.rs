@@ -96,7 +96,7 @@ async fn secret_declares_accounts_without_taking_over_or_deleting_any() {
     node.accounts.oidc_login(oidc("1", "bob")).await.unwrap();
     let declared = DeclaredAccount { groups: ["sre".into()].into(), scram: hash("secret") };
     site.configure(|settings| {
-        settings.clients.accounts = [("ann".into(), declared.clone()), ("bob".into(), declared)].into()
+        settings.clients.accounts = [("ann".into(), declared.clone()), ("bob".into(), declared)].into();
     });
     node.connect("ann", "secret", "a").await;
     assert_eq!(node.log_in("PLAIN", "bob", "secret").await.err(), Some(SaslCondition::NotAuthorized));

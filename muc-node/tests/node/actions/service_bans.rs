@@ -83,7 +83,7 @@ fn ban_of_a_domain_covers_users_of_a_peer_but_not_the_administrators() {
         }
         assert_eq!(impact(world.command(ban_from_service(HAMLET))).sessions, 1);
         assert_contains(&world.received(QUEEN), &["code='301'", "spam"]);
-        assert_contains(&world.join(HAMLET, PEER_ROOM), &["Banned from", "spam"]);
+        assert_contains(&world.join(HAMLET, PEER_ROOM), &["<forbidden", "banned at rooms.wonderland.lit", "spam"]);
         assert_eq!(impact(world.command(ban_from_service("*@wonderland.lit"))).sessions, 1);
         assert_eq!(world.nicks(ROOM), ["queen", "ophelia"]);
 

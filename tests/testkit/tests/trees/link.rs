@@ -32,6 +32,7 @@ struct Wire {
     has_moved: bool,
 }
 
+#[expect(clippy::struct_field_names, reason = "the two sites are the main content")]
 pub struct Sites {
     pub sites: [MemorySite; 2],
     pub now: Now,

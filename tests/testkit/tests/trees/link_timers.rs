@@ -96,7 +96,9 @@ fn live_output_beyond_the_links_capacity_waits_in_the_store() {
     let mut sites = slow_sites(9600, 2, &["tea"]);
     settle(&mut sites, 1);
     let bodies: Vec<_> = (0..4200).map(|n| n.to_string()).collect();
-    bodies.iter().for_each(|body| sites.send(UPSTREAM, "tea", body));
+    for body in &bodies {
+        sites.send(UPSTREAM, "tea", body);
+    }
     assert!(sites.sites[UPSTREAM].queued_bytes() < 1 << 20);
     sites.run_until(HOUR, |sites| sites.received[DOWNSTREAM].len() == bodies.len());
     sites.send(UPSTREAM, "tea", "live");

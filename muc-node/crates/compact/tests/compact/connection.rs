@@ -68,6 +68,14 @@ fn control_frames_pass_before_authentication() {
 }
 
 #[test]
+fn long_close_text_is_shortened() {
+    let (_, mut bytes) = dial(A, B);
+    let close = |chars| Control::Close { condition: "bad-format".into(), text: "é".repeat(chars) };
+    close(1000).encode(&mut bytes);
+    assert_eq!(accept(&bytes)[1..], [Ok(Event::Control(close(300)))]);
+}
+
+#[test]
 fn oversized_stanza_is_dropped_and_the_connection_continues() {
     let mut codecs = connect(Limits { stanza_bytes: 20_000, ..Limits::default() });
     let sized = |bytes: usize| message(&format!("<a>{}</a>", "x".repeat(bytes - message("<a></a>").len())));

@@ -33,7 +33,9 @@ impl Account {
         }
         let Outcome { reply, changes } = handle(&loaded, &iq, 200 << 10);
         assert!(changes.is_empty() || Needs::of(&iq) == Needs::Write);
-        changes.into_iter().for_each(|change| self.data.apply(change));
+        for change in changes {
+            self.data.apply(change);
+        }
         let reply = reply.unwrap();
         Stanza::parse(&reply).expect("the reply is well-formed");
         String::from_utf8(reply.to_vec()).unwrap()

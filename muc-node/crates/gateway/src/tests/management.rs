@@ -45,7 +45,9 @@ fn resumed_session_receives_exactly_what_it_missed_and_rooms_notice_nothing() {
     let mut fixture = Fixture::new(settings());
     let alice = fixture.connect("alice");
     let id = fixture.enable(&alice);
-    ["received", "lost"].into_iter().for_each(|body| fixture.broadcast(&[&alice], body));
+    for body in ["received", "lost"] {
+        fixture.broadcast(&[&alice], body);
+    }
     fixture.send(alice.stream, MESSAGE);
     fixture.gateway.connection_lost(alice.stream, fixture.now);
     fixture.broadcast(&[&alice], "queued");

@@ -77,7 +77,10 @@ fn assert_store_matches_room(harness: &RoomHarness) {
         roster
     };
     assert_eq!(sorted(&reloaded), sorted(&harness.room), "a reloaded room must have the same occupants");
-    assert_eq!(reloaded.head(), harness.room.head());
+    // A load interrupts the peerings. If an earlier outage had not ended yet, its notice becomes due.
+    let notices = effects.log_rows();
+    assert!(notices.iter().all(|row| row.nick.is_empty()), "a load may log only notices: {notices:?}");
+    assert_eq!(reloaded.head().0, harness.room.head().0 + notices.len() as u64);
 }
 
 #[derive(Clone, Debug)]

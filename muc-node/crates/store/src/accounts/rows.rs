@@ -181,7 +181,7 @@ impl Field for BTreeSet<String> {
     const TYPE: &str = "text";
 
     fn value(&self) -> Value<'_> {
-        Value::Text(serde_json::Value::from_iter(self.iter().map(String::as_str)).to_string().into())
+        Value::Text(self.iter().map(String::as_str).collect::<serde_json::Value>().to_string().into())
     }
 
     fn read(value: Value<'_>) -> Result<Self, String> {

@@ -115,6 +115,7 @@ impl SqliteAccounts {
         let mut conn = Connection::open_with_flags(&self.path, flags)
             .map_err(|e| StoreError::Unreadable { path: self.path.clone(), why: e.to_string() })?;
         conn.busy_handler(Some(|attempts| {
+            #[expect(clippy::disallowed_methods, reason = "SQLite expects its busy handler to block")]
             std::thread::sleep(LOCK_RETRY_INTERVAL);
             attempts < MAX_LOCK_ATTEMPTS
         }))?;

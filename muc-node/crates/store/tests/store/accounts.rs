@@ -1,4 +1,8 @@
 //! The behaviour that the account tables must have on both databases.
+#![allow(
+    clippy::redundant_closure_for_method_calls,
+    reason = "a method path is not generic over the snapshot's lifetime"
+)]
 
 use std::thread;
 

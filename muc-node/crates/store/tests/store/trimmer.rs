@@ -153,7 +153,7 @@ fn each_limit_is_enforced_but_spares_the_subject_and_undelivered_rows() {
 /// A log of 12,000 entries, of which a peer has acknowledged 1,000. The peer itself has sent the even ones.
 fn store_with_backlog(direction: Direction, state: PeeringState) -> (Store, TempDir) {
     let dir = TempDir::new().unwrap();
-    let store = Store::new(Sqlite::open(&dir.path().join("s.db"), Options::default()).unwrap(), 1);
+    let store = Store::new(Sqlite::open(dir.path().join("s.db"), Options::default()).unwrap(), 1);
     let peer = PeeringRow { direction, state, tx_acked: Seq(1000), ..peering("p@far.example") };
     let row = |seq| Row::Log(LogRow { ingress: (seq % 2 == 0).then(|| peer.peer.clone()), ..message(seq) });
     write(&store, (1..=12_000).map(row).chain([Row::Peering(peer.clone())]));

@@ -91,7 +91,9 @@ fn rate_limits_delay_the_messages_of_a_direct_user() {
     let mut site = Site::new(Transport::None);
     let alice = site.join("alice", 1);
     let sent: Vec<_> = (0..320).map(|n| n.to_string()).collect();
-    sent.iter().for_each(|body| site.send_groupchat(&alice, body));
+    for body in &sent {
+        site.send_groupchat(&alice, body);
+    }
     let mut received = site.screen(&alice);
     assert!(received.len() < sent.len());
     site.wait(Duration::from_secs(3));
@@ -104,7 +106,9 @@ fn session_may_be_in_a_limited_number_of_rooms() {
     let mut site = Site::new(Transport::None);
     let alice = site.connect("alice", 0);
     let join = |room: &str| format!("<presence to='{room}/alice'><x xmlns='{}'/></presence>", ns::MUC);
-    ["a@rooms.lit", "b@rooms.lit", "c@rooms.lit"].iter().for_each(|room| site.send(&alice, &join(room)));
+    for room in ["a@rooms.lit", "b@rooms.lit", "c@rooms.lit"] {
+        site.send(&alice, &join(room));
+    }
     site.take(&alice);
     site.send(&alice, &join(ROOM));
     assert_eq!(errors(&site.take(&alice)), [Condition::ResourceConstraint]);

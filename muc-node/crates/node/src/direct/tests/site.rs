@@ -155,10 +155,14 @@ impl Site {
     pub fn kill(&mut self, dead: usize, heir: usize) {
         self.nodes.remove(&dead);
         let survivors: Vec<_> = self.nodes.keys().copied().collect();
-        survivors.iter().for_each(|node| self.partition(*node, dead));
+        for node in &survivors {
+            self.partition(*node, dead);
+        }
         let (dead, shards) = (incarnation(dead), all_shards_to(heir));
         self.store.take_over_node(dead, None, incarnation(heir), &shards, self.now.wall).unwrap().unwrap();
-        survivors.into_iter().for_each(|node| self.read_view(node));
+        for node in survivors {
+            self.read_view(node);
+        }
     }
 
     /// Lets time pass.
@@ -185,7 +189,9 @@ impl Site {
                 index
             } else if let Some((&index, (node, _))) = self.nodes.iter_mut().find(|(_, (node, _))| node.direct_ready()) {
                 let deliveries = node.write_direct(self.now, &mut requests);
-                deliveries.into_iter().for_each(|delivery| self.deliver(index, delivery));
+                for delivery in deliveries {
+                    self.deliver(index, delivery);
+                }
                 index
             } else {
                 return;
