@@ -71,6 +71,8 @@ mod streams;
 mod table;
 mod watermark;
 
+use std::time::Duration;
+
 use jid::BareJid;
 use warren_model::{Path, RoomId, Seq};
 use warren_xmpp::broadcast::PathState;
@@ -118,6 +120,13 @@ pub enum Event {
     PeerInterrupted {
         /// The path to that site.
         path: Path,
+    },
+    /// No stream to a federated site could be opened, so the stanzas that were queued for it have been dropped.
+    PeerOutputDropped {
+        /// The path to that site.
+        path: Path,
+        /// When a stanza for that site was last written, in monotonic time. No later one has left this node.
+        last_write: Duration,
     },
     /// A federated site responds again after an outage that was too short to change the state of its path.
     PeerRecovered {

@@ -198,6 +198,14 @@ impl Route {
         }
     }
 
+    /// Reports that the queued stanzas for a peer are about to be dropped. A room must learn of that if its peer does not
+    /// acknowledge stanzas.
+    pub(crate) fn report_dropped_peer_output(&self, cx: &mut Context) {
+        if self.queue.has_any_peer_stanza() {
+            cx.events.push_back(Event::PeerOutputDropped { path: self.path.clone(), last_write: self.peer.written_at });
+        }
+    }
+
     /// Reports that the stream to a peer on a slow link has ended with stanzas possibly in transit. The rooms would
     /// otherwise need minutes to notice their loss.
     pub(crate) fn report_peer_interruption(&self, cx: &mut Context) {

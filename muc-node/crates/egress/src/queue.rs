@@ -159,6 +159,10 @@ impl Queue {
         self.peers.contains(room)
     }
 
+    pub(crate) fn has_any_peer_stanza(&self) -> bool {
+        self.peers.len() > 0
+    }
+
     pub(crate) fn size(&self) -> Size {
         self.size
     }

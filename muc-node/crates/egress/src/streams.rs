@@ -90,6 +90,7 @@ impl Egress {
         if let Some(slot) = self.table.find_linked(remote) {
             self.table.update(slot, now.mono, |route, cx| {
                 route.peer.disconnect();
+                route.report_dropped_peer_output(cx);
                 route.clear(cx);
                 route.chain.stream_ended();
                 route.one_way.connect_failed();

@@ -102,6 +102,7 @@ fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
             }
         }
         Event::PeerRecovered { path } => host.recover_peer(&path.remote, &node.egress, now),
+        Event::PeerOutputDropped { path, last_write } => host.report_unsent(&path.remote, last_write, now),
         Event::PeerInterrupted { path } => host.interrupt_peer(&path.remote, now),
         Event::Replay { path, rooms } => {
             tracing::info!(%path, rooms = rooms.len(), "replaying unconfirmed output");

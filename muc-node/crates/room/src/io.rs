@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::config::ServiceTimers;
@@ -100,6 +101,13 @@ pub enum Input {
     LinkInterrupted {
         /// The site's domain.
         remote: Box<str>,
+    },
+    /// No connection to a federated site could be opened, and the stanzas that were waiting for one have been dropped.
+    LinkUnsent {
+        /// The site's domain.
+        remote: Box<str>,
+        /// When a stanza for that site last left the node, in monotonic time.
+        last_write: Duration,
     },
     /// Asks the room to resend its log to the occupants of the domain `remote`, because the rows after the position
     /// `after` may have been lost. The room then resumes live delivery.

@@ -166,6 +166,7 @@ impl Room {
                 self.federation().end_if_upstream_unavailable();
             }
             Input::LinkActivity { remote, activity } => self.federation().on_link_activity(&remote, activity),
+            Input::LinkUnsent { remote, last_write } => self.federation().on_link_unsent(&remote, last_write),
             Input::LinkInterrupted { remote } => self.federation().on_link_interrupted(&remote),
             Input::Replay { remote, after } => {
                 self.delivery.start_catchup(Target::Path(remote), after, &self.info, &self.log, &mut self.outbox);

@@ -185,7 +185,10 @@ impl Sim {
                         })?;
                     }
                 }
-                Event::Path { .. } | Event::PeerInterrupted { .. } | Event::PeerRecovered { .. } => {}
+                Event::Path { .. }
+                | Event::PeerInterrupted { .. }
+                | Event::PeerOutputDropped { .. }
+                | Event::PeerRecovered { .. } => {}
             }
         }
         Ok(())

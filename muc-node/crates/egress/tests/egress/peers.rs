@@ -73,3 +73,18 @@ fn idle_compact_link_is_redialled_after_it_closes() {
     assert_eq!(world.events(), ["x.lit interrupted"]);
     assert_eq!(world.egress.domains_with_output().count(), 1);
 }
+
+#[test]
+fn failed_connection_reports_the_dropped_stanzas_once() {
+    let mut world = World::with_slow_peer();
+    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    world.send_to_peer(1, "written");
+    assert_eq!(world.write_to_peer(1), ["written"]);
+    let report = format!("{PEER} dropped after {:?}", world.now.mono);
+    world.wait(1000);
+    world.send_to_peer(1, "queued");
+    for expected in [1, 0] {
+        world.egress.unreachable(PEER, world.now);
+        assert_eq!(world.events().iter().filter(|event| **event == report).count(), expected);
+    }
+}

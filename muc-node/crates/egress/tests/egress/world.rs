@@ -220,6 +220,9 @@ impl World {
                     format!("{} replay {}", path.remote, rooms.join(" "))
                 }
                 Event::Delivered { path, room } => format!("{} has all of {room}", path.remote),
+                Event::PeerOutputDropped { path, last_write } => {
+                    format!("{} dropped after {last_write:?}", path.remote)
+                }
                 Event::PeerInterrupted { path } => format!("{} interrupted", path.remote),
                 Event::PeerRecovered { path } => format!("{} recovered", path.remote),
             })

@@ -41,9 +41,18 @@ impl RoomHost {
 
     /// Tells the rooms that a connection to the peer `remote` has ended.
     pub(crate) fn interrupt_peer(&mut self, remote: &str, now: Now) {
+        self.notify_users_of(remote, now, || Input::LinkInterrupted { remote: remote.into() });
+    }
+
+    /// Tells the rooms that their stanzas for the peer `remote` since `last_write` have been dropped.
+    pub(crate) fn report_unsent(&mut self, remote: &str, last_write: Duration, now: Now) {
+        self.notify_users_of(remote, now, || Input::LinkUnsent { remote: remote.into(), last_write });
+    }
+
+    fn notify_users_of(&mut self, remote: &str, now: Now, input: impl Fn() -> Input) {
         self.for_each_room(now, |hosted, cx| {
             if hosted.accepts_input() && hosted.uses_path(remote) {
-                hosted.feed_room(Input::LinkInterrupted { remote: remote.into() }, None, cx);
+                hosted.feed_room(input(), None, cx);
             }
         });
     }

@@ -1,16 +1,37 @@
 //! Passes the state of the link to a peer's site on to the peerings that use it.
 
+use std::time::Duration;
+
 use jid::BareJid;
 use warren_xmpp::broadcast::LinkActivity;
 
-use super::Federation;
 use super::peering::Event;
+use super::{Federation, Loss};
 
 impl Federation<'_> {
     /// Records the delays on the link to the domain `remote`, which postpone the timeouts of its peerings.
     pub(crate) fn on_link_activity(&mut self, remote: &str, activity: LinkActivity) {
         for (_, peering) in self.room.federation.peerings_mut().filter(|(peer, _)| peer.domain().as_str() == remote) {
             peering.record_link_activity(activity);
+        }
+    }
+
+    /// Handles the loss of all stanzas for the domain `remote` since `last_write`. A Warren peer reports what it lacks.
+    /// Any other peer does not, so this room treats the messages of that period as bounced, and resends them later.
+    pub(crate) fn on_link_unsent(&mut self, remote: &str, last_write: Duration) {
+        let peerings = self.room.federation.peerings().filter(|(peer, _)| peer.domain().as_str() == remote);
+        let affected: Vec<_> =
+            peerings.filter_map(|(peer, peering)| Some((peer.clone(), peering.unsent_since(last_write)?))).collect();
+        for (peer, since) in affected {
+            let period = self.now.mono.saturating_sub(since);
+            let history = self.room.log.history();
+            let first = history.iter().find(|logged| self.now.wall.since(logged.row.at) < period);
+            let Some(first) = first.map(|logged| logged.row.seq) else { continue };
+            self.drive_peering(&peer, Event::Lost(Loss::DomainUnreachable));
+            if let Some(peering) = self.room.federation.peering_mut(&peer) {
+                peering.record_bounce(first);
+                self.room.federation.save(&peer, &mut self.room.outbox);
+            }
         }
     }
 

@@ -1,8 +1,9 @@
-//! Tests of a room that joins an Openfire room, which responds late and therefore gets the join twice.
+//! Tests that a room which joins an Openfire room loses no message when Openfire stops or responds late.
 
 use std::time::Duration;
 
 use warren_model::{FederationConfig, FlavourHint, PeerConfig, RoomConfig, Uplink};
+use warren_room::Input;
 
 use crate::harness::{Effects, RoomHarness, incoming, peer, site};
 
@@ -77,4 +78,18 @@ fn left_long_after_the_response_ends_the_peering() {
     harness.complete_reads();
     harness.advance(Duration::from_mins(1));
     assert!(left(&mut harness).broadcasts().count() > 0, "Juliet must leave");
+}
+
+#[test]
+fn message_that_never_left_the_node_is_resent() {
+    let mut harness = room_with_repeated_join();
+    assert_eq!(count_copies(&respond(&mut harness).followed_by(harness.complete_reads())), 1);
+    let last_write = harness.now.mono;
+    harness.advance(Duration::from_mins(1));
+    harness.send_message("alice@wonderland.lit/a", "<body>unsent</body>");
+    let lost = harness.handle(Input::LinkUnsent { remote: "conference.verona.lit".into(), last_write });
+    assert_eq!(count_joins(&lost), 1);
+    let resent = respond(&mut harness).followed_by(harness.complete_reads());
+    assert_eq!(resent.sent_to_peers().iter().filter(|stanza| stanza.contains("<body>unsent</body>")).count(), 1);
+    assert_eq!(count_copies(&resent), 0, "a message that was written must not be repeated");
 }

@@ -33,6 +33,12 @@ impl Peering {
         self.link.blocked_until >= now && !self.link.blocked_until.is_zero()
     }
 
+    /// The time after which the room's messages were wrongly assumed to be delivered, if this node last wrote to the peer
+    /// at `last_write`. Messages from before the room was loaded may have been sent by another node or process.
+    pub(in crate::federation) fn unsent_since(&self, last_write: Duration) -> Option<Duration> {
+        (!self.is_warren() && self.row.state == PeeringState::Up).then(|| last_write.max(self.state_entered_at))
+    }
+
     /// Pauses the catch-up until the link has taken the page that was just sent.
     pub(in crate::federation) fn await_page_written(&mut self, now: Duration) {
         self.send.next_page_at = Some(now + PAGE_POLL_INTERVAL);
