@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
 use warren_model::{Direction, PeeringState, PeeringStatus, Row};
-use warren_xmpp::{Condition, El, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
+use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::peering::{Event, Peering};
 use super::wire::{self, Fmuc, Resumed};
@@ -222,7 +222,12 @@ impl Federation<'_> {
             // One of these handlers has dealt with the error. It concerned a single user or message, so the peering is
             // unaffected.
         } else if self.room.federation.peering_state(peer) == Some(PeeringState::Joining) {
-            self.handle_rejection(peer, &error.text.unwrap_or_else(|| format!("{:?}", error.condition)));
+            if error.type_ == Some(ErrorType::Wait) {
+                // The peer is overloaded or failing over. A rejection's backoff would last many minutes on a slow link.
+                self.drive_peering(peer, Event::Lost(Loss::Bounced));
+            } else {
+                self.handle_rejection(peer, &error.text.unwrap_or_else(|| format!("{:?}", error.condition)));
+            }
         }
     }
 

@@ -247,3 +247,18 @@ fn subject_sent_to_a_peer_names_the_authors_first_session() {
     // Peers identify an occupant with two sessions by the first one.
     assert!(sent.contains("from='romeo@montague.lit/phone'"), "{sent}");
 }
+
+#[test]
+fn temporary_error_for_a_join_is_retried_without_the_backoff_of_a_rejection() {
+    for (type_, condition, joins) in [("wait", "remote-server-timeout", 1), ("auth", "forbidden", 0)] {
+        let mut harness = federated_room_with_profile(true);
+        harness.join("romeo@montague.lit/a", "Romeo");
+        harness.stanza(&format!(
+            "<presence type='error' from='tower@rooms.verona.lit' to='{ROOM}'>\
+             <error type='{type_}' by='tower@rooms.verona.lit'>\
+             <{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>"
+        ));
+        let sent = harness.advance(PeerTimers::SLOW.retry * 2).sent_to_peers();
+        assert_eq!(sent.iter().filter(|stanza| stanza.contains("<peering ")).count(), joins, "{type_}: {sent:?}");
+    }
+}
