@@ -221,7 +221,7 @@ impl Federation<'_> {
         {
             // One of these handlers has dealt with the error. It concerned a single user or message, so the peering is
             // unaffected.
-        } else if self.room.federation.peering_state(peer) == Some(PeeringState::Joining) {
+        } else if self.answers_pending_join(peer, stanza) {
             if error.type_ == Some(ErrorType::Wait) {
                 // The peer is overloaded or failing over. A rejection's backoff would last many minutes on a slow link.
                 self.drive_peering(peer, Event::Lost(Loss::Bounced));
@@ -229,6 +229,17 @@ impl Federation<'_> {
                 self.handle_rejection(peer, &error.text.unwrap_or_else(|| format!("{:?}", error.condition)));
             }
         }
+    }
+
+    /// Whether an error stanza can be the response to this room's pending join. Errors for stanzas from before that join
+    /// may still be in transit, on a slow link for minutes.
+    fn answers_pending_join(&self, peer: &BareJid, error: &Stanza) -> bool {
+        // A Warren peer names the user whom it refuses. An error that repeats the join also contains `<peering/>`.
+        let refuses_one_user = self.policy().may_be_warren(peer)
+            && Fmuc::read(&error.content).is_some_and(|fmuc| fmuc.from.is_some() && !fmuc.peering);
+        self.room.federation.peering_state(peer) == Some(PeeringState::Joining)
+            && error.head.kind() == Kind::Presence
+            && !refuses_one_user
     }
 
     /// Handles a stanza without `<fmuc/>` from a peer room. If it is the response to this room's join, the peer does

@@ -97,7 +97,7 @@ impl Peering {
     pub(super) fn from_row(row: PeeringRow, now: Now) -> Self {
         Self {
             state_entered_at: now.mono,
-            reconnect: Reconnect { away_until: now.mono + row.away_until.since(now.wall), ..Reconnect::default() },
+            reconnect: Reconnect::new(now.mono + row.away_until.since(now.wall)),
             send: SendState { resync_after: row.tx_acked, ..SendState::default() },
             receive: ReceiveState::default(),
             roster: RosterSync::default(),
@@ -134,8 +134,7 @@ impl Peering {
                 self.reconnect.lost_since.get_or_insert(context.now.mono);
                 self.set_state(PeeringState::Rejected, context.now);
                 // Only an administrator of the other site can lift a rejection, so retry with the longest backoff.
-                self.reconnect.attempts = self.reconnect.attempts.max(4);
-                self.reconnect.schedule_retry(context);
+                self.reconnect.schedule_late_retry(context);
             }
             Event::Left => self.on_left(context, &mut actions),
             Event::SoleOccupantRenamed if self.row.state == PeeringState::Up => {
@@ -234,7 +233,7 @@ impl Peering {
             // An attempt has just failed, so back off before the next one.
             self.reconnect.schedule_retry(context);
         } else {
-            self.reconnect.attempts = 0;
+            self.reconnect.forget_attempts();
             self.resync(context, actions);
         }
     }
@@ -242,7 +241,7 @@ impl Peering {
     /// Called when the peer is reachable again. Retries immediately instead of waiting for the backoff.
     fn on_reachable(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         if self.reconnect.retry_at.is_some() && self.row.state != PeeringState::Rejected {
-            self.reconnect.attempts = 0;
+            self.reconnect.forget_attempts();
             if self.is_link_blocked(context.now.mono) {
                 // The last attempt is still queued, and will be sent now.
                 self.reconnect.schedule_retry(context);
@@ -253,7 +252,7 @@ impl Peering {
     }
 
     fn on_rejoin_requested(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
-        self.reconnect.attempts = 0;
+        self.reconnect.forget_attempts();
         if self.row.state == PeeringState::Joining {
             // This room's join may have crossed the peer's request in transit and still get a response, or it may be
             // lost. Wait briefly before sending another.
@@ -393,7 +392,7 @@ impl Peering {
             self.reconnect.lost_since = None;
         }
         if state == PeeringState::Up && !self.is_plain_downlink() {
-            self.reconnect.attempts = 0;
+            self.reconnect.forget_attempts();
         }
         if state == PeeringState::Up {
             // Forget any maintenance that the peer had announced. The peer announces it again if it is still planned.

@@ -258,7 +258,39 @@ fn temporary_error_for_a_join_is_retried_without_the_backoff_of_a_rejection() {
              <error type='{type_}' by='tower@rooms.verona.lit'>\
              <{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>"
         ));
-        let sent = harness.advance(PeerTimers::SLOW.retry * 2).sent_to_peers();
-        assert_eq!(sent.iter().filter(|stanza| stanza.contains("<peering ")).count(), joins, "{type_}: {sent:?}");
+        assert_eq!(joins_within(&mut harness, PeerTimers::SLOW.retry * 2), joins, "{type_}");
     }
+}
+
+/// The number of joins that the room sends within `time`.
+fn joins_within(harness: &mut RoomHarness, time: Duration) -> usize {
+    harness.advance(time).sent_to_peers().iter().filter(|stanza| stanza.contains("<peering ")).count()
+}
+
+#[test]
+fn error_for_an_earlier_stanza_does_not_reject_a_pending_join() {
+    let error = "<error type='auth' by='tower@rooms.verona.lit'>\
+                 <forbidden xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
+    let user = "<fmuc xmlns='http://isode.com/protocol/fmuc' from='romeo@montague.lit/a'/>";
+    let echoed_join = "<fmuc xmlns='http://isode.com/protocol/fmuc' from='romeo@montague.lit/a'>\
+                       <peering xmlns='urn:warren:fmuc:0' mode='primary'/></fmuc>";
+    for (name, content, joins) in [("presence", user, 1), ("message", "", 1), ("presence", echoed_join, 0)] {
+        let mut harness = federated_room_with_profile(true);
+        harness.join("romeo@montague.lit/a", "Romeo");
+        harness.stanza(&format!(
+            "<{name} type='error' from='tower@rooms.verona.lit/Romeo' to='{ROOM}/Romeo'>{content}{error}</{name}>"
+        ));
+        assert_eq!(joins_within(&mut harness, PeerTimers::SLOW.retry * 2), joins, "{name} with {content:?}");
+    }
+}
+
+#[test]
+fn interrupted_connections_do_not_lengthen_the_backoff() {
+    let mut harness = federated_room_with_profile(true);
+    harness.join("romeo@montague.lit/a", "Romeo");
+    for _ in 0..4 {
+        let sent = harness.handle(Input::LinkInterrupted { remote: "rooms.verona.lit".into() }).sent_to_peers();
+        assert!(sent.iter().any(|stanza| stanza.contains("<peering ")), "{sent:?}");
+    }
+    assert_eq!(joins_within(&mut harness, PeerTimers::SLOW.retry * 2), 1);
 }

@@ -103,7 +103,7 @@ impl Peering {
     pub(in crate::federation) fn record_received(&mut self, now: Duration) {
         self.receive.last_at = now;
         if self.row.state == PeeringState::Up {
-            self.reconnect.attempts = 0;
+            self.reconnect.forget_attempts();
             self.reconnect.lost_since = None;
         }
     }

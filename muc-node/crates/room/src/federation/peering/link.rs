@@ -55,7 +55,8 @@ impl Peering {
         }
     }
 
-    /// Resyncs at once if this room is waiting for a response that a closed connection may have lost.
+    /// Resyncs at once if this room is waiting for a response that a closed connection may have lost. The backoff
+    /// starts again, because the peer room did not cause the failure, and the link has a backoff of its own.
     pub(super) fn on_interrupted(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         match self.row.state {
             PeeringState::Up if !self.send.unacked.is_empty() || self.awaiting_progress_since().is_some() => {
@@ -63,9 +64,13 @@ impl Peering {
             }
             PeeringState::Syncing => {
                 self.on_lost(Loss::Gap, context, actions);
+                self.reconnect.reset_backoff();
                 self.retry(context, actions);
             }
-            PeeringState::Joining | PeeringState::Down => self.retry(context, actions),
+            PeeringState::Joining | PeeringState::Down => {
+                self.reconnect.reset_backoff();
+                self.retry(context, actions);
+            }
             _ => {}
         }
     }

@@ -22,18 +22,50 @@ pub(super) struct Reconnect {
     pub retry_at: Option<Duration>,
     /// When the wait for `retry_at` began.
     pub retry_since: Duration,
-    pub attempts: u32,
+    /// The number of attempts since the peering was last up.
+    attempts: u32,
+    /// How often the delay before the next attempt has been doubled.
+    doublings: u32,
     /// Whether the peering had been up for at least the configured `peeringGrace` when it was lost. If so, this room
     /// waits longer before it fails over to another upstream room.
     pub was_stable: bool,
 }
 
 impl Reconnect {
-    /// Schedules the next attempt with exponential backoff, up to 16 times the initial delay.
+    /// Limits the backoff to 16 times the initial delay.
+    const MAX_DOUBLINGS: u32 = 4;
+
+    pub(super) fn new(away_until: Duration) -> Self {
+        Self { away_until, ..Self::default() }
+    }
+
+    /// Schedules the next attempt with exponential backoff.
     pub(super) fn schedule_retry(&mut self, context: &PeeringContext) {
-        self.retry_at = Some(context.now.mono + context.timers.retry * 2_u32.pow(self.attempts.min(4)));
+        self.retry_at = Some(context.now.mono + context.timers.retry * 2_u32.pow(self.doublings));
         self.retry_since = context.now.mono;
-        self.attempts += 1;
+        self.attempts = self.attempts.saturating_add(1);
+        self.doublings = Self::MAX_DOUBLINGS.min(self.doublings + 1);
+    }
+
+    /// Schedules the next attempt with the longest backoff.
+    pub(super) fn schedule_late_retry(&mut self, context: &PeeringContext) {
+        self.attempts = self.attempts.max(1);
+        self.doublings = Self::MAX_DOUBLINGS;
+        self.schedule_retry(context);
+    }
+
+    /// Whether an attempt has failed since the peering was last up.
+    pub(super) fn has_failed(&self) -> bool {
+        self.attempts > 1
+    }
+
+    /// Returns to the initial delay. Earlier attempts still count as failed.
+    pub(super) fn reset_backoff(&mut self) {
+        self.doublings = 0;
+    }
+
+    pub(super) fn forget_attempts(&mut self) {
+        (self.attempts, self.doublings) = (0, 0);
     }
 }
 

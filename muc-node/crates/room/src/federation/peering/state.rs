@@ -84,7 +84,7 @@ impl Peering {
             PeeringState::Rejected => true,
             // The upstream room has closed the peering.
             PeeringState::Idle => self.reconnect.retry_at.is_some(),
-            PeeringState::Joining | PeeringState::Down if !self.reconnect.was_stable => self.reconnect.attempts > 1,
+            PeeringState::Joining | PeeringState::Down if !self.reconnect.was_stable => self.reconnect.has_failed(),
             PeeringState::Joining | PeeringState::Down => self.failover_deadline(after).is_some_and(|at| at <= now),
             PeeringState::Syncing | PeeringState::Up | PeeringState::Leaving => false,
         }

@@ -173,7 +173,8 @@ impl Peering {
         self.roster.stale = join.stale;
         self.roster.sketch_sent = (0, BTreeMap::new());
         self.health.recheck_refused_users(now.mono);
-        (self.reconnect.lost_since, self.reconnect.attempts) = (None, 0);
+        self.reconnect.lost_since = None;
+        self.reconnect.forget_attempts();
         self.set_state(PeeringState::Up, now);
         self.row.rx_last.clone()
     }
