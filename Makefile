@@ -111,6 +111,7 @@ lint: cluster-tools ## Check formatting, Rust code, dependencies, scripts, chart
 	$(WITH_TOOLS) actionlint && helm lint --strict --quiet charts/*
 
 bench: deps      ## Check a release build for performance regressions (ONLY=names of benchmarks)
+	@./tests/install-servers ngircd
 	$(CARGO) build --release --locked -p warren-muc-node -p warren-operator -p warren-bench
 ifneq ($(strip $(ONLY)),operator)
 	$(TARGET)/release/warren-bench $(filter-out operator,$(ONLY))

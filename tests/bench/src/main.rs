@@ -6,6 +6,7 @@
 mod cluster;
 mod codec;
 mod crowd;
+mod direct;
 mod hidden_joins;
 mod host;
 mod link;
@@ -87,6 +88,7 @@ fn measure() -> Result<Vec<Bound>> {
     let names: Vec<String> = std::env::args().skip(1).collect();
     let mut known =
         vec!["codec", "room", "splice", "node", "hidden-joins", "cluster", "streams", "host", "crowd", "large-crowd"];
+    known.extend(direct::NAMES);
     known.extend(link::names());
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
         bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments", known.join(", "));
@@ -122,6 +124,7 @@ fn measure() -> Result<Vec<Bound>> {
             bounds.extend(crowd::bounds(size)?);
         }
     }
+    bounds.extend(direct::bounds(&wanted)?);
     bounds.extend(link::bounds(&names)?);
     Ok(bounds)
 }

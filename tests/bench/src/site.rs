@@ -1,6 +1,5 @@
 //! Runs the `muc-node` processes of one Warren installation (a site), connected to a mock XMPP server.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -18,6 +17,7 @@ use warren_testkit::node::{get, program, s2s_args};
 use warren_testkit::peers::{Ca, Child, Dns, Port};
 
 use crate::server::{HOME_DOMAIN, Link, Tls};
+use crate::time::CpuSnapshot;
 
 /// The domain of the MUC service.
 pub const DOMAIN: &str = "rooms.wonderland.lit";
@@ -263,30 +263,8 @@ impl Site {
 
     /// Returns a snapshot of the CPU time that the threads of all nodes have used.
     pub fn cpu(&self) -> Result<CpuSnapshot> {
-        let mut threads = BTreeMap::new();
-        for node in &self.nodes {
-            let pid = node.process.as_ref().and_then(Child::pid).context("a node is not running")?;
-            for task in std::fs::read_dir(format!("/proc/{pid}/task"))? {
-                let path = task?.path();
-                // The thread may have exited since the directory was listed.
-                let Ok(stat) = std::fs::read_to_string(path.join("schedstat")) else { continue };
-                let time =
-                    stat.split_whitespace().next().and_then(|ns| ns.parse().ok()).context("invalid schedstat")?;
-                threads.insert(path, Duration::from_nanos(time));
-            }
-        }
-        Ok(CpuSnapshot(threads))
-    }
-}
-
-/// The CPU time of each thread, keyed by its directory in `/proc`.
-pub struct CpuSnapshot(BTreeMap<PathBuf, Duration>);
-
-impl CpuSnapshot {
-    /// Returns the CPU time used between this snapshot and `later`. Threads are compared one by one, because the sum
-    /// over all threads would decrease whenever a thread exits.
-    pub fn until(&self, later: &Self) -> Duration {
-        later.0.iter().map(|(thread, time)| time.saturating_sub(self.0.get(thread).copied().unwrap_or_default())).sum()
+        let pid = |node: &Node| node.process.as_ref().and_then(Child::pid).context("a node is not running");
+        CpuSnapshot::of(&self.nodes.iter().map(pid).collect::<Result<Vec<_>>>()?)
     }
 }
 

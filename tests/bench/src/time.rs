@@ -1,7 +1,10 @@
 //! Measures CPU time, which other load on the machine distorts less than wall-clock time.
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use anyhow::{Context, Result};
 use rustix::time::{ClockId, clock_gettime};
 
 /// The number of rounds per measurement. The median round is reported.
@@ -49,4 +52,31 @@ pub fn ratio(iterations: u32, mut a: impl FnMut(), mut b: impl FnMut()) -> (f64,
         .collect();
     rounds.sort_by(|x, y| x.0.total_cmp(&y.0));
     rounds[ROUNDS / 2]
+}
+
+/// The CPU time of each thread of some processes, keyed by the thread's directory in `/proc`.
+pub struct CpuSnapshot(BTreeMap<PathBuf, Duration>);
+
+impl CpuSnapshot {
+    /// Reads the CPU time that the processes with these ids have used.
+    pub fn of(pids: &[u32]) -> Result<Self> {
+        let mut threads = BTreeMap::new();
+        for pid in pids {
+            for task in std::fs::read_dir(format!("/proc/{pid}/task"))? {
+                let path = task?.path();
+                // The thread may have exited since the directory was listed.
+                let Ok(stat) = std::fs::read_to_string(path.join("schedstat")) else { continue };
+                let time =
+                    stat.split_whitespace().next().and_then(|ns| ns.parse().ok()).context("invalid schedstat")?;
+                threads.insert(path, Duration::from_nanos(time));
+            }
+        }
+        Ok(Self(threads))
+    }
+
+    /// Returns the CPU time used between this snapshot and `later`. Threads are compared one by one, because the sum
+    /// over all threads would decrease whenever a thread exits.
+    pub fn until(&self, later: &Self) -> Duration {
+        later.0.iter().map(|(thread, time)| time.saturating_sub(self.0.get(thread).copied().unwrap_or_default())).sum()
+    }
 }

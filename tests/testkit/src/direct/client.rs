@@ -62,6 +62,11 @@ impl Connector {
 
     /// Connects and negotiates TLS, but does not authenticate.
     pub async fn connect(&self) -> Result<DirectClient> {
+        DirectClient::open(self.socket().await?, &self.domain).await
+    }
+
+    /// Connects and negotiates TLS, but opens no stream on the result.
+    pub async fn socket(&self) -> Result<Box<dyn Socket>> {
         let tcp = TcpStream::connect(self.addr).await.with_context(|| format!("cannot connect to {}", self.addr))?;
         tcp.set_nodelay(true)?;
         let mut socket: Box<dyn Socket> = Box::new(tcp);
@@ -76,7 +81,7 @@ impl Connector {
                 TlsConnector::from(config.clone()).connect(ServerName::try_from(self.domain.clone())?, socket);
             socket = Box::new(timeout_at(Instant::now() + TIMEOUT, handshake).await??);
         }
-        DirectClient::open(socket, &self.domain).await
+        Ok(socket)
     }
 
     /// Logs in with SASL PLAIN and binds a resource, without sending presence.

@@ -1,0 +1,82 @@
+//! Compares a node that serves its users directly with the rooms of Prosody and ejabberd, and with ngIRCd.
+//!
+//! Each case starts a fresh server. Each user has one TLS connection and is in one room. The load generator uses a
+//! single thread, so that it leaves a core to the server.
+
+mod capacity;
+mod irc;
+mod load;
+mod server;
+
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+use crate::{Bound, Limit};
+use load::{Layout, Users};
+use server::{Product, Server};
+
+/// The names that select these benchmarks on the command line. The first selects all of them.
+pub const NAMES: [&str; 5] = ["direct", "direct-cpu", "direct-latency", "direct-memory", "direct-isolation"];
+
+/// The throughput cases: a label, the rooms, and the required multiple of the better XMPP server's throughput.
+const THROUGHPUT_CASES: [(&str, Layout, f64); 2] = [
+    ("deliveries per CPU-second, 1 x 300, node : better XMPP server", Layout { rooms: 1, size: 300 }, 10.0),
+    ("deliveries per CPU-second, 30 x 20, node : better XMPP server", Layout { rooms: 30, size: 20 }, 3.0),
+];
+/// The minimum duration of a throughput measurement.
+const THROUGHPUT_TIME: Duration = Duration::from_secs(5);
+
+pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
+    let [_, cpu, latency, memory, isolation] = NAMES.map(|name| wanted(name) || wanted(NAMES[0]));
+    capacity::raise_open_file_limit()?;
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let mut bounds = Vec::new();
+        if cpu {
+            for (label, layout, required) in THROUGHPUT_CASES {
+                bounds.push(compare_throughput(label, layout, required).await.context(label)?);
+            }
+        }
+        if latency {
+            bounds.push(compare_latency().await?);
+        }
+        if memory {
+            bounds.push(capacity::idle_memory().await?);
+        }
+        if isolation {
+            bounds.extend(capacity::isolation().await?);
+        }
+        Ok(bounds)
+    })
+}
+
+async fn compare_throughput(label: &'static str, layout: Layout, required: f64) -> Result<Bound> {
+    let (mut rates, mut figures) = ([0.0; Product::ALL.len()], Vec::new());
+    for (product, rate) in Product::ALL.into_iter().zip(&mut rates) {
+        let server = Server::start(product).await?;
+        let mut users = Users::join(&server, layout).await.with_context(|| format!("joining {product}"))?;
+        *rate = users.send_in_rounds(THROUGHPUT_TIME).await.with_context(|| product.to_string())?;
+        figures.push(format!("{product} {rate:.0}"));
+    }
+    let [warren, prosody, ejabberd, _] = rates;
+    let ratio = warren / prosody.max(ejabberd);
+    Ok(Bound { label, ratio, limit: Limit::AtLeast(required), figures: figures.join(", ") })
+}
+
+async fn compare_latency() -> Result<Bound> {
+    let (mut p99s, mut figures) = ([Duration::ZERO; Product::ALL.len()], Vec::new());
+    for (product, p99) in Product::ALL.into_iter().zip(&mut p99s) {
+        let server = Server::start(product).await?;
+        let mut users = Users::join(&server, load::STEADY).await.with_context(|| format!("joining {product}"))?;
+        let steady = users.send_steadily().await.with_context(|| product.to_string())?;
+        *p99 = steady.p99;
+        figures.push(format!("{product} {steady}"));
+    }
+    let [warren, prosody, ejabberd, _] = p99s;
+    Ok(Bound {
+        label: "p99 at 100 messages/s, 10 x 20, node : better XMPP server",
+        ratio: warren.div_duration_f64(prosody.min(ejabberd)),
+        limit: Limit::AtMost(1.0),
+        figures: figures.join("; "),
+    })
+}
