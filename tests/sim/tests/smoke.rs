@@ -38,6 +38,13 @@ fn seeds_pass_over_an_hf_compact_link() {
     assert_compact_seeds_pass(30..45, LinkProfile::Hf);
 }
 
+/// Two nodes shut down together, and one hands a room to the other after that node has reported its undelivered output.
+#[test]
+fn room_acquired_at_the_end_of_a_shutdown_loses_no_message() {
+    let outcome = run_with_link(7_000_363, LinkProfile::Hf, None, false);
+    assert!(outcome.violations.is_empty(), "{:?}", outcome.violations);
+}
+
 fn assert_compact_seeds_pass(seeds: Range<u64>, link: LinkProfile) {
     let mut cuts_inside_frame = 0;
     for seed in seeds {

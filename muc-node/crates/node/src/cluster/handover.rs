@@ -95,6 +95,22 @@ impl Handover {
         self.freeze(owned, host, egress, now);
     }
 
+    /// Freezes shards that this node has acquired after its shutdown began, so that it hands them over untouched.
+    pub(super) fn freeze_during_shutdown(
+        &mut self,
+        shards: Vec<Shard>,
+        host: &mut RoomHost,
+        egress: &Egress,
+        now: Now,
+    ) {
+        if self.has_drained() {
+            // The undelivered log entries are already reported, so the next owner would not resend any further entry.
+            host.freeze(shards, now);
+        } else {
+            self.freeze(shards, host, egress, now);
+        }
+    }
+
     /// Cancels the move of these shards.
     pub(crate) fn thaw(&mut self, shards: Vec<Shard>, host: &mut RoomHost, now: Now) {
         // During a shutdown, the shards stay frozen and are handed over with all the others.

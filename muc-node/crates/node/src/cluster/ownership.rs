@@ -115,11 +115,10 @@ fn reconcile(node: &mut Node, before: &[Owner], cause: Cause, now: Now) {
         let shards: Vec<Shard> = gained.iter().map(|(shard, _)| *shard).collect();
         tracing::info!(shards = shards.len(), "acquired shards");
         node.host.acquire_shards(gained);
-        if node.cluster.handover.is_draining() {
-            // This node is shutting down, so it hands the new shards over immediately.
-            node.cluster.handover.freeze(shards, &mut node.host, &node.egress, now);
-        } else {
+        if node.cluster.handover.is_running() {
             node.requests.push(Request::Read(READ_OCCUPIED, Query::Occupied));
+        } else {
+            node.cluster.handover.freeze_during_shutdown(shards, &mut node.host, &node.egress, now);
         }
     }
     if !changed.is_empty() {
