@@ -90,7 +90,9 @@ impl Server {
             Process::Xmpp { connector, .. } => connector.clone(),
             Process::Irc(server) => return server.join(user, room).await,
         };
-        let mut client = connector.login(&account(user), PASSWORD).await?;
+        let mut client = connector.connect().await?;
+        client.authenticate(&account(user), PASSWORD).await?;
+        client.bind(&user.to_string()).await?;
         let room = room_jid(room);
         if has_status(&client.join(&room, &format!("nick{user}")).await?, "201") {
             let form = "<x xmlns='jabber:x:data' type='submit'/>";
