@@ -64,11 +64,21 @@ fn stories_over_the_compact_link() {
 
 #[test]
 fn message_too_large_for_a_peer_does_not_block_later_messages() {
-    let long = "x".repeat(10_000);
+    check_replacement("maxStanzaBytes:10000", &format!("<body>{}</body>", "x".repeat(10_000)));
+}
+
+#[test]
+fn message_too_deep_for_a_peer_does_not_block_later_messages() {
+    let deep = format!("<body>Deep</body><x xmlns='urn:example:deep'>{}{}</x>", "<x>".repeat(20), "</x>".repeat(20));
+    check_replacement("maxStanzaDepth:16", &deep);
+}
+
+/// Sends a message with `payload`, and then a short one, to a site whose `limit` the payload exceeds.
+fn check_replacement(limit: &str, payload: &str) {
     for mode in ["", "replica=Refuse"] {
         let script = format!(
             "# XEP-0289 5.3: an oversized message
-site a rooms.a.example limit=maxStanzaBytes:10000
+site a rooms.a.example limit={limit}
 site b rooms.b.example {mode} uplink ops -> ops@rooms.a.example
 room ops@rooms.a.example
 allow a <- b slow
@@ -79,7 +89,7 @@ user bob bob@b.example/desk
 ann joins ops@rooms.a.example as Ann
 bob joins ops@rooms.b.example as Bob
 bob sends
-  <message type='groupchat' to='ops@rooms.b.example' id='m1'><body>{long}</body></message>
+  <message type='groupchat' to='ops@rooms.b.example' id='m1'>{payload}</message>
   <message type='groupchat' to='ops@rooms.b.example' id='m2'><body>Short</body></message>
 time 1s
 ann receives
@@ -88,8 +98,8 @@ ann receives
   <message type='groupchat' from='ops@rooms.a.example/Bob' id='m2'><body>Short</body>{{*}}</message>
 swallow"
         );
-        let scenario = Scenario::parse(Path::new("xep-0289/oversized.story"), &script).unwrap();
-        let mut harness = CoreHarness::with_compact_link(&scenario, &Rc::default()).unwrap();
+        let scenario = Scenario::parse(Path::new("xep-0289/oversized.story"), &script).expect("a valid scenario");
+        let mut harness = CoreHarness::with_compact_link(&scenario, &Rc::default()).expect("the sites start");
         run(&scenario, &mut harness, Level::Core).unwrap_or_else(|failure| panic!("{failure}"));
     }
 }

@@ -439,3 +439,79 @@ fn restart_decodes_buffered_input_as_a_new_stream() {
     decoder.feed(b"<iq/>");
     assert!(matches!(decoder.next(), Ok(Some(Event::Stanza(_)))));
 }
+
+const NOT_DELIVERED: &str = "[Not delivered: this message exceeds the size limit of a federated site.]";
+const BETWEEN_ROOMS: &str = "from='a@a.lit/n' to='b@muc.lit' id='1'";
+/// The elements that a Warren room appends to a sequenced stanza.
+const APPENDED: &str = "<fmuc xmlns='http://isode.com/protocol/fmuc' from='n@a.lit/&amp;'>\
+    <s xmlns='urn:warren:fmuc:0' p='1'/><for xmlns='urn:warren:fmuc:0'>&lt;</for></fmuc>\
+    <stanza-id xmlns='urn:xmpp:sid:0' by='a@a.lit' id='2'/>";
+
+fn too_deep() -> String {
+    format!("<fmuc xmlns='other'>{}{}</fmuc>", "<x>".repeat(70), "</x>".repeat(70))
+}
+
+#[test]
+fn sequenced_message_above_any_soft_limit_loses_only_its_payload() {
+    let limits = Limits::default();
+    let body = |bytes| format!("<body>{}</body>", "x".repeat(bytes));
+    let attributes: Vec<_> = (0..=limits.attributes).map(|n| format!("a{n}=''")).collect();
+    for children in [
+        too_deep() + APPENDED,
+        body(limits.stanza_bytes) + APPENDED,
+        format!("<x {}/>{APPENDED}", attributes.join(" ")),
+        // These two exceed the limit only inside the appended elements.
+        body(limits.stanza_bytes - 150) + APPENDED,
+        "<x/>".repeat(limits.elements - 1) + APPENDED,
+        // ejabberd moves the body to the end.
+        APPENDED.to_owned() + &body(limits.stanza_bytes),
+    ] {
+        let message = |children: &str| format!("<message type='groupchat' {BETWEEN_ROOMS}>{children}</message>");
+        assert_eq!(stanza(&message(&children)), stanza(&message(&format!("<body>{NOT_DELIVERED}</body>{APPENDED}"))));
+    }
+}
+
+#[test]
+fn replacement_of_a_sequenced_stanza_sets_the_subject_only_if_the_original_did() {
+    for (payload, name) in [
+        ("<subject>s</subject>", "subject"),
+        ("<subject>s</subject><body xmlns='other'/>", "subject"),
+        ("<subject>s</subject><body>b</body>", "body"),
+        ("<subject>s</subject><thread>t</thread>", "body"),
+        ("<subject xmlns='other'/>", "body"),
+    ] {
+        let xml = format!("<message type='groupchat' {BETWEEN_ROOMS}>{payload}{}{APPENDED}</message>", too_deep());
+        let expected = format!("<{name}>{NOT_DELIVERED}</{name}>{APPENDED}");
+        assert_eq!(content(&xml), expected, "{payload}");
+        let sent = Stanza::parse(&warren_xmpp::error::drop_oversized(xml.as_bytes(), 600)).unwrap();
+        assert_eq!(sent.content.bytes(), expected.as_bytes(), "{payload}");
+    }
+}
+
+#[test]
+fn sequenced_presence_above_a_soft_limit_loses_only_its_payload() {
+    let appended = format!("{APPENDED}<x xmlns='http://jabber.org/protocol/muc'/>");
+    assert_eq!(content(&format!("<presence {BETWEEN_ROOMS}>{}{appended}</presence>", too_deep())), appended);
+}
+
+#[test]
+fn other_stanzas_with_an_fmuc_element_are_still_refused() {
+    let deep = too_deep();
+    for (type_, children) in [
+        ("groupchat", format!("{deep}<fmuc xmlns='http://isode.com/protocol/fmuc' from='n@a.lit/r'/>")),
+        ("chat", format!("{deep}{APPENDED}")),
+        ("error", format!("{deep}{APPENDED}")),
+        // The limits also apply to the appended elements.
+        ("groupchat", format!("{APPENDED}<x>{deep}</x>")),
+    ] {
+        let xml = format!("<message type='{type_}' {BETWEEN_ROOMS}>{children}</message>");
+        assert_eq!(refused(&xml).1, Refusal::TooDeep, "{xml}");
+    }
+}
+
+#[test]
+fn accepted_stanza_with_the_longest_attribute_name_can_be_parsed_again() {
+    let name = "x".repeat(Limits::default().name_bytes - 1);
+    let accepted = stanza(&format!("<message><x xmlns:a='a' a:{name}=''/></message>"));
+    assert_eq!(Stanza::parse(&accepted.to_bytes()), Ok(accepted));
+}

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use warren_compact::{Codec, EncodeError, Event, HelloOptions};
 use warren_node::{Input, LinkReport};
-use warren_xmpp::{Limits, Stanza};
+use warren_xmpp::{Content, Limits, Stanza};
 
 use crate::rng::Rng;
 use crate::story::SiteDecl;
@@ -54,7 +54,8 @@ impl CompactLinks {
         let seed = traffic.borrow().stanzas as u64;
         let limits = sites.iter().map(|site| {
             let stanza_bytes = usize::try_from(site.limits.max_stanza_bytes).unwrap_or(usize::MAX);
-            (site.domain.to_string(), Limits { stanza_bytes, ..Limits::default() })
+            let depth = usize::try_from(site.limits.max_stanza_depth).unwrap_or(usize::MAX);
+            (site.domain.to_string(), Limits { depth, stanza_bytes, ..Limits::default() })
         });
         Self {
             limits: limits.collect(),
@@ -70,7 +71,8 @@ impl CompactLinks {
     pub fn transfer(&mut self, stanza: &Stanza, is_lost: bool) -> Result<Option<Stanza>> {
         let [from, to] = [&stanza.head.from, &stanza.head.to].map(|jid| Some(jid.as_ref()?.domain().to_string()));
         let (from, to) = from.zip(to).context("a stanza between sites lacks an address")?;
-        let is_oversized = stanza.to_bytes().len() > self.limits[&to].stanza_bytes;
+        let limits = self.limits[&to];
+        let is_oversized = stanza.to_bytes().len() > limits.stanza_bytes || depth_of(&stanza.content) > limits.depth;
         let (key, sender) = if from < to { ([from, to], 0) } else { ([to, from], 1) };
         let codecs = match self.connections.entry(key.clone()) {
             Entry::Occupied(entry) => entry.into_mut(),
@@ -132,6 +134,10 @@ impl CompactLinks {
     pub fn next_deadline(&self) -> Option<Duration> {
         self.states.values().filter_map(|state| if let State::Broken(at) = state { Some(*at) } else { None }).min()
     }
+}
+
+fn depth_of(content: &Content) -> usize {
+    content.iter().map(|child| 1 + depth_of(&child.children())).max().unwrap_or(0)
 }
 
 fn connect(domains: &[String; 2], limits: &BTreeMap<String, Limits>) -> Result<[Codec; 2]> {
