@@ -7,12 +7,13 @@
 //! unbounded memory use. The decoder holds only:
 //!
 //! - one incomplete token ([`HardLimits::token_bytes`]),
-//! - the stanza in progress ([`Limits::stanza_bytes`]),
+//! - the stanza in progress ([`Limits::stanza_bytes`]), and a copy of up to 32 KiB of its federation elements,
 //! - the names of the open elements ([`HardLimits::depth`], [`HardLimits::name_bytes`]), and
 //! - the input that [`Decoder::next`] has not consumed yet.
 //!
 //! A stanza that exceeds a soft limit is refused: the decoder skips it, and the stream continues. While it is skipped,
 //! only the tokenizer's checks apply, so undeclared prefixes and duplicate attributes in it are not detected.
+//! A sequenced stanza from a federated Warren room is not refused. The decoder returns it without its payload instead.
 //!
 //! [`HardLimits::token_bytes`]: crate::limits::HardLimits::token_bytes
 //! [`HardLimits::depth`]: crate::limits::HardLimits::depth

@@ -10,6 +10,7 @@ pub use xmpp_parsers::stanza_error::DefinedCondition as Condition;
 /// The defined condition of a stream error (RFC 6120 section 4.9.3).
 pub use xmpp_parsers::stream_error::DefinedCondition as StreamCondition;
 
+use crate::envelope::without_payload;
 use crate::limits::Limits;
 use crate::ns;
 use crate::stanza::{ChildRef, Content, Head, Kind, Stanza};
@@ -177,25 +178,6 @@ pub fn drop_oversized(stanzas: &[u8], max_bytes: usize) -> Vec<u8> {
         }
     }
     output
-}
-
-/// Removes the user's payload from a stanza that is part of the sequence between two Warren rooms, and keeps the
-/// elements that the room appended. Returns `None` for any other stanza. A message gets a text that explains the loss.
-///
-/// Such a stanza cannot be omitted. The other room would request it again and again, and accept nothing after it.
-fn without_payload(xml: &[u8]) -> Option<Bytes> {
-    const TEXT: &str = "[Not delivered: this message exceeds the size limit of a federated site.]";
-    const MAX_ID_BYTES: usize = 256;
-    let Stanza { mut head, content, .. } = Stanza::parse(xml).ok()?;
-    content.find("fmuc", ns::FMUC).filter(|fmuc| fmuc.children().has("s", ns::WARREN_FMUC))?;
-    head.id = head.id.filter(|id| id.len() <= MAX_ID_BYTES);
-    let mut writer = StanzaWriter::new(head.type_.clone()).from(head.from.as_ref()?.as_str()).id(head.id.as_deref());
-    if head.kind() == Kind::Message {
-        let is_subject = content.has("subject", ns::CLIENT) && !content.has("body", ns::CLIENT);
-        writer = writer.el(El::new(if is_subject { "subject" } else { "body" }).text(TEXT));
-    }
-    let appended = content.iter().skip_while(|child| !child.is("fmuc", ns::FMUC));
-    Some(appended.fold(writer, |writer, child| writer.raw(child.bytes)).finish().to(head.to.as_ref()?))
 }
 
 /// The element name of a stream condition. Unlike its `Display` text, the name excludes the host of `see-other-host`.

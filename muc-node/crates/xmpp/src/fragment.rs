@@ -24,8 +24,12 @@ pub(crate) fn parse_content(xml: &[u8]) -> Result<Content, ParseError> {
 }
 
 pub(crate) fn parse_stanza(xml: &[u8]) -> Result<Stanza, ParseError> {
+    parse_stanza_within(xml, limits())
+}
+
+pub(crate) fn parse_stanza_within(xml: &[u8], limits: Limits) -> Result<Stanza, ParseError> {
     let xml = xml.trim_ascii();
-    let mut decoder = Decoder::fragment(limits());
+    let mut decoder = Decoder::fragment(limits);
     decoder.feed(xml);
     decode_single_stanza(decoder)
 }

@@ -12,6 +12,7 @@ pub mod broadcast;
 mod canon;
 pub mod codec;
 pub mod direct;
+mod envelope;
 pub mod error;
 mod escape;
 pub mod form;

@@ -71,7 +71,8 @@ impl Limits {
             declarations: 16 * 1024,
             elements: 20_000,
             stanza_bytes: 512 * 1024,
-            name_bytes: 1024,
+            // Warren's prefix for an attribute, such as `n12`, may be longer than the received one.
+            name_bytes: 1024 + 3,
             value_bytes: 8192,
             hard: HardLimits::DEFAULT,
         }

@@ -4,6 +4,7 @@ use jid::Jid;
 
 use crate::canon::Canonicalizer;
 use crate::codec::{Event, Nonza, StreamFault, StreamHeader};
+use crate::envelope::Envelope;
 use crate::error::StreamCondition;
 use crate::limits::{Limits, Refusal};
 use crate::names::{Ns, Scopes};
@@ -41,6 +42,8 @@ pub(crate) struct Reader {
     state: State,
     scopes: Scopes,
     canon: Canonicalizer,
+    /// `None` unless the stream comes from a server, because only a server carries the stanzas of federated rooms.
+    envelope: Option<Envelope>,
     tag: Tag,
     /// The number of open elements, including the stream element.
     depth: usize,
@@ -58,6 +61,7 @@ impl Reader {
             state: State::Header,
             scopes: Scopes::default(),
             canon: Canonicalizer::default(),
+            envelope: (content_ns != ns::CLIENT).then(Envelope::default),
             tag: Tag::default(),
             depth: 0,
             bytes: 0,
@@ -119,6 +123,9 @@ impl Reader {
     }
 
     pub fn handle_token(&mut self, token: Token<'_>) -> Result<Option<Event>, StreamFault> {
+        if let Some(envelope) = &mut self.envelope {
+            envelope.observe(&token, self.depth == STANZA_DEPTH, &self.limits);
+        }
         match token {
             Token::Declaration => Ok(None),
             Token::Open(name) => self.open(name).map(|()| None),
@@ -310,7 +317,10 @@ impl Reader {
                 self.canon.end();
                 Some(Event::Nonza(Nonza { content: self.canon.finish() }))
             }
-            State::Skip(head, reason) => head.map(|head| Event::Refused { head, reason }),
+            State::Skip(head, reason) => head.map(|head| {
+                let salvaged = self.envelope.as_ref().and_then(|envelope| envelope.salvage(&head, self.limits));
+                salvaged.map_or(Event::Refused { head, reason }, Event::Stanza)
+            }),
             State::Header | State::Between | State::Closed => None,
         };
         self.reset_counters();
@@ -322,6 +332,9 @@ impl Reader {
         self.bytes = 0;
         self.elements = 0;
         self.tag.shrink();
+        if let Some(envelope) = &mut self.envelope {
+            envelope.clear();
+        }
     }
 
     /// Skips the rest of the current stanza. If the stream header or a non-stanza element exceeds a limit, the stream
