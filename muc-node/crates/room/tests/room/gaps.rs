@@ -29,7 +29,10 @@ fn join(h: Option<&str>) -> String {
 }
 
 fn last_sequence_id(effects: &Effects) -> String {
-    let stanza = effects.sent_to_peers().pop().unwrap();
+    sequence_id(&effects.sent_to_peers().pop().unwrap())
+}
+
+fn sequence_id(stanza: &str) -> String {
     let session = stanza.split("<presence-session").nth(1).unwrap();
     session.split(" id='").nth(1).and_then(|rest| rest.split('\'').next()).unwrap().to_owned()
 }
@@ -225,4 +228,58 @@ fn implausible_figures_of_a_peer_are_omitted() {
     let (mut harness, ..) = room_with_backlog(0);
     assert_eq!(report_gap(&mut harness, u32::MAX, "20:00", "20:01"), [(GapDirection::Inbound, 0)]);
     assert!(harness.log_contains("Some messages from talk.denmark.lit, sent between 20:00:00 and 20:01:00 UTC,"));
+}
+
+/// Logs `count` messages, each followed by entries that are not owed to the peer. Returns the position of each message,
+/// and the id of the last stanza that the peer was sent after it.
+fn messages_between_joins(harness: &mut RoomHarness, count: usize) -> Vec<(Seq, String)> {
+    let send = |_| {
+        let message = harness.send_message("romeo@montague.lit/a", "<body>soft</body>").log_rows()[0].seq;
+        harness.join("tybalt@capulet.lit/a", "Tybalt");
+        (message, last_sequence_id(&harness.leave("tybalt@capulet.lit/a", "Tybalt")))
+    };
+    (0..count).map(send).collect()
+}
+
+#[test]
+fn gap_is_exact_if_the_peer_has_deleted_entries_that_it_never_acknowledged() {
+    for (is_outage_detected, restarts_before, restarts_after) in
+        [(false, false, false), (true, false, false), (true, false, true), (false, true, false), (false, true, true)]
+    {
+        let (mut harness, ..) = room_with_backlog(0);
+        let sent = messages_between_joins(&mut harness, 10);
+        if is_outage_detected {
+            harness.advance(Duration::from_secs(30));
+        }
+        if restarts_before {
+            harness.restart();
+        }
+        harness.trim_log(sent[8].0);
+        if restarts_after {
+            harness.restart();
+        }
+        // The peer has received three of the nine deleted messages.
+        let effects = harness.stanza(&join(Some(&sent[2].1)));
+        assert_eq!(
+            (reported(&effects), count_sent(&effects, "messages='6'")),
+            (vec![(GapDirection::Outbound, 6)], 1),
+            "{is_outage_detected} {restarts_before} {restarts_after}"
+        );
+    }
+}
+
+#[test]
+fn gap_is_exact_if_the_end_of_a_catch_up_was_lost() {
+    let (mut harness, position, _) = room_with_backlog(0);
+    harness.restart();
+    let send = |_| {
+        harness.join("tybalt@capulet.lit/a", "Tybalt");
+        harness.leave("tybalt@capulet.lit/a", "Tybalt");
+        harness.send_message("romeo@montague.lit/a", "<body>soft</body>").log_rows()[0].seq
+    };
+    let messages: Vec<_> = (0..10).map(send).collect();
+    let catch_up = harness.stanza(&join(Some(&position))).sent_to_peers();
+    let third = catch_up.iter().filter(|stanza| stanza.contains("<body>soft")).nth(2).unwrap();
+    harness.trim_log(messages[8]);
+    assert_eq!(reported(&harness.stanza(&join(Some(&sequence_id(third))))), [(GapDirection::Outbound, 6)]);
 }
