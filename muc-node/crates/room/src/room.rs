@@ -92,11 +92,13 @@ impl Room {
         let head = rows.room.head;
         let info = RoomInfo::new(rows.room, keys, config, site, epoch);
         let last_at = rows.history.last().map(|row| row.at).unwrap_or_default();
+        let mut federation = FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now);
+        federation.record_rows(&rows.history, head);
         let messages: Vec<_> = rows.history.into_iter().filter_map(DecodedRow::decode).collect();
         let mut room = Self {
             log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, &info),
             affiliations: Affiliations::restore(rows.affiliations),
-            federation: FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now),
+            federation,
             features: FeatureState::restore(rows.vcard),
             ..Self::empty(info, now)
         };
@@ -424,6 +426,7 @@ impl Room {
     pub(crate) fn append_as_of(&mut self, entry: Entry<'_>, as_of: Option<UnixMs>) -> Arc<DecodedRow> {
         let logged = self.log.append(entry, as_of, &self.info, &mut self.outbox);
         self.delivery.on_append(&logged);
+        self.federation.record_rows(std::slice::from_ref(&logged.row), logged.row.seq);
         self.features.on_append(&logged);
         logged
     }

@@ -192,6 +192,11 @@ impl<'a> Federation<'a> {
                 Action::Close => self.close_peering(peer),
             }
         }
+        if before == PeeringState::Up
+            && let Some(peering) = self.room.federation.peering(peer).filter(|peering| peering.state() != before)
+        {
+            peering.save_rows_in_transit(&mut self.room.outbox);
+        }
         if direction == Direction::Uplink && self.room.federation.peering_state(peer) != Some(before) {
             self.select_uplink();
             self.announce_path_to_root();

@@ -47,9 +47,6 @@ impl Federation<'_> {
                 _ => self.resume_peer_catchup(peer),
             };
         }
-        if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.forget_catchup_pages();
-        }
         for logged in catchup.buffered() {
             self.send_resync_row(peer, &catchup, logged);
         }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{ArchiveRef, Direction, FmucKeyRow, Now, PeeringRow, PeeringState, PeeringStatus, RecordRow, Row};
+use warren_model::{
+    ArchiveRef, Direction, FmucKeyRow, LogRow, Now, PeeringRow, PeeringState, PeeringStatus, RecordRow, Row, Seq,
+};
 use warren_xmpp::{El, ns};
 
 use super::disclosure::Disclosure;
@@ -60,6 +62,17 @@ impl FederationState {
             state.seen.insert(row);
         }
         state
+    }
+
+    /// Notes which log entries are owed to the connected peers, so that a later gap has the exact size. `rows` starts
+    /// with the oldest entry to note, and includes all later messages up to the position `head`.
+    pub(crate) fn record_rows(&mut self, rows: &[LogRow], head: Seq) {
+        let Some(first) = rows.first() else { return };
+        for peering in
+            self.peerings.values_mut().filter(|peering| peering.state() == PeeringState::Up && peering.is_warren())
+        {
+            peering.record_rows((Seq(first.seq.0.saturating_sub(1)), head), rows);
+        }
     }
 
     /// All peerings in any state, ordered by the peer's address.

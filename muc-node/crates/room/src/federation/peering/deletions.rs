@@ -1,36 +1,32 @@
 //! Determines how many of the messages that retention has deleted a peer still lacks.
 //!
 //! The store counts every deleted message that the peer had not acknowledged. That includes the messages of gaps that
-//! were already reported, and those that were in transit.
+//! were already reported, and those that were in transit. The entries are gone by the time that the peer states its
+//! position, so the room must remember which positions held no owed message.
 
-use std::collections::VecDeque;
+use std::collections::BTreeMap;
 
-use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::backlog::DeletedBacklog;
-use warren_model::{LogKind, LogRow, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, PeeringRow, Seq, UnixMs};
 
 use crate::federation::gap::Gap;
 
 const MAX_CHECKPOINTS: usize = 8;
-/// Well above the two pages that a catch-up leaves unacknowledged.
-const MAX_SENT_POSITIONS: usize = 2048;
+/// The limit on the remembered ranges of positions. It is well above the number of stanzas that can be in transit.
+const MAX_RANGES: usize = 8192;
+/// Acknowledged ranges are kept while there are at most this many ranges, because the store's record may have started
+/// before the acknowledgement.
+const MAX_ACKED_RANGES: usize = 256;
 
-/// What the catch-ups to one peer have learned about the positions that they passed.
+/// What the room has learned about the log positions that it has passed to one peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Deletions {
     /// Earlier states of the store's current record, oldest first.
     checkpoints: Vec<DeletedBacklog>,
-    #[serde(skip)]
-    sent: Sent,
-}
-
-/// The positions of the owed messages among the log entries `after + 1..=through`, which a catch-up has read.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Sent {
-    after: Seq,
-    through: Seq,
-    owed: VecDeque<Seq>,
+    /// The first and the last position of each range that is known to hold no owed message. The ranges are disjoint.
+    #[serde(default)]
+    unowed: BTreeMap<Seq, Seq>,
 }
 
 impl Deletions {
@@ -46,7 +42,7 @@ impl Deletions {
         });
         let first_at = cursor_at.filter(|_| cursor >= first_seq).map_or(first_at, |at| at.max(first_at));
         Some(Gap {
-            messages: deleted.messages.saturating_sub(counted + self.sent.count(first_seq, cursor)).max(1),
+            messages: deleted.messages.saturating_sub(counted + self.count_owed(first_seq, cursor)).max(1),
             period: Some((first_at.min(deleted.last_at), deleted.last_at)),
         })
     }
@@ -64,34 +60,56 @@ impl Deletions {
         true
     }
 
-    /// Records a page of the catch-up to `peer`, which follows the position `after`.
-    pub(super) fn record_page(&mut self, peer: &BareJid, after: Seq, page: &[LogRow]) {
-        let sent = &mut self.sent;
-        if sent.through != after {
-            *sent = Sent { after, through: after, owed: VecDeque::new() };
-        }
-        for row in page {
-            sent.through = row.seq;
-            if row.kind == LogKind::Message && !row.nick.is_empty() && row.ingress.as_ref() != Some(peer) {
-                sent.owed.push_back(row.seq);
+    /// Records the log positions `after + 1..=through`. `rows` must include all messages among them, in log order.
+    pub(super) fn record_rows(&mut self, peering: &PeeringRow, (mut after, through): (Seq, Seq), rows: &[LogRow]) {
+        for row in rows {
+            if row.kind == LogKind::Message && !row.nick.is_empty() && row.ingress.as_ref() != Some(&peering.peer) {
+                self.insert_unowed(after.next(), Seq(row.seq.0.saturating_sub(1)));
+                after = after.max(row.seq);
             }
         }
-        let excess = sent.owed.len().saturating_sub(MAX_SENT_POSITIONS);
-        sent.after = sent.owed.drain(..excess).next_back().unwrap_or(sent.after);
+        self.insert_unowed(after.next(), through);
+        if self.unowed.len() > MAX_RANGES {
+            self.forget_through(peering.tx_acked);
+        }
+        // The newest ranges are the furthest from the peer's position, and a catch-up reads them again.
+        while self.unowed.len() > MAX_RANGES {
+            self.unowed.pop_last();
+        }
     }
 
-    /// Frees the record of the pages, because the catch-up has ended.
-    pub(super) fn forget_pages(&mut self) {
-        self.sent = Sent::default();
+    /// Frees the oldest ranges up to the position `acked`.
+    pub(super) fn forget_through(&mut self, acked: Seq) {
+        while self.unowed.len() > MAX_ACKED_RANGES
+            && self.unowed.first_key_value().is_some_and(|(_, last)| *last <= acked)
+        {
+            self.unowed.pop_first();
+        }
     }
-}
 
-impl Sent {
-    /// The number of owed messages in the positions `first..=last`. A position that the catch-up has not read is
-    /// assumed to have held one.
-    fn count(&self, first: Seq, last: Seq) -> u64 {
+    /// Whether a known range follows an owed message after the position `acked`.
+    pub(super) fn has_range_after(&self, acked: Seq) -> bool {
+        self.unowed.last_key_value().is_some_and(|(first, _)| *first > acked.next())
+    }
+
+    /// Adds the positions `first..=last`, and merges the ranges that overlap or adjoin them.
+    fn insert_unowed(&mut self, mut first: Seq, mut last: Seq) {
+        if first > last {
+            return;
+        }
+        while let Some((&start, &end)) = self.unowed.range(..=last.next()).next_back()
+            && end.next() >= first
+        {
+            self.unowed.remove(&start);
+            (first, last) = (first.min(start), last.max(end));
+        }
+        self.unowed.insert(first, last);
+    }
+
+    /// The number of owed messages in the positions `first..=last`. An unknown position is assumed to have held one.
+    fn count_owed(&self, first: Seq, last: Seq) -> u64 {
         let length = |first: Seq, last: Seq| last.next().0.saturating_sub(first.0);
-        let unread = length(first, last) - length(first.max(self.after.next()), last.min(self.through));
-        unread + self.owed.iter().filter(|seq| (first..=last).contains(*seq)).count() as u64
+        let unowed: u64 = self.unowed.iter().map(|(&start, &end)| length(first.max(start), last.min(end))).sum();
+        length(first, last).saturating_sub(unowed)
     }
 }

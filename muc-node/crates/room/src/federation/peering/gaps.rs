@@ -102,16 +102,30 @@ impl Peering {
     ) -> Option<Gap> {
         let deletions = &mut self.gaps.deletions;
         let gap = deleted.and_then(|deleted| deletions.gap_after(deleted, cursor, cursor_at));
-        deletions.record_page(&self.row.peer, deleted.map_or(cursor, |deleted| deleted.last_seq.max(cursor)), page);
+        let after = deleted.map_or(cursor, |deleted| deleted.last_seq.max(cursor));
+        deletions.record_rows(&self.row, (after, page.last().map_or(after, |row| row.seq)), page);
         if deleted.is_some_and(|deleted| deletions.add_checkpoint(deleted)) {
             self.gaps.save(&self.row.peer, outbox);
         }
         gap
     }
 
-    /// Called after the last page of a catch-up.
-    pub(in crate::federation) fn forget_catchup_pages(&mut self) {
-        self.gaps.deletions.forget_pages();
+    /// Records the log positions `after + 1..=through`, which the peer may receive without acknowledging them. `rows`
+    /// must include all messages among them, in log order.
+    pub(in crate::federation) fn record_rows(&mut self, (after, through): (Seq, Seq), rows: &[LogRow]) {
+        self.gaps.deletions.record_rows(&self.row, (after, through), rows);
+    }
+
+    /// Frees what is known about the acknowledged entries.
+    pub(super) fn forget_acked_rows(&mut self) {
+        self.gaps.deletions.forget_through(self.row.tx_acked);
+    }
+
+    /// Stores what is known about the entries in transit, because retention may delete them before the peer returns.
+    pub(in crate::federation) fn save_rows_in_transit(&self, outbox: &mut Outbox) {
+        if self.gaps.deletions.has_range_after(self.row.tx_acked) {
+            self.gaps.save(&self.row.peer, outbox);
+        }
     }
 
     /// When the next notice is due.

@@ -101,7 +101,11 @@ impl Peering {
     pub(in crate::federation) fn record_ack(&mut self, seq: Seq, now: Duration) -> bool {
         self.send.acknowledge(seq, now);
         let has_advanced = seq > self.row.tx_acked;
-        self.row.tx_acked = self.row.tx_acked.max(seq);
+        if has_advanced {
+            // Keep the newly acknowledged entries, because a catch-up that follows may find them deleted.
+            self.forget_acked_rows();
+            self.row.tx_acked = seq;
+        }
         has_advanced
     }
 }
