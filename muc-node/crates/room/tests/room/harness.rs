@@ -213,6 +213,12 @@ impl RoomHarness {
         self.store.page(self.room.id(), Seq(0), usize::MAX)
     }
 
+    /// The keys of the room's stored records.
+    pub fn record_keys(&self) -> Vec<Box<str>> {
+        let rows = self.store.load_room(self.room.jid(), HISTORY_WINDOW).expect("the room is stored");
+        rows.records.into_iter().map(|record| record.key).collect()
+    }
+
     /// Whether any row of the room log contains `text`.
     pub fn log_contains(&self, text: &str) -> bool {
         self.log().iter().any(|row| row.payload.windows(text.len()).any(|part| part == text.as_bytes()))

@@ -287,3 +287,32 @@ fn held_message_is_not_published_if_its_author_is_erased_during_the_read() {
         assert!(log.iter().any(|row| row.kind == warren_model::LogKind::Message && &*row.nick == "Emilia"));
     }
 }
+
+#[test]
+fn held_message_is_not_published_if_the_room_is_reloaded_during_the_erasure_of_its_author() {
+    for steps_before_reload in 1..=2 {
+        let mut pair = Pair::occupied(correct());
+        for (user, nick) in [("iago@venice.lit/x", "Iago"), ("emilia@venice.lit/x", "Emilia")] {
+            pair.act(DOWN, |room| room.join(user, nick));
+            pair.act(DOWN, |room| room.send_message(user, &format!("<body>{nick} speaks</body>")));
+        }
+        let room = &mut pair.rooms[UP];
+        room.deliver(Input::Site(Arc::new(site_with(UP, peer(DOMAINS[DOWN], &["denmark.lit", "venice.lit"])))));
+
+        let mut next = Some(EraseStep::first("iago@venice.lit".parse().unwrap()));
+        let mut count = 0;
+        while let Some(step) = next.take() {
+            if let Response::Erasing(step) = room.erase(step) {
+                next = Some(*step);
+            }
+            count += 1;
+            if count == steps_before_reload {
+                room.restart();
+                room.complete_reads();
+            }
+        }
+        assert!(!room.log_contains("Iago speaks"), "{steps_before_reload}");
+        assert!(room.log().iter().any(|row| row.kind == warren_model::LogKind::Message && &*row.nick == "Emilia"));
+        assert!(room.record_keys().iter().all(|key| !key.contains("iago")), "{steps_before_reload}");
+    }
+}
