@@ -66,6 +66,18 @@ impl Hold {
     }
 }
 
+/// An erasure in progress. It is stored, because a reloaded room may publish held messages before the erasure's next
+/// step arrives.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct PendingErasure {
+    /// The last log position that the erasure covers.
+    end: Seq,
+}
+
+impl Record for PendingErasure {
+    const KIND: &str = "erasing";
+}
+
 /// A held message that was read from the room log.
 #[derive(Debug)]
 struct HeldMessage {
@@ -91,13 +103,13 @@ struct Scan {
 pub(super) struct HeldMessages {
     holds: BTreeMap<BareJid, Hold>,
     scan: Option<Scan>,
-    /// The users who are being erased, and the last log position that each erasure covers.
-    erasures: BTreeMap<BareJid, Seq>,
+    /// The users who are being erased.
+    erasures: BTreeMap<BareJid, PendingErasure>,
 }
 
 impl HeldMessages {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
-        Self { holds: Hold::restore(rows).collect(), ..Self::default() }
+        Self { holds: Hold::restore(rows).collect(), scan: None, erasures: PendingErasure::restore(rows).collect() }
     }
 
     /// Whether the room is reading held messages from the store.
@@ -106,7 +118,17 @@ impl HeldMessages {
     }
 
     fn is_being_erased(&self, held: &HeldMessage) -> bool {
-        self.erasures.get(&held.author.to_bare()).is_some_and(|end| held.row.seq <= *end)
+        self.erasures.get(&held.author.to_bare()).is_some_and(|erasure| held.row.seq <= erasure.end)
+    }
+
+    /// Deletes the records of all erasures if no message is held. An abandoned erasure never ends, and its record must
+    /// not retain the user's address.
+    pub(super) fn forget_idle_erasures(&mut self, outbox: &mut Outbox) {
+        if self.holds.is_empty() {
+            for user in std::mem::take(&mut self.erasures).keys() {
+                PendingErasure::delete(user, outbox);
+            }
+        }
     }
 
     /// Gives up the messages of a peer with which the room no longer federates. Retention deletes their log entries.
@@ -172,15 +194,17 @@ impl Federation<'_> {
     /// Prevents the publication of the messages of `user` up to position `end`. Their copies would follow that
     /// position, where the erasure does not look for them.
     pub(crate) fn begin_held_erasure(&mut self, user: &BareJid, end: Seq) {
-        let held = &mut self.room.federation.held;
-        if !held.holds.is_empty() {
-            held.erasures.insert(user.clone(), end);
+        let (held, erasure) = (&mut self.room.federation.held, PendingErasure { end });
+        if !held.holds.is_empty() && held.erasures.insert(user.clone(), erasure) != Some(erasure) {
+            erasure.save(user, &mut self.room.outbox);
         }
     }
 
     /// Called after the erasure of `user` has redacted all its log entries.
     pub(crate) fn end_held_erasure(&mut self, user: &BareJid) {
-        self.room.federation.held.erasures.remove(user);
+        if self.room.federation.held.erasures.remove(user).is_some() {
+            PendingErasure::delete(user, &mut self.room.outbox);
+        }
     }
 
     /// Restarts a running scan, because log entries that it may have read were rewritten.
@@ -251,6 +275,7 @@ impl Federation<'_> {
             hold.save(peer, &mut self.room.outbox);
             self.room.federation.held.holds.insert(peer.clone(), hold);
         }
+        self.room.federation.held.forget_idle_erasures(&mut self.room.outbox);
         for author in heard {
             self.report_unheard(peer, &author, Outcome::Published);
         }

@@ -134,6 +134,7 @@ impl FederationState {
         }
         self.remote_bans.forget_peer(peer, outbox);
         self.held.forget_peer(peer, outbox);
+        self.held.forget_idle_erasures(outbox);
     }
 
     /// Whether the room is reading held messages from the store.
