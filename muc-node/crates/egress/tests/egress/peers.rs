@@ -75,6 +75,18 @@ fn idle_compact_link_is_redialled_after_it_closes() {
 }
 
 #[test]
+fn idle_compact_link_to_a_suspended_peer_is_not_redialled() {
+    let mut world = World::with_slow_peer();
+    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    let peer = PeerConfig { domain: PEER.into(), slow: true, suspended: true, ..PeerConfig::default() };
+    world.egress.set_peers([&peer], world.now);
+    world.wait(3_600_000);
+    world.egress.stream_lost(PEER, false, world.now);
+    world.wait(1000);
+    assert_eq!(world.egress.domains_with_output().count(), 0);
+}
+
+#[test]
 fn failed_connection_reports_the_dropped_stanzas_once() {
     let mut world = World::with_slow_peer();
     world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
