@@ -43,7 +43,7 @@ pub struct LinkReport {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Profile {
     Normal,
-    Slow { ack_timeout: Duration },
+    Slow { ack_timeout: Duration, is_suspended: bool },
 }
 
 /// The progress of the link to one peer. It has no effect on the path to any other domain.
@@ -65,6 +65,11 @@ impl PeerLink {
 
     pub(crate) fn is_slow(&self) -> bool {
         matches!(self.profile, Some(Profile::Slow { .. }))
+    }
+
+    /// Whether the peer is on a slow link, and federation with it is suspended.
+    pub(crate) fn is_suspended(&self) -> bool {
+        matches!(self.profile, Some(Profile::Slow { is_suspended: true, .. }))
     }
 
     pub(crate) fn is_compact(&self) -> bool {
@@ -108,7 +113,11 @@ impl Egress {
     /// Replaces the list of federated sites.
     pub fn set_peers<'a>(&mut self, peers: impl IntoIterator<Item = &'a PeerConfig>, now: Now) {
         let profile = |peer: &PeerConfig| {
-            if peer.slow { Profile::Slow { ack_timeout: peer.timers.ack_timeout } } else { Profile::Normal }
+            if peer.slow {
+                Profile::Slow { ack_timeout: peer.timers.ack_timeout, is_suspended: peer.suspended }
+            } else {
+                Profile::Normal
+            }
         };
         self.table.cx.peers = peers.into_iter().map(|peer| (peer.domain.clone(), profile(peer))).collect();
         self.table.update_all(now.mono, |route, cx| route.peer.profile = cx.peers.get(&route.path.remote).copied());
@@ -154,7 +163,9 @@ impl Route {
     pub(crate) fn ping_timeout_at(&self, cx: &Context, since: Duration) -> Duration {
         let timeout = cx.settings.timers.suspect_after;
         match self.peer.profile {
-            Some(Profile::Slow { ack_timeout }) => since.max(self.peer.activity.busy_until) + timeout.max(ack_timeout),
+            Some(Profile::Slow { ack_timeout, .. }) => {
+                since.max(self.peer.activity.busy_until) + timeout.max(ack_timeout)
+            }
             _ => since + timeout,
         }
     }
@@ -169,7 +180,7 @@ impl Route {
     /// Postpones a ping that is due at `at`, if an earlier one may still be in transit on a slow link.
     pub(crate) fn pace_ping(&self, at: Duration) -> Duration {
         match (self.peer.profile, self.last_ping.filter(|_| self.chain.ping_count() > 0)) {
-            (Some(Profile::Slow { ack_timeout }), Some(last)) => {
+            (Some(Profile::Slow { ack_timeout, .. }), Some(last)) => {
                 at.max(last.max(self.peer.activity.busy_until) + ack_timeout / 4)
             }
             _ => at,
