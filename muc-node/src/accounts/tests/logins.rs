@@ -264,3 +264,27 @@ async fn anonymous_guest_that_binds_after_guests_were_disabled_is_disconnected()
     node.accounts.session_bound(&login.account.with_resource_str("a").unwrap(), &login);
     node.expect(&format!("disconnect {}", login.account)).await;
 }
+
+#[tokio::test]
+async fn login_that_overlaps_a_password_change_gets_no_session() {
+    let site = Site::new();
+    // A plain password in the Secret keeps its salt when it changes.
+    let declare = |password: &str| {
+        let scram = warren_crds::password::hash(password, &[7; 16]).unwrap();
+        let account = DeclaredAccount { groups: BTreeSet::new(), scram };
+        site.configure(|settings| settings.clients.accounts = [("bob".into(), account)].into());
+    };
+    declare("secret");
+    let node = site.node();
+    node.add("ann", &[]).await;
+    let ann = node.accounts.password_login("ann", "secret", FROM).await.unwrap();
+    let bob = node.accounts.password_login("bob", "secret", FROM).await.unwrap();
+
+    node.accounts.set_password("ann", hash("new")).await.unwrap();
+    declare("new");
+    for stale in [ann, bob] {
+        assert_eq!(node.accounts.create_session(&stale.name, HOUR).await, Err(Error::NotAuthorized));
+        let current = node.accounts.password_login(&stale.name, "new", FROM).await.unwrap();
+        node.accounts.create_session(&current.name, HOUR).await.unwrap();
+    }
+}
