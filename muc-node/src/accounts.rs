@@ -119,6 +119,8 @@ pub struct Account {
     pub room: Option<BareJid>,
     /// When the account was created.
     pub created_at: UnixMs,
+    /// The id of the password that [`Accounts::password_login`] has checked. It is `None` in all other results.
+    password_id: Option<u64>,
 }
 
 impl Account {
@@ -131,6 +133,7 @@ impl Account {
             groups: row.groups.clone(),
             room: row.room.clone(),
             created_at: row.created_at,
+            password_id: None,
         })
     }
 }

@@ -101,12 +101,18 @@ impl Accounts {
         Ok(row)
     }
 
-    /// Starts a browser session for a user whom the caller has authenticated. The token is also a SASL password.
-    pub async fn create_session(&self, username: &str, lifetime: Duration) -> Result<Token> {
-        let (row, token) = (self.active_account(username).await?, new_token()?);
+    /// Starts a browser session for the result of a login. The token is also a SASL password.
+    pub async fn create_session(&self, account: &Account, lifetime: Duration) -> Result<Token> {
+        let (row, token, password_id) = (self.active_account(&account.name).await?, new_token()?, account.password_id);
         let session = self.hash_token(&row, CredentialKind::Session, &token).await?;
         let session = CredentialRow { expires_at: Some(session.created_at.plus(lifetime)), ..session };
         self.write(move |tx| {
+            // A change of the password ends only the sessions that exist by then.
+            if let Some(id) = password_id
+                && !tx.credentials(&row.name)?.iter().any(|credential| credential.id == id)
+            {
+                return Err(Error::NotAuthorized);
+            }
             let mut sessions = current_credentials(tx, &row, CredentialKind::Session)?;
             sessions.truncate((sessions.len() + 1).saturating_sub(MAX_BROWSER_SESSIONS));
             sessions.iter().try_for_each(|oldest| tx.delete_credential(oldest))?;

@@ -77,7 +77,9 @@ impl Accounts {
             let mut claim = self.claim(username, from).await?;
             claim.credentials.retain(|credential| credential.kind == CredentialKind::Password);
             let matched = self.find_password(&claim, password).await?;
-            Account::new(self.judge(&claim, matched)?.0, &claim.settings.clients)
+            let (row, credential) = self.judge(&claim, matched)?;
+            let account = Account::new(row, &claim.settings.clients);
+            account.map(|account| Account { password_id: Some(credential.id), ..account })
         };
         let result = result.await;
         if result.is_err() {

@@ -26,7 +26,7 @@ pub(super) async fn current(site: &Site, request: &Request) -> Result<Option<Ses
 
 /// Starts a session for an account that has just authenticated, and sends the browser to the web client.
 pub(super) async fn start(site: &Site, account: &Account) -> Result<Response, Refusal> {
-    let token = site.services().accounts.create_session(&account.name, site.clients().session_lifetime).await?;
+    let token = site.services().accounts.create_session(account, site.clients().session_lifetime).await?;
     enter(site, &token)
 }
 

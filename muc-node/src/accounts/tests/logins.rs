@@ -141,8 +141,8 @@ async fn oidc_account_belongs_to_its_subject_and_not_to_its_name() {
 async fn each_app_password_and_session_works_until_it_is_revoked() {
     let site = Site::new();
     let (web, node) = (site.node(), site.node());
-    web.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
-    let mut secrets = vec![web.accounts.create_session("ann", HOUR).await.unwrap()];
+    let ann = web.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
+    let mut secrets = vec![web.accounts.create_session(&ann, HOUR).await.unwrap()];
     for label in ["laptop", "phone"] {
         secrets.push(web.accounts.create_app_password("ann", label).await.unwrap());
     }
@@ -174,9 +174,9 @@ async fn each_app_password_and_session_works_until_it_is_revoked() {
 async fn rejected_or_lapsed_account_is_suspended_until_its_next_login() {
     let site = Site::new();
     let (web, node) = (site.node(), site.node());
-    web.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
+    let ann = web.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
     let password = web.accounts.create_app_password("ann", "laptop").await.unwrap();
-    let session = web.accounts.create_session("ann", HOUR).await.unwrap();
+    let session = web.accounts.create_session(&ann, HOUR).await.unwrap();
     let lapse = Refresh::Verified {
         groups: vec!["sre".into()],
         refresh_token: None,
@@ -283,8 +283,8 @@ async fn login_that_overlaps_a_password_change_gets_no_session() {
     node.accounts.set_password("ann", hash("new")).await.unwrap();
     declare("new");
     for stale in [ann, bob] {
-        assert_eq!(node.accounts.create_session(&stale.name, HOUR).await, Err(Error::NotAuthorized));
+        assert_eq!(node.accounts.create_session(&stale, HOUR).await, Err(Error::NotAuthorized));
         let current = node.accounts.password_login(&stale.name, "new", FROM).await.unwrap();
-        node.accounts.create_session(&current.name, HOUR).await.unwrap();
+        node.accounts.create_session(&current, HOUR).await.unwrap();
     }
 }
