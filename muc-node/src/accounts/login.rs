@@ -34,7 +34,7 @@ const FAILURE_DELAY: Duration = Duration::from_millis(200);
 const USE_RECORD_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The account that a client claims to own.
-struct Claim {
+pub(super) struct Claim {
     settings: Arc<ClientSettings>,
     name: String,
     from: IpAddr,
@@ -95,7 +95,7 @@ impl Accounts {
         Ok((salt.as_ref()[..SALT_BYTES].to_vec(), PBKDF2_ITERATIONS.get().into()))
     }
 
-    async fn claim(&self, username: &str, from: IpAddr) -> Result<Claim> {
+    pub(super) async fn claim(&self, username: &str, from: IpAddr) -> Result<Claim> {
         let settings = self.settings().await?;
         let name = parse_name(username, &settings.clients).map_err(|_| Error::NotAuthorized)?;
         self.throttle().check(attempt(&name, from, &settings), clock::boot())?;
@@ -108,7 +108,11 @@ impl Accounts {
         Ok(Claim { settings, name, from, row, credentials, salt, iterations })
     }
 
-    async fn find_password<'a>(&self, claim: &'a Claim, password: &str) -> Result<Option<&'a CredentialRow>> {
+    pub(super) async fn find_password<'a>(
+        &self,
+        claim: &'a Claim,
+        password: &str,
+    ) -> Result<Option<&'a CredentialRow>> {
         // A session token is random, so a fast hash protects it. Many browsers can then reconnect at once.
         let hash = token_hash(password);
         if let Some(session) = claim.credentials.iter().find(|session| session.token_hash.as_ref() == Some(&hash)) {

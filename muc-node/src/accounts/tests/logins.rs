@@ -64,6 +64,16 @@ async fn failed_logins_are_throttled() {
 }
 
 #[tokio::test]
+async fn waiting_attempt_is_not_hashed_after_its_address_has_reached_the_limit() {
+    let site = Site::new();
+    site.configure(|settings| settings.clients.limits.login_failures_per_minute = 1);
+    let node = site.node();
+    let waiting = node.accounts.claim("ann", FROM).await.unwrap();
+    assert_eq!(node.accounts.password_login("ann", "wrong", FROM).await, Err(Error::NotAuthorized));
+    assert!(matches!(node.accounts.find_password(&waiting, "guess").await, Err(Error::Throttled(_))));
+}
+
+#[tokio::test]
 async fn disabling_a_new_password_and_deletion_disconnect_on_another_node() {
     let site = Site::new();
     let (admin, node) = (site.node(), site.node());
