@@ -120,7 +120,13 @@ impl Accounts {
         }
         let Ok(password) = stringprep::saslprep(password).map(String::from) else { return Ok(None) };
         let (salt, iterations) = (claim.salt.clone(), claim.iterations);
-        let keys = self.0.hashers.run(move |()| scram::derive(&password, &salt, iterations)).await?;
+        let (accounts, name, from, settings) = (self.clone(), claim.name.clone(), claim.from, claim.settings.clone());
+        let keys = self.0.hashers.run(move |()| {
+            // One address can queue thousands of attempts before its first one fails. They must not delay other logins.
+            let admitted = accounts.throttle().check(attempt(&name, from, &settings), clock::boot());
+            admitted.map(|()| scram::derive(&password, &salt, iterations))
+        });
+        let keys = keys.await??;
         Ok(claim.credentials.iter().find(|stored| verify_slices_are_equal(&stored.scram_keys, &keys).is_ok()))
     }
 
