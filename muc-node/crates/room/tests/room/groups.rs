@@ -199,6 +199,22 @@ fn guest_has_only_the_rights_of_its_invitation() {
 }
 
 #[test]
+fn guest_cannot_grant_membership_by_an_invitation() {
+    let mut config = config(&[]);
+    config.owners.members_may_invite = true;
+    let mut harness = RoomHarness::new(ROOM, config, site_with(&[("sre", ANN), ("guests", GUEST)]));
+    for (inviter, is_admitted) in [(GUEST, false), (ANN, true)] {
+        join(&mut harness, inviter);
+        harness.stanza(&format!(
+            "<message from='{inviter}' to='{ROOM}'>\
+             <x xmlns='http://jabber.org/protocol/muc#user'><invite to='eve@other.lit'/></x></message>"
+        ));
+        let outcome = join(&mut harness, "eve@other.lit/a");
+        assert_eq!(outcome == "member", is_admitted, "{inviter}: {outcome}");
+    }
+}
+
+#[test]
 fn guests_cannot_use_up_the_nick_reservations_of_a_room() {
     let mut harness = RoomHarness::new(ROOM, RoomConfig::default(), site_with(&[]));
     let mut reserve = |nick: &str| {
