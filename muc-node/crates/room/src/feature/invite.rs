@@ -115,7 +115,9 @@ fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
             "only occupants may invite: join first",
         );
     };
-    let required = if room.info.config().owners.members_may_invite { Affiliation::Member } else { Affiliation::Admin };
+    // A guest's membership expires, but the membership that it could grant to another address of its own would not.
+    let members_may_invite = room.info.config().owners.members_may_invite && !room.info.site().is_guest(&incoming.from);
+    let required = if members_may_invite { Affiliation::Member } else { Affiliation::Admin };
     if room.info.config().members_only && room.affiliation(&incoming.from.to_bare()) < required {
         let text = "only admins may invite into this members-only room";
         return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, text);
