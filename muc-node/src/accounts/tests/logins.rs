@@ -224,6 +224,37 @@ async fn guest_link_admits_its_number_of_guests_to_one_room_until_it_is_revoked(
 }
 
 #[tokio::test]
+async fn session_of_a_member_or_an_invited_guest_ends_after_its_lifetime() {
+    let site = Site::new();
+    site.configure(|settings| settings.clients.session_lifetime = Duration::ZERO);
+    let node = site.node();
+    let ann = node.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
+    let session = node.accounts.create_session(&ann, Duration::ZERO).await.unwrap();
+    let (_, url) = node.accounts.create_guest_link(ROOM.parse().unwrap(), HOUR, 1).await.unwrap();
+    let guest = node.accounts.redeem_guest_link(url.expose().rsplit('/').next().unwrap(), None).await.unwrap();
+    for (account, token) in [(ann, session), guest] {
+        assert_eq!(node.accounts.session(token.expose()).await, Ok(None));
+        let refusal = node.log_in("PLAIN", &account.name, token.expose()).await.err();
+        assert_eq!(refusal, Some(SaslCondition::NotAuthorized), "{}", account.name);
+    }
+}
+
+#[tokio::test]
+async fn guest_link_expires_and_is_stored_only_as_a_hash() {
+    let site = Site::new();
+    let (node, lifetime) = (site.node(), Duration::from_millis(1));
+    let (_, url) = node.accounts.create_guest_link(ROOM.parse().unwrap(), lifetime, 1).await.unwrap();
+    let token = url.expose().rsplit('/').next().unwrap();
+    tokio::time::sleep(10 * lifetime).await;
+    assert!(matches!(node.accounts.redeem_guest_link(token, None).await, Err(Error::Expired(_))));
+
+    let StoreUrl::Sqlite { path, .. } = &site.url else { unreachable!() };
+    let stored = std::fs::read(path.with_extension("db-wal")).unwrap();
+    let stored = String::from_utf8_lossy(&stored);
+    assert!(stored.contains(ROOM) && !stored.contains(token));
+}
+
+#[tokio::test]
 async fn uninvited_guests_are_admitted_only_while_guests_are_open() {
     let site = Site::new();
     let node = site.node();
