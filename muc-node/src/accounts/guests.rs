@@ -66,7 +66,8 @@ impl Accounts {
         let row = AccountRow::new(name, AccountKind::Guest, salt, clock::wall());
         let row = AccountRow { display_name: display_name(nick), valid_until: Some(until), ..row };
         let session = self.hash_token(&row, CredentialKind::Session, &token).await?;
-        Ok((row, session, token))
+        let expires_at = Some(row.created_at.plus(self.current_settings()?.clients.session_lifetime));
+        Ok((row, CredentialRow { expires_at, ..session }, token))
     }
 
     /// Creates a guest without an invitation, and its browser session. This needs `guests: Open`.
