@@ -2,6 +2,7 @@
 //! Alertmanager.
 
 mod client;
+mod company_login;
 mod dev;
 mod listener;
 mod site;
