@@ -155,3 +155,20 @@ async fn account_page_escapes_its_text_and_no_secret_is_stored_or_logged() {
         assert!(!stored.contains(secret) && !log.contains(secret), "{secret}");
     }
 }
+
+#[tokio::test]
+async fn failed_callbacks_are_rate_limited_for_each_address() {
+    let clients = "proxy: {trustedNetworks: [127.0.0.0/8]}, limits: {loginFailuresPerMinute: 1}";
+    let site = start_site(&Provider::start().await, clients).await;
+    let attempt = Attempt::start(&site).await;
+    let wrong_code = format!("{}x", attempt.query());
+    let mut statuses = Vec::new();
+    for _ in 0..5 {
+        statuses.push(attempt.finish(&site, &wrong_code, "192.0.2.1").await.status);
+    }
+    assert!(statuses[0] == 403 && statuses.contains(&429), "{statuses:?}");
+    for _ in 0..3 {
+        let response = attempt.finish(&site, &attempt.query(), "192.0.2.2").await;
+        assert_eq!(response.status, 303, "successful logins do not count: {response:?}");
+    }
+}
