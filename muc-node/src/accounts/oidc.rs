@@ -4,6 +4,7 @@
 //! affiliations and messages refer to it.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use warren_model::ClientsConfig;
@@ -75,6 +76,17 @@ pub enum Refresh {
 }
 
 impl Accounts {
+    /// Checks that a client may have an authorization code sent to the provider. That counts as a failed login until
+    /// [`Self::confirm_authorization_code`] is called.
+    pub fn admit_authorization_code(&self, from: IpAddr, config: &ClientsConfig) -> Result<()> {
+        self.throttle().admit_code(from, config.limits.login_failures_per_minute, clock::boot())
+    }
+
+    /// Records that the provider has accepted a client's authorization code.
+    pub fn confirm_authorization_code(&self, from: IpAddr, config: &ClientsConfig) {
+        self.throttle().refund_code(from, config.limits.login_failures_per_minute, clock::boot());
+    }
+
     /// Creates or updates the account of a user whom the provider has authenticated. Returns after the rooms know the
     /// user's groups.
     pub async fn oidc_login(&self, login: OidcLogin) -> Result<Account> {

@@ -39,6 +39,8 @@ pub(super) struct Throttle {
     addresses: Keyed<u64>,
     accounts: Keyed<u64>,
     pairs: Keyed<u64, History>,
+    /// The authorization codes from each address that the identity provider has not accepted, or not yet.
+    codes: Keyed<u64>,
     guests: Keyed<u64>,
 }
 
@@ -69,7 +71,7 @@ impl Throttle {
         let is_suspect =
             is_over(self.addresses.get(&address)) || is_over(self.accounts.get(&account)) && history.retry_at > now;
         if is_over(history.failures) || is_suspect && history.trusted_until <= now {
-            return Err(Error::Throttled("too many logins have failed: wait a minute and try again".to_owned()));
+            return Err(too_many_failures());
         }
         Ok(())
     }
@@ -96,6 +98,26 @@ impl Throttle {
         Ok(())
     }
 
+    /// Counts an authorization code as a failed login, unless its address has too many. It is counted in advance, so
+    /// that the limit also covers concurrent requests, and those whose client disconnects.
+    pub fn admit_code(&mut self, from: IpAddr, failures_per_minute: u32, now: Duration) -> Result<()> {
+        let (key, rate) = (self.key(network(from)), Rate::per_minute(failures_per_minute.into()));
+        if self.codes.get(&key).fits_at(1, rate) > now {
+            return Err(too_many_failures());
+        }
+        self.codes.update(&key, now, |limiter| limiter.charge(1, rate, now));
+        Ok(())
+    }
+
+    /// Takes back the failure that [`Self::admit_code`] has counted.
+    pub fn refund_code(&mut self, from: IpAddr, failures_per_minute: u32, now: Duration) {
+        let (key, cost) = (self.key(network(from)), Duration::from_mins(1) / failures_per_minute.max(1));
+        self.codes.update(&key, now, |limiter| {
+            let debt = limiter.idle_at().saturating_sub(now);
+            limiter.cap_debt(debt.saturating_sub(cost), now);
+        });
+    }
+
     /// Counts a new guest account, unless its address has created too many.
     pub fn admit_guest(&mut self, from: IpAddr, now: Duration) -> Result<()> {
         let key = self.key(network(from));
@@ -105,6 +127,10 @@ impl Throttle {
         self.guests.update(&key, now, |limiter| limiter.charge(1, GUESTS_PER_ADDRESS, now));
         Ok(())
     }
+}
+
+fn too_many_failures() -> Error {
+    Error::Throttled("too many logins have failed: wait a minute and try again".to_owned())
 }
 
 /// An IPv6 subscriber controls at least a /64 network.

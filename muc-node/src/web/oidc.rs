@@ -20,6 +20,7 @@ use sha2::{Digest, Sha256};
 pub(super) use self::provider::Provider;
 pub(super) use self::vault::TokenKey;
 use self::vault::Vault;
+use super::listener::Peer;
 use super::request::{Fields, Request};
 use super::response::{Refusal, Response, redirect, with_header};
 use super::session;
@@ -79,7 +80,7 @@ async fn send_to_provider(site: &Site, asks_consent: bool) -> Result<Response, R
 }
 
 /// Serves the redirect URI, to which the provider sends the browser back.
-pub(super) async fn finish_login(site: &Site, request: &Request) -> Result<Response, Refusal> {
+pub(super) async fn finish_login(site: &Site, peer: Peer, request: &Request) -> Result<Response, Refusal> {
     let (url, provider) = (site.public_url()?, site.provider().ok_or_else(Refusal::not_found)?);
     let (query, config) = (Fields::of_query(request), provider.config());
     let attempt = url.cookie(request.headers(), COOKIE).map(Attempt::from_cookie);
@@ -96,7 +97,10 @@ pub(super) async fn finish_login(site: &Site, request: &Request) -> Result<Respo
         return Err(Refusal::new(StatusCode::FORBIDDEN, format!("the login provider refused the login: {reason}")));
     };
 
+    let accounts = &site.services().accounts;
+    accounts.admit_authorization_code(peer.addr, site.clients())?;
     let identity = provider.redeem(&attempt, code, url.join(CALLBACK_PATH)).await.map_err(login_failed)?;
+    accounts.confirm_authorization_code(peer.addr, site.clients());
     if identity.refresh_token.is_none() {
         // OpenID Connect Core section 11 lets a provider ignore `offline_access` without `prompt=consent`. That
         // parameter is not sent at first, because other providers would then ask for consent at every login.
@@ -121,7 +125,7 @@ pub(super) async fn finish_login(site: &Site, request: &Request) -> Result<Respo
         valid_for: refresh::validity(config),
         refresh_in: refresh::delay(config),
     };
-    let account = site.services().accounts.oidc_login(login).await?;
+    let account = accounts.oidc_login(login).await?;
     let response = session::start(site, &account).await?;
     Ok(with_header(response, SET_COOKIE, &url.set_cookie(COOKIE, "", Duration::ZERO)))
 }

@@ -67,7 +67,7 @@ async fn route_browser(site: &Site, peer: Peer, path: &[&str], request: &mut Req
         (Method::GET | Method::HEAD, ["invite", token]) => login::invitation_page(site, token, request).await,
         (Method::POST, ["invite", token]) => login::with_invitation(site, token, request).await,
         (Method::GET, ["oidc", "login"]) => oidc::start_login(site).await,
-        (Method::GET, ["oidc", "callback"]) => oidc::finish_login(site, request).await,
+        (Method::GET, ["oidc", "callback"]) => oidc::finish_login(site, peer, request).await,
         (Method::POST, ["logout"]) => session::end(site, request).await,
         (Method::GET, ["chat"]) => chat::page(site, request).await,
         (Method::GET, ["session"]) => chat::credentials(site, request).await,
