@@ -8,6 +8,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
+use warren_testkit::direct::Connector;
 use warren_testkit::node::binary;
 use warren_testkit::peers::Port;
 
@@ -19,6 +20,8 @@ pub struct Dev {
     child: Child,
     /// The HTTP listener of each site.
     pub sites: Vec<SocketAddr>,
+    /// The XMPP listener of each site.
+    xmpp: Vec<SocketAddr>,
     temp: TempDir,
     output: Lines<BufReader<ChildStdout>>,
 }
@@ -32,12 +35,15 @@ impl Dev {
         command.env("WARREN_CONTROL", "127.0.0.1:0");
         let mut child = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
         let (mut output, mut sites) = (BufReader::new(child.stdout.take().unwrap()).lines(), Vec::new());
+        let mut xmpp = Vec::new();
         loop {
             let line = timeout(TIMEOUT * 2, output.next_line()).await.unwrap().unwrap().expect("dev keeps running");
             if let Some(port) = line.trim().strip_prefix("http://localhost:") {
                 sites.push((Ipv4Addr::LOCALHOST, port.split(' ').next().unwrap().parse().unwrap()).into());
+            } else if let Some((addr, _)) = line.trim().split_once("   domain ") {
+                xmpp.push(addr.parse().unwrap());
             } else if line.contains("Ctrl-C") {
-                return Self { child, sites, temp, output };
+                return Self { child, sites, xmpp, temp, output };
             }
         }
     }
@@ -82,6 +88,16 @@ async fn guest_creates_a_room_under_the_chosen_domain_and_other_origins_are_refu
     assert_eq!(room, "lobby@chat.dev.test");
     guest.join("mine@chat.dev.test", "Alice").await;
     assert_eq!(Xmpp::connect(dev.sites[0], Some("https://other.example")).await.err(), Some(403));
+    dev.stop().await;
+}
+
+#[tokio::test]
+async fn xmpp_client_logs_in_anonymously_on_loopback_without_tls() {
+    let dev = Dev::start(&[]).await;
+    assert!(dev.xmpp[0].ip().is_loopback(), "{:?}", dev.xmpp);
+    let mut guest = Connector::plain(dev.xmpp[0], "localhost").guest().await.unwrap();
+    guest.join("mine@rooms.localhost", "Alice").await.unwrap();
+    guest.close().await.unwrap();
     dev.stop().await;
 }
 
