@@ -187,6 +187,18 @@ fn avatar_that_is_published_for_contacts_is_hidden_from_occupants() {
 }
 
 #[test]
+fn account_offers_its_owner_an_empty_archive() {
+    let mut ann = Account::default();
+    let info = ann.send(OWNER, "get", "<query xmlns='http://jabber.org/protocol/disco#info'/>");
+    assert!(info.contains("<feature var='urn:xmpp:mam:2'/>"), "{info}");
+
+    let query = "<query xmlns='urn:xmpp:mam:2' queryid='q'/>";
+    let page = ann.send(OWNER, "set", query);
+    assert!(page.contains("<fin xmlns='urn:xmpp:mam:2' complete='true'>") && page.contains("<count>0<"), "{page}");
+    assert!(ann.send(OCCUPANT, "set", query).contains("<service-unavailable"));
+}
+
+#[test]
 fn unsupported_requests_get_their_standard_errors() {
     let omemo = "eu.siacs.conversations.axolotl.devicelist";
     for (type_, request, expected) in [
@@ -198,7 +210,7 @@ fn unsupported_requests_get_their_standard_errors() {
         ("set", "<query xmlns='jabber:iq:roster'><item jid='b@example.org'/></query>".to_owned(), "<not-allowed"),
         ("set", publish(omemo, "current", "<list xmlns='urn:example'/>", "open"), "<feature-not-implemented"),
         ("get", pubsub(&format!("<items node='{omemo}'/>")), "<item-not-found"),
-        ("set", "<query xmlns='urn:xmpp:mam:2'/>".to_owned(), "<service-unavailable"),
+        ("get", "<blocklist xmlns='urn:xmpp:blocking'/>".to_owned(), "<service-unavailable"),
         ("set", bookmark("tea@rooms.example.org/nick", "", ""), "<bad-request"),
         ("set", publish(profile::NICK, "a", "<other xmlns='urn:example'/>", "open"), "<invalid-payload"),
         ("set", "<vCard xmlns='vcard-temp'><PHOTO><BINVAL>?</BINVAL></PHOTO></vCard>".to_owned(), "Base64"),
