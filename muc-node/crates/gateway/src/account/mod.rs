@@ -35,10 +35,12 @@ const PUBSUB_OWNER: &str = "http://jabber.org/protocol/pubsub#owner";
 pub const SERVER_FEATURES: &[&str] = &[ns::VCARD, PRIVATE, ROSTER, "msgoffline"];
 
 /// The features of an account. Gajim uses XEP-0402 bookmarks only with `#compat-pep`, `config-node-max` and
-/// `publish-options`. Dino and Converse.js look for `#compat`.
+/// `publish-options`. Dino and Converse.js look for `#compat`. Dino 0.4 crashes when it queries the archive of a room,
+/// unless the account advertises an archive too.
 const ACCOUNT_FEATURES: &[&str] = &[
     ns::DISCO_INFO,
     ns::DISCO_ITEMS,
+    ns::MAM,
     ns::PUBSUB,
     "http://jabber.org/protocol/pubsub#access-open",
     "http://jabber.org/protocol/pubsub#access-presence",
@@ -158,6 +160,7 @@ fn dispatch(edit: &mut Edit<'_>, iq: &Stanza) -> Response {
         }
         (ns::DISCO_INFO, false) if is_owner => Ok(Some(disco_info(iq))),
         (ns::DISCO_ITEMS, false) if is_owner => Ok(Some(El::ns("query", ns::DISCO_ITEMS))),
+        (ns::MAM, true) if is_owner && payload.name == "query" => Ok(Some(empty_archive_page())),
         _ => Err(Refusal::new(
             ErrorType::Cancel,
             Condition::ServiceUnavailable,
@@ -173,6 +176,12 @@ fn disco_info(iq: &Stanza) -> El {
         .child(identity("account", if is_guest { "anonymous" } else { "registered" }))
         .child(identity("pubsub", "pep"))
         .children(ACCOUNT_FEATURES.iter().map(|var| El::new("feature").attr("var", var)))
+}
+
+/// The result of any query of the account's archive (XEP-0313). There are no one-to-one messages to archive.
+fn empty_archive_page() -> El {
+    let set = El::ns("set", ns::RSM).child(El::new("count").text("0"));
+    El::ns("fin", ns::MAM).attr("complete", "true").child(set)
 }
 
 /// Private XML storage (XEP-0049).
