@@ -118,6 +118,29 @@ fn account_service_reaches_one_session_or_all() {
 }
 
 #[test]
+fn stored_notification_is_a_headline_only_for_profanity() {
+    let mut fixture = Fixture::new(settings());
+    let [profanity, gajim] = ["http://profanity-im.github.io", "https://gajim.org"].map(|node| {
+        let client = fixture.connect("alice");
+        let caps = format!("<c xmlns='http://jabber.org/protocol/caps' node='{node}'/>");
+        fixture.send(client.stream, &format!("<presence>{caps}</presence>"));
+        client.stream
+    });
+    let message = |children: &str| format!("<message from='r@rooms.lit' to='alice@users.lit'>{children}</message>");
+
+    let notification = message("<body>Hatter: Alice, tea?</body>");
+    fixture.gateway.send(notification.as_bytes());
+    assert_eq!(fixture.read(gajim), notification);
+    let headline = fixture.read(profanity);
+    assert_contains(&headline, "type='headline'");
+    assert_contains(&headline, "'><body>r@rooms.lit: Hatter: Alice, tea?</body></message>");
+
+    let invitation = message("<x xmlns='http://jabber.org/protocol/muc#user'><invite/></x><body>Come</body>");
+    fixture.gateway.send(invitation.as_bytes());
+    assert_eq!(fixture.read(profanity), invitation);
+}
+
+#[test]
 fn delivery_for_an_ended_session_does_not_reach_its_successor() {
     let mut fixture = Fixture::new(settings());
     let alice = fixture.connect("alice");
