@@ -203,10 +203,12 @@ impl Gateway {
     /// Queues a stanza from the account service: for one session, or for all sessions of a bare JID.
     pub fn send(&mut self, stanza: &[u8]) {
         let Some(to) = recipient(stanza) else { return };
-        let stanza = Outgoing::stanza(stanza, &self.usage);
+        let shared = Outgoing::stanza(stanza, &self.usage);
         for slot in self.directory.sessions(&to.to_bare()) {
             if let Some(session) = self.sessions.get_mut(*slot).filter(|it| to.is_bare() || to == *it.jid()) {
-                self.writable.extend(session.push(Rc::clone(&stanza)));
+                let converted = session.notification_format().convert(stanza);
+                let queued = converted.map_or_else(|| Rc::clone(&shared), |it| Outgoing::stanza(&it, &self.usage));
+                self.writable.extend(session.push(queued));
             }
         }
         self.enforce_memory_limit();
@@ -441,7 +443,8 @@ impl Gateway {
         match route(stanza, session.jid(), session.login(), &self.settings) {
             Route::Rooms(stanza) => self.outputs.push_back(Output::Node(direct::Event::Stanza { connection, stanza })),
             Route::Account(request) => self.outputs.push_back(Output::AccountRequest(request)),
-            Route::Availability { available, echo } => {
+            Route::Availability { available, notifications, echo } => {
+                session.set_notification_format(notifications);
                 if session.set_available(available) {
                     self.outputs.push_back(Output::Node(direct::Event::Available { connection, available }));
                     self.outputs.extend(available.then(|| Output::Available(session.jid().clone())));

@@ -18,6 +18,7 @@ mod inbound;
 mod io;
 mod login;
 mod negotiation;
+mod notification;
 mod outgoing;
 mod queue;
 mod routing;

@@ -9,6 +9,7 @@ use warren_xmpp::{
 use xmpp_parsers::disco::{DiscoInfoResult, Identity, Item};
 
 use crate::login::Login;
+use crate::notification::NotificationFormat;
 use crate::settings::Settings;
 
 /// The session establishment of RFC 3921, which older clients still request.
@@ -24,7 +25,7 @@ pub(crate) enum Route {
     /// The data of an account.
     Account(Stanza),
     /// The stanza is the session's own availability. The client receives `echo` (RFC 6121 section 4.2.2).
-    Availability { available: bool, echo: Bytes },
+    Availability { available: bool, notifications: NotificationFormat, echo: Bytes },
     /// The stanza is handled, and this is the response, if there is one.
     Handled(Option<Bytes>),
 }
@@ -85,7 +86,8 @@ fn local_presence(mut presence: Stanza) -> Route {
     let available = head.type_ == PresenceType::Available;
     if head.to.is_none() && (available || head.type_ == PresenceType::Unavailable) {
         head.to.clone_from(&head.from);
-        Route::Availability { available, echo: presence.to_bytes() }
+        let notifications = NotificationFormat::for_client(&presence.content);
+        Route::Availability { available, notifications, echo: presence.to_bytes() }
     } else if head.type_ == PresenceType::Subscribe {
         refuse(head, Condition::ServiceUnavailable, "this server offers only group chat, and has no contact lists")
     } else {

@@ -12,6 +12,7 @@ use xmpp_parsers::sm;
 use crate::inbound::InboundWindow;
 use crate::io::StreamId;
 use crate::login::Login;
+use crate::notification::NotificationFormat;
 use crate::outgoing::{Outgoing, Usage};
 use crate::queue::{Ack, OutputQueue};
 use crate::settings::Settings;
@@ -121,6 +122,7 @@ pub(crate) struct Session {
     scheduled: bool,
     inactive: bool,
     available: bool,
+    notification_format: NotificationFormat,
 }
 
 impl Session {
@@ -139,6 +141,7 @@ impl Session {
             scheduled: false,
             inactive: false,
             available: false,
+            notification_format: NotificationFormat::Unchanged,
         }
     }
 
@@ -168,6 +171,14 @@ impl Session {
     /// Returns whether the availability changed.
     pub fn set_available(&mut self, available: bool) -> bool {
         std::mem::replace(&mut self.available, available) != available
+    }
+
+    pub fn notification_format(&self) -> NotificationFormat {
+        self.notification_format
+    }
+
+    pub fn set_notification_format(&mut self, format: NotificationFormat) {
+        self.notification_format = format;
     }
 
     /// Queues a stanza. Returns the stream if it has to be reported as writable.
