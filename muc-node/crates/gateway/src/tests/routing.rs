@@ -62,6 +62,18 @@ fn one_to_one_stanzas_are_refused_and_errors_get_no_response() {
 }
 
 #[test]
+fn refused_contact_request_does_not_look_like_a_refused_join() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    let muc = "<x xmlns='http://jabber.org/protocol/muc'/>";
+    for to in ["hatter@users.lit", "hatter@other.lit"] {
+        let error = fixture.send(alice.stream, &format!("<presence to='{to}' type='subscribe'/>"));
+        assert!(error.contains("type='error'") && !error.contains(muc), "{error}");
+    }
+    assert_contains(&fixture.send(alice.stream, &format!("<presence to='r@other.lit/n'>{muc}</presence>")), muc);
+}
+
+#[test]
 fn direct_invitation_becomes_a_mediated_one() {
     let mut fixture = Fixture::new(settings());
     let alice = fixture.connect("alice");
