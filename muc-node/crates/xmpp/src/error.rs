@@ -14,7 +14,7 @@ use crate::envelope::without_payload;
 use crate::limits::Limits;
 use crate::ns;
 use crate::stanza::{ChildRef, Content, Head, Kind, Stanza};
-use crate::stanza_type::{IqType, StanzaType};
+use crate::stanza_type::{IqType, PresenceType, StanzaType};
 use crate::walk::elements;
 use crate::writer::{El, StanzaWriter};
 
@@ -135,8 +135,9 @@ pub fn error_reply(
         writer = writer.from(from.as_str());
     }
     writer = writer.id(head.id.as_deref());
-    if head.kind() == Kind::Presence {
-        // Some clients need this element to associate the error with a room (XEP-0045 section 7.2).
+    if head.kind() == Kind::Presence && head.type_ != PresenceType::Subscribe {
+        // Some clients need this element to associate the error with a room (XEP-0045 section 7.2). They would report
+        // a refused contact request as a failed join.
         writer = writer.el(El::ns("x", ns::MUC));
     }
     Some(writer.el(error_element(by, kind, condition, text)).finish().to(to))
