@@ -200,9 +200,11 @@ fn guest_has_only_the_rights_of_its_invitation() {
 
 #[test]
 fn guest_cannot_grant_membership_by_an_invitation() {
-    let mut config = config(&[]);
-    config.owners.members_may_invite = true;
-    let mut harness = RoomHarness::new(ROOM, config, site_with(&[("sre", ANN), ("guests", GUEST)]));
+    let mut harness = RoomHarness::new(ROOM, config(&[]), site_with(&[("sre", ANN), ("guests", GUEST)]));
+    let allow_invites = "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
+                         <field var='muc#roomconfig_allowinvites'><value>1</value></field></x></query>";
+    let reply = harness.send_iq(OWNER, "set", allow_invites).sent_to(OWNER).concat();
+    assert!(reply.contains("type='result'"), "{reply}");
     for (inviter, is_admitted) in [(GUEST, false), (ANN, true)] {
         join(&mut harness, inviter);
         harness.stanza(&format!(
