@@ -102,7 +102,8 @@ fn site_values((chat, users): (&World, &str), (other, other_users): (&World, &st
             "clients": {"networking": {"nodePorts": {"https": port}}},
         },
         "peers": {"other": {
-            "domain": domain(other), "vouch": {"domains": [other_users]}, "rooms": {"localparts": ["incidents"]},
+            "domain": domain(other), "flavour": "Warren",
+            "vouch": {"domains": [other_users]}, "rooms": {"localparts": ["incidents"]},
         }},
         "rooms": {"incidents": {
             "bookmark": true,
