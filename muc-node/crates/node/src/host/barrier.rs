@@ -28,6 +28,8 @@ pub(super) struct Entry {
     pub output: OutputSize,
     /// The room's store queries, each with the id that the room gave it.
     pub reads: Vec<(ReadId, Query)>,
+    /// Whether a user is waiting for the results of `reads`.
+    pub serves_user: bool,
     /// If another node forwarded the input: that node, and the sequence number that it gave the input. The input is
     /// acknowledged to that node when the effects are released.
     pub ack: Option<Routed>,

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jid::Jid;
 use warren_model::fault::injected;
 use warren_model::{RoomWrite, Routed, Row, WriteId};
 use warren_room::{Effect, Input, NewRoom, Room, Site};
-use warren_xmpp::Kind;
 use warren_xmpp::broadcast::{Output, PathState, ReplayMark};
+use warren_xmpp::{Kind, Stanza};
 
 use crate::host::barrier::Entry;
 use crate::host::hosted::{Cx, HostedRoom, PendingRead, State};
@@ -66,10 +67,7 @@ impl HostedRoom {
     pub(super) fn run_stanza(&mut self, item: QueuedInput, cx: &mut Cx<'_>) {
         let InputKind::Stanza(stanza) = &item.kind else { return };
         // The fields are evaluated only if the span is enabled. `peer` is absent for a user's stanza.
-        let peer = || {
-            let from = stanza.head.from.as_ref()?;
-            cx.shared.site.peers.contains_key(from.domain().as_str()).then(|| tracing::field::display(from.to_bare()))
-        };
+        let peer = || peer_of(stanza, &cx.shared.site).map(|from| tracing::field::display(from.to_bare()));
         let _span = tracing::debug_span!("stanza", peer = peer()).entered();
         tracing::trace!(kind = stanza.head.kind().as_str(), "handling a stanza");
         if !cx.shared.paths.is_empty()
@@ -77,7 +75,9 @@ impl HostedRoom {
         {
             self.report_sender_path(from.domain().as_str(), cx);
         }
-        self.feed_room(Input::Stanza(stanza.clone()), Some(item), cx);
+        let is_from_user = peer_of(stanza, &cx.shared.site).is_none();
+        let input = Input::Stanza(stanza.clone());
+        self.feed_entry(input, Entry { item: Some(item), serves_user: is_from_user, ..Entry::default() }, cx);
     }
 
     /// Acknowledges a stanza to the node that forwarded it, without passing it to the room. The acknowledgement waits
@@ -144,6 +144,11 @@ impl HostedRoom {
 
     /// Passes one input to the room and queues the effects. Does nothing unless the room is live.
     pub(super) fn feed_room(&mut self, input: Input, item: Option<QueuedInput>, cx: &mut Cx<'_>) {
+        self.feed_entry(input, Entry { item, ..Entry::default() }, cx);
+    }
+
+    /// Like [`Self::feed_room`], but adds the effects to `entry`.
+    pub(super) fn feed_entry(&mut self, input: Input, entry: Entry, cx: &mut Cx<'_>) {
         let State::Live(room) = &mut self.state else { return };
         let mut effects = std::mem::take(&mut cx.shared.effects);
         let is_message = matches!(&input, Input::Stanza(stanza) if stanza.head.kind() == Kind::Message);
@@ -153,7 +158,7 @@ impl HostedRoom {
         let output = OutputSize { total, windowed: if is_message { 0 } else { total } };
         cx.shared.sent_bytes = cx.shared.sent_bytes.wrapping_add(total);
         self.room_due = room.next_deadline();
-        self.queue_effects(effects.drain(..), Entry { item, output, ..Entry::default() }, cx);
+        self.queue_effects(effects.drain(..), Entry { output, ..entry }, cx);
         cx.shared.effects = effects;
     }
 
@@ -250,7 +255,8 @@ impl HostedRoom {
 
     fn release_entry(&mut self, entry: Entry, cx: &mut Cx<'_>) {
         let Some(room) = self.room().map(Room::id) else { return };
-        let Entry { batch: at, item, result, effects, output, reads, ack: handled, ended_replays, .. } = entry;
+        let Entry { batch: at, item, result, effects, output, reads, serves_user, ack: handled, ended_replays, .. } =
+            entry;
         cx.shared.window.released(output);
         if !effects.is_empty() {
             let input = item.as_ref().and_then(|item| match &item.kind {
@@ -267,10 +273,15 @@ impl HostedRoom {
         for (room_read, query) in reads {
             let read = cx.shared.register_read(self.key);
             cx.out.push_back(Out::Read { read, query: query.clone() });
-            self.reads.insert(read, PendingRead { room_read, query, retry_at: None });
+            self.reads.insert(read, PendingRead { room_read, query, serves_user, retry_at: None });
         }
         self.report_withdrawal(item.as_ref(), true, cx);
         command::report(item.as_ref(), result, cx.out);
         refuse::acknowledge(handled, cx.out);
     }
+}
+
+/// The sender of a stanza, if it is a room of a federated site.
+fn peer_of<'a>(stanza: &'a Stanza, site: &Site) -> Option<&'a Jid> {
+    stanza.head.from.as_ref().filter(|from| site.peers.contains_key(from.domain().as_str()))
 }

@@ -11,7 +11,7 @@ use warren_room::{Input, ReadId, Room};
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::PathState;
 
-use crate::host::barrier::Barrier;
+use crate::host::barrier::{Barrier, Entry};
 use crate::host::dedup::Dedup;
 use crate::host::deferred::Deferred;
 use crate::host::io::{Out, Settings};
@@ -70,6 +70,9 @@ pub(super) struct PendingRead {
     /// The id that the room gave this read, as opposed to the host-wide id.
     pub room_read: ReadId,
     pub query: Query,
+    /// Whether a user's request, such as an archive query, is waiting for the result. A handover waits for such a read,
+    /// because the next owner would not know of the request.
+    pub serves_user: bool,
     /// When to retry the query.
     pub retry_at: Option<Duration>,
 }
@@ -297,13 +300,16 @@ impl HostedRoom {
             return self.handle_load_failure(cx);
         }
         match answer {
-            // The room's shard is frozen for a handover, so the room must not make progress. The query is repeated if
-            // the handover is cancelled.
-            Ok(_) if self.frozen => self.schedule_read_retry(read, cx.now.mono),
+            // The room's shard is frozen for a handover, so the room only completes its users' requests. The query is
+            // repeated if the handover is cancelled.
+            Ok(_) if self.frozen && !self.reads.get(&read).is_some_and(|pending| pending.serves_user) => {
+                self.schedule_read_retry(read, cx.now.mono)
+            }
             Ok(answer) => {
                 cx.shared.reads.remove(&read);
                 if let Some(pending) = self.reads.remove(&read) {
-                    self.feed_room(Input::Answer { read: pending.room_read, answer }, None, cx);
+                    let entry = Entry { serves_user: pending.serves_user, ..Entry::default() };
+                    self.feed_entry(Input::Answer { read: pending.room_read, answer }, entry, cx);
                 }
             }
             Err(_) => self.schedule_read_retry(read, cx.now.mono + RETRY_DELAY),

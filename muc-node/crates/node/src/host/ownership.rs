@@ -1,5 +1,5 @@
 //! Acquiring and losing shards, and freezing them before a handover to another node. The rooms of a frozen shard take
-//! no new input and finish their pending writes.
+//! no new input, and finish their pending writes and their users' requests.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -202,11 +202,13 @@ impl HostedRoom {
         }
     }
 
-    /// Whether the room has changes that are not stored yet, or output that waits for a commit.
+    /// Whether the room has changes that are not stored yet, output that waits for a commit, or a running read for a
+    /// user's request.
     fn is_busy(&self) -> bool {
         !self.barrier.is_empty()
             || !self.pending_writes.is_empty()
             || !self.lazy.is_empty()
             || !self.unwritten.is_empty()
+            || self.reads.values().any(|read| read.serves_user && read.retry_at.is_none())
     }
 }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_model::{Completion, Epoch, Seq, Shard};
+use warren_model::{Completion, Epoch, QueryResult, Seq, Shard};
+use warren_room::ReadId;
 use warren_xmpp::broadcast::PathState;
 
 use super::world::{ROOM, World, declared, message, room, settings, shard, site};
@@ -63,6 +64,36 @@ fn pending_output_is_released_before_a_freeze_completes() {
     let output = world.take_output();
     assert!(output.contains(">two<") && output.contains(">three<") && !output.contains(">one<"), "{output}");
     assert!(output.ends_with("handled 2"), "{output}");
+}
+
+/// Sends an archive query, and returns the id of the first store read that it causes.
+fn query_archive(world: &mut World) -> ReadId {
+    world.stanza(&format!("<iq from='{ROMEO}' to='{ROOM}' type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>"));
+    world.archive_reads.pop_front().unwrap()
+}
+
+#[test]
+fn archive_query_is_answered_before_a_freeze_completes() {
+    let mut world = World::with_two_occupants(settings());
+    let read = query_archive(&mut world);
+    world.freeze();
+    world.call(|host, now| {
+        host.handle_read_result(read, Ok(QueryResult::Positions(vec![Some(Seq(1)), Some(Seq(3))])), now)
+    });
+    assert_eq!(world.take_output(), "");
+    let read = world.archive_reads.pop_front().unwrap();
+    world.call(|host, now| host.handle_read_result(read, Ok(QueryResult::Log(Vec::new())), now));
+    let output = world.take_output();
+    assert!(output.contains("<fin ") && output.ends_with(&frozen()), "{output}");
+}
+
+#[test]
+fn failed_archive_query_does_not_delay_a_freeze() {
+    let mut world = World::with_two_occupants(settings());
+    let read = query_archive(&mut world);
+    world.freeze();
+    world.call(|host, now| host.handle_read_result(read, Err("no".into()), now));
+    assert_eq!(world.take_output(), frozen());
 }
 
 #[test]

@@ -47,6 +47,8 @@ pub struct World {
     /// The room configuration that the store returns with every load, as if from a FederatedRoom object.
     pub declared: Option<NewRoom>,
     pub loads: VecDeque<(ReadId, BareJid)>,
+    /// The reads for archive queries, which a test answers itself.
+    pub archive_reads: VecDeque<ReadId>,
     pub reads: VecDeque<(RoomId, ReadId, Seq, usize)>,
     /// The host's outputs other than writes, loads and reads, as text, since the last [`World::take_output`].
     pub output: Vec<String>,
@@ -122,6 +124,7 @@ impl World {
             failed_rooms: BTreeSet::new(),
             declared: None,
             loads: VecDeque::new(),
+            archive_reads: VecDeque::new(),
             reads: VecDeque::new(),
             output: Vec::new(),
             broadcast_seqs: BTreeMap::new(),
@@ -218,6 +221,9 @@ impl World {
             }
             Out::Read { read, query: Query::Page { room, after, max } } => {
                 self.reads.push_back((room, read, after, max));
+            }
+            Out::Read { read, query: Query::Find { .. } | Query::Messages { .. } } => {
+                self.archive_reads.push_back(read)
             }
             Out::Release { room, effects, at, .. } => {
                 let head = self.stored.get(&room).map_or(Seq(u64::MAX), |stored| stored.rows.room.head);
