@@ -303,7 +303,7 @@ impl HostedRoom {
             // The room's shard is frozen for a handover, so the room only completes its users' requests. The query is
             // repeated if the handover is cancelled.
             Ok(_) if self.frozen && !self.reads.get(&read).is_some_and(|pending| pending.serves_user) => {
-                self.schedule_read_retry(read, cx.now.mono)
+                self.schedule_read_retry(read, cx.now.mono);
             }
             Ok(answer) => {
                 cx.shared.reads.remove(&read);

@@ -78,7 +78,7 @@ fn archive_query_is_answered_before_a_freeze_completes() {
     let read = query_archive(&mut world);
     world.freeze();
     world.call(|host, now| {
-        host.handle_read_result(read, Ok(QueryResult::Positions(vec![Some(Seq(1)), Some(Seq(3))])), now)
+        host.handle_read_result(read, Ok(QueryResult::Positions(vec![Some(Seq(1)), Some(Seq(3))])), now);
     });
     assert_eq!(world.take_output(), "");
     let read = world.archive_reads.pop_front().unwrap();

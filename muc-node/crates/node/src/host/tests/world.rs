@@ -223,7 +223,7 @@ impl World {
                 self.reads.push_back((room, read, after, max));
             }
             Out::Read { read, query: Query::Find { .. } | Query::Messages { .. } } => {
-                self.archive_reads.push_back(read)
+                self.archive_reads.push_back(read);
             }
             Out::Release { room, effects, at, .. } => {
                 let head = self.stored.get(&room).map_or(Seq(u64::MAX), |stored| stored.rows.room.head);
