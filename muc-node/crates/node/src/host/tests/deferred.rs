@@ -3,9 +3,11 @@
 
 use std::time::Duration;
 
+use warren_model::Incarnation;
+use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::PathState;
 
-use super::world::{ROOM, World, message, settings};
+use super::world::{ROOM, World, message, settings, site};
 use crate::host::Settings;
 
 const JULIET: &str = "juliet@capulet.lit/window";
@@ -53,6 +55,32 @@ fn deferred_stanzas_are_returned_in_order_when_the_room_moves() {
     let ids: Vec<_> = world.returned.iter().map(|stanza| stanza.head.id.as_deref().unwrap()).collect();
     assert_eq!(ids, ["join-Guest", "hello"]);
     assert_eq!((world.host.deferred_bytes(), world.host.next_deadline()), (0, None));
+}
+
+#[test]
+fn deferred_stanza_is_not_handled_again_after_its_acknowledgement_is_lost() {
+    let mut world = world_with_waiting_guest();
+    set_congested(&mut world, &[]);
+    assert!(world.take_output().contains(">hello<"));
+    let logged = world.log(ROOM).len();
+
+    world.restart(site(None));
+    world.retained.insert((Incarnation(1), 1), Stanza::parse(message(GUEST, "hello").as_bytes()).unwrap());
+    world.resend(1, 0);
+    world.drain();
+    assert_eq!(world.log(ROOM).len(), logged);
+    assert!(world.take_output().ends_with("handled 1"));
+}
+
+#[test]
+fn unacknowledged_deferred_stanza_stays_with_its_source_when_the_room_is_lost() {
+    let mut world = world_with_waiting_guest();
+    world.send_message(JULIET, "uncommitted");
+    let n = world.route(1, &message(GUEST, "again"));
+    assert_eq!(world.unacknowledged(), [n]);
+    world.lose_shard();
+    let ids: Vec<_> = world.returned.iter().map(|stanza| stanza.head.id.as_deref().unwrap()).collect();
+    assert_eq!(ids, ["join-Guest", "hello"]);
 }
 
 #[test]

@@ -382,9 +382,10 @@ impl World {
             && let Some(stored) = self.stored.get_mut(&room)
         {
             let old = stored.rows.routed.iter().find(|old| old.source == source).map(|old| old.n);
-            assert!(old < Some(n), "{n} of {source} is handled after {old:?}");
+            let was_deferred = !self.retained.contains_key(&(source, n));
+            assert!(old < Some(n) || was_deferred, "{n} of {source} is handled after {old:?}");
             stored.rows.routed.retain(|old| old.source != source);
-            stored.rows.routed.push(Routed { source, n });
+            stored.rows.routed.push(Routed { source, n: n.max(old.unwrap_or(0)) });
         }
         Some(Completion::Done { write_id, lane: Lane(3), batch: Batch(self.batch) })
     }
