@@ -316,3 +316,23 @@ fn held_message_is_not_published_if_the_room_is_reloaded_during_the_erasure_of_i
         assert!(room.record_keys().iter().all(|key| !key.contains("iago")), "{steps_before_reload}");
     }
 }
+
+#[test]
+fn record_of_an_abandoned_erasure_is_deleted_while_later_messages_are_held() {
+    let mut pair = Pair::occupied(correct());
+    let speak = |pair: &mut Pair, user: &str, nick: &str| {
+        pair.act(DOWN, |room| room.join(user, nick));
+        pair.act(DOWN, |room| room.send_message(user, &format!("<body>{nick} speaks</body>")));
+    };
+    let is_recorded = |pair: &Pair| pair.rooms[UP].record_keys().iter().any(|key| key.contains("iago"));
+    speak(&mut pair, "iago@venice.lit/x", "Iago");
+    pair.rooms[UP].erase(EraseStep::first("iago@venice.lit".parse().unwrap()));
+    speak(&mut pair, "brutus@rome.lit/x", "Brutus");
+    assert!(is_recorded(&pair));
+
+    let room = &mut pair.rooms[UP];
+    room.deliver(Input::Site(Arc::new(site_with(UP, peer(DOMAINS[DOWN], &["denmark.lit", "venice.lit"])))));
+    room.complete_reads();
+    assert!(room.log_contains("Brutus speaks") && !room.log_contains("Iago speaks"));
+    assert!(!is_recorded(&pair));
+}

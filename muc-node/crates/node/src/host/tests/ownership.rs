@@ -88,6 +88,22 @@ fn archive_query_is_answered_before_a_freeze_completes() {
 }
 
 #[test]
+fn slow_archive_query_delays_a_freeze_only_briefly_and_continues_after_a_thaw() {
+    let mut world = World::with_two_occupants(settings());
+    let read = query_archive(&mut world);
+    world.freeze();
+    world.advance(Duration::from_secs(2));
+    let positions = QueryResult::Positions(vec![Some(Seq(1)), Some(Seq(3))]);
+    world.call(|host, now| host.handle_read_result(read, Ok(positions), now));
+    assert_eq!(world.take_output(), frozen());
+    assert!(world.archive_reads.is_empty());
+
+    world.thaw();
+    world.advance(Duration::ZERO);
+    assert_eq!(world.archive_reads, [read]);
+}
+
+#[test]
 fn failed_archive_query_does_not_delay_a_freeze() {
     let mut world = World::with_two_occupants(settings());
     let read = query_archive(&mut world);
