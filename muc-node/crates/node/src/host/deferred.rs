@@ -17,7 +17,7 @@ use warren_room::Room;
 use warren_xmpp::{IqType, Kind, PresenceType, Stanza, ns};
 
 use crate::host::hosted::{Cx, HostedRoom};
-use crate::host::queued_input::{InputKind, QueuedInput};
+use crate::host::queued_input::QueuedInput;
 use crate::host::refuse;
 use crate::host::shared::Shared;
 
@@ -163,11 +163,11 @@ impl HostedRoom {
         if let Some(wait) = wait {
             self.deferred.enlist(client.clone(), wait);
         }
-        let routed = item.routed.map(|routed| QueuedInput::routed(InputKind::Duplicate, Some(routed), item.arrived));
-        self.deferred.push(client, QueuedInput { routed: None, ..item });
-        if let Some(routed) = routed {
-            self.acknowledge_in_order(&routed, cx);
+        if item.routed.is_some() {
+            self.acknowledge_in_order(&item, cx);
         }
+        let deferred_routed = item.routed.or(item.deferred_routed);
+        self.deferred.push(client, QueuedInput { routed: None, deferred_routed, ..item });
         None
     }
 

@@ -197,7 +197,8 @@ impl HostedRoom {
             }
         }
         if !rows.is_empty() {
-            entry.own_write = self.submit(rows, entry.ack, cx);
+            let routed = entry.item.as_ref().and_then(|item| item.routed.or(item.deferred_routed));
+            entry.own_write = self.submit(rows, routed, cx);
             entry.own_write.into_iter().for_each(|write_id| self.barrier.open(write_id));
         }
         for row in lazy {

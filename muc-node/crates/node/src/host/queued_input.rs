@@ -37,6 +37,9 @@ pub(super) struct QueuedInput {
     /// Set if another node forwarded the stanza and awaits an acknowledgement. Holds that node and the sequence number
     /// that it gave the stanza.
     pub routed: Option<Routed>,
+    /// Replaces `routed` after the stanza was deferred, because it then has a separate acknowledgement. The room's write
+    /// still stores this number, because the forwarding node resends the stanza if that acknowledgement is lost.
+    pub deferred_routed: Option<Routed>,
     /// The arrival time, on the monotonic clock.
     pub arrived: Duration,
     /// How often the write for this input has failed. When a write fails, the room's later writes fail automatically,
@@ -46,7 +49,7 @@ pub(super) struct QueuedInput {
 
 impl QueuedInput {
     pub(super) fn new(kind: InputKind, arrived: Duration) -> Self {
-        Self { kind, routed: None, arrived, attempts: 0 }
+        Self { kind, routed: None, deferred_routed: None, arrived, attempts: 0 }
     }
 
     pub(super) fn routed(kind: InputKind, routed: Option<Routed>, arrived: Duration) -> Self {
