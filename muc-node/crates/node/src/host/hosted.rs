@@ -99,6 +99,8 @@ pub(super) struct HostedRoom {
     pub epoch: Epoch,
     /// The shard is frozen for a handover, so the room processes no input or timers.
     pub frozen: bool,
+    /// Until this time, a frozen room continues the store reads for its users' requests.
+    pub serves_users_until: Duration,
     pub state: State,
     /// The record left by a destroyed room at this address, if the last load found one.
     pub tombstone: Option<Box<warren_model::rows::Tombstone>>,
@@ -144,6 +146,7 @@ impl HostedRoom {
             shard,
             epoch,
             frozen: cx.shared.frozen.contains_key(&shard),
+            serves_users_until: Duration::ZERO,
             state: State::AwaitingThaw,
             tombstone: None,
             barrier: Barrier::default(),
@@ -299,16 +302,17 @@ impl HostedRoom {
             cx.shared.reads.remove(&read);
             return self.handle_load_failure(cx);
         }
+        let serves_user = self.reads.get(&read).is_some_and(|pending| pending.serves_user);
         match answer {
             // The room's shard is frozen for a handover, so the room only completes its users' requests. The query is
             // repeated if the handover is cancelled.
-            Ok(_) if self.frozen && !self.reads.get(&read).is_some_and(|pending| pending.serves_user) => {
+            Ok(_) if self.frozen && !(serves_user && cx.now.mono < self.serves_users_until) => {
                 self.schedule_read_retry(read, cx.now.mono);
             }
             Ok(answer) => {
                 cx.shared.reads.remove(&read);
                 if let Some(pending) = self.reads.remove(&read) {
-                    let entry = Entry { serves_user: pending.serves_user, ..Entry::default() };
+                    let entry = Entry { serves_user, ..Entry::default() };
                     self.feed_entry(Input::Answer { read: pending.room_read, answer }, entry, cx);
                 }
             }

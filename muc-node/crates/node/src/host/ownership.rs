@@ -2,6 +2,7 @@
 //! no new input, and finish their pending writes and their users' requests.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
 
 use warren_model::{Epoch, Now, Routed, Shard};
 use warren_room::Input;
@@ -11,6 +12,10 @@ use crate::host::hosted::{Cx, HostedRoom, RoomKey, State};
 use crate::host::io::Out;
 use crate::host::queued_input::InputKind;
 use crate::host::{RoomHost, command};
+
+/// How long a frozen room continues to read from the store for its users' requests. Without a bound, a queue of archive
+/// queries would delay the handover of every shard that moves with the room's shard.
+const MAX_FREEZE_READ_TIME: Duration = Duration::from_secs(1);
 
 /// The progress of stopping one shard's rooms before a handover.
 #[derive(Debug)]
@@ -133,7 +138,7 @@ impl RoomHost {
             }
         }
         for key in keys {
-            self.visit(key, now, |hosted, _| hosted.freeze());
+            self.visit(key, now, HostedRoom::freeze);
         }
         for shard in shards {
             if let Some(freeze) = self.shared.frozen.get_mut(&shard) {
@@ -163,8 +168,9 @@ impl RoomHost {
 }
 
 impl HostedRoom {
-    fn freeze(&mut self) {
+    fn freeze(&mut self, cx: &mut Cx<'_>) {
         self.frozen = true;
+        self.serves_users_until = cx.now.mono + MAX_FREEZE_READ_TIME;
         if matches!(self.state, State::Backoff(_)) && self.lazy.is_empty() {
             self.state = State::AwaitingThaw;
         }
