@@ -121,13 +121,12 @@ impl HeldMessages {
         self.erasures.get(&held.author.to_bare()).is_some_and(|erasure| held.row.seq <= erasure.end)
     }
 
-    /// Deletes the records of all erasures if no message is held. An abandoned erasure never ends, and its record must
-    /// not retain the user's address.
+    /// Deletes the records of the erasures that cover no held message. An abandoned erasure never ends, and its record
+    /// must not retain the user's address.
     pub(super) fn forget_idle_erasures(&mut self, outbox: &mut Outbox) {
-        if self.holds.is_empty() {
-            for user in std::mem::take(&mut self.erasures).keys() {
-                PendingErasure::delete(user, outbox);
-            }
+        let oldest = self.holds.values().map(|hold| hold.first).min();
+        for (user, _) in self.erasures.extract_if(.., |_, erasure| oldest.is_none_or(|oldest| oldest > erasure.end)) {
+            PendingErasure::delete(&user, outbox);
         }
     }
 
