@@ -109,7 +109,7 @@ impl Throttle {
         Ok(())
     }
 
-    /// Takes back the failure that [`Self::admit_code`] has counted.
+    /// Refunds the failure that [`Self::admit_code`] has counted.
     pub fn refund_code(&mut self, from: IpAddr, failures_per_minute: u32, now: Duration) {
         let (key, cost) = (self.key(network(from)), Duration::from_mins(1) / failures_per_minute.max(1));
         self.codes.update(&key, now, |limiter| {

@@ -67,7 +67,8 @@ async fn compare_latency() -> Result<Bound> {
     let (mut p99s, mut figures) = ([Duration::ZERO; Product::ALL.len()], Vec::new());
     for (product, p99) in Product::ALL.into_iter().zip(&mut p99s) {
         let server = Server::start(product).await?;
-        let mut users = Users::join(&server, load::STEADY).await.with_context(|| format!("joining {product}"))?;
+        let mut users =
+            Users::join(&server, load::LATENCY_LAYOUT).await.with_context(|| format!("joining {product}"))?;
         let steady = users.send_steadily().await.with_context(|| product.to_string())?;
         *p99 = steady.p99;
         figures.push(format!("{product} {steady}"));

@@ -99,8 +99,9 @@ impl Envelope {
     /// The replacement for the current stanza, which has exceeded a limit. Returns `None` unless the stanza is
     /// sequenced and the replacement is within `limits`.
     pub fn salvage(&self, head: &Head, limits: Limits) -> Option<Stanza> {
-        let is_logged = head.type_ == MessageType::Groupchat || head.kind() == Kind::Presence && !head.type_.is_error();
-        if self.xml.is_empty() || !is_logged {
+        let may_be_sequenced =
+            head.type_ == MessageType::Groupchat || head.kind() == Kind::Presence && !head.type_.is_error();
+        if self.xml.is_empty() || !may_be_sequenced {
             return None;
         }
         let xml = replacement(head, self.has_subject && !self.has_body_or_thread, &self.xml)?;

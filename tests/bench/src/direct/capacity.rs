@@ -10,7 +10,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::task::spawn_blocking;
 use warren_testkit::direct::{PASSWORD, ROOM};
 
-use super::load::{STEADY, Steady, Users, wait_until_idle};
+use super::load::{LATENCY_LAYOUT, Steady, Users, wait_until_idle};
 use super::server::{Product, Server, account, room_jid, start_node};
 use crate::{Bound, Limit};
 
@@ -51,7 +51,7 @@ pub async fn idle_memory() -> Result<Bound> {
 pub async fn isolation() -> Result<Vec<Bound>> {
     let server = Server::start(Product::Warren).await?;
     let node = server.node().context("the server is not a node")?;
-    let mut users = Users::join(&server, STEADY).await?;
+    let mut users = Users::join(&server, LATENCY_LAYOUT).await?;
     let alone = users.send_steadily().await?;
     let bound = |label, beside: Steady| Bound {
         label,
@@ -61,12 +61,12 @@ pub async fn isolation() -> Result<Vec<Bound>> {
     };
 
     // The stalled client is in every measured room. Large messages in another room first fill its socket buffers.
-    let mut stalled = node.login(&account(STEADY.users())).await?;
+    let mut stalled = node.login(&account(LATENCY_LAYOUT.users())).await?;
     stalled.join(ROOM, "stalled").await?;
-    for room in 0..STEADY.rooms {
+    for room in 0..LATENCY_LAYOUT.rooms {
         stalled.join(&room_jid(room), "stalled").await?;
     }
-    let (mut filler, padding) = (node.login(&account(STEADY.users() + 1)).await?, "x".repeat(30_000));
+    let (mut filler, padding) = (node.login(&account(LATENCY_LAYOUT.users() + 1)).await?, "x".repeat(30_000));
     filler.join(ROOM, "filler").await?;
     while node.metric("warren_client_queue_bytes").await? < 1 << 20 {
         filler.send_groupchat(ROOM, &padding).await?;

@@ -10,7 +10,7 @@ use warren_testkit::direct::{Connector, DOMAIN, Socket};
 use warren_testkit::peers::child::Program;
 use warren_testkit::peers::{Ca, Child, Port, RunDir};
 
-const TIMEOUT: Duration = Duration::from_secs(30);
+const SERVER_TIMEOUT: Duration = Duration::from_secs(30);
 const RPL_WELCOME: &str = "001";
 const RPL_ENDOFNAMES: &str = "366";
 
@@ -39,7 +39,7 @@ impl Ngircd {
         std::fs::write(&file, config)?;
         let args = vec!["--nodaemon".into(), "--config".into(), file.into()];
         let mut child = Child::start(Program { name: "ngircd", packages: "ngircd", args, env: vec![], logs: vec![] })?;
-        let until = Instant::now() + TIMEOUT;
+        let until = Instant::now() + SERVER_TIMEOUT;
         while TcpStream::connect(tls.addr()).await.is_err() {
             ensure!(child.is_alive() && Instant::now() < until, "ngIRCd has not started\n{}", child.report());
             sleep(Duration::from_millis(20)).await;
@@ -68,7 +68,7 @@ async fn request(socket: &mut BufReader<Box<dyn Socket>>, commands: &str, reply:
     let mut line = String::new();
     while line.split(' ').nth(1) != Some(reply) {
         line.clear();
-        let read = timeout(TIMEOUT, socket.read_line(&mut line)).await;
+        let read = timeout(SERVER_TIMEOUT, socket.read_line(&mut line)).await;
         ensure!(read.with_context(|| format!("no reply to {commands:?}"))?? > 0, "ngIRCd has closed the connection");
     }
     Ok(())

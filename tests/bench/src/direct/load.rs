@@ -17,14 +17,14 @@ use super::server::{Product, Server};
 use crate::time::CpuSnapshot;
 
 /// The rooms in which latency is measured.
-pub const STEADY: Layout = Layout { rooms: 10, size: 20 };
+pub const LATENCY_LAYOUT: Layout = Layout { rooms: 10, size: 20 };
 const STEADY_INTERVAL: Duration = Duration::from_millis(10);
 const STEADY_MESSAGES: u32 = 2_000;
 /// Precedes the send time. No server uses this byte in addresses or ids.
 const MARKER: u8 = b'^';
 /// The digits of the send time, which is in microseconds since the users connected.
 const STAMP_DIGITS: usize = 10;
-const TIMEOUT: Duration = Duration::from_mins(2);
+const SERVER_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A number of rooms with `size` users each.
 #[derive(Clone, Copy)]
@@ -148,7 +148,9 @@ impl Users {
                 self.arrivals.changed.notified().await;
             }
         };
-        timeout(TIMEOUT, complete).await.with_context(|| format!("{} of {expected} deliveries arrived", arrived()))?;
+        timeout(SERVER_TIMEOUT, complete)
+            .await
+            .with_context(|| format!("{} of {expected} deliveries arrived", arrived()))?;
         ensure!(arrived() == expected, "{} deliveries arrived instead of {expected}", arrived());
         Ok(std::mem::take(&mut *self.arrivals.delays()))
     }
@@ -178,13 +180,13 @@ async fn receive(mut reader: ReadHalf<Box<dyn Socket>>, arrivals: Arc<Arrivals>)
 
 /// Waits until a process uses less than 5 % of a core.
 pub async fn wait_until_idle(pid: u32) -> Result<()> {
-    let (period, until) = (Duration::from_millis(500), Instant::now() + TIMEOUT);
+    let (period, until) = (Duration::from_millis(500), Instant::now() + SERVER_TIMEOUT);
     loop {
         let before = CpuSnapshot::of(&[pid])?;
         sleep(period).await;
         if before.until(&CpuSnapshot::of(&[pid])?) < period / 20 {
             return Ok(());
         }
-        ensure!(Instant::now() < until, "the server is still busy after {TIMEOUT:?}");
+        ensure!(Instant::now() < until, "the server is still busy after {SERVER_TIMEOUT:?}");
     }
 }

@@ -19,7 +19,7 @@ const MAX_RANGES: usize = 8192;
 /// before the acknowledgement.
 const MAX_ACKED_RANGES: usize = 256;
 
-/// What the room has learned about the log positions that it has passed to one peer.
+/// Counts the deleted messages that were owed to one peer, from checkpoints and ranges of log positions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Deletions {
     /// Earlier states of the store's current record, oldest first.

@@ -116,12 +116,12 @@ impl Peering {
         self.gaps.deletions.record_rows(&self.row, (after, through), rows);
     }
 
-    /// Frees what is known about the acknowledged entries.
+    /// Frees the checkpoints and ranges of the acknowledged entries.
     pub(super) fn forget_acked_rows(&mut self) {
         self.gaps.deletions.forget_through(self.row.tx_acked);
     }
 
-    /// Stores what is known about the entries in transit, because retention may delete them before the peer returns.
+    /// Stores the ranges of the entries in transit, because retention may delete them before the peer returns.
     pub(in crate::federation) fn save_rows_in_transit(&self, outbox: &mut Outbox) {
         if self.gaps.deletions.has_range_after(self.row.tx_acked) {
             self.gaps.save(&self.row.peer, outbox);
