@@ -110,7 +110,7 @@ pub struct OidcSpec {
     #[schemars(length(min = 1, max = 256))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub groups_claim: Option<String>,
-    /// The scopes to request, in addition to openid. At most 32 entries. Default: profile and `offline_access`.
+    /// The scopes to request, in addition to openid. At most 32 entries. A list replaces the default: profile and `offline_access`.
     #[schemars(length(max = 32), inner(length(min = 1, max = 256)))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scopes: Option<Vec<String>>,

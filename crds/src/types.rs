@@ -69,7 +69,7 @@ pub struct SecretKeyRef {
     /// The name of the Secret, in the same namespace.
     #[schemars(length(min = 1, max = 253), regex(pattern = OBJECT_NAME))]
     pub name: String,
-    /// The key in the Secret's `data` or `stringData`. The value must be text without a trailing line break.
+    /// The key in the Secret's `data` or `stringData`. A password or token must not end with a line break.
     #[schemars(length(min = 1, max = 253))]
     pub key: String,
 }

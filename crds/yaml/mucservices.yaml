@@ -152,8 +152,8 @@ spec:
                     properties:
                       key:
                         description: >-
-                          The key in the Secret's `data` or `stringData`. The value must be text without
-                          a trailing line break.
+                          The key in the Secret's `data` or `stringData`. A password or token must not
+                          end with a line break.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -441,8 +441,8 @@ spec:
                         properties:
                           key:
                             description: >-
-                              The key in the Secret's `data` or `stringData`. The value must be text without
-                              a trailing line break.
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -467,8 +467,8 @@ spec:
                         properties:
                           key:
                             description: >-
-                              The key in the Secret's `data` or `stringData`. The value must be text without
-                              a trailing line break.
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -516,7 +516,7 @@ spec:
                         pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
                         x-kubernetes-int-or-string: true
                       scopes:
-                        description: "The scopes to request, in addition to openid. At most 32 entries. Default: profile and `offline_access`."
+                        description: "The scopes to request, in addition to openid. At most 32 entries. A list replaces the default: profile and `offline_access`."
                         items:
                           maxLength: 256
                           minLength: 1
@@ -532,8 +532,8 @@ spec:
                         properties:
                           key:
                             description: >-
-                              The key in the Secret's `data` or `stringData`. The value must be text without
-                              a trailing line break.
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -1211,8 +1211,8 @@ spec:
                         properties:
                           key:
                             description: >-
-                              The key in the Secret's `data` or `stringData`. The value must be text without
-                              a trailing line break.
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -1233,8 +1233,8 @@ spec:
                         properties:
                           key:
                             description: >-
-                              The key in the Secret's `data` or `stringData`. The value must be text without
-                              a trailing line break.
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -1375,8 +1375,8 @@ spec:
                         properties:
                           key:
                             description: >-
-                              The key in the Secret's `data` or `stringData`. The value must be text without
-                              a trailing line break.
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -1419,8 +1419,8 @@ spec:
                         properties:
                           key:
                             description: >-
-                              The key in the Secret's `data` or `stringData`. The value must be text without
-                              a trailing line break.
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
                             maxLength: 253
                             minLength: 1
                             type: string

@@ -231,8 +231,8 @@ spec:
                     properties:
                       key:
                         description: >-
-                          The key in the Secret's `data` or `stringData`. The value must be text without
-                          a trailing line break.
+                          The key in the Secret's `data` or `stringData`. A password or token must not
+                          end with a line break.
                         maxLength: 253
                         minLength: 1
                         type: string
@@ -571,8 +571,8 @@ spec:
                       properties:
                         key:
                           description: >-
-                            The key in the Secret's `data` or `stringData`. The value must be text without
-                            a trailing line break.
+                            The key in the Secret's `data` or `stringData`. A password or token must not
+                            end with a line break.
                           maxLength: 253
                           minLength: 1
                           type: string

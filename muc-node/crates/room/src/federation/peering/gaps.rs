@@ -116,7 +116,7 @@ impl Peering {
         self.gaps.deletions.record_rows(&self.row, (after, through), rows);
     }
 
-    /// Frees the checkpoints and ranges of the acknowledged entries.
+    /// Frees the oldest ranges of acknowledged entries.
     pub(super) fn forget_acked_rows(&mut self) {
         self.gaps.deletions.forget_through(self.row.tx_acked);
     }
