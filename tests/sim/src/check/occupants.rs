@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::{Findings, site_name};
-use crate::history::{EntryKind, History, Occupant};
+use crate::history::{Entry, EntryKind, History, Occupant};
 use crate::names::{Domain, SITES, full, is_federated, is_malicious_peer_user};
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
@@ -22,11 +22,24 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
 /// Checks that the room logs no leave for a client that never left or disconnected. An outage cannot justify such a
 /// leave, because the grace period for an unreachable domain (`domainGrace`) is longer than a simulation run.
 fn check_no_spurious_leaves(history: &History, site: usize, findings: &mut Findings) {
-    for entry in history.sites[site].log.iter().filter(|entry| !entry.remote && entry.kind == EntryKind::Leave) {
-        if history.sessions.iter().any(|session| session.jid == entry.jid && !session.may_leave) {
+    let log = &history.sites[site].log;
+    for (at, entry) in log.iter().enumerate().filter(|(_, entry)| !entry.remote && entry.kind == EntryKind::Leave) {
+        let must_stay = history.sessions.iter().any(|session| session.jid == entry.jid && !session.may_leave);
+        if must_stay && !is_nick_merge(entry, &log[at + 1..]) {
             findings.add("spurious leave", format!("{} in row {} of {}", entry.jid, entry.seq, site_name(site)));
         }
     }
+}
+
+/// Whether a leave belongs to a change to the nick of another client of the same account. The room logs such a change as
+/// the leaves of all renamed clients, directly followed by their joins.
+fn is_nick_merge(leave: &Entry, later: &[Entry]) -> bool {
+    let is_part = |entry: &&Entry| {
+        matches!(entry.kind, EntryKind::Leave | EntryKind::Join)
+            && entry.jid.split('/').next() == leave.jid.split('/').next()
+    };
+    let mut parts = later.iter().take_while(is_part);
+    parts.any(|entry| entry.kind == EntryKind::Join && entry.jid == leave.jid && entry.nick != leave.nick)
 }
 
 /// Checks that the occupants who joined on `site` are exactly the connected clients that consider themselves joined

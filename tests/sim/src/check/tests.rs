@@ -374,6 +374,17 @@ fn loss_between_successful_pings_is_excused_and_counted() {
 }
 
 #[test]
+fn leave_is_not_spurious_if_the_client_joins_at_once_under_another_nick() {
+    let has_spurious_leave = |nick: &str| {
+        let mut history = valid_history();
+        let join = Entry { nick: nick.into(), ..entry(6, "f", EntryKind::Join, ALICE, false) };
+        history.sites[0].log.extend([entry(5, "e", EntryKind::Leave, ALICE, false), join]);
+        format!("{:?}", check(&history).violations).contains("spurious leave")
+    };
+    assert!(has_spurious_leave("alice") && !has_spurious_leave("thistle"));
+}
+
+#[test]
 fn detects_occupant_mismatches() {
     assert_violates("missing local occupant", |h| h.sites[0].roster.retain(|present| !present.local));
     assert_violates("ghost local occupant", |h| h.sessions[0].alive = false);
