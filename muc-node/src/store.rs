@@ -462,8 +462,11 @@ impl Store {
     pub fn stop(self) {
         self.trimmer.stop();
         self.purger.stop();
-        drop(self.writer.stop());
+        let backend = self.writer.stop();
         self.readers.stop();
+        // SQLite merges its write-ahead log when the last connection closes. The readers close concurrently, so each may
+        // see the other as still open.
+        drop(backend);
     }
 }
 
@@ -472,6 +475,23 @@ mod tests {
     use super::*;
     use warren_model::UnixMs;
     use warren_store::Memory;
+
+    /// The connections close on several threads, so the test repeats the race.
+    #[test]
+    fn stopped_store_leaves_no_write_ahead_log() {
+        let dir = tempfile::tempdir().unwrap();
+        for round in 0..300 {
+            let mut sqlite = Sqlite::open(dir.path().join("rooms.db"), Options::default()).unwrap();
+            let lane = sqlite.take_over(Incarnation(round), UnixMs(0)).unwrap().lane;
+            let (store, _results) = Store::start(Box::new(sqlite), lane, "rooms.example", Arc::default()).unwrap();
+            // A connection locks the database only after its first read.
+            for read in 0..20 {
+                store.read(ReadId(read), Query::Occupied);
+            }
+            store.stop();
+            assert!(!dir.path().join("rooms.db-wal").exists(), "round {round}");
+        }
+    }
 
     #[test]
     fn fenced_writer_is_not_reported_as_dead() {
