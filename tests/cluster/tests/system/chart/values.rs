@@ -241,7 +241,12 @@ fn valid_specs_pass_the_schemas() {
     assert!(services.len() > 1 && values["peers"] != json!({}), "the examples were not found");
     let file = tempfile::NamedTempFile::new().expect("a file");
     values["server"] = json!({"enabled": false});
-    for service in services {
+    for mut service in services {
+        // The chart enables direct clients, and sets their domain, from values of its own.
+        let clients = service.get_mut("clients").and_then(|clients| clients.as_object_mut());
+        let is_direct = clients.and_then(|clients| clients.remove("domain")).is_some();
+        values["clients"] = json!({"enabled": is_direct});
+        values["certificate"] = if is_direct { json!({"secret": "tls"}) } else { json!({}) };
         values["service"] = service;
         std::fs::write(&file, values.to_string()).expect("a file");
         try_render(SITE, &[OPERATOR, "-f", &file.path().display().to_string()]).expect("valid values");
