@@ -242,7 +242,7 @@ fn valid_specs_pass_the_schemas() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     values["server"] = json!({"enabled": false});
     for mut service in services {
-        // The chart enables direct clients, and sets their domain, from values of its own.
+        // The chart rejects `service.clients.domain`, and uses the top-level values `clients.enabled` and `domain`.
         let clients = service.get_mut("clients").and_then(|clients| clients.as_object_mut());
         let is_direct = clients.and_then(|clients| clients.remove("domain")).is_some();
         values["clients"] = json!({"enabled": is_direct});
