@@ -14,7 +14,6 @@ use warren_xmpp::broadcast::{Audience, Output, ReplayMark, Variants};
 
 use crate::broadcast;
 use crate::feature::fast_reconnect::JoinMode;
-use crate::feature::join::HistoryLimits;
 use crate::feature::leave;
 use crate::io::{Effect, ReadId};
 use crate::payload::Payload;
@@ -125,13 +124,14 @@ fn replay_row(room: &mut Room, remote: &str, logged: &Arc<DecodedRow>) {
         return;
     }
     let parts = match &logged.payload {
-        Payload::Join(_) => room
+        Payload::Join(join) => room
             .occupants
             .by_jid(jid)
             .filter(|occupant| occupant.sessions.iter().any(|s| &s.jid == jid && s.join_seq == seq))
             // Part of the original response to the join may have arrived, so tell the client to discard its state.
             .map(|occupant| {
-                room.view().render_join_sequence(occupant, jid, seq, &HistoryLimits::default(), None, &JoinMode::Reset)
+                let limits = join.history.clone().unwrap_or_default();
+                room.view().render_join_sequence(occupant, jid, seq, &limits, None, &JoinMode::Reset)
             }),
         Payload::Leave(_) => room.view().render_self_unavailable(logged).map(|text| vec![text.to(jid)]),
         _ => None,

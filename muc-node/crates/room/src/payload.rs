@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use warren_model::{Affiliation, Role};
+use warren_model::{Affiliation, Role, UnixMs};
 
 /// The payload of a room log row. The comment on each variant names the values of the row's `kind` column that use it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,6 +70,19 @@ pub struct Join {
     /// The join was not broadcast to other occupants.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hidden: bool,
+    /// The client's limits on the history, which also apply when the response to this join is resent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<Box<HistoryLimits>>,
+}
+
+/// The limits that a joining client requests for the history (XEP-0045 7.2.14).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HistoryLimits {
+    pub(crate) chars: Option<usize>,
+    pub(crate) stanzas: Option<usize>,
+    pub(crate) seconds: Option<u64>,
+    pub(crate) since: Option<UnixMs>,
 }
 
 /// The reason why a session left the room.

@@ -11,9 +11,9 @@ use warren_xmpp::broadcast::{Audience, SessionId, Variants};
 use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, Template, ns};
 
 use crate::feature::fast_reconnect::{self, JoinMode};
-use crate::feature::join::HistoryLimits;
 use crate::feature::{affiliation_versions, hats};
 use crate::notice;
+use crate::payload::HistoryLimits;
 use crate::payload::{Leave, Message, NickChange, Payload};
 use crate::state::{DecodedRow, Occupant, Occupants, RoomInfo, RoomView};
 

@@ -8,6 +8,8 @@ use std::hash::{DefaultHasher, Hasher};
 use std::time::Duration;
 
 use warren_model::{Epoch, RoomId, Seq};
+use warren_xmpp::direct::split_stanzas;
+use warren_xmpp::{Stanza, ns};
 
 use super::frame::RowMark;
 
@@ -23,6 +25,8 @@ struct Newest {
     pass: (Epoch, bool),
     /// The hashes of the entry's messages that the owner has resent. It resends again whenever it reloads the room.
     resent: Vec<u64>,
+    /// The entry is a join, and its whole response has arrived.
+    is_join_answered: bool,
     at: Duration,
 }
 
@@ -46,21 +50,35 @@ pub(super) struct SeenRows {
 }
 
 impl SeenRows {
-    /// Records a stanza for a room log entry, and returns whether to deliver it.
+    /// Records a broadcast for a room log entry, and returns whether to deliver it.
     ///
     /// One entry can produce several stanzas, and an owner may fail between them. A stanza for the newest entry is
-    /// therefore delivered again, unless it is a `message`. Presences and the response to a join are safe to repeat.
+    /// therefore delivered again, unless it is a `message`. Presences are safe to repeat.
     pub(super) fn admit(&mut self, row: RowMark, message: Option<&[u8]>, now: Duration) -> bool {
+        let Some(newest) = self.advance(row, now) else { return false };
+        let Some(message) = message else { return true };
+        (row.epoch, row.replayed) == newest.pass && (!row.replayed || newest.record_resent(message))
+    }
+
+    /// Like [`SeenRows::admit`], for the stanzas of one session. The response to a join includes the history, so it is
+    /// delivered again only if it was cut short.
+    pub(super) fn admit_response(&mut self, row: RowMark, stanzas: &[u8], now: Duration) -> bool {
+        let Some(newest) = self.advance(row, now).filter(|newest| !newest.is_join_answered) else { return false };
+        newest.is_join_answered = ends_with_subject(stanzas);
+        true
+    }
+
+    /// Records the arrival of an entry. Returns `None` if a later entry has already arrived.
+    fn advance(&mut self, row: RowMark, now: Duration) -> Option<&mut Newest> {
         let pass = (row.epoch, row.replayed);
-        let arrived = Newest { seq: row.seq, pass, resent: Vec::new(), at: now };
+        let arrived = Newest { seq: row.seq, pass, resent: Vec::new(), is_join_answered: false, at: now };
         let newest = self.rooms.entry(row.room).or_insert_with(|| arrived.clone());
         // The current owner's new entries are never duplicates. Their positions repeat if the store has lost commits.
-        let is_new = !row.replayed && row.epoch >= newest.pass.0;
+        let is_new = !row.replayed && row.epoch >= newest.pass.0 && (row.seq, pass) != (newest.seq, newest.pass);
         if is_new || row.seq > newest.seq {
             *newest = arrived;
         }
-        let Some(message) = message else { return row.seq == newest.seq };
-        row.seq == newest.seq && pass == newest.pass && (!row.replayed || newest.record_resent(message))
+        (row.seq == newest.seq).then_some(newest)
     }
 
     pub(super) fn expire(&mut self, now: Duration) {
@@ -69,6 +87,15 @@ impl SeenRows {
             self.rooms.retain(|_, newest| now < newest.at + RETENTION);
         }
     }
+}
+
+/// The subject completes the response to a join (XEP-0045 7.2.15).
+fn ends_with_subject(stanzas: &[u8]) -> bool {
+    stanzas.ends_with(b"</message>")
+        && split_stanzas(stanzas)
+            .last()
+            .and_then(|last| Stanza::parse(last).ok())
+            .is_some_and(|last| last.content.has("subject", ns::CLIENT) && !last.content.has("body", ns::CLIENT))
 }
 
 #[cfg(test)]
@@ -109,6 +136,24 @@ mod tests {
         for row in [(1, 1, false), (2, 2, true)] {
             assert!(seen.admit(mark(row), Some(b"<message id='1'/>"), Duration::ZERO));
             assert!(seen.admit(mark(row), Some(b"<message id='2'/>"), Duration::ZERO));
+        }
+    }
+
+    #[test]
+    fn join_response_is_repeated_only_if_it_was_cut_short() {
+        let history = b"<presence/><message><subject>a</subject><body>b</body></message>";
+        let subject = b"<message><subject/></message>";
+        for is_complete in [false, true] {
+            let mut seen = SeenRows::default();
+            assert!(seen.admit_response(mark((1, 1, false)), history, Duration::ZERO));
+            if is_complete {
+                assert!(seen.admit_response(mark((1, 1, false)), subject, Duration::ZERO));
+                assert!(seen.admit(mark((1, 1, false)), None, Duration::ZERO));
+            }
+            for part in [&history[..], subject] {
+                assert_eq!(seen.admit_response(mark((1, 2, true)), part, Duration::ZERO), !is_complete);
+            }
+            assert!(!seen.admit_response(mark((1, 3, true)), history, Duration::ZERO));
         }
     }
 

@@ -100,7 +100,7 @@ impl LocalGateway {
                 }
             }
             Record::Unicast { stanzas, row } => {
-                if row.is_none_or(|row| self.seen.admit(row, None, now)) {
+                if row.is_none_or(|row| self.seen.admit_response(row, &stanzas, now)) {
                     let Some(connection) = self.find_recipient(&stanzas) else {
                         return Applied::Undeliverable(stanzas);
                     };

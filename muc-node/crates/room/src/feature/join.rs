@@ -16,7 +16,7 @@ use super::pending_joins::PendingJoins;
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
 use super::{Feature, Incoming, affiliation_versions, leave, nick, presence, sanitize_presence};
 use crate::federation::on_demand;
-use crate::payload::{Join, Payload};
+use crate::payload::{HistoryLimits, Join, Payload};
 use crate::render::Reflection;
 use crate::room::Room;
 use crate::state::{Affiliations, DecodedRow, Entry, Home, Nick, Occupant, Occupants, Outbox, RoomInfo};
@@ -111,15 +111,6 @@ pub(super) const SETTINGS: &[Setting] = &[
         },
     },
 ];
-
-/// The limits that a joining client requests for the history (XEP-0045 7.2.14).
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HistoryLimits {
-    chars: Option<usize>,
-    stanzas: Option<usize>,
-    seconds: Option<u64>,
-    since: Option<UnixMs>,
-}
 
 impl HistoryLimits {
     /// Parses `<history/>`. Invalid attributes are ignored.
@@ -320,7 +311,13 @@ pub(super) fn answer_rejoin(room: &mut Room, from: &Jid, nick: &Nick, join: &Sta
 
 /// Logs a join and adds the session, creating the occupant if the nick is unused. The caller must store the session and
 /// announce the join.
-pub(super) fn add_session(room: &mut Room, nick: &Nick, client: &Jid, presence: Content) -> Arc<DecodedRow> {
+pub(super) fn add_session(
+    room: &mut Room,
+    nick: &Nick,
+    client: &Jid,
+    presence: Content,
+    history: Option<HistoryLimits>,
+) -> Arc<DecodedRow> {
     let account = client.to_bare();
     let affiliation = room.affiliation(&account);
     let again = room.occupants.get(nick).is_some();
@@ -331,7 +328,14 @@ pub(super) fn add_session(room: &mut Room, nick: &Nick, client: &Jid, presence: 
         nick,
         ..Entry::new(
             LogKind::Join,
-            Payload::Join(Join { affiliation, role, presence: presence.bytes().to_vec().into(), again, hidden }),
+            Payload::Join(Join {
+                affiliation,
+                role,
+                presence: presence.bytes().to_vec().into(),
+                again,
+                hidden,
+                history: history.map(Box::new),
+            }),
         )
     });
     let seq = logged.row.seq;
@@ -357,7 +361,8 @@ pub(super) fn add_session(room: &mut Room, nick: &Nick, client: &Jid, presence: 
 
 fn complete_join(room: &mut Room, incoming: &Incoming<'_>, nick: &Nick, limits: &HistoryLimits) {
     let is_additional_session = room.occupants.get(nick).is_some();
-    let logged = add_session(room, nick, &incoming.from, sanitize_presence(&incoming.stanza.content));
+    let history = (*limits != HistoryLimits::default()).then(|| limits.clone());
+    let logged = add_session(room, nick, &incoming.from, sanitize_presence(&incoming.stanza.content), history);
     let seq = logged.row.seq;
     room.occupants.set_annotated(&incoming.from, wants_annotation(incoming.stanza));
     let list_bytes = affiliation_versions::send_list_on_join(room, &incoming.from, nick, incoming.stanza);

@@ -102,7 +102,7 @@ fn merge_occupant(room: &mut Room, old: &Nick, new: &Nick, request: &Incoming<'_
         leave::remove_moving_session(room, old, &session.jid, new);
     }
     for session in sessions {
-        let logged = join::add_session(room, new, &session.jid, session.presence);
+        let logged = join::add_session(room, new, &session.jid, session.presence, None);
         room.occupants.set_annotated(&session.jid, session.annotated);
         if let Some(added) = room.occupants.get_mut(new).and_then(|occupant| occupant.sessions.last_mut()) {
             added.caches_affiliations = session.caches_affiliations;

@@ -142,7 +142,8 @@ impl Federation<'_> {
         let Some(occupant) = self.room.occupants.by_peer_jid(peer, user).filter(|_| is_valid).cloned() else { return };
         let Home::Peer { affiliation, .. } = occupant.home else { return };
         let (nick, presence) = (occupant.nick.clone(), ByteBuf::from(occupant.presence.bytes().to_vec()));
-        let join = Join { affiliation, role: occupant.role, presence, again: true, hidden: occupant.hidden };
+        let join =
+            Join { affiliation, role: occupant.role, presence, again: true, hidden: occupant.hidden, history: None };
         let logged = self.room.append(Entry {
             jid: Some(successor),
             nick: &nick,
@@ -183,6 +184,7 @@ impl Federation<'_> {
                     presence: ByteBuf::from(presence.bytes().to_vec()),
                     again: is_extra_session,
                     hidden,
+                    history: None,
                 }),
             )
         });

@@ -12,8 +12,8 @@ use super::throttle::{self, DeferredResponse};
 use super::topology::Topology;
 use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, JoinRefusal, Loss, admission, inbound, seen};
-use crate::feature::join::HistoryLimits;
 use crate::notice;
+use crate::payload::HistoryLimits;
 use crate::payload::Payload;
 use crate::state::{RoomInfo, RoomLog, RoomView, Target};
 

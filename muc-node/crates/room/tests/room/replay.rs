@@ -75,3 +75,17 @@ fn replay_ends_with_changed_statuses() {
         assert_eq!(last.variants.audience == Audience::Others, is_sent, "no self-presence is replayed");
     }
 }
+
+#[test]
+fn resent_join_response_keeps_the_history_limits() {
+    for requested in [0, 2] {
+        let mut harness = room_with_history();
+        let after = harness.room.head();
+        let x = format!("<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='{requested}'/></x>");
+        harness.stanza(&format!("<presence from='nurse@verona.lit/c' to='{ROOM}/Nurse'>{x}</presence>"));
+        harness.restart();
+        let effects = harness.handle(Input::Replay { remote: "verona.lit".into(), after });
+        let count = |part: &str| effects.unicasts().map(|(_, text)| text.matches(part).count()).sum::<usize>();
+        assert_eq!((count("<subject"), count("<body>soft")), (1, requested));
+    }
+}
