@@ -148,7 +148,7 @@ impl Link {
     /// Whether all output that can currently be written has been written.
     pub fn is_flushed(&self, node: &Node) -> bool {
         match self {
-            Self::Component(link) => !link.is_online() || !(node.ready() || link.has_output()),
+            Self::Component(link) => !link.is_online() || !(node.has_output() || link.has_output()),
             Self::S2s(streams) => streams.is_flushed(node),
         }
     }
@@ -162,7 +162,7 @@ impl Link {
     /// Whether output is waiting for the component socket. Always false in S2S mode, where one slow server must not
     /// stop the node from reading the others.
     pub fn has_pending_output(&self, node: &Node) -> bool {
-        matches!(self, Self::Component(link) if node.ready() || link.has_output())
+        matches!(self, Self::Component(link) if node.has_output() || link.has_output())
     }
 
     /// The time of the last write to the component socket, if buffered output is still waiting for that socket. Always

@@ -43,9 +43,9 @@
 //! - A room that is reloaded from the store forgets its running replays. It must reset its groups before it releases
 //!   any other output. If the room had not yet released `Start` for a requested replay, the caller repeats the request.
 
+mod client_path;
 mod confirmation;
 mod context;
-mod direct;
 mod fair_queue;
 mod gaps;
 mod ghost_check;
@@ -58,6 +58,7 @@ mod link;
 mod one_way;
 mod outage;
 mod output;
+mod pacing;
 mod path;
 mod peer;
 mod queue;
@@ -77,8 +78,8 @@ use jid::BareJid;
 use warren_model::{Path, RoomId, Seq};
 use warren_xmpp::broadcast::PathState;
 
+pub use client_path::{Copies, DirectOutput, DirectRow};
 pub use context::is_ping_of;
-pub use direct::{Copies, DirectOutput, DirectRow};
 pub use link::Egress;
 pub use one_way::Latency;
 pub use outage::{Outage, OutageKind};

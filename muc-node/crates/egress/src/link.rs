@@ -75,6 +75,11 @@ impl Egress {
         self.table.cx.link_up && (!self.partial.is_empty() || !self.replies.is_empty() || !self.table.ring.is_empty())
     }
 
+    /// Whether output is [ready](Egress::ready), or waits only until a server has made the copies of earlier output.
+    pub fn has_output(&self) -> bool {
+        self.ready() || (self.table.cx.link_up && !self.table.paused.is_empty())
+    }
+
     /// Appends the next output to `out`, and returns the number of bytes appended. The output exceeds `max` by at most
     /// one stanza. Remote domains are served round-robin, [`Settings::quantum`] bytes at a time. The caller may write
     /// other data to the stream only while [`Egress::at_boundary`] is true.
@@ -286,11 +291,11 @@ impl Egress {
     }
 
     /// The domains with so much queued output that rooms should produce no more for them. Each comes with a `bool` that
-    /// is `true` if its queue can be written now, and `false` while egress waits for the domain to respond to the first
+    /// is `true` if its queue is being written, and `false` while egress waits for the domain to respond to the first
     /// ping.
     pub fn congested_domains(&self) -> impl Iterator<Item = (&str, bool)> + Clone {
         let routes = self.table.congested.iter().filter_map(|slot| self.table.routes.get(*slot)?.as_ref());
-        routes.map(|route| (&*route.path.remote, route.in_ring))
+        routes.map(|route| (&*route.path.remote, route.in_ring || route.queue.paused_until().is_some()))
     }
 
     /// The current values of the counters.

@@ -21,22 +21,26 @@ impl Route {
 
     /// Whether a ping is due or a queued item may be written.
     pub(crate) fn has_output(&self) -> bool {
-        self.ping_due || (!self.queue.is_empty() && self.can_write_queue())
+        self.can_ping() || (!self.queue.is_empty() && self.can_write_queue())
+    }
+
+    /// Whether a ping is due and may be written. In the middle of a broadcast, its response would confirm the log entry
+    /// before that has been written to all of its recipients.
+    fn can_ping(&self) -> bool {
+        self.ping_due && !self.queue.has_partial_item()
     }
 
     /// Whether queued items may be written. They wait until a first ping has shown whether the remote domain is
-    /// reachable.
+    /// reachable, and while the server is [busy with copies](crate::pacing).
     fn can_write_queue(&self) -> bool {
-        !matches!(self.phase, Phase::Cold | Phase::Opening { .. })
+        !matches!(self.phase, Phase::Cold | Phase::Opening { .. }) && self.queue.paused_until().is_none()
     }
 
     /// Appends output until `out` is `stop` bytes long or the queue is empty. Returns the part of the last item that
     /// did not fit, which the caller must write next.
     pub(crate) fn write(&mut self, cx: &mut Context, out: &mut Vec<u8>, stop: usize, now: Duration) -> Option<Bytes> {
         while out.len() < stop {
-            // Never ping in the middle of a broadcast. The response would confirm the log entry before it has been
-            // written to all of its recipients.
-            if self.ping_due && !self.queue.has_partial_item() {
+            if self.can_ping() {
                 self.write_ping(cx, out, now);
             } else if !self.can_write_queue() || self.queue.is_empty() {
                 break;
@@ -56,6 +60,7 @@ impl Route {
     ) -> Option<Bytes> {
         let mut cursor = self.queue.cursor();
         let (mut rest, mut starts_interval) = (None, false);
+        let mut bulk_copy_bytes = 0;
         let silent = self.silence.delivers_on_write();
         let done = match self.queue.front()? {
             Item::Broadcast { room, broadcast, row } => match self.groups.get(room) {
@@ -63,7 +68,12 @@ impl Route {
                     let recipient_count = if let Some(started) = self.multicast
                         && splice::can_multicast(group, broadcast)
                     {
-                        splice::multicast(group, broadcast, &self.path.remote, started, &mut cursor, out, stop)
+                        let count =
+                            splice::multicast(group, broadcast, &self.path.remote, started, &mut cursor, out, stop);
+                        if self.queue.is_bulk_turn() {
+                            bulk_copy_bytes = splice::spliced_len(broadcast, count);
+                        }
+                        count
                     } else {
                         splice::broadcast(group, broadcast, &mut cursor, out, stop)
                     };
@@ -131,11 +141,20 @@ impl Route {
         if starts_interval {
             self.unconfirmed_writes.0 = now;
         }
-        if !done {
+        if done {
+            self.finish_item(cx, now);
+        } else {
             self.queue.set_cursor(cursor);
-            return None;
         }
-        self.finish_item(cx, now);
+        if bulk_copy_bytes > 0 {
+            self.queue.pace(|pacer| {
+                if pacer.record_copies(bulk_copy_bytes) {
+                    let (number, id) = cx.next_ping_id();
+                    out.extend_from_slice(&splice::ping(&self.path, &id));
+                    pacer.record_ping(number, now);
+                }
+            });
+        }
         rest
     }
 

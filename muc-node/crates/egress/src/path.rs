@@ -85,7 +85,7 @@ impl Phase {
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Route {
     pub path: Path,
-    /// The domain is that of the direct users: see [`crate::direct`].
+    /// The domain is that of the direct users: see [`crate::client_path`].
     pub is_direct: bool,
     pub phase: Phase,
     /// The state that was last reported to the rooms.
@@ -296,6 +296,7 @@ impl Route {
     pub(crate) fn tick(&mut self, cx: &mut Context, now: Duration) {
         self.tick_silence(cx, now);
         self.tick_one_way(cx, now);
+        self.queue.pace(|pacer| pacer.expire(now));
         let is_probe_due = now >= self.pace_ping(self.next_probe);
         match self.phase {
             Phase::Opening { since } if self.opening_deadline(cx, since).is_some_and(|timeout| now >= timeout) => {
@@ -329,7 +330,8 @@ impl Route {
             Phase::Suspect { probed } => [probed.map(|probed| self.ping_timeout_at(cx, probed)), probe],
             Phase::Down => [probe, None],
         };
-        let others = [self.expires_at(cx), self.silence.deadline(cx), self.one_way_deadline(cx)];
+        let others =
+            [self.expires_at(cx), self.silence.deadline(cx), self.one_way_deadline(cx), self.queue.paused_until()];
         first.into_iter().chain(others).flatten().min()
     }
 

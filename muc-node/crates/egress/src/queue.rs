@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
@@ -12,6 +13,7 @@ use warren_xmpp::broadcast::{Broadcast, GroupChange};
 
 use crate::confirmation::Row;
 use crate::fair_queue::FairQueue;
+use crate::pacing::Pacer;
 use crate::splice;
 
 /// An item in a path's queue.
@@ -125,13 +127,14 @@ impl Entry {
 }
 
 /// The queue of one path.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Queue {
     items: VecDeque<Entry>,
     /// The queue for large output. Once a room has a large item here, the room's later items also go here, which
     /// preserves their order. When this queue becomes empty, all rooms use `items` again.
     bulk: VecDeque<Entry>,
     bulk_rooms: BTreeSet<RoomId>,
+    pacer: Pacer,
     /// The stanzas for federated rooms, and the unlogged stanzas that a room has queued behind them. This queue is
     /// written while the other two are empty.
     peers: FairQueue<Entry>,
@@ -217,7 +220,24 @@ impl Queue {
             self.bulk_rooms.insert(entry.item.room());
             self.bulk.push_back(entry);
         }
-        self.bulk_turn = !self.bulk.is_empty() && (self.items.is_empty() || self.bytes_since_bulk >= BULK_SEND_BYTES);
+        let is_bulk_due = self.bytes_since_bulk >= BULK_SEND_BYTES && self.pacer.paused_until().is_none();
+        self.bulk_turn = !self.bulk.is_empty() && (self.items.is_empty() || is_bulk_due);
+    }
+
+    /// Whether the front item is in the bulk queue.
+    pub(crate) fn is_bulk_turn(&self) -> bool {
+        self.bulk_turn
+    }
+
+    /// Updates the pacing of the bulk queue, which may change the front item.
+    pub(crate) fn pace(&mut self, update: impl FnOnce(&mut Pacer)) {
+        update(&mut self.pacer);
+        self.select_next();
+    }
+
+    /// If the front item has to wait for the server, the time at which it is written at the latest.
+    pub(crate) fn paused_until(&self) -> Option<Duration> {
+        if self.bulk_turn { self.pacer.paused_until() } else { None }
     }
 
     /// The index of the next recipient of the front item. It is nonzero only if that item is partly written.

@@ -18,6 +18,7 @@ impl Route {
     /// Handles the remote domain's response to the ping `id`.
     pub(crate) fn handle_ping_response(&mut self, cx: &mut Context, id: u64, now: Duration) {
         self.note_response(cx);
+        self.queue.pace(|pacer| pacer.record_response(id));
         self.report_peer_recovery(cx, id);
         if let Some(sent) = self.chain.sent_at(id) {
             self.check_lag(cx, now.saturating_sub(sent), now);

@@ -81,7 +81,7 @@ const MAX_ADDRESS_LIST_BYTES: usize = 64 << 10;
 
 /// Limits the total size of the copies that a remote server has to make from one call of [`multicast`]. The server
 /// delivers nothing else while it makes them.
-const MAX_MULTICAST_COPY_BYTES: usize = 512 << 10;
+pub(crate) const MAX_MULTICAST_COPY_BYTES: usize = 512 << 10;
 
 /// Whether the broadcast can be sent by [`multicast`]. The group must have several recipients, and every version of the
 /// stanza must leave space for an address list within the stanza size limit.

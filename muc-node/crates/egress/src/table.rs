@@ -39,6 +39,8 @@ pub(crate) struct Table {
     pub size: Size,
     /// The slots of the congested paths.
     pub congested: BTreeSet<usize>,
+    /// The slots of the paths whose output waits for a [busy server](crate::pacing).
+    pub paused: BTreeSet<usize>,
 }
 
 impl Table {
@@ -54,6 +56,7 @@ impl Table {
             ghost_check_candidates: Vec::new(),
             size: Size::default(),
             congested: BTreeSet::new(),
+            paused: BTreeSet::new(),
         }
     }
 
@@ -143,6 +146,11 @@ impl Table {
             self.congested.insert(slot);
         } else {
             self.congested.remove(&slot);
+        }
+        if route.queue.paused_until().is_some() {
+            self.paused.insert(slot);
+        } else {
+            self.paused.remove(&slot);
         }
         if !route.in_ring && route.ready(&self.cx) {
             route.in_ring = true;

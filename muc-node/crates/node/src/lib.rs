@@ -224,6 +224,11 @@ impl Node {
         self.egress.ready()
     }
 
+    /// Whether [`Node::write`] has output, or will have once the XMPP server has caught up.
+    pub fn has_output(&self) -> bool {
+        self.egress.has_output()
+    }
+
     /// Whether the output written so far ends at a stanza boundary. Only then may the caller insert its own data into
     /// the XML stream.
     pub fn at_boundary(&self) -> bool {
@@ -521,7 +526,7 @@ impl Node {
         // (`queued`). A domain with a long queue is reported as congested only if nothing can be written to it.
         //
         // S2S mode: every domain with a long queue is reported as congested.
-        let queued = if shared_link && egress.ready() { egress.queued_bytes() } else { 0 };
+        let queued = if shared_link && egress.has_output() { egress.queued_bytes() } else { 0 };
         let congested = egress.congested_domains().filter(|(_, writable)| !(shared_link && *writable));
         self.host.output_drained(written, queued, congested.map(|(domain, _)| domain));
     }

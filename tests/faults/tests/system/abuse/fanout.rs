@@ -10,10 +10,7 @@ const ACCOUNTS: usize = 5;
 /// The maximum number of sessions that one user may have in a room.
 const SESSIONS_PER_ACCOUNT: usize = 20;
 
-/// Prosody writes all copies of one message before it reads anything else. That exceeds the allowed latency on a slow
-/// CPU, because the node does not split a large broadcast.
 #[test]
-#[ignore = "fails on a slow CPU: make soak"]
 fn large_fanout_does_not_delay_other_rooms() {
     run(async {
         let bystanders = Bystanders::start(|config| config.with("lair.yaml", room_manifest("lair", ""))).await?;
