@@ -5,7 +5,9 @@
 //! on a node must go to the same gateway, because resumption and the session limit apply within it.
 
 mod binding;
+mod input;
 mod shutdown;
+mod timers;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::rc::Rc;
@@ -14,9 +16,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_xmpp::direct::{self, ConnectionId, Delivery, GatewayId};
-use warren_xmpp::{
-    Event, Head, IqType, PresenceType, Refusal, Stanza, StanzaWriter, StreamCondition, StreamFault, error_reply, ns,
-};
+use warren_xmpp::{StreamCondition, StreamFault};
 
 use crate::account;
 use crate::directory::Directory;
@@ -24,17 +24,12 @@ use crate::ended::EndedSessions;
 use crate::io::{Flow, Output, Reachability, StreamId};
 use crate::negotiation::Authenticated;
 use crate::outgoing::{Outgoing, Usage, recipient};
-use crate::routing::{Route, route};
 use crate::session::{EndReason, Session};
 use crate::settings::Settings;
 use crate::slab::Slab;
-use crate::stream::{Liveness, Stream};
+use crate::stream::Stream;
 pub use shutdown::MAX_SHUTDOWN_TIME;
 
-/// How often timeouts and queue limits are checked.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
-/// How often a requested acknowledgement is checked while its stanzas are unhandled.
-const ACK_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The gateway stops reading from a stream while this much output other than stanzas is unwritten.
 const MAX_CONTROL_BYTES: usize = 16 << 10;
 
@@ -328,163 +323,6 @@ impl Gateway {
         self.usage.bytes()
     }
 
-    /// When [`Gateway::tick`] is due.
-    pub fn next_deadline(&self) -> Option<Duration> {
-        if self.awaiting_ack.is_empty() && (self.stop_at.is_none() || self.is_shut_down()) {
-            (self.streams.len() + self.sessions.len() > 0).then_some(self.swept_at + SWEEP_INTERVAL)
-        } else {
-            Some(self.ticked_at + ACK_POLL_INTERVAL)
-        }
-    }
-
-    /// Runs the timers. It may be called early, which sends acknowledgements together with other output.
-    pub fn tick(&mut self, now: Duration) {
-        self.ticked_at = now;
-        self.advance_shutdown(now);
-        self.awaiting_ack.retain(|slot| {
-            let session = self.sessions.get_mut(*slot).filter(|it| it.is_ack_requested() && it.stream().is_some());
-            session.map(|session| self.writable.extend(session.poll_ack())).is_some()
-        });
-        if now < self.swept_at + SWEEP_INTERVAL {
-            return;
-        }
-        self.swept_at = now;
-        self.streams.indexes().for_each(|index| self.sweep_stream(StreamId(index), now));
-        for slot in self.sessions.indexes() {
-            match self.sessions.get_mut(slot).map(|session| session.sweep(&self.settings, now)) {
-                Some(Ok(stream)) => self.writable.extend(stream),
-                Some(Err(EndReason::Resync)) => {
-                    let fault =
-                        StreamFault::new(StreamCondition::Reset, "a stanza could not be handled: send it again");
-                    self.end_session(slot, EndReason::Resync, Some(&fault));
-                }
-                Some(Err(reason)) => self.end_session(slot, reason, Some(&slow_client())),
-                None => {}
-            }
-        }
-        self.enforce_memory_limit();
-    }
-
-    fn sweep_stream(&mut self, id: StreamId, now: Duration) {
-        let Some(stream) = self.streams.get_mut(id.0) else { return };
-        if stream.is_bind_overdue(&self.settings, now) {
-            let fault = StreamFault::new(StreamCondition::ConnectionTimeout, "no resource was bound in time");
-            return self.fail(id, &fault);
-        }
-        if stream.silent_for(now) >= SWEEP_INTERVAL {
-            stream.wire.shrink();
-        }
-        match (stream.liveness(now), stream.session) {
-            (Liveness::Dead, _) => self.connection_lost(id, now),
-            (Liveness::NeedsProbe, Some(slot)) => {
-                stream.record_probe(now);
-                let Some(session) = self.sessions.get_mut(slot) else { return };
-                if !session.probe() {
-                    let ping = StanzaWriter::new(IqType::Get).from(&self.settings.domain).id(Some("keepalive"));
-                    let ping = ping.leaf("ping", ns::PING, &[]).finish();
-                    self.writable.extend(session.push(Outgoing::template(&ping, &self.usage)));
-                }
-            }
-            (Liveness::Alive, Some(_)) => self.writable.extend(stream.keep_alive(now).then_some(id)),
-            (Liveness::NeedsProbe | Liveness::Alive, None) => {}
-        }
-    }
-
-    /// Frees queue memory if it exceeds its limit: first the stanzas retained for resumption, then the longest queues.
-    fn enforce_memory_limit(&mut self) {
-        if self.usage.bytes() <= self.max_queue_memory {
-            return;
-        }
-        let mut backlogs = Vec::new();
-        for slot in self.sessions.indexes() {
-            if let Some(session) = self.sessions.get_mut(slot) {
-                session.discard_unacked();
-                backlogs.push((session.unsent_bytes(), slot));
-            }
-        }
-        backlogs.sort_unstable();
-        // The margin keeps this scan from running for every delivery.
-        while self.usage.bytes() > self.max_queue_memory / 8 * 7
-            && let Some((_, slot)) = backlogs.pop()
-        {
-            self.end_session(slot, EndReason::SlowClient, Some(&slow_client()));
-        }
-    }
-
-    fn handle(&mut self, id: StreamId, event: Event, now: Duration) -> Result<(), StreamFault> {
-        let Some(stream) = self.streams.get_mut(id.0) else { return Ok(()) };
-        match (event, stream.session) {
-            (Event::Open(header), _) => stream.open(&header, &self.settings)?,
-            (Event::Close, _) => self.end_stream(id, EndReason::Closed, None),
-            (Event::Stanza(mut stanza), Some(slot)) => {
-                // The recipient does not see the language of this stream (RFC 6120 section 8.1.5).
-                stanza.head.lang = stanza.head.lang.or_else(|| stream.language().map(Into::into));
-                self.handle_stanza(slot, stanza);
-            }
-            (Event::Refused { head, reason }, Some(slot)) => self.refuse(slot, head, reason),
-            (Event::Nonza(nonza), Some(slot)) => {
-                let Some(session) = self.sessions.get_mut(slot) else { return Ok(()) };
-                self.writable.extend(session.handle_nonza(&nonza, stream, &self.settings, now)?);
-                self.awaiting_ack.extend(session.is_ack_requested().then_some(slot));
-            }
-            (Event::Stanza(stanza), None) => self.handle_unbound_stanza(id, &stanza)?,
-            (Event::Nonza(nonza), None) => self.handle_unbound_nonza(id, &nonza, now)?,
-            (Event::Refused { .. }, None) => return Err(binding::not_bound()),
-        }
-        Ok(())
-    }
-
-    fn handle_stanza(&mut self, slot: usize, mut stanza: Stanza) {
-        let Some(session) = self.sessions.get_mut(slot) else { return };
-        let ack = session.track();
-        stanza.ack = ack.share();
-        let connection = session.id();
-        let route = route(stanza, session.jid(), session.login(), &self.settings);
-        if !matches!(route, Route::Rooms(_) | Route::Account(_)) {
-            ack.acknowledge();
-        }
-        match route {
-            Route::Rooms(stanza) => self.outputs.push_back(Output::Node(direct::Event::Stanza { connection, stanza })),
-            Route::Account(request) => self.outputs.push_back(Output::AccountRequest(request)),
-            Route::Presence(presence) => self.handle_presence(slot, presence),
-            Route::Response(response) => {
-                let nodes = session.presence.handle_response(&response);
-                if !nodes.is_empty() {
-                    self.outputs.push_back(Output::Subscribed(session.jid().clone(), nodes));
-                }
-            }
-            Route::Handled(Some(reply)) => self.reply(slot, &reply),
-            Route::Handled(None) => {}
-        }
-    }
-
-    /// Handles a presence without a recipient, and echoes it (RFC 6121 section 4.2.2).
-    fn handle_presence(&mut self, slot: usize, mut presence: Stanza) {
-        let Some(session) = self.sessions.get_mut(slot) else { return };
-        let connection = session.id();
-        let account = session.login().account.clone();
-        let was_available = session.presence.is_available();
-        let available = presence.head.type_ == PresenceType::Available;
-        let query = if available {
-            session.presence.set_available(&presence.content, &account)
-        } else {
-            session.presence.set_unavailable();
-            // The node passes it on to the session's rooms (RFC 6121 section 4.6.3).
-            let stanza = Stanza::new(presence.head.clone(), presence.content.clone());
-            self.outputs.push_back(Output::Node(direct::Event::Stanza { connection, stanza }));
-            None
-        };
-        presence.head.to.clone_from(&presence.head.from);
-        self.writable.extend(session.push(Outgoing::stanza(&presence.to_bytes(), &self.usage)));
-        if let Some(query) = query {
-            self.writable.extend(session.push(Outgoing::template(&query, &self.usage)));
-        }
-        if available != was_available {
-            self.outputs.push_back(Output::Node(direct::Event::Available { connection, available }));
-            self.report_reachability(account);
-        }
-    }
-
     fn report_reachability(&mut self, account: BareJid) -> Reachability {
         let sessions = self.directory.sessions(&account).iter().filter_map(|slot| self.sessions.get(*slot));
         let best = sessions
@@ -493,18 +331,6 @@ impl Gateway {
         let reachability = best.unwrap_or(Reachability::Offline);
         self.outputs.push_back(Output::Reachability(account, reachability));
         reachability
-    }
-
-    /// Responds to a stanza that the decoder has skipped.
-    fn refuse(&mut self, slot: usize, mut head: Head, reason: Refusal) {
-        let Some(session) = self.sessions.get_mut(slot) else { return };
-        session.track().acknowledge();
-        head.from = Some(session.jid().clone().into());
-        self.outputs.push_back(Output::Refused(reason.name()));
-        let (type_, condition) = reason.condition();
-        if let Some(reply) = error_reply(&head, None, type_, condition, Some(&reason.to_string())) {
-            self.reply(slot, &reply);
-        }
     }
 
     fn reply(&mut self, slot: usize, stanza: &[u8]) {
@@ -564,8 +390,4 @@ impl Gateway {
         self.directory.remove_stream(&stream.login().account, id);
         Some(stream)
     }
-}
-
-fn slow_client() -> StreamFault {
-    StreamFault::new(StreamCondition::ResourceConstraint, "the client does not read its messages fast enough")
 }
