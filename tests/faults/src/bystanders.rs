@@ -153,9 +153,7 @@ impl Bystanders {
     /// # Errors
     /// Fails if the node has no such metric.
     pub async fn metric(&self, name: &str) -> Result<u64> {
-        let (_, text) = self.node.get("/metrics").await?;
-        let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
-        value.with_context(|| format!("no metric {name} in\n{text}"))?.parse().context("the metric is not an integer")
+        self.node.metric(name).await
     }
 
     /// Sends messages from each user in turn until `task` completes, then verifies every delivery.

@@ -2,9 +2,9 @@
 //! connects to the XMPP servers of a [`World`]. Its database survives when the process is killed.
 
 use std::{
-    collections::VecDeque,
     ffi::OsString,
     net::SocketAddr,
+    ops::{Deref, DerefMut},
     path::{Path, PathBuf},
     process::Stdio,
     sync::OnceLock,
@@ -22,21 +22,14 @@ use tokio::{
 use warren_test_netns::Host;
 
 mod config;
+mod process;
 
+pub use self::process::NodeProcess;
 pub use crate::log_entry::LogEntry;
-use crate::peers::{Ca, Child, ComponentAccess, Port, Site, World, child::Program};
-
-/// The time allowed from process start to readiness. It is generous because of busy machines.
-const READY_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The time allowed from SIGTERM to exit.
-const STOP_TIMEOUT: Duration = Duration::from_secs(25);
+use crate::peers::{Ca, ComponentAccess, Port, Site, World, child::Program};
 
 /// The time allowed for `muc-node log` to print a whole room log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// The number of earlier runs of the node process whose output a failure report includes.
-const MAX_PREVIOUS_REPORTS: usize = 3;
 
 /// Wonderland's example manifests. Users copy these examples, so the tests run on them to keep them working.
 const WONDERLAND: [(&str, &str); 3] = [
@@ -91,14 +84,27 @@ struct SharedStore {
     ttl: String,
 }
 
-/// A `muc-node` process. It is killed when this value is dropped, or when the test process ends for any reason.
+/// A [`NodeProcess`] with the configuration of an example site.
 #[derive(Debug)]
 pub struct Node {
     config: Config,
-    admin: Port,
-    child: Child,
-    /// The last output of each earlier run of the process, newest first.
-    previous_reports: VecDeque<String>,
+    process: NodeProcess,
+    /// Keeps the port reserved across restarts.
+    _admin: Port,
+}
+
+impl Deref for Node {
+    type Target = NodeProcess;
+
+    fn deref(&self) -> &NodeProcess {
+        &self.process
+    }
+}
+
+impl DerefMut for Node {
+    fn deref_mut(&mut self) -> &mut NodeProcess {
+        &mut self.process
+    }
 }
 
 impl Node {
@@ -160,32 +166,9 @@ impl Node {
         self.config.store()
     }
 
-    /// The address of the admin listener.
-    pub fn admin(&self) -> SocketAddr {
-        self.config.admin(&self.admin)
-    }
-
     /// The network namespace that the node runs in, if it has its own.
     pub fn host(&self) -> Option<&Host> {
         self.config.host.as_ref()
-    }
-
-    /// The process id, while the node is running.
-    pub fn pid(&self) -> Option<u32> {
-        self.child.pid()
-    }
-
-    /// The node's process.
-    pub fn child(&mut self) -> &mut Child {
-        &mut self.child
-    }
-
-    /// Kills the node with SIGKILL and waits for it to exit.
-    ///
-    /// # Errors
-    /// Fails if the process cannot be killed or awaited.
-    pub async fn kill9(&mut self) -> Result<()> {
-        self.child.kill().await
     }
 
     /// Restarts a stopped node with the same manifests, store and ports, and waits until it is ready.
@@ -193,16 +176,7 @@ impl Node {
     /// # Errors
     /// Fails if the node is still running or does not become ready.
     pub async fn start_again(&mut self) -> Result<()> {
-        ensure!(!self.child.is_alive(), "{:?} is still running", self.config.site);
-        self.previous_reports.push_front(self.child.report());
-        self.previous_reports.truncate(MAX_PREVIOUS_REPORTS);
-        self.child = self.config.launch(&self.admin).await?;
-        Ok(())
-    }
-
-    /// Whether `/ready` reports success.
-    pub async fn is_ready(&self) -> bool {
-        matches!(self.get("/ready").await, Ok((200, _)))
+        self.process.restart(self.config.program(self.process.admin())?).await
     }
 
     /// Whether the node currently owns the site's demo room.
@@ -217,18 +191,7 @@ impl Node {
 
     /// Whether the node reports that it is connected to the XMPP server.
     pub async fn has_link(&self) -> bool {
-        self.get("/metrics").await.is_ok_and(|(_, text)| text.lines().any(|line| line == "warren_link_online 1"))
-    }
-
-    /// Sends SIGTERM and waits for a graceful shutdown.
-    ///
-    /// # Errors
-    /// Fails if the shutdown times out or the exit status is not 0. The error includes the node's last output.
-    pub async fn stop(&mut self) -> Result<()> {
-        self.child.signal("TERM")?;
-        let status = self.child.wait(STOP_TIMEOUT).await?;
-        ensure!(status.success(), "muc-node of {:?} ended with {status}\n{}", self.config.site, self.child.report());
-        Ok(())
+        self.metric("warren_link_online").await.is_ok_and(|online| online == 1)
     }
 
     /// Edits the manifests like [`Config::replace`], and sends SIGHUP to reload them.
@@ -238,7 +201,7 @@ impl Node {
     pub fn edit_manifests(&mut self, old: &str, new: &str) -> Result<()> {
         self.config = self.config.clone().replace(old, new);
         self.config.write_manifests()?;
-        self.child.signal("HUP")
+        self.child().signal("HUP")
     }
 
     /// Reads the whole log of the site's demo room: its stored messages, joins, leaves and other changes. The node need
@@ -258,18 +221,9 @@ impl Node {
         log(room, &self.config.store_url()).await
     }
 
-    /// Sends a GET request to the admin listener, and returns the status and body.
-    ///
-    /// # Errors
-    /// Fails if the listener does not respond.
-    pub async fn get(&self, path: &str) -> Result<(u16, String)> {
-        get(self.admin(), path).await
-    }
-
     /// The last output of this run and of earlier runs, for failure messages.
     pub fn report(&self) -> String {
-        let runs: Vec<&str> = self.previous_reports.iter().rev().map(String::as_str).collect();
-        format!("=== muc-node of {:?}\n{}{}", self.config.site, runs.concat(), self.child.report())
+        format!("=== muc-node of {:?}\n{}", self.config.site, self.process.report())
     }
 }
 
@@ -308,7 +262,7 @@ pub async fn log(room: &str, store: &str) -> Result<Vec<LogEntry>> {
     text.lines().map(|line| LogEntry::parse(line).with_context(|| format!("in the log entry {line}"))).collect()
 }
 
-/// Returns the [`Program`] that runs one of the workspace's binaries, such as `muc-node`. Pass it to [`Child::start`].
+/// Returns the [`Program`] that runs one of the workspace's binaries, such as `muc-node`. Pass it to [`NodeProcess::start`].
 ///
 /// # Errors
 /// Fails if the binary is not built.

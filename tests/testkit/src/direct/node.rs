@@ -3,14 +3,14 @@
 use std::ffi::OsString;
 use std::fmt::Write;
 use std::net::SocketAddr;
+use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
 use super::{Connector, DirectClient};
-use crate::node::{get, program};
-use crate::peers::{Ca, Child, Port, RunDir};
+use crate::node::{NodeProcess, program};
+use crate::peers::{Ca, Port, RunDir, child::Program};
 
 /// The domain of the accounts.
 pub const DOMAIN: &str = "wonderland.lit";
@@ -20,9 +20,6 @@ pub const SERVICE: &str = "rooms.wonderland.lit";
 pub const ROOM: &str = "rabbithole@rooms.wonderland.lit";
 /// The password of every account.
 pub const PASSWORD: &str = "curiouser-and-curiouser";
-
-/// The time allowed for startup and for shutdown. It is generous because of busy machines.
-const TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The configuration of a [`DirectNode`]. The default has the accounts `alice`, `hatter` and `hare`, and requires TLS.
 #[derive(Clone, Debug)]
@@ -87,10 +84,8 @@ impl DirectConfig {
         ca.issue_server_only(&[DOMAIN])?;
         let ports = [Port::reserve()?, Port::reserve()?, Port::reserve()?];
         self.write_manifests(dir.path())?;
-        let child = self.spawn(dir.path(), &ca, &ports)?;
-        let mut node = DirectNode { child, config: self, ports, ca, dir };
-        node.wait_until_ready().await?;
-        Ok(node)
+        let process = NodeProcess::start(self.program(dir.path(), &ca, &ports)?, ports[0].addr()).await?;
+        Ok(DirectNode { process, config: self, ports, ca, dir })
     }
 
     fn write_manifests(&self, dir: &Path) -> Result<()> {
@@ -117,7 +112,7 @@ impl DirectConfig {
         Ok(std::fs::write(dir.join("site.yaml"), text.concat())?)
     }
 
-    fn spawn(&self, dir: &Path, ca: &Ca, ports: &[Port; 3]) -> Result<Child> {
+    fn program(&self, dir: &Path, ca: &Ca, ports: &[Port; 3]) -> Result<Program> {
         let store = self.store.clone().unwrap_or_else(|| format!("sqlite:{}", dir.join("rooms.sqlite").display()));
         let mut node = program("muc-node", ["--log-format", "text", "serve", "--store", &store])?;
         node.name = self.binary.unwrap_or(node.name);
@@ -130,14 +125,14 @@ impl DirectConfig {
         node.args.extend_from_slice(&self.args);
         // Nodes would otherwise compete for the default HTTP port. A flag in `args` overrides this.
         node.env.push(("WARREN_HTTP", "off".into()));
-        Child::start(node)
+        Ok(node)
     }
 }
 
-/// A running node. It is killed when this value is dropped.
+/// A [`NodeProcess`] that serves direct clients.
 #[derive(Debug)]
 pub struct DirectNode {
-    child: Child,
+    process: NodeProcess,
     config: DirectConfig,
     /// The ports for the admin listener, STARTTLS and direct TLS.
     ports: [Port; 3],
@@ -145,16 +140,21 @@ pub struct DirectNode {
     dir: RunDir,
 }
 
-impl DirectNode {
-    async fn wait_until_ready(&mut self) -> Result<()> {
-        let until = Instant::now() + TIMEOUT;
-        while !matches!(self.get("/ready").await, Ok((200, _))) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-            ensure!(self.child.is_alive() && Instant::now() < until, "muc-node is not ready\n{}", self.child.report());
-        }
-        Ok(())
-    }
+impl Deref for DirectNode {
+    type Target = NodeProcess;
 
+    fn deref(&self) -> &NodeProcess {
+        &self.process
+    }
+}
+
+impl DerefMut for DirectNode {
+    fn deref_mut(&mut self) -> &mut NodeProcess {
+        &mut self.process
+    }
+}
+
+impl DirectNode {
     /// The address of the listener that offers STARTTLS.
     pub fn addr(&self) -> SocketAddr {
         self.ports[1].addr()
@@ -175,11 +175,6 @@ impl DirectNode {
         self.dir.path().join("rooms.sqlite")
     }
 
-    /// The node's process.
-    pub fn child(&mut self) -> &mut Child {
-        &mut self.child
-    }
-
     /// A connector that uses STARTTLS.
     pub fn connector(&self) -> Result<Connector> {
         Connector::starttls(self.addr(), DOMAIN, self.ca.pem())
@@ -187,40 +182,19 @@ impl DirectNode {
 
     /// Logs a configured account in over STARTTLS.
     pub async fn login(&self, name: &str) -> Result<DirectClient> {
-        self.connector()?.login(name, PASSWORD).await.with_context(|| self.child.report())
-    }
-
-    /// Sends a GET request to the admin listener, and returns the status and body.
-    pub async fn get(&self, path: &str) -> Result<(u16, String)> {
-        get(self.ports[0].addr(), path).await
-    }
-
-    /// The value of a time series, such as `warren_client_logins_total{result="success"}`.
-    pub async fn metric(&self, series: &str) -> Result<u64> {
-        let (_, text) = self.get("/metrics").await?;
-        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
-        value.with_context(|| format!("there is no series {series}"))
+        self.connector()?.login(name, PASSWORD).await.with_context(|| self.report())
     }
 
     /// Changes the manifests, and sends SIGHUP to reload them.
     pub fn reconfigure(&mut self, change: impl FnOnce(&mut DirectConfig)) -> Result<()> {
         change(&mut self.config);
         self.config.write_manifests(self.dir.path())?;
-        self.child.signal("HUP")
-    }
-
-    /// Sends SIGTERM and waits for a graceful shutdown.
-    pub async fn stop(&mut self) -> Result<()> {
-        self.child.signal("TERM")?;
-        let status = self.child.wait(TIMEOUT).await?;
-        ensure!(status.success(), "muc-node ended with {status}\n{}", self.child.report());
-        Ok(())
+        self.child().signal("HUP")
     }
 
     /// Restarts a stopped or killed node with the same store and ports, and waits until it is ready.
     pub async fn start_again(&mut self) -> Result<()> {
-        self.child = self.config.spawn(self.dir.path(), &self.ca, &self.ports)?;
-        self.wait_until_ready().await
+        self.process.restart(self.config.program(self.dir.path(), &self.ca, &self.ports)?).await
     }
 
     /// Like [`Self::start_again`], with another `muc-node` from now on.

@@ -1,17 +1,14 @@
 //! Configures and launches a `muc-node` process.
 
-use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use tokio::time::{Instant, sleep};
 use warren_test_netns::Host;
 
-use super::{Config, Node, READY_TIMEOUT, SharedStore, TransportMode, get, program};
-use crate::peers::{Child, ComponentAccess, Port, Site};
+use super::{Config, Node, NodeProcess, SharedStore, TransportMode, program};
+use crate::peers::{ComponentAccess, Port, Site, child::Program};
 
 impl Config {
     /// The site that the node belongs to.
@@ -131,8 +128,9 @@ impl Config {
     pub async fn start(self) -> Result<Node> {
         let admin = Port::reserve()?;
         self.write_manifests()?;
-        let child = self.launch(&admin).await?;
-        Ok(Node { config: self, admin, child, previous_reports: VecDeque::new() })
+        let addr = self.admin(&admin);
+        let process = NodeProcess::start(self.program(addr)?, addr).await?;
+        Ok(Node { config: self, process, _admin: admin })
     }
 
     pub(super) fn store_url(&self) -> String {
@@ -183,12 +181,11 @@ impl Config {
         Ok(lines.join("\n") + "\n")
     }
 
-    pub(super) async fn launch(&self, admin: &Port) -> Result<Child> {
+    pub(super) fn program(&self, admin: SocketAddr) -> Result<Program> {
         let store = self.store_url();
         let member = self.shared.iter().flat_map(|shared| ["--name", &shared.node, "--ttl", &shared.ttl]);
         let mesh = if self.shared.is_some() { self.mesh_args()? } else { Vec::new() };
         let manifests = self.manifest_dir();
-        let admin = self.admin(admin);
         let mut node = program("muc-node", ["serve", "--store", &store, "--admin", &admin.to_string()])?;
         node.name = self.binary.unwrap_or(node.name);
         node.args.extend(member.map(Into::into));
@@ -205,24 +202,7 @@ impl Config {
             node.args.splice(..0, args.into_iter().chain([node.name.into()]));
             (node.name, node.packages) = (nsenter, "util-linux");
         }
-        let mut child = Child::start(node)?;
-        let end = Instant::now() + READY_TIMEOUT;
-        let mut reason = String::from("its admin listener does not respond");
-        loop {
-            match get(admin, "/ready").await {
-                Ok((200, _)) => return Ok(child),
-                Ok((_, body)) => reason = body,
-                Err(_) => {}
-            }
-            if !child.is_alive() {
-                sleep(Duration::from_millis(50)).await; // Wait for the last output, so that the report includes it.
-                bail!("muc-node of {:?} exited during startup\n{}", self.site, child.report());
-            }
-            if Instant::now() > end {
-                bail!("muc-node of {:?} is not ready after {READY_TIMEOUT:?}: {reason}\n{}", self.site, child.report());
-            }
-            sleep(Duration::from_millis(20)).await;
-        }
+        Ok(node)
     }
 
     /// The command-line flags for the connections between nodes (the mesh). These use plaintext on loopback, or mutual

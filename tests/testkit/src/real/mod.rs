@@ -18,16 +18,16 @@ use warren_store::{Backend, Incarnation, Postgres, PostgresOptions};
 use warren_test_postgres::Server;
 
 use crate::loopback::{configuration_writes, populate_store};
-use crate::node::{get, program, s2s_args};
-use crate::peers::{Ca, Child, Dns, Port, RunDir, Site, User, World};
+use crate::node::{NodeProcess, program, s2s_args};
+use crate::peers::{Ca, Dns, Port, RunDir, Site, User, World};
 use crate::story::{Fault, Harness, Observation, ObservationPoint, Scenario, SiteDecl, Topology, Until};
 
 /// The time without stanzas after which no more are expected. It allows for transit through two servers.
 const QUIET_PERIOD: Duration = Duration::from_millis(400);
 /// How long to wait for an expected stanza.
 const STANZA_TIMEOUT: Duration = Duration::from_secs(15);
-/// The time allowed from the start of a `muc-node` to readiness.
-const READY_TIMEOUT: Duration = Duration::from_secs(20);
+/// The time allowed for the nodes of a site to divide the shards.
+const BALANCE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The interval between polls of the inboxes and of a node's readiness.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -101,7 +101,7 @@ impl Drop for Servers {
 /// Runs one scenario on real servers.
 pub struct RealHarness {
     users: BTreeMap<String, User>,
-    nodes: Vec<Child>,
+    nodes: Vec<NodeProcess>,
     topology: Topology,
     servers: Rc<Servers>,
     dir: RunDir,
@@ -212,39 +212,28 @@ fn create_store(
     })
 }
 
-async fn start_nodes(servers: &Servers, decl: &SiteDecl, dir: &Path) -> Result<Vec<Child>> {
+async fn start_nodes(servers: &Servers, decl: &SiteDecl, dir: &Path) -> Result<Vec<NodeProcess>> {
     let (transport, nodes) = transport(servers, decl).await?;
     let store = create_store(servers, decl, &transport, dir)?;
-    let (mut children, mut admins) = (Vec::new(), Vec::new());
-    for (n, (streams, _port)) in nodes.iter().enumerate() {
-        let admin = Port::reserve()?;
+    let admins = nodes.iter().map(|_| Port::reserve()).collect::<Result<Vec<_>, _>>()?;
+    let mut starting = Vec::new();
+    for (n, ((streams, _port), admin)) in nodes.iter().zip(&admins).enumerate() {
         let mut node = program("muc-node", ["--log-format", "text", "serve", "--admin", &admin.addr().to_string()])?;
         node.args.extend(store(n).into_iter().map(Into::into).chain(streams.iter().cloned()));
-        children.push(Child::start(node)?);
-        admins.push(admin);
+        starting.push(NodeProcess::start(node, admin.addr()));
     }
-    let end = Instant::now() + READY_TIMEOUT;
-    for (child, admin) in children.iter_mut().zip(&admins) {
-        while !is_ready(admin, servers.postgres.is_some()).await {
-            ensure!(
-                Instant::now() < end && child.is_alive(),
-                "site {} did not become ready\n{}",
-                decl.name,
-                child.report()
-            );
-            tokio::time::sleep(POLL_INTERVAL).await;
+    let processes = futures::future::try_join_all(starting).await.with_context(|| format!("site {}", decl.name))?;
+    if servers.postgres.is_some() {
+        // Each of the two nodes must own roughly half of the 4,096 shards.
+        let end = Instant::now() + BALANCE_TIMEOUT;
+        for node in &processes {
+            while !node.metric("warren_shards_owned").await.is_ok_and(|owned| owned > 1800) {
+                ensure!(Instant::now() < end, "a node of site {} lacks its shards\n{}", decl.name, node.report());
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
         }
     }
-    Ok(children)
-}
-
-/// Whether a node is ready. If two nodes share the store, this node must also own roughly half of the 4,096 shards (the
-/// groups into which rooms are hashed).
-async fn is_ready(admin: &Port, shared_store: bool) -> bool {
-    let ready = matches!(get(admin.addr(), "/ready").await, Ok((200, _)));
-    let owned =
-        |text: &str| text.lines().find_map(|line| line.strip_prefix("warren_shards_owned ")?.parse::<u32>().ok());
-    ready && (!shared_store || get(admin.addr(), "/metrics").await.is_ok_and(|(_, text)| owned(&text) > Some(1800)))
+    Ok(processes)
 }
 
 async fn login(world: &World, jid: &Jid) -> Result<User> {
@@ -306,7 +295,7 @@ impl Drop for RealHarness {
                 user.close().await.ok();
             }
             for mut node in nodes {
-                node.kill().await.ok();
+                node.kill9().await.ok();
             }
         });
     }

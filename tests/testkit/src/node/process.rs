@@ -1,0 +1,115 @@
+//! Starts, observes and stops a `muc-node` process, whatever its configuration.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use tokio::time::{Instant, sleep};
+
+use super::get;
+use crate::peers::Child;
+use crate::peers::child::Program;
+
+/// The time allowed from process start to readiness. It is generous because of busy machines.
+const READY_TIMEOUT: Duration = Duration::from_secs(40);
+/// The time allowed from SIGTERM to exit.
+const STOP_TIMEOUT: Duration = Duration::from_secs(25);
+/// The number of earlier runs whose output a failure report includes.
+const MAX_PREVIOUS_REPORTS: usize = 3;
+
+/// A node with an admin listener. It is killed when this value is dropped, or when the test process ends.
+#[derive(Debug)]
+pub struct NodeProcess {
+    child: Child,
+    admin: SocketAddr,
+    /// The last output of each earlier run, newest first.
+    previous_reports: VecDeque<String>,
+}
+
+impl NodeProcess {
+    /// Starts `program`, whose admin listener is at `admin`, and waits until it is ready.
+    pub async fn start(program: Program, admin: SocketAddr) -> Result<Self> {
+        let mut process = Self { child: Child::start(program)?, admin, previous_reports: VecDeque::new() };
+        process.wait_until_ready().await?;
+        Ok(process)
+    }
+
+    /// Replaces a process that has ended, and waits until the new one is ready.
+    pub(crate) async fn restart(&mut self, program: Program) -> Result<()> {
+        ensure!(!self.child.is_alive(), "muc-node is still running\n{}", self.report());
+        self.previous_reports.push_front(self.child.report());
+        self.previous_reports.truncate(MAX_PREVIOUS_REPORTS);
+        self.child = Child::start(program)?;
+        self.wait_until_ready().await
+    }
+
+    async fn wait_until_ready(&mut self) -> Result<()> {
+        let end = Instant::now() + READY_TIMEOUT;
+        loop {
+            let reason = match self.get("/ready").await {
+                Ok((200, _)) => return Ok(()),
+                Ok((_, body)) => body,
+                Err(error) => error.to_string(),
+            };
+            if !self.child.is_alive() {
+                // Wait for the last output, so that the report includes it.
+                sleep(Duration::from_millis(50)).await;
+                bail!("muc-node exited during startup\n{}", self.report());
+            }
+            ensure!(Instant::now() < end, "muc-node is not ready after {READY_TIMEOUT:?}: {reason}\n{}", self.report());
+            sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    /// The address of the admin listener.
+    pub fn admin(&self) -> SocketAddr {
+        self.admin
+    }
+
+    /// The process id, while the node is running.
+    pub fn pid(&self) -> Option<u32> {
+        self.child.pid()
+    }
+
+    /// The current process, for signals and its output.
+    pub fn child(&mut self) -> &mut Child {
+        &mut self.child
+    }
+
+    /// Kills the node with SIGKILL and waits for it to exit.
+    pub async fn kill9(&mut self) -> Result<()> {
+        self.child.kill().await
+    }
+
+    /// Sends SIGTERM, and fails unless the node exits with status 0 in time.
+    pub async fn stop(&mut self) -> Result<()> {
+        self.child.signal("TERM")?;
+        let status = self.child.wait(STOP_TIMEOUT).await?;
+        ensure!(status.success(), "muc-node ended with {status}\n{}", self.report());
+        Ok(())
+    }
+
+    /// Sends a GET request to the admin listener, and returns the status and body.
+    pub async fn get(&self, path: &str) -> Result<(u16, String)> {
+        get(self.admin, path).await
+    }
+
+    /// Whether `/ready` reports success.
+    pub async fn is_ready(&self) -> bool {
+        matches!(self.get("/ready").await, Ok((200, _)))
+    }
+
+    /// The value of a time series, such as `warren_client_logins_total{result="success"}`.
+    pub async fn metric(&self, series: &str) -> Result<u64> {
+        let (_, text) = self.get("/metrics").await?;
+        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
+        value.with_context(|| format!("there is no series {series}"))
+    }
+
+    /// The last output of this run and of earlier runs, for failure messages.
+    pub fn report(&self) -> String {
+        let runs: Vec<&str> = self.previous_reports.iter().rev().map(String::as_str).collect();
+        runs.concat() + &self.child.report()
+    }
+}
