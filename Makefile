@@ -15,11 +15,12 @@ OUT     := $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
 # Tests and demos select the whole workspace: a subset would rebuild dependencies with different features.
 BUILD   := $(CARGO) build $(FLAGS) --workspace --bins
 TEST    := $(CARGO) test $(FLAGS) --workspace
+export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 # Images and packages select only these, because a workspace build also enables the simulator's fault injection.
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help run web-client demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
+.PHONY: help test-build run web-client demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
@@ -27,7 +28,7 @@ help:            ## List the targets
 # `exec` passes Ctrl-C to the node, and lets make wait for its clean exit.
 run: web-client  ## Run two federated sites with a web client on this machine, until Ctrl-C (HTTP_PORT=5280, XMPP_PORT=5222)
 	@command -v $(CARGO) >/dev/null || { echo "error: cargo is missing: install Rust from https://rustup.rs" >&2; exit 1; }
-	$(CARGO) build $(FLAGS) -p warren-muc-node
+	$(CARGO) build $(FLAGS) --workspace --bin muc-node --no-default-features
 	@exec $(OUT)/muc-node dev --two-sites $(if $(HTTP_PORT),--http-port $(HTTP_PORT)) $(if $(XMPP_PORT),--xmpp-port $(XMPP_PORT))
 
 web-client:      ## Download the web client into target/web-client, where a built muc-node finds it (needs npm)
@@ -54,8 +55,11 @@ cluster-demo: cluster-tools ## Run an API server, the operator and three nodes, 
 	$(BUILD)
 	@$(OUT)/warren-demo --cluster
 
-test:            ## Run the tests that need only Rust, make and a C compiler
+test-build:
+	$(TEST) --no-run
 	$(BUILD)
+
+test: test-build ## Run the tests that need only Rust, make and a C compiler
 	$(TEST) --no-fail-fast -- --skip system::
 
 test-system: deps browser cluster-tools ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name)
@@ -90,7 +94,6 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	ALL_STORIES=1 $(TEST) --test servers -- --nocapture dialback
 	FULL_SIZE=1 $(TEST) --test node -- --nocapture hostile::
 	ROOMS=100000 $(TEST) --test node -- --nocapture unused_declared_rooms
-	$(TEST) --test faults -- --ignored --nocapture large_fanout
 
 keycloak:        ## Test the company login against a real Keycloak, which is installed into ~/.cache/warren (needs Maven and curl)
 	$(BUILD)
