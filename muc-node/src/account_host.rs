@@ -16,8 +16,8 @@ use warren_xmpp::Stanza;
 use warren_xmpp::direct::{Delivery, Event};
 
 use crate::c2s::{self, C2s, SaslExchange};
+use crate::client_channel::{Hub, Port, Role, Sender};
 use crate::control::Control;
-use crate::direct::{Hub, Port, Role, Sender};
 use crate::store::StoreUrl;
 
 /// Starts the accounts of a node, and lets the clients of `c2s` log in.

@@ -36,7 +36,7 @@ pub use self::metrics::ClientMetrics;
 use self::tls::Certificate;
 use self::worker::Command;
 use crate::admin::health::Health;
-use crate::direct::{ClientSettings, Hub};
+use crate::client_channel::{ClientSettings, Hub};
 
 /// The maximum default number of workers, and of threads in the login runtime.
 const MAX_DEFAULT_THREADS: usize = 4;

@@ -4,7 +4,7 @@
 //! the XMPP network and timers. It writes only afterwards, so that the output is batched. The loop blocks only in
 //! [`Driver::wait`] and is cancel-safe between turns.
 
-mod direct;
+mod clients;
 mod execute;
 mod link;
 
@@ -22,10 +22,10 @@ use warren_node::{Input, Node, Outcome, Request};
 use crate::admin::health::Health;
 use crate::admin::metrics::Metrics;
 use crate::admin::status::Sample;
+use crate::client_channel::{Endpoint, Hub};
 use crate::clock;
 use crate::cluster::{Cluster, ClusterEvent};
 use crate::control::{AdminResult, Call, Calls};
-use crate::direct::{Endpoint, Hub};
 use crate::link::{Link, LinkOptions};
 use crate::store::{Store, WriterDied};
 

@@ -19,7 +19,7 @@ use super::connection::{Connection, DecodeError};
 use super::metrics::ConnectionPermit;
 use super::worker::{Arrival, Command};
 use super::{SaslExchange, Shared, proxy, stream_settings};
-use crate::direct::ClientSettings;
+use crate::client_channel::ClientSettings;
 use crate::{clock, entropy};
 
 /// The time to log in for a connection whose address exceeds `maxUnauthenticatedPerAddress`. Such connections are not

@@ -25,8 +25,8 @@ use super::connection::{Connection, DecodeError, is_closed_by_client};
 use super::metrics::{ConnectionPermit, GaugeShare};
 use super::wakeups::Wakeups;
 use super::{Shared, stream_settings};
+use crate::client_channel::{ClientSettings, Port, Role, Sender};
 use crate::clock;
-use crate::direct::{ClientSettings, Port, Role, Sender};
 
 /// The memory for output queues, which the workers of a node divide equally.
 const MAX_QUEUE_MEMORY: usize = 256 << 20;

@@ -19,7 +19,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use warren_web::{HOW_TO_INSTALL, WebClient};
 
 use self::data::DataDirectory;
-use self::site::{ROOM, Site};
+use self::site::{DevSite, ROOM};
 use super::serve;
 use crate::admin::logging::{self, LogArgs};
 use crate::args::parse_domain;
@@ -58,7 +58,7 @@ pub struct DevArgs {
 /// # Errors
 /// If a port is in use, or a site cannot start or fails.
 pub fn run(args: &DevArgs, log: &LogArgs, out: &mut impl Write) -> anyhow::Result<()> {
-    let sites = Site::plan(args)?;
+    let sites = DevSite::plan(args)?;
     let data = DataDirectory::open(args.data.as_deref())?;
     logging::start_in_file(log, &data.log_file())?;
     if io::stdout().is_terminal() {
@@ -99,7 +99,7 @@ fn stop_on_hangup() -> io::Result<()> {
 }
 
 /// Returns false if a signal stops a site first.
-fn await_ready(site: &Site, results: &Receiver<anyhow::Result<()>>) -> anyhow::Result<bool> {
+fn await_ready(site: &DevSite, results: &Receiver<anyhow::Result<()>>) -> anyhow::Result<bool> {
     let started = Instant::now();
     while !site.is_ready() {
         ensure!(
@@ -116,7 +116,12 @@ fn await_ready(site: &Site, results: &Receiver<anyhow::Result<()>>) -> anyhow::R
     Ok(true)
 }
 
-fn print_addresses(args: &DevArgs, sites: &[Site], data: &DataDirectory, out: &mut impl Write) -> anyhow::Result<()> {
+fn print_addresses(
+    args: &DevArgs,
+    sites: &[DevSite],
+    data: &DataDirectory,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
     if let [site] = sites {
         writeln!(out, "Warren is running. Open it in your browser:\n\n  {}\n", site.url())?;
     } else {

@@ -24,7 +24,7 @@ struct Entry {
 
 /// The rooms whose `serviceRef` points into one namespace.
 #[derive(Debug, Default, PartialEq)]
-struct Site {
+struct NamespaceRooms {
     names: BTreeSet<ObjectName>,
     localparts: Localparts,
 }
@@ -33,7 +33,7 @@ struct Site {
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Rooms {
     entries: HashMap<ObjectName, Entry>,
-    sites: HashMap<String, Site>,
+    sites: HashMap<String, NamespaceRooms>,
     claims: HashMap<BareJid, BTreeSet<Claim>>,
     /// The addresses whose claims have changed since the last `take_contested`, each with the room that held it then.
     previous_holders: HashMap<BareJid, Option<ObjectName>>,

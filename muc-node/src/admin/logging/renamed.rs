@@ -6,6 +6,7 @@ const RENAMED: &[(&str, &[&str])] = &[
     ("warren_muc_node::accounts", &["warren_accounts"]),
     ("warren_muc_node::accounts::node", &["warren_muc_node::account_host"]),
     ("warren_muc_node::apply", &["warren_muc_node::control::apply"]),
+    ("warren_muc_node::direct", &["warren_muc_node::client_channel"]),
     ("warren_muc_node::driver::tend", &["warren_muc_node::driver::link"]),
     ("warren_muc_node::listener", &["warren_muc_node::control::listener"]),
     ("warren_muc_node::logging", &["warren_muc_node::admin::logging"]),

@@ -19,7 +19,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 const CA_BUNDLES: [&str; 3] =
     ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 
-pub(super) struct Site {
+pub(super) struct DevSite {
     domain: String,
     room_domain: String,
     http: SocketAddr,
@@ -35,7 +35,7 @@ struct Federation {
     joins_peer: bool,
 }
 
-impl Site {
+impl DevSite {
     /// Chooses the addresses of the sites, and checks that they are free.
     pub fn plan(args: &DevArgs) -> anyhow::Result<Vec<Self>> {
         // The listeners stay open until all addresses are known, so that no address is used twice.
