@@ -51,7 +51,7 @@ pub async fn cpu_per_message() -> Result<Bound> {
         label: "CPU per message at 100/s, 1 x 20, node : ngIRCd + sync",
         ratio: warren.div_duration_f64(ngircd + sync),
         limit: Limit::Informational,
-        figures: format!("Warren {warren:.0?}, ngIRCd {ngircd:.0?}, write and sync {sync:.0?}"),
+        figures: format!("Warren {warren:.2?}, ngIRCd {ngircd:.0?}, write and sync {sync:.0?}"),
     })
 }
 
