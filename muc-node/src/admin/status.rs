@@ -103,6 +103,7 @@ impl Snapshot {
             Some(health.store().not_open())
         });
         observations.web.diagnose(&mut findings);
+        findings.extend(observations.web.diagnose_passwords());
         findings.extend(sample.clients.as_ref().and_then(|clients| observations.web.diagnose_web_client(clients)));
         for certificate in &certificates {
             certificate.diagnose(&sample.domain, now.wall, &mut findings);

@@ -233,6 +233,9 @@ async fn start_node(
     let (manifests, depth) = (args.manifests.clone(), args.depth);
     let desired =
         blocking(move || manifests.as_deref().map(|path| DesiredState::read(path, depth)).transpose()).await?;
+    if let Some(desired) = &desired {
+        health.observations().web().set_weak_passwords(&desired.weak_passwords);
+    }
     let me = Incarnation(u128::from_be_bytes(entropy::bytes()?));
     let (store, plan) = open_store(args, desired, me, health).await?;
     health.set_store_open();

@@ -10,6 +10,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use clap::Args;
 use warren_control::{Change, Registry, diff, renumber};
+use warren_crds::Reason;
 use warren_crds::manifests::{self, Depth, Diagnostic, Manifests, SkippedFile};
 use warren_model::{Body, Object, ObjectKind, ObjectName, ServiceConfig};
 use warren_node::Outcome;
@@ -55,6 +56,8 @@ pub struct DesiredState {
     skipped: Vec<SkippedFile>,
     /// The warnings about the manifests, each on one line.
     pub warnings: Vec<String>,
+    /// Describes the weak passwords in the accounts Secret, for the status.
+    pub weak_passwords: Vec<String>,
 }
 
 impl DesiredState {
@@ -77,8 +80,10 @@ impl DesiredState {
     pub fn new(directory: &Path, mut manifests: Manifests) -> anyhow::Result<Self> {
         let skipped = std::mem::take(&mut manifests.skipped);
         let warnings = manifests.diagnostics.iter().map(|warning| warning.to_string().replace("\n  ", "; ")).collect();
+        let weak = manifests.diagnostics.iter().filter(|warning| warning.reason == Reason::WeakPassword);
+        let weak_passwords = weak.map(|warning| warning.message.clone()).collect();
         let objects = manifests.into_objects().map_err(InvalidManifests)?;
-        let desired = Self { directory: directory.display().to_string(), objects, skipped, warnings };
+        let desired = Self { directory: directory.display().to_string(), objects, skipped, warnings, weak_passwords };
         desired.service()?;
         Ok(desired)
     }

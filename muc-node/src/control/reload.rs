@@ -10,6 +10,7 @@ pub(crate) struct Reloaded {
     /// A description of each change.
     pub changes: Vec<String>,
     pub warnings: Vec<String>,
+    pub weak_passwords: Vec<String>,
 }
 
 /// Receives the result of a reload.

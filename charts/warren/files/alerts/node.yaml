@@ -96,6 +96,13 @@ groups:
       summary: A node refused its changed manifests, and runs with the previous configuration.
       runbook_url: docs/troubleshooting.md#reloadfailed
 
+  - alert: WarrenWeakPassword
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="WeakPassword"}) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: A declared account has a short password, or a hash that is used as its password.
+      runbook_url: docs/troubleshooting.md#weakpassword
+
   # ---- Store ----
   - alert: WarrenStoreUnavailable
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="StoreUnavailable"}) > 0

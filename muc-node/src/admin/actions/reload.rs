@@ -10,7 +10,7 @@ pub(crate) async fn reload(context: &Context, out: &Sink) -> Result<(), Error> {
     let stopped =
         |_| Error::new(ErrorKind::Unavailable, "the node stopped during the reload: its next start completes it");
     let reloaded = context.control().reloads().request().await.map_err(stopped)?;
-    let Reloaded { changes, warnings } =
+    let Reloaded { changes, warnings, .. } =
         reloaded.map_err(|error| Error::new(ErrorKind::Invalid, format!("{error:#}")))?;
     for warning in warnings {
         out.send(Reply::Note(warning)).await;

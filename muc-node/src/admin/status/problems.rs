@@ -44,6 +44,7 @@ reasons! {
     StoreAlmostFull,
     NoService,
     ReloadFailed,
+    WeakPassword,
     CertificateExpired,
     CertificateNameMismatch,
     CertificateExpiring,

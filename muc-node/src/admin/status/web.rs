@@ -19,6 +19,7 @@ pub(crate) struct WebObservations {
     /// The same for the XMPP listeners that should be open, by their flags.
     xmpp_listeners: Mutex<BTreeMap<&'static str, Option<String>>>,
     login: Mutex<LoginProblems>,
+    weak_passwords: Mutex<String>,
     web_client: OnceLock<WebClient>,
 }
 
@@ -34,6 +35,17 @@ impl WebObservations {
     /// Sets the web client whose installation the status checks.
     pub fn watch_web_client(&self, web_client: WebClient) {
         self.web_client.get_or_init(|| web_client);
+    }
+
+    /// Sets the warnings about the passwords in the applied manifests.
+    pub fn set_weak_passwords(&self, warnings: &[String]) {
+        *lock(&self.weak_passwords) = warnings.join("; ");
+    }
+
+    pub(super) fn diagnose_passwords(&self) -> Option<Finding> {
+        let message = lock(&self.weak_passwords).clone();
+        let remedy = "Write a long password, or the line that `muc-node account hash` prints, and reload.";
+        (!message.is_empty()).then(|| Finding::warning(Reason::WeakPassword, "accounts", message, remedy))
     }
 
     pub fn set_login_problems(&self, problems: LoginProblems) {

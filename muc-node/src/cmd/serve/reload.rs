@@ -31,6 +31,7 @@ impl Source {
     fn plan(&self, applied: &Registry, domain: &str) -> anyhow::Result<(Plan, Reloaded)> {
         let desired = DesiredState::read(&self.manifests, self.depth)?;
         let mut warnings = desired.warnings.clone();
+        let weak_passwords = desired.weak_passwords.clone();
         let plan = apply::plan(applied, Some(desired), false)?;
         if let Some(service) = plan.service.as_ref().filter(|service| *service.domain != *domain) {
             bail!("this node serves {domain}; restart it to serve {}", service.domain);
@@ -39,7 +40,7 @@ impl Source {
         warnings.extend(review.warnings.iter().map(|warning| format!("warning: {warning}")));
         review.enforce()?;
         let changes = plan.steps.iter().map(ToString::to_string).collect();
-        Ok((plan, Reloaded { changes, warnings }))
+        Ok((plan, Reloaded { changes, warnings, weak_passwords }))
     }
 }
 
@@ -84,8 +85,9 @@ pub async fn run_with_reloads(
             reloaded = reload => reloaded,
         };
         driver.health().observations().set_reload_error(reloaded.as_ref().err().map(|error| format!("{error:#}")));
-        if let Err(error) = &reloaded {
-            tracing::error!("reload failed; keeping the current configuration: {error:#}");
+        match &reloaded {
+            Ok(reloaded) => driver.health().observations().web().set_weak_passwords(&reloaded.weak_passwords),
+            Err(error) => tracing::error!("reload failed; keeping the current configuration: {error:#}"),
         }
         if let Some(caller) = caller {
             drop(caller.send(reloaded));

@@ -15,6 +15,22 @@ async fn command(node: &DirectNode, line: &str) -> CommandOutput {
 }
 
 #[tokio::test]
+async fn status_reports_a_weak_password_until_it_is_removed() -> Result<()> {
+    // The fixture appends its password to each entry, which here ends in a comment.
+    let mut node =
+        DirectConfig { accounts: vec!["alice".to_owned(), "hare:x\n    #".to_owned()], ..DirectConfig::default() }
+            .start()
+            .await?;
+    let status = await_status(&node, "WeakPassword").await;
+    assert!(status.out.contains("line 2 of"), "{}", status.out);
+    node.reconfigure(|config| config.accounts.truncate(1))?;
+    assert_eq!(command(&node, "reload").await.code, 0);
+    let status = command(&node, "status -o json").await;
+    assert!(status.code == 0 && !status.out.contains("WeakPassword"), "{}{}", status.out, status.err);
+    Ok(())
+}
+
+#[tokio::test]
 async fn ban_warns_if_it_misses_the_account() -> Result<()> {
     let accounts = ["alice", "white.rabbit"].map(str::to_owned).into();
     let node = DirectConfig { accounts, ..DirectConfig::default() }.start().await?;

@@ -77,7 +77,7 @@ fn cases() -> Vec<Case> {
     ];
     let errors = "NoService EventLoopHung MeshDisconnected StoreUnavailable StoreFull PeerRejected JoinRefused \
                   CertificateNameMismatch CertificateExpired WebListenerDown ClientListenerDown LoginProviderFailing";
-    let warnings = "ReloadFailed StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring \
+    let warnings = "ReloadFailed WeakPassword StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring \
                     CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
