@@ -1,0 +1,73 @@
+// Builds the web client.
+//
+//   node build.js [DIRECTORY]
+import fs from "node:fs";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+import zlib from "node:zlib";
+import { build } from "esbuild";
+
+const source = path.dirname(fileURLToPath(import.meta.url));
+const output = path.resolve(process.argv[2] ?? path.join(source, "dist"));
+process.chdir(source);
+
+/**
+ * Writes a file and the compressed copies that the node serves.
+ * @param {string} name
+ * @param {string} text
+ */
+function emit(name, text) {
+  const file = path.resolve(output, name);
+  fs.mkdirSync(path.dirname(file), { recursive: true });
+  fs.writeFileSync(file, text);
+  fs.writeFileSync(`${file}.gz`, zlib.gzipSync(text, { level: 9 }));
+  fs.writeFileSync(`${file}.br`, zlib.brotliCompressSync(text));
+}
+
+/** @param {string} directory The directory of an npm package. */
+function licence(directory) {
+  const manifest = JSON.parse(fs.readFileSync(`${directory}/package.json`, "utf8"));
+  const file = fs.readdirSync(directory).find((name) => /^licen[cs]e/i.test(name));
+  const text = file ? fs.readFileSync(`${directory}/${file}`, "utf8") : `Licence: ${manifest.license}\n`;
+  return `${manifest.name} ${manifest.version}\n\n${text}`;
+}
+
+const common = /** @type {const} */ ({
+  absWorkingDir: source,
+  bundle: true,
+  minify: true,
+  write: false,
+  charset: "utf8",
+  target: "es2022",
+});
+const page = await build({
+  ...common,
+  entryPoints: ["src/main.tsx", "src/styles/main.css"],
+  entryNames: "[name]-[hash]",
+  outdir: path.join(output, "assets"),
+  publicPath: "/client/assets",
+  loader: { ".json": "file" },
+  format: "esm",
+  metafile: true,
+});
+for (const file of page.outputFiles) emit(file.path, file.text);
+
+const urls = page.outputFiles.map((file) => `/client/assets/${path.basename(file.path)}`);
+const script = urls.find((url) => url.endsWith(".js"));
+const styles = urls.find((url) => url.endsWith(".css"));
+if (!script || !styles) throw new Error("esbuild produced no script or no style sheet");
+emit("index.html", fs.readFileSync("src/index.html", "utf8").replace("{script}", script).replace("{styles}", styles));
+emit("manifest.webmanifest", fs.readFileSync("src/manifest.webmanifest", "utf8"));
+
+const worker = await build({
+  ...common,
+  entryPoints: ["worker/sw.ts"],
+  outdir: output,
+  define: { ASSETS: JSON.stringify([script, styles]) },
+});
+for (const file of worker.outputFiles) emit(file.path, file.text);
+
+const packages = Object.keys(page.metafile.inputs).flatMap(
+  (input) => input.match(/^.*node_modules\/(?:@[^/]+\/)?[^/]+/) ?? [],
+);
+emit("LICENSES.txt", [...new Set(packages)].sort().map(licence).join("\n---\n\n"));

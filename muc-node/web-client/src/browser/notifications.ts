@@ -1,0 +1,26 @@
+// Desktop notifications.
+import type { Alert } from "../state/context";
+import { currentRoute, href, navigate } from "./route";
+
+export const hasAttention = () => !document.hidden && document.hasFocus();
+
+export const notificationPermission = () => ("Notification" in window ? Notification.permission : "denied");
+
+export function notify({ room, person, title, text }: Alert) {
+  const route = currentRoute();
+  if (notificationPermission() !== "granted" || (hasAttention() && route.room === room && route.person === person))
+    return;
+  // With a tag, several tabs show one notification.
+  const options = { body: text, tag: href({ room, person }) + text, icon: "/static/icon.svg" };
+  try {
+    const notification = new Notification(title, options);
+    notification.onclick = () => {
+      focus();
+      navigate({ room, person });
+      notification.close();
+    };
+  } catch {
+    // Browsers on phones show notifications only through a service worker.
+    void navigator.serviceWorker.ready.then((worker) => worker.showNotification(title, options));
+  }
+}

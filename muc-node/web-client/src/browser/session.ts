@@ -1,0 +1,114 @@
+// The browser's login session, and the connection that lasts as long as it does.
+import type { Client } from "../state/client";
+import type { Account } from "../state/context";
+import { Store } from "../state/store";
+import type { Connection } from "../xmpp/connection";
+import { withoutOverrides } from "../xmpp/stanza";
+
+const FIRST_RETRY_MS = 250;
+const MAX_RETRY_MS = 3000;
+const SESSION_TIMEOUT_MS = 20_000;
+/** How long the start waits for the node before it shows the cache. */
+const CACHE_DELAY_MS = 3000;
+const ACCOUNT_KEY = "account";
+const LINK_KEY = "warren-link";
+
+interface Session {
+  account: Account;
+  password: string;
+}
+
+let leaving = false;
+
+const sleep = (ms: number) => new Promise<undefined>((resolve) => setTimeout(resolve, ms));
+
+/** Exponential backoff, with jitter so that a node's clients do not return at once. */
+const backOff = (attempt: number) =>
+  sleep(Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** attempt) * (0.5 + Math.random() / 2));
+
+/** Access throws if the browser's settings block storage. */
+function storage(name: "localStorage" | "sessionStorage") {
+  try {
+    return window[name];
+  } catch {
+    return undefined;
+  }
+}
+
+function clearStorage() {
+  storage("localStorage")?.clear();
+  storage("sessionStorage")?.clear();
+}
+
+/** Deletes the account's data and stops reconnecting. The caller then leaves the page. */
+export function forgetSession() {
+  leaving = true;
+  clearStorage();
+}
+
+/** Returns nothing if no node responds. Goes to the login page if the session has ended. */
+async function fetchSession(): Promise<Session | undefined> {
+  if (leaving) return;
+  try {
+    const response = await fetch("/session", { signal: AbortSignal.timeout(SESSION_TIMEOUT_MS) });
+    if (response.ok) {
+      const { password, ...account } = (await response.json()) as Account & { password: string };
+      return { account: { ...account, nick: withoutOverrides(account.nick) }, password };
+    }
+    if (response.status === 401 && !leaving) {
+      forgetSession();
+      location.replace(`/?ended${location.hash}`);
+    }
+  } catch (error) {
+    console.warn("cannot reach the service", error);
+  }
+}
+
+/** The account that is logged in or, while no node responds, the one that was logged in last. */
+export async function identify(): Promise<{ account: Account; session?: Session }> {
+  const cachedAccount = () => JSON.parse(storage("localStorage")?.getItem(ACCOUNT_KEY) ?? "null") as Account | null;
+  for (let attempt = 0; ; attempt++) {
+    const session = await (cachedAccount() ? Promise.race([fetchSession(), sleep(CACHE_DELAY_MS)]) : fetchSession());
+    const account = session?.account ?? cachedAccount();
+    if (account) return { account, session };
+    await backOff(attempt);
+  }
+}
+
+export function openStores(account: Account) {
+  if (!account.cache) clearStorage();
+  const open = (name: Parameters<typeof storage>[0]) =>
+    new Store(account.cache ? storage(name) : undefined, account.accountId ?? "");
+  const store = open("localStorage");
+  store.set(ACCOUNT_KEY, account);
+  return { store, tabStore: open("sessionStorage") };
+}
+
+/** A node of an earlier release names neither `accountId` nor `cache`, which must not count as a change. */
+function needsReload(old: Account, { jid, accountId = old.accountId, cache = old.cache }: Account) {
+  return jid !== old.jid || accountId !== old.accountId || cache !== old.cache;
+}
+
+export async function stayConnected(client: Client, connection: Connection, first?: Session) {
+  let session = first;
+  for (let attempt = 0; !leaving; attempt++) {
+    if (session) {
+      if (needsReload(client.account, session.account)) {
+        openStores(session.account);
+        return location.reload();
+      }
+      await connection.run(session.account.jid, session.password, () => client.onOnline());
+      if (client.connected) attempt = 0;
+      client.onOffline();
+    }
+    await backOff(attempt);
+    session = await fetchSession();
+  }
+}
+
+/** Returns to the link that the user opened before logging in, which the login page has saved. */
+export function restoreLink() {
+  const fragment = storage("sessionStorage")?.getItem(LINK_KEY);
+  storage("sessionStorage")?.removeItem(LINK_KEY);
+  if (fragment?.startsWith("#")) history.replaceState(null, "", fragment);
+}

@@ -1,0 +1,45 @@
+// Starts the client.
+import { render } from "preact";
+import { notify } from "./browser/notifications";
+import { identify, openStores, restoreLink, stayConnected } from "./browser/session";
+import { Client } from "./state/client";
+import { t } from "./text/catalogue";
+import { App } from "./ui/app";
+import { Connection } from "./xmpp/connection";
+
+const TICK_INTERVAL_MS = 2000;
+
+async function start() {
+  restoreLink();
+  render(
+    <p class="empty" role="status">
+      {t.connecting}
+    </p>,
+    document.body,
+  );
+  const { account, session } = await identify();
+  const { store, tabStore } = openStores(account);
+  const connection = new Connection(`${location.origin.replace(/^http/, "ws")}/xmpp-websocket`);
+  const client = new Client(connection, account, store, tabStore);
+  client.onAlert = notify;
+  render(<App client={client} />, document.body);
+
+  setInterval(() => client.tick(), TICK_INTERVAL_MS);
+  document.addEventListener("visibilitychange", () => client.tick());
+  addEventListener("pagehide", () => {
+    client.tick();
+    connection.close();
+  });
+  addEventListener("pageshow", (event) => {
+    // The user may have logged out since the browser put this page into its back/forward cache.
+    if (event.persisted) location.reload();
+  });
+  addEventListener("beforeunload", (event) => {
+    if (client.sortedRooms.some((room) => room.outbox.unsaved.size > 0)) event.preventDefault();
+  });
+  if ("serviceWorker" in navigator)
+    navigator.serviceWorker.register("/client/sw.js", { scope: "/chat" }).catch(console.warn);
+  await stayConnected(client, connection, session);
+}
+
+void start();

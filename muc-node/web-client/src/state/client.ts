@@ -1,0 +1,237 @@
+// The root of the protocol state. It keeps the room list equal to the account's bookmarks, and routes stanzas.
+import { t } from "../text/catalogue";
+import * as stored from "../xmpp/account";
+import { capabilities } from "../xmpp/capabilities";
+import { Failure, ignoreFailure, ignoreRefusal, type Link } from "../xmpp/link";
+import * as ns from "../xmpp/ns";
+import { attr, bare, childText, type Element, newId, resource, xml } from "../xmpp/stanza";
+import type { Account, Alert, Context } from "./context";
+import { Invitations } from "./invitations";
+import { PrivateChats } from "./private-chats";
+import { Room } from "./room";
+import type { Store } from "./store";
+
+const ROOMS_KEY = "rooms";
+const MAX_LOCALPART_CHARACTERS = 48;
+
+export class Client implements Context {
+  readonly rooms = new Map<string, Room>();
+  readonly invitations: Invitations;
+  readonly privateChats: PrivateChats;
+  preferences: stored.Preferences = { words: [], notify: {} };
+  availability = { show: "", status: "" };
+  /** The client is logged in, and has loaded the account's data. */
+  connected = false;
+  /** The latest report, until the user dismisses it. */
+  problem: unknown;
+  onChange?: () => void;
+  onAlert?: (alert: Alert) => void;
+  #unsaved = false;
+
+  constructor(
+    readonly link: Link,
+    readonly account: Account,
+    readonly store: Store,
+    readonly tabStore: Store,
+  ) {
+    this.invitations = new Invitations(this);
+    this.privateChats = new PrivateChats(this, tabStore);
+    for (const bookmark of store.get<stored.Bookmark[]>(ROOMS_KEY) ?? []) this.#add(bookmark);
+    link.listen((stanza) => this.#receive(stanza));
+  }
+
+  get sortedRooms() {
+    return [...this.rooms.values()].sort((a, b) => a.name.localeCompare(b.name));
+  }
+
+  changed() {
+    this.#unsaved = true;
+    this.onChange?.();
+  }
+
+  report(problem: unknown) {
+    this.problem = problem;
+    this.changed();
+  }
+
+  alert(alert: Alert) {
+    if (this.availability.show !== "dnd") this.onAlert?.(alert);
+  }
+
+  async onOnline() {
+    const { link } = this;
+    const [items, positions, preferences] = await Promise.all([
+      stored.fetchItems(link, ns.BOOKMARKS),
+      stored.fetchItems(link, ns.DISPLAYED),
+      stored.fetchPreferences(link),
+    ]);
+    this.preferences = preferences;
+    const bookmarks = items.map(stored.parseBookmark);
+    for (const jid of this.rooms.keys()) {
+      if (!bookmarks.some((bookmark) => bookmark.jid === jid)) this.#applyBookmark({ jid });
+    }
+    for (const bookmark of bookmarks) this.#applyBookmark(bookmark);
+    for (const item of positions) this.rooms.get(attr(item, "id"))?.unread.adopt(stored.parseReadPosition(item));
+    // This releases the stored notifications, whose handling depends on the room list.
+    link.send(xml("presence", {}, capabilities()));
+    this.connected = true;
+    this.changed();
+    this.tick();
+  }
+
+  onOffline() {
+    this.connected = false;
+    this.rooms.forEach((room) => room.interrupt(Failure.offline()));
+    this.changed();
+  }
+
+  /** Retries what is due, publishes read positions and writes the cache. */
+  tick() {
+    if (this.connected) this.rooms.forEach((room) => room.tick());
+    if (!this.#unsaved) return;
+    this.#unsaved = false;
+    this.store.set(
+      ROOMS_KEY,
+      this.sortedRooms.map(({ jid, name, bookmark }) => ({ jid, name, nick: bookmark.nick })),
+    );
+    this.rooms.forEach((room) => room.save());
+  }
+
+  /** Enters a room and bookmarks it. After a refusal, the room stays in the list and shows the reason. */
+  async join(bookmark: stored.Bookmark) {
+    if (!this.connected) throw Failure.offline();
+    const room = this.#add(bookmark);
+    await room.enter();
+    if (room.state !== "refused") await this.#bookmark(room);
+  }
+
+  async create(name: string, description: string, access: "public" | "private") {
+    const words = name
+      .normalize("NFKC")
+      .toLowerCase()
+      .match(/[\p{L}\p{N}]+/gu);
+    const localpart = words ? [...words.join("-")].slice(0, MAX_LOCALPART_CHARACTERS).join("") : newId();
+    const jid = `${localpart}@${this.account.roomDomain}`;
+    if (this.rooms.get(jid)?.occupancy.joined) throw new Failure("room-exists");
+    const room = this.#add({ jid, name });
+    await room.enter({
+      FORM_TYPE: [`${ns.MUC}#roomconfig`],
+      "muc#roomconfig_roomname": [name],
+      "muc#roomconfig_roomdesc": [description],
+      "muc#roomconfig_persistentroom": ["true"],
+      "muc#roomconfig_publicroom": [String(access === "public")],
+      "muc#roomconfig_membersonly": [String(access === "private")],
+    });
+    if (room.refusal) {
+      this.#remove(room);
+      throw ["registration-required", "not-authorized"].includes(room.refusal.condition)
+        ? new Failure("room-exists")
+        : room.refusal;
+    }
+    await this.#bookmark(room);
+    return room;
+  }
+
+  async leave(room: Room) {
+    await stored.retractItem(this.link, ns.BOOKMARKS, room.jid).catch(ignoreRefusal);
+    stored.retractItem(this.link, ns.DISPLAYED, room.jid).catch(ignoreFailure);
+    for (const { id } of room.outbox.items) room.outbox.remove(id);
+    this.#remove(room);
+  }
+
+  /** Reads the preferences again first, because another device may have changed them. */
+  async updatePreferences(update: (preferences: stored.Preferences) => void) {
+    const preferences = await stored.fetchPreferences(this.link);
+    update(preferences);
+    await stored.storePreferences(this.link, preferences);
+    const wordsChanged = preferences.words.join() !== this.preferences.words.join();
+    this.preferences = preferences;
+    if (wordsChanged) this.rooms.forEach((room) => room.recount());
+    this.changed();
+  }
+
+  setAvailability(show: string, status: string) {
+    if (show === this.availability.show && status === this.availability.status) return;
+    this.availability = { show, status };
+    for (const room of this.rooms.values()) {
+      if (room.occupancy.joined) room.occupancy.announce(room.nick);
+    }
+  }
+
+  async #bookmark(room: Room) {
+    this.invitations.remove(room.jid);
+    await room.refreshInfo();
+    await stored.publishBookmark(this.link, { ...room.bookmark, name: room.name });
+  }
+
+  #add(bookmark: stored.Bookmark) {
+    const room = this.rooms.get(bookmark.jid) ?? new Room(this, bookmark);
+    room.bookmark = { ...room.bookmark, ...bookmark };
+    this.rooms.set(room.jid, room);
+    return room;
+  }
+
+  #remove(room: Room) {
+    room.leave();
+    this.rooms.delete(room.jid);
+    this.changed();
+  }
+
+  #applyBookmark(bookmark: stored.Bookmark) {
+    const room = this.rooms.get(bookmark.jid);
+    if (bookmark.autojoin) this.#add(bookmark);
+    // A room stays while it has something to tell the user: unsent messages, or the reason for a removal.
+    else if (room && room.state !== "refused" && room.outbox.items.length === 0) this.#remove(room);
+  }
+
+  #receive(stanza: Element) {
+    if (stanza.is("iq") || stanza.getChild("result", ns.MAM)) return;
+    const from = attr(stanza, "from") || this.account.jid;
+    const type = attr(stanza, "type");
+    const room = this.rooms.get(bare(from));
+    if (from === this.account.jid) {
+      this.#receiveEvent(stanza.getChild("event", ns.PUBSUB_EVENT)?.getChild("items"));
+    } else if (stanza.is("presence") || type === "groupchat" || (type === "error" && !resource(from))) {
+      if (room) this.#deliver(room, stanza);
+    } else if (!resource(from)) {
+      this.#receiveFromService(from, stanza);
+    } else if (room) {
+      this.privateChats.receive(stanza);
+    }
+    this.changed();
+  }
+
+  #deliver(room: Room, stanza: Element) {
+    const { nick } = room;
+    room.receive(stanza);
+    if (room.state !== "ready" || room.nick === nick) return;
+    room.bookmark.nick = room.nick;
+    this.#bookmark(room).catch(ignoreFailure);
+  }
+
+  #receiveEvent(items: Element | undefined) {
+    if (items && attr(items, "node") === ns.BOOKMARKS) {
+      // A `<retract/>` parses as a bookmark without autojoin.
+      for (const item of items.getChildElements()) this.#applyBookmark(stored.parseBookmark(item));
+    } else if (items && attr(items, "node") === ns.DISPLAYED) {
+      for (const item of items.getChildren("item")) {
+        const room = this.rooms.get(attr(item, "id"));
+        if (room?.unread.adopt(stored.parseReadPosition(item))) room.recount();
+      }
+    }
+  }
+
+  #receiveFromService(from: string, message: Element) {
+    const details = message.getChild("x", ns.MUC_USER);
+    const decline = details?.getChild("decline");
+    const body = childText(message, "body");
+    if (details?.getChild("invite")) {
+      if (!this.rooms.get(from)?.occupancy.joined) void this.invitations.receive(from, details);
+    } else if (decline) {
+      this.report(t.declinedBy(attr(decline, "from"), childText(decline, "reason")));
+    } else if (body && (this.rooms.get(from)?.occupancy.joined ?? true)) {
+      // For a room in the list, unread marks replace the notifications from the time before the join.
+      this.report(body);
+    }
+  }
+}

@@ -1,0 +1,35 @@
+// What the parts of the protocol state share.
+import type { Preferences } from "../xmpp/account";
+import type { Link } from "../xmpp/link";
+import type { Store } from "./store";
+
+/** The response of `/session`, without the password. */
+export interface Account {
+  jid: string;
+  nick: string;
+  roomDomain: string;
+  accountId?: string;
+  invitedTo?: string | null;
+  cache?: boolean;
+  people?: boolean;
+}
+
+export interface Alert {
+  room: string;
+  /** The other person, if the message is private. */
+  person?: string;
+  title: string;
+  text: string;
+}
+
+export interface Context {
+  readonly link: Link;
+  readonly store: Store;
+  readonly account: Account;
+  readonly preferences: Preferences;
+  readonly availability: { show: string; status: string };
+  changed(): void;
+  /** Tells the user about a failure or an event that belongs to no transcript. */
+  report(problem: unknown): void;
+  alert(alert: Alert): void;
+}

@@ -1,0 +1,193 @@
+// A bounded window onto a room's log, in the log's order and without gaps.
+import type { Cursor, Page } from "../xmpp/archive";
+import type { Entry } from "../xmpp/entry";
+import { failedWith } from "../xmpp/link";
+import { buildTranscript, isAmendment, type Message, removedContent, scrub } from "./transcript";
+
+/** This also bounds the number of DOM nodes. */
+export const MAX_WINDOW_ENTRIES = 300;
+const MAX_LATER_AMENDMENTS = 5000;
+const FIRST_PAGE_ENTRIES = 30;
+const PAGE_ENTRIES = 100;
+
+/** The entries of `candidates` that are not in `known`. */
+function without(candidates: Entry[], known: Entry[]) {
+  const ids = new Set(known.map((entry) => entry.id));
+  return candidates.filter((entry) => !ids.has(entry.id));
+}
+
+export class History {
+  atStart = false;
+  /** Whether the window reaches the end of the log, so that live entries extend it. */
+  atEnd = false;
+  /** Whether the user is at the newest message. Otherwise, a full window keeps its older entries. */
+  following = true;
+  #entries: Entry[];
+  /** Amendments beyond the window's end, which may concern messages in it. */
+  #later: Entry[] = [];
+  /** Notices that the archive lacks, and that wait until the window reaches the end. */
+  #unstored: Entry[] = [];
+  /** The live entries since the running query began. */
+  #arrivals?: Entry[];
+  #queue: Promise<unknown> = Promise.resolve();
+  #pendingLoads = 0;
+  #messages?: Message[];
+
+  constructor(
+    private readonly read: (cursor: Cursor, max: number) => Promise<Page>,
+    private readonly changed: () => void,
+    cached: Entry[] = [],
+  ) {
+    this.#entries = cached;
+  }
+
+  get entries(): readonly Entry[] {
+    return this.#entries;
+  }
+
+  get messages() {
+    return (this.#messages ??= buildTranscript(this.#entries, this.#later));
+  }
+
+  get isFull() {
+    return this.#entries.length >= MAX_WINDOW_ENTRIES;
+  }
+
+  get loading() {
+    return this.#pendingLoads > 0;
+  }
+
+  get firstId() {
+    return this.#entries.find((entry) => entry.stored)?.id;
+  }
+
+  get lastId() {
+    return this.#entries.findLast((entry) => entry.stored)?.id;
+  }
+
+  has(id: string) {
+    return this.#entries.some((entry) => entry.id === id);
+  }
+
+  receive(entry: Entry) {
+    if (entry.stored) this.#arrivals?.push(entry);
+    if (this.atEnd) this.#append([entry], this.following ? "newest" : "oldest");
+    else if (isAmendment(entry)) this.#update(this.#entries, [...this.#later, ...without([entry], this.#later)]);
+    else if (!entry.stored) this.#unstored = [...this.#unstored, entry].slice(-FIRST_PAGE_ENTRIES);
+  }
+
+  /** Blanks messages that were removed while the client was away. */
+  remove(ids: string[]) {
+    const content = removedContent({ moderated: false, reason: "" });
+    const blank = (entry: Entry) => (ids.includes(entry.id) && !entry.removal ? { ...entry, ...content } : entry);
+    if (ids.length > 0) this.#update(this.#entries.map(blank), this.#later.map(blank));
+  }
+
+  clear() {
+    this.atStart = this.atEnd = false;
+    this.#update([], []);
+  }
+
+  loadOlder() {
+    return this.#load(async () => {
+      if (!this.firstId) return this.#readLatest();
+      const page = await this.read({ before: this.firstId }, PAGE_ENTRIES);
+      this.atStart = page.complete;
+      this.#fit([...without(page.entries, this.#entries), ...this.#entries], "oldest");
+    });
+  }
+
+  loadNewer() {
+    return this.#load(() => (this.lastId ? this.#readNewer() : this.#readLatest()));
+  }
+
+  loadLatest() {
+    return this.#load(() => this.#readLatest());
+  }
+
+  /** Moves the window to an entry, or to the end of the log if the entry no longer exists. */
+  loadAround(id: string) {
+    return this.#load(async () => {
+      if (this.has(id)) return;
+      const older = await this.read({ before: id }, FIRST_PAGE_ENTRIES);
+      const newer = await this.read({ after: older.entries.at(-1)?.id ?? "" }, PAGE_ENTRIES);
+      this.atStart = older.complete;
+      // The amendments of the previous window still apply if it lay further on.
+      const isBackwards = (this.#entries[0]?.at ?? 0) >= (newer.entries[0]?.at ?? 0);
+      this.#update(older.entries, isBackwards ? [...this.#entries.filter(isAmendment), ...this.#later] : []);
+      this.#extend(newer);
+    });
+  }
+
+  /** Runs one load at a time, because each starts from the window that the previous one left. */
+  #load(task: () => Promise<void>) {
+    const run = async () => {
+      this.#arrivals = [];
+      try {
+        await task();
+      } catch (error) {
+        // Retention has deleted the entry at the cursor.
+        if (!failedWith(error, "item-not-found")) throw error;
+        await this.#readLatest();
+      } finally {
+        this.#arrivals = undefined;
+        this.#pendingLoads--;
+        this.changed();
+      }
+    };
+    this.#pendingLoads++;
+    const result = this.#queue.then(run, run);
+    this.#queue = result;
+    return result;
+  }
+
+  async #readNewer() {
+    if (!this.atEnd) this.#extend(await this.read({ after: this.lastId ?? "" }, PAGE_ENTRIES));
+  }
+
+  async #readLatest() {
+    const page = await this.read({ before: "" }, FIRST_PAGE_ENTRIES);
+    this.atStart = page.complete;
+    this.#update([], []);
+    this.#extend({ entries: page.entries, complete: true });
+  }
+
+  #extend({ entries, complete }: Page) {
+    this.atEnd = complete;
+    if (!complete) return this.#append(entries, "newest");
+    const arrivals = this.#arrivals ?? [];
+    const newer = arrivals.slice(arrivals.findIndex((entry) => entry.id === entries.at(-1)?.id) + 1);
+    const merged = [...entries, ...newer];
+    for (const notice of this.#unstored.splice(0))
+      merged.splice(merged.findLastIndex((entry) => entry.at <= notice.at) + 1, 0, notice);
+    this.#later = [];
+    this.#append(merged, "newest");
+  }
+
+  #append(entries: Entry[], keep: "oldest" | "newest") {
+    const all = [...this.#entries];
+    for (const entry of entries) {
+      if (!all.some((known) => known.id === entry.id)) all.push(entry);
+    }
+    this.#fit(all, keep);
+  }
+
+  #fit(entries: Entry[], keep: "oldest" | "newest") {
+    let later = this.#later;
+    if (entries.length > MAX_WINDOW_ENTRIES && keep === "newest") {
+      entries.splice(0, entries.length - MAX_WINDOW_ENTRIES);
+      this.atStart = false;
+    } else if (entries.length > MAX_WINDOW_ENTRIES) {
+      later = [...entries.splice(MAX_WINDOW_ENTRIES).filter(isAmendment), ...later];
+      this.atEnd = false;
+    }
+    this.#update(entries, later);
+  }
+
+  #update(entries: Entry[], later: Entry[]) {
+    this.#later = without(later, entries).slice(0, MAX_LATER_AMENDMENTS);
+    this.#messages = buildTranscript(entries, this.#later);
+    this.#entries = scrub(entries, this.#messages);
+    this.changed();
+  }
+}

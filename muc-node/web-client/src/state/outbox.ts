@@ -1,0 +1,96 @@
+// The messages that a room has not yet confirmed. A repeat has the same `origin-id`, so the room stores it once.
+import type { Failure } from "../xmpp/link";
+import { type Draft, message, textContent } from "../xmpp/outgoing";
+import { newId } from "../xmpp/stanza";
+import type { Context } from "./context";
+
+/** A room recognises repeats for 24 hours. The user decides about older messages. */
+export const MAX_AUTOMATIC_AGE_MS = 23 * 3_600_000;
+export const RESEND_INTERVAL_MS = 15_000;
+export const OUTBOX_PREFIX = "outbox/";
+
+export interface Pending {
+  id: string;
+  draft: Draft;
+  queuedAt: number;
+  /** Why the message waits for the user's decision. */
+  held?: { condition: string; message: string };
+}
+
+export class Outbox {
+  items: Pending[] = [];
+  /** The ids of the messages that only this tab knows, and that closing it would lose. */
+  readonly unsaved = new Set<string>();
+  readonly #sentAt = new Map<string, number>();
+  /** Each message has its own key, so that tabs do not overwrite each other. */
+  readonly #prefix: string;
+
+  constructor(
+    private readonly context: Context,
+    private readonly room: string,
+  ) {
+    this.#prefix = `${OUTBOX_PREFIX}${room}/`;
+    const { store } = context;
+    this.items = store.keys(this.#prefix).flatMap((key) => store.get<Pending>(key) ?? []);
+    this.items.sort((a, b) => a.queuedAt - b.queuedAt);
+  }
+
+  add(draft: Draft) {
+    const item = { id: newId(), draft, queuedAt: Math.max(Date.now(), (this.items.at(-1)?.queuedAt ?? 0) + 1) };
+    this.items.push(item);
+    this.#save(item);
+  }
+
+  /** Sends the messages that are due. The user must be in the room. */
+  flush(now = Date.now()) {
+    for (const item of this.items) {
+      if (!this.unsaved.has(item.id) && !this.context.store.get(this.#prefix + item.id)) {
+        // Another tab has delivered or discarded the message.
+        this.remove(item.id);
+      } else if (item.held) {
+        continue;
+      } else if (now - item.queuedAt > MAX_AUTOMATIC_AGE_MS) {
+        item.held = { condition: "too-old", message: "" };
+        this.#save(item);
+      } else if (now - (this.#sentAt.get(item.id) ?? 0) >= RESEND_INTERVAL_MS) {
+        this.#sentAt.set(item.id, now);
+        this.context.link.send(message("groupchat", this.room, item.id, textContent(this.room, item.draft)));
+      }
+    }
+  }
+
+  /** Makes all messages due, because the connection that carried them has ended. */
+  rewind() {
+    this.#sentAt.clear();
+  }
+
+  /** Returns whether `id` is one of the outbox's messages. */
+  fail(id: string, failure: Failure) {
+    const item = this.items.find((other) => other.id === id);
+    if (item && !failure.temporary) {
+      item.held = { condition: failure.condition, message: failure.message };
+      this.#save(item);
+    }
+    return !!item;
+  }
+
+  retry(item: Pending) {
+    item.held = undefined;
+    item.queuedAt = Date.now();
+    this.#sentAt.delete(item.id);
+    this.#save(item);
+  }
+
+  remove(id: string) {
+    this.items = this.items.filter((item) => item.id !== id);
+    this.unsaved.delete(id);
+    this.#sentAt.delete(id);
+    this.context.store.delete(this.#prefix + id);
+    this.context.changed();
+  }
+
+  #save(item: Pending) {
+    if (!this.context.store.set(this.#prefix + item.id, item)) this.unsaved.add(item.id);
+    this.context.changed();
+  }
+}

@@ -1,0 +1,107 @@
+// Private messages between occupants. No site stores them, so they last only as long as the tab.
+import { t } from "../text/catalogue";
+import { type Entry, parseEntry } from "../xmpp/entry";
+import { Failure } from "../xmpp/link";
+import { message, textContent } from "../xmpp/outgoing";
+import { attr, bare, type Element, newId } from "../xmpp/stanza";
+import type { Context } from "./context";
+import type { Room } from "./room";
+import type { Store } from "./store";
+
+const MAX_ENTRIES = 300;
+const KEY = "private";
+
+export interface PrivateChat {
+  room: string;
+  /** The occupant id. A nickname would not do, because another person can take it. */
+  person: string;
+  nick: string;
+  entries: Entry[];
+  /** The ids of the messages that were returned as undeliverable. */
+  failed: string[];
+  unread: number;
+}
+
+export function recipientOf(room: Room | undefined, chat: PrivateChat) {
+  return room?.state === "ready"
+    ? [...room.occupancy.occupants.values()].find(({ id }) => id === chat.person)
+    : undefined;
+}
+
+export class PrivateChats {
+  all: PrivateChat[];
+
+  constructor(
+    private readonly context: Context,
+    private readonly store: Store,
+  ) {
+    this.all = store.get(KEY) ?? [];
+  }
+
+  find(room?: string, person?: string) {
+    return this.all.find((chat) => chat.room === room && chat.person === person);
+  }
+
+  open(room: string, person: string, nick: string) {
+    const chat = this.find(room, person) ?? { room, person, nick, entries: [], failed: [], unread: 0 };
+    if (!this.all.includes(chat)) this.all.push(chat);
+    chat.nick = nick;
+    return chat;
+  }
+
+  close(chat: PrivateChat) {
+    this.all = this.all.filter((other) => other !== chat);
+    this.#save();
+  }
+
+  markRead(chat: PrivateChat) {
+    if (chat.unread === 0) return;
+    chat.unread = 0;
+    this.#save();
+  }
+
+  send(room: Room, chat: PrivateChat, text: string) {
+    const recipient = recipientOf(room, chat);
+    if (!recipient) throw Failure.offline();
+    const stanza = message("chat", `${room.jid}/${recipient.nick}`, newId(), textContent(room.jid, { text }));
+    this.context.link.send(stanza);
+    const id = attr(stanza, "id");
+    this.#add(chat, {
+      id,
+      stored: false,
+      senderId: id,
+      originId: id,
+      author: room.ownId ?? "",
+      nick: room.nick,
+      at: Date.now(),
+      kind: "text",
+      text,
+    });
+  }
+
+  receive(stanza: Element) {
+    const room = bare(attr(stanza, "from"));
+    const entry = parseEntry(stanza, Date.now());
+    if (attr(stanza, "type") === "error") {
+      this.all.find((chat) => chat.entries.some(({ id }) => id === entry.senderId))?.failed.push(entry.senderId);
+      this.#save();
+    } else if (entry.kind !== "other" && entry.kind !== "topic") {
+      const chat = this.open(room, entry.author, entry.nick);
+      if (entry.kind === "text") {
+        chat.unread++;
+        this.context.alert({ room, person: chat.person, title: t.privateFrom(entry.nick), text: entry.text });
+      }
+      this.#add(chat, entry);
+    }
+  }
+
+  #add(chat: PrivateChat, entry: Entry) {
+    chat.entries = [...chat.entries, entry].slice(-MAX_ENTRIES);
+    this.#save();
+  }
+
+  #save() {
+    this.store.set(KEY, this.all);
+    this.context.changed();
+  }
+}

@@ -1,0 +1,300 @@
+// One room of the user's list. It keeps the occupancy, the history, the unread counts and the outbox in step.
+import { t } from "../text/catalogue";
+import { findWord, mentionUri } from "../text/mentions";
+import type { Bookmark } from "../xmpp/account";
+import { submitForm } from "../xmpp/administration";
+import { readArchive } from "../xmpp/archive";
+import { fetchRoomInfo, fetchSites, type RoomInfo, type Site } from "../xmpp/discovery";
+import { type Entry, parseEntry } from "../xmpp/entry";
+import type { Values } from "../xmpp/forms";
+import { failedWith, Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
+import * as ns from "../xmpp/ns";
+import { type Draft, message, reactionContent, retractionContent } from "../xmpp/outgoing";
+import { statusCodes } from "../xmpp/presence";
+import { attr, type Element, localpart, newId } from "../xmpp/stanza";
+import type { Context } from "./context";
+import { History } from "./history";
+import { Occupancy } from "./occupancy";
+import { Outbox } from "./outbox";
+import { CACHE_PREFIX } from "./store";
+import type { Message } from "./transcript";
+import { Typing } from "./typing";
+import { Unread, type Weight } from "./unread";
+
+const MAX_CACHED_ENTRIES = 50;
+/** The join history to request from a room that has no archive. */
+const JOIN_HISTORY_MESSAGES = 50;
+
+interface Snapshot {
+  entries: Entry[];
+  topic: string;
+  ownId?: string;
+  count: number;
+  mentions: number;
+}
+
+export class Room {
+  readonly jid: string;
+  readonly occupancy: Occupancy;
+  readonly history: History;
+  readonly unread: Unread;
+  readonly outbox: Outbox;
+  readonly typing: Typing;
+  state: "waiting" | "entering" | "ready" | "refused" | "left" = "waiting";
+  refusal?: Failure;
+  info?: RoomInfo;
+  sites: Site[] = [];
+  topic: string;
+  ownId?: string;
+  #needsRecount = false;
+  #saved = "";
+
+  constructor(
+    readonly context: Context,
+    public bookmark: Bookmark,
+  ) {
+    const { jid } = bookmark;
+    const cached = context.store.get<Snapshot>(CACHE_PREFIX + jid);
+    this.jid = jid;
+    this.topic = cached?.topic ?? "";
+    this.ownId = cached?.ownId;
+    this.occupancy = new Occupancy(context, jid, (cause) => this.interrupt(cause));
+    this.history = new History(
+      (cursor, max) => readArchive(context.link, jid, cursor, max),
+      () => context.changed(),
+      cached?.entries,
+    );
+    this.unread = new Unread(context, jid);
+    this.unread.count = cached?.count ?? 0;
+    this.unread.mentions = cached?.mentions ?? 0;
+    this.outbox = new Outbox(context, jid);
+    this.typing = new Typing(context, jid);
+  }
+
+  get name() {
+    return this.info?.name || this.bookmark.name || localpart(this.jid);
+  }
+
+  get nick() {
+    return this.occupancy.self?.nick || this.bookmark.nick || this.context.account.nick;
+  }
+
+  get notify() {
+    return this.context.preferences.notify[this.jid] ?? "mentions";
+  }
+
+  get isModerator() {
+    return this.occupancy.self?.role === "moderator";
+  }
+
+  get isOwner() {
+    return this.occupancy.self?.affiliation === "owner";
+  }
+
+  get isAdmin() {
+    return this.isOwner || this.occupancy.self?.affiliation === "admin";
+  }
+
+  isOwn(entry: Entry) {
+    return entry.author === this.ownId;
+  }
+
+  weigh(entry: Entry): Weight {
+    if (entry.kind !== "text" || entry.removal || this.isOwn(entry)) return "none";
+    const { account, preferences } = this.context;
+    const uris = [`xmpp:${account.jid}`, mentionUri(this.jid, this.nick)];
+    const body = `${entry.reply?.quote ?? ""} ${entry.text}`;
+    const isNamed = [this.nick, ...preferences.words].some((word) => findWord(body, word) >= 0);
+    return isNamed || entry.mentions?.some((uri) => uris.includes(uri)) ? "mention" : "message";
+  }
+
+  /** Joins the room. With `configuration`, the room must be new. The outcome is in `state` and `refusal`. */
+  async enter(configuration?: Values) {
+    if (this.state === "entering" || this.state === "ready") return;
+    this.state = "entering";
+    this.refusal = undefined;
+    this.context.changed();
+    try {
+      await this.#join(configuration);
+      // This count covers what arrived before the join. Without it, the cache cannot be trusted.
+      if (this.occupancy.archived) {
+        await this.#recount().catch((error: unknown) => {
+          ignoreRefusal(error);
+          this.history.clear();
+        });
+      }
+      if (!this.occupancy.joined) return;
+      this.state = "ready";
+      this.outbox.flush();
+      this.context.changed();
+    } catch (error) {
+      if (!(error instanceof Failure)) throw error;
+      this.interrupt(error);
+    }
+  }
+
+  async #join(configuration?: Values) {
+    // Counting first shows the marks of all rooms before their occupant lists arrive.
+    const countError = await this.#recount().catch((error: unknown) => error);
+    if (this.state !== "entering") throw Failure.offline();
+    const mayLackArchive = failedWith(countError, "service-unavailable", "forbidden");
+    if (mayLackArchive && !this.occupancy.self) this.history.clear();
+    await this.occupancy.join(this.nick, this.bookmark.password, mayLackArchive ? JOIN_HISTORY_MESSAGES : 0);
+    try {
+      // A join creates a missing room. An old bookmark must not bring back a private room as a public one.
+      if (this.occupancy.created !== !!configuration)
+        throw new Failure(configuration ? "room-exists" : "item-not-found");
+      if (configuration) await submitForm(this.context.link, this.jid, ns.MUC_OWNER, configuration);
+    } catch (error) {
+      this.occupancy.leave(this.nick);
+      throw error;
+    }
+  }
+
+  /** Handles the end of the user's presence in the room. After a temporary cause, `tick` rejoins. */
+  interrupt(cause: Failure) {
+    if (this.state === "left" || this.state === "refused") return;
+    this.occupancy.interrupt();
+    this.outbox.rewind();
+    this.history.atEnd = false;
+    this.state = cause.temporary ? "waiting" : "refused";
+    this.refusal = cause;
+    if (!cause.temporary) {
+      this.occupancy.self = undefined;
+      this.topic = "";
+      this.history.clear();
+      this.unread.reset();
+    }
+    this.context.changed();
+  }
+
+  leave() {
+    this.state = "left";
+    this.occupancy.leave(this.nick);
+    this.context.store.delete(CACHE_PREFIX + this.jid);
+  }
+
+  /** Does the periodic work of a connected client. */
+  tick() {
+    if (this.state === "waiting") void this.enter();
+    if (this.state !== "ready") return;
+    this.outbox.flush();
+    this.typing.expire();
+    this.unread.publish();
+    if (this.#needsRecount) this.recount();
+  }
+
+  recount() {
+    this.#needsRecount = false;
+    this.#recount()
+      .catch(ignoreRefusal)
+      .catch(() => (this.#needsRecount = true));
+  }
+
+  async #recount() {
+    // While the user is in the room, removals arrive as messages.
+    const { stale, removed } = await this.unread.recount(
+      this.nick,
+      this.state === "ready" ? undefined : this.history.firstId,
+    );
+    if (stale) this.history.clear();
+    else this.history.remove(removed);
+  }
+
+  async refreshInfo() {
+    const info = await fetchRoomInfo(this.context.link, this.jid).catch(ignoreFailure);
+    if (!info) return;
+    this.info = info;
+    this.occupancy.archived = info.archived;
+    this.context.changed();
+  }
+
+  async refreshSites() {
+    this.sites = (await fetchSites(this.context.link, this.jid).catch(ignoreFailure)) ?? this.sites;
+    this.context.changed();
+  }
+
+  receive(stanza: Element) {
+    const wasJoined = this.occupancy.joined;
+    this.occupancy.receive(stanza);
+    this.ownId = this.occupancy.self?.id ?? this.ownId;
+    if (!stanza.is("message")) return;
+    if (attr(stanza, "type") === "error") return this.#receiveError(stanza);
+    if (statusCodes(stanza).length > 0) void this.refreshInfo();
+
+    const entry = parseEntry(stanza, Date.now());
+    if (entry.kind === "topic") this.topic = entry.text;
+    if (this.isOwn(entry)) this.outbox.remove(entry.originId || entry.senderId);
+    else this.typing.receive(entry.nick, stanza);
+    if (!this.occupancy.archived) this.history.atStart = this.history.atEnd = true;
+
+    if (entry.notice === "shared" || (entry.kind === "other" && !entry.stored)) return;
+    if (wasJoined) this.#receiveLive(entry);
+    else if (!this.occupancy.archived && entry.kind !== "topic")
+      this.history.receive({ ...entry, at: entry.writtenAt ?? entry.at, writtenAt: undefined });
+  }
+
+  #receiveLive(entry: Entry) {
+    if (entry.writtenAt && this.isOwn(entry) && this.occupancy.archived) {
+      // The response to a repeat is the stored message. Only the archive knows its place.
+      this.history.atEnd = false;
+      return;
+    }
+    const weight = this.weigh(entry);
+    if (!this.unread.receive(entry.id, weight)) return;
+    this.history.receive(entry);
+    if (entry.kind === "notice" && this.info) void this.refreshSites();
+    if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
+    if (weight !== "none" && (this.notify === "all" || (this.notify === "mentions" && weight === "mention"))) {
+      this.context.alert({ room: this.jid, title: t.personInRoom(entry.nick, this.name), text: entry.text });
+    }
+  }
+
+  #receiveError(stanza: Element) {
+    const failure = Failure.parse(stanza.getChild("error"));
+    const id = attr(stanza, "id");
+    // Typing notifications have no id, and their failures do not concern the user.
+    if (id && !this.outbox.fail(id, failure)) this.context.report(failure);
+    // The room no longer regards the user as an occupant.
+    if (failure.condition === "not-acceptable" && this.state === "ready") this.interrupt(Failure.offline());
+  }
+
+  send(draft: Draft) {
+    const mentions = [...this.occupancy.occupants.keys()].filter((nick) => findWord(draft.text, `@${nick}`) >= 0);
+    this.outbox.add({ ...draft, mentions });
+    if (this.state === "ready") this.outbox.flush();
+  }
+
+  toggleReaction(target: Message, emoji: string) {
+    const own = target.reactions.get(this.ownId ?? "")?.emojis ?? [];
+    this.#amend(
+      reactionContent(target.id, own.includes(emoji) ? own.filter((other) => other !== emoji) : [...own, emoji]),
+    );
+  }
+
+  retract(target: Message) {
+    this.#amend(retractionContent(target.id));
+  }
+
+  #amend(content: Element[]) {
+    if (this.state === "ready") this.context.link.send(message("groupchat", this.jid, newId(), content));
+    else this.context.report(Failure.offline());
+  }
+
+  /** Writes the offline cache. A room without an archive keeps no messages, so neither does the cache. */
+  save() {
+    const entries = this.occupancy.archived
+      ? this.history.entries.filter((entry) => entry.stored).slice(-MAX_CACHED_ENTRIES)
+      : [];
+    const snapshot: Snapshot = {
+      entries,
+      topic: this.topic,
+      ownId: this.ownId,
+      count: this.unread.count,
+      mentions: this.unread.mentions,
+    };
+    const json = JSON.stringify(snapshot);
+    if (json !== this.#saved) this.context.store.set(CACHE_PREFIX + this.jid, snapshot);
+    this.#saved = json;
+  }
+}

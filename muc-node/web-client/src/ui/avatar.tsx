@@ -1,0 +1,29 @@
+// A picture, or a coloured initial.
+import { useCallback } from "preact/hooks";
+import { fetchAvatar } from "../xmpp/discovery";
+import { useLoaded, useShell } from "./hooks";
+
+/** The key includes the address, because anyone can announce another person's hash. */
+const pictures = new Map<string, Promise<string | undefined>>();
+
+function Picture({ jid, hash }: { jid: string; hash: string }) {
+  const { link } = useShell().client;
+  const { value } = useLoaded(
+    useCallback(() => {
+      const key = `${hash} ${jid}`;
+      const picture = pictures.get(key) ?? fetchAvatar(link, jid).catch(() => void pictures.delete(key));
+      pictures.set(key, picture);
+      return picture;
+    }, [link, jid, hash]),
+  );
+  return value ? <img src={value} alt="" /> : null;
+}
+
+export function Avatar({ name, jid, hash }: { name: string; jid?: string; hash?: string }) {
+  const hue = [...name].reduce((sum, character) => (sum * 37 + character.charCodeAt(0)) % 360, 0);
+  return (
+    <span class="avatar" style={{ "--hue": hue }} data-initial={[...name][0]} aria-hidden="true">
+      {jid && hash && <Picture jid={jid} hash={hash} />}
+    </span>
+  );
+}

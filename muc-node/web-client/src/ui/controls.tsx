@@ -1,0 +1,90 @@
+// Labelled form controls.
+import type { ComponentChildren, InputHTMLAttributes } from "preact";
+import { describe } from "../text/format";
+import { useAction } from "./hooks";
+
+export function Problem({ error }: { error: unknown }) {
+  return error ? (
+    <p class="problem" role="alert">
+      {describe(error)}
+    </p>
+  ) : null;
+}
+
+export function Input({ label, ...attributes }: { label: string } & InputHTMLAttributes<HTMLInputElement>) {
+  return (
+    <label>
+      {label}
+      <input autocomplete="off" {...attributes} />
+    </label>
+  );
+}
+
+export function Filter({
+  label,
+  onChange,
+  ...attributes
+}: { label: string; onChange: (text: string) => void } & Omit<InputHTMLAttributes<HTMLInputElement>, "onChange">) {
+  return (
+    <input
+      name="filter"
+      autocomplete="off"
+      aria-label={label}
+      placeholder={label}
+      onInput={(event) => onChange(event.currentTarget.value)}
+      {...attributes}
+    />
+  );
+}
+
+interface SelectProps {
+  label: string;
+  options: Map<string, string>;
+  value: string;
+  onChange: (value: string) => void;
+}
+
+export function Select({ label, options, value, onChange }: SelectProps) {
+  return (
+    <label>
+      <span>{label}</span>
+      <select value={value} onChange={(event) => onChange(event.currentTarget.value)}>
+        {[...options].map(([key, text]) => (
+          <option key={key} value={key}>
+            {text}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+export interface FormProps {
+  /** The label of the submit button. */
+  action: string;
+  danger?: boolean;
+  /** `field` returns the text of a named control. */
+  onSubmit: (field: (name: string) => string) => unknown;
+  children?: ComponentChildren;
+}
+
+/** A form that shows why its submission failed. */
+export function Form({ action, danger, onSubmit, children }: FormProps) {
+  const { busy, error, run } = useAction();
+  const submit = (event: SubmitEvent) => {
+    event.preventDefault();
+    const data = new FormData(event.target as HTMLFormElement);
+    run(() => onSubmit((name) => (data.get(name) as string | null) ?? ""));
+  };
+  return (
+    <form class="stack" onSubmit={submit}>
+      {children}
+      <Problem error={error} />
+      <div class="buttons">
+        <button class={danger ? "primary danger" : "primary"} disabled={busy}>
+          {action}
+        </button>
+      </div>
+    </form>
+  );
+}

@@ -1,0 +1,46 @@
+// Modal dialogs. The browser confines the focus to an open dialog, and restores it afterwards.
+import type { ComponentChildren } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { t } from "../../text/catalogue";
+import { Form, type FormProps } from "../controls";
+import { useShell } from "../hooks";
+import { IconButton } from "../icon";
+
+export function Dialog({ title, children }: { title: string; children: ComponentChildren }) {
+  const { showDialog } = useShell();
+  const ref = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = ref.current;
+    dialog?.showModal();
+    dialog?.querySelector("input")?.focus();
+    return () => dialog?.close();
+  }, []);
+  return (
+    <dialog
+      ref={ref}
+      aria-label={title}
+      onCancel={() => showDialog()}
+      onMouseDown={(event) => event.target === ref.current && showDialog()}
+    >
+      <header class="header">
+        <h2 class="grow">{title}</h2>
+        <IconButton icon="close" label={t.close} onClick={() => showDialog()} />
+      </header>
+      <div class="stack">{children}</div>
+    </dialog>
+  );
+}
+
+/** A dialog that closes when its form has been submitted successfully. */
+export function FormDialog({ title, onSubmit, ...form }: { title: string } & FormProps) {
+  const { showDialog } = useShell();
+  const submit: FormProps["onSubmit"] = async (field) => {
+    await onSubmit(field);
+    showDialog();
+  };
+  return (
+    <Dialog title={title}>
+      <Form {...form} onSubmit={submit} />
+    </Dialog>
+  );
+}

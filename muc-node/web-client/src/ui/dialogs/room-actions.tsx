@@ -1,0 +1,89 @@
+// The dialogs that make one request to a room.
+import { useCallback } from "preact/hooks";
+import { navigate } from "../../browser/route";
+import type { Room } from "../../state/room";
+import type { Message } from "../../state/transcript";
+import { t } from "../../text/catalogue";
+import { destroy, fetchForm, moderate, setTopic, submitForm } from "../../xmpp/administration";
+import { Failure } from "../../xmpp/link";
+import { Input, Problem } from "../controls";
+import { useLoaded, useShell } from "../hooks";
+import { DataForm } from "./data-form";
+import { Dialog, FormDialog } from "./dialog";
+
+export function ChangeTopic({ room }: { room: Room }) {
+  return (
+    <FormDialog
+      title={t.changeTopic}
+      action={t.save}
+      onSubmit={(field) => setTopic(room.context.link, room.jid, field("topic"))}
+    >
+      <Input label={t.topic} name="topic" defaultValue={room.topic} />
+    </FormDialog>
+  );
+}
+
+export function ChangeNickname({ room }: { room: Room }) {
+  const rename = (nick: string) => {
+    if (room.state !== "ready") throw Failure.offline();
+    room.occupancy.announce(nick);
+  };
+  return (
+    <FormDialog title={t.changeNickname} action={t.save} onSubmit={(field) => rename(field("nick").trim())}>
+      <Input label={t.nickname} name="nick" defaultValue={room.nick} pattern=".*\S.*" required />
+    </FormDialog>
+  );
+}
+
+export function LeaveRoom({ room }: { room: Room }) {
+  const { client } = useShell();
+  return (
+    <FormDialog title={t.leave} action={t.leave} onSubmit={() => client.leave(room).then(() => navigate({}))}>
+      <p>{t.leaveHint}</p>
+    </FormDialog>
+  );
+}
+
+export function DestroyRoom({ room }: { room: Room }) {
+  const { client } = useShell();
+  const submit = async (reason: string) => {
+    await destroy(client.link, room.jid, reason);
+    await client.leave(room);
+    navigate({});
+  };
+  return (
+    <FormDialog title={t.destroy} action={t.destroy} danger onSubmit={(field) => submit(field("reason"))}>
+      <p>{t.destroyHint}</p>
+      <Input label={t.reason} name="reason" />
+    </FormDialog>
+  );
+}
+
+export function DeleteMessage({ room, message }: { room: Room; message: Message }) {
+  const isOwn = room.isOwn(message);
+  const submit = (reason: string) =>
+    isOwn ? room.retract(message) : moderate(room.context.link, room.jid, message.id, reason);
+  return (
+    <FormDialog title={t.deleteMessage} action={t.delete} danger onSubmit={(field) => submit(field("reason"))}>
+      <blockquote class="grow">{message.text}</blockquote>
+      {!isOwn && <Input label={t.reason} name="reason" />}
+    </FormDialog>
+  );
+}
+
+export function RoomForm({ room, title, xmlns }: { room: Room; title: string; xmlns: string }) {
+  const { client, showDialog } = useShell();
+  const { value, error } = useLoaded(useCallback(() => fetchForm(client.link, room.jid, xmlns), [client, room, xmlns]));
+  return (
+    <Dialog title={title}>
+      <Problem error={error} />
+      {value && (
+        <DataForm
+          fields={value}
+          action={t.save}
+          onSubmit={(values) => submitForm(client.link, room.jid, xmlns, values).then(() => showDialog())}
+        />
+      )}
+    </Dialog>
+  );
+}

@@ -1,0 +1,46 @@
+// A room that the user has not joined, or that has refused or removed the user.
+import type { Room } from "../state/room";
+import { t } from "../text/catalogue";
+import { describe } from "../text/format";
+import { failedWith } from "../xmpp/link";
+import { localpart } from "../xmpp/stanza";
+import { Form, Input } from "./controls";
+import { LeaveRoom } from "./dialogs/room-actions";
+import { Header } from "./header";
+import { useShell } from "./hooks";
+import { Unsent } from "./unsent";
+
+export function Entrance({ jid, room }: { jid: string; room?: Room }) {
+  const { client, showDialog } = useShell();
+  const refusal = room?.refusal;
+  const join = (field: (name: string) => string) =>
+    client.join({
+      jid,
+      nick: field("nick").trim() || room?.bookmark.nick,
+      password: field("password") || room?.bookmark.password,
+    });
+  return (
+    <section class="view">
+      <Header title={room?.name ?? localpart(jid)}>
+        {room && <button onClick={() => showDialog(<LeaveRoom room={room} />)}>{t.leave}</button>}
+      </Header>
+      {(room || client.connected) && (
+        <div class="entrance">
+          <Form action={refusal ? t.tryAgain : t.join} onSubmit={join}>
+            <h2>{refusal ? (t.refusals.get(refusal.condition) ?? describe(refusal)) : t.notJoined}</h2>
+            {refusal?.message && failedWith(refusal, "banned", "kicked", "gone") && (
+              <p>{t.reasonGiven(refusal.message)}</p>
+            )}
+            {failedWith(refusal, "not-authorized") && (
+              <Input label={t.roomPassword} name="password" type="password" required />
+            )}
+            {failedWith(refusal, "conflict", "jid-malformed", "not-acceptable") && (
+              <Input label={t.nickname} name="nick" required />
+            )}
+          </Form>
+        </div>
+      )}
+      {room && <Unsent room={room} />}
+    </section>
+  );
+}

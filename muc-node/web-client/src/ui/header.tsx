@@ -1,0 +1,34 @@
+// The header of a view. On a phone it leads back to the room list.
+import type { ComponentChildren } from "preact";
+import { href } from "../browser/route";
+import { t } from "../text/catalogue";
+import { useShell } from "./hooks";
+import { Icon } from "./icon";
+
+export function Header({
+  title,
+  subtitle,
+  children,
+}: {
+  title: string;
+  subtitle?: ComponentChildren;
+  children?: ComponentChildren;
+}) {
+  const { sortedRooms, invitations, privateChats } = useShell().client;
+  const hasNews =
+    invitations.all.length > 0 ||
+    sortedRooms.some((room) => room.unread.count > 0) ||
+    privateChats.all.some((chat) => chat.unread > 0);
+  return (
+    <header class="header">
+      <a class="icon back" data-news={hasNews} href={href({ page: "rooms" })} aria-label={t.showRooms}>
+        <Icon name="back" />
+      </a>
+      <div class="grow">
+        <h1>{title}</h1>
+        {subtitle && <p>{subtitle}</p>}
+      </div>
+      {children}
+    </header>
+  );
+}

@@ -1,0 +1,59 @@
+// Hooks that the components share.
+import { type ComponentChild, createContext } from "preact";
+import { useContext, useEffect, useLayoutEffect, useState } from "preact/hooks";
+import type { Client } from "../state/client";
+
+export interface Shell {
+  client: Client;
+  /** Replaces the open dialog. Without an argument, closes it. */
+  showDialog: (dialog?: ComponentChild) => void;
+}
+
+export const ShellContext = createContext<Shell | undefined>(undefined);
+
+export function useShell() {
+  const shell = useContext(ShellContext);
+  if (!shell) throw new Error("the component is outside the application");
+  return shell;
+}
+
+/** Runs `load` whenever its identity changes. The previous result stays until the next one arrives. */
+export function useLoaded<T>(load: () => Promise<T>) {
+  const [state, setState] = useState<{ value?: T; error?: unknown }>({});
+  useEffect(() => {
+    let current = true;
+    void load()
+      .then(
+        (value) => ({ value }),
+        (error: unknown) => ({ error }),
+      )
+      .then((result) => current && setState(result));
+    return () => void (current = false);
+  }, [load]);
+  return state;
+}
+
+/** Tracks the progress and the failure of an action that the user starts. */
+export function useAction() {
+  const [state, setState] = useState<{ busy?: boolean; error?: unknown }>({});
+  const run = async (action: () => unknown) => {
+    setState({ busy: true });
+    try {
+      await action();
+      setState({});
+    } catch (error) {
+      setState({ error });
+    }
+  };
+  return { ...state, run: (action: () => unknown) => void run(action) };
+}
+
+export function useWindowEvent<K extends keyof WindowEventMap>(name: K, listener: (event: WindowEventMap[K]) => void) {
+  useLayoutEffect(() => {
+    addEventListener(name, listener);
+    return () => removeEventListener(name, listener);
+  }, [name, listener]);
+}
+
+/** -1 for the up arrow, 1 for the down arrow, and otherwise 0. */
+export const arrowStep = ({ key }: KeyboardEvent) => Number(key === "ArrowDown") - Number(key === "ArrowUp");

@@ -1,0 +1,37 @@
+// Icons, drawn on a grid of 20 by 20.
+
+const PATHS = {
+  back: "M12 4l-6 6 6 6",
+  close: "M5 5l10 10M15 5L5 15",
+  down: "M10 4v12M5 11l5 5 5-5",
+  edit: "M3 17l1-4 10-10 3 3L7 16zM12 5l3 3",
+  emoji: "M10 2.5a7.5 7.5 0 100 15 7.5 7.5 0 000-15M7 12q3 3 6 0M7.5 7.5v1M12.5 7.5v1",
+  list: "M7 5h10M7 10h10M7 15h10M3 5h.5M3 10h.5M3 15h.5",
+  logOut: "M8 3H4v14h4M8 10h9M14 7l3 3-3 3",
+  people: "M8 3a3 3 0 100 6 3 3 0 000-6M2 17c0-7 12-7 12 0M14 4q3 2 0 5M16 12q2 2 2 5",
+  plus: "M10 4v12M4 10h12",
+  reply: "M7 4L3 8l4 4M3 8h8q6 0 6 8",
+  room: "M8 3L6 17M14 3l-2 14M4 7h13M3 13h13",
+  search: "M9 3a6 6 0 100 12A6 6 0 009 3M14 14l3 3",
+  send: "M10 16V4M5 9l5-5 5 5",
+  settings: "M3 6h14M3 14h14M7 3v6M13 11v6",
+  trash: "M3 6h14M8 6V3h4v3M5 6l1 11h8l1-11",
+};
+
+type Name = keyof typeof PATHS;
+
+export function Icon({ name }: { name: Name }) {
+  return (
+    <svg viewBox="0 0 20 20" aria-hidden="true">
+      <path d={PATHS[name]} />
+    </svg>
+  );
+}
+
+export function IconButton({ icon, label, onClick }: { icon: Name; label: string; onClick: () => void }) {
+  return (
+    <button type="button" class="icon" aria-label={label} title={label} onClick={onClick}>
+      <Icon name={icon} />
+    </button>
+  );
+}

@@ -1,0 +1,159 @@
+// One message, with its reactions and the actions on it.
+import { useState } from "preact/hooks";
+import { href } from "../browser/route";
+import type { Room } from "../state/room";
+import type { Message } from "../state/transcript";
+import { t } from "../text/catalogue";
+import { formatMoment, formatTime, isSameDay } from "../text/format";
+import { Avatar } from "./avatar";
+import type { Intent } from "./composer";
+import { EmojiPicker } from "./dialogs/emoji-picker";
+import { DeleteMessage } from "./dialogs/room-actions";
+import { useShell } from "./hooks";
+import { Icon, IconButton } from "./icon";
+import { StyledText } from "./styled";
+
+const GROUP_INTERVAL_MS = 5 * 60_000;
+
+/** Whether `message` can appear under the heading of the previous one. */
+export function continues(previous: Message | undefined, message: Message) {
+  if (previous?.kind !== "text" || previous.writtenAt || message.writtenAt || message.reply) return false;
+  return (
+    previous.author === message.author &&
+    previous.nick === message.nick &&
+    message.at - previous.at < GROUP_INTERVAL_MS &&
+    isSameDay(previous.at, message.at)
+  );
+}
+
+export function MessageText({ message }: { message: Message }) {
+  const { removal, text, nick } = message;
+  if (removal) return <p class="removed">{removal.moderated ? t.moderated(removal.reason) : t.deleted}</p>;
+  return (
+    <>
+      <StyledText text={text.startsWith("/me ") ? `* ${nick}${text.slice(3)}` : text} />
+      {(message.versions.length > 1 || message.kind === "correction") && <small>{t.edited}</small>}
+    </>
+  );
+}
+
+function Reactions({ room, message, tabIndex }: { room: Room; message: Message; tabIndex: number }) {
+  const reactions = [...message.reactions.values()];
+  const emojis = [...new Set(reactions.flatMap((reaction) => reaction.emojis ?? []))];
+  if (emojis.length === 0) return null;
+  return (
+    <div class="reactions">
+      {emojis.map((emoji) => {
+        const authors = reactions.filter((reaction) => reaction.emojis?.includes(emoji));
+        const label = t.reactedBy(
+          emoji,
+          authors.map(({ nick }) => nick),
+        );
+        return (
+          <button
+            key={emoji}
+            tabIndex={tabIndex}
+            title={label}
+            aria-label={label}
+            aria-pressed={authors.some((author) => room.isOwn(author))}
+            onClick={() => room.toggleReaction(message, emoji)}
+          >
+            {emoji} {authors.length}
+          </button>
+        );
+      })}
+    </div>
+  );
+}
+
+interface ActionProps {
+  room: Room;
+  message: Message;
+  onIntent: (intent: Intent) => void;
+}
+
+function Actions({ room, message, onIntent }: ActionProps) {
+  const { showDialog } = useShell();
+  const isOwn = room.isOwn(message);
+  return (
+    // Safari does not focus a clicked button, so the default would take the focus from the message.
+    <div class="actions" onMouseDown={(event) => event.preventDefault()}>
+      <IconButton
+        icon="emoji"
+        label={t.react}
+        onClick={() =>
+          showDialog(<EmojiPicker title={t.react} onPick={(emoji) => room.toggleReaction(message, emoji)} />)
+        }
+      />
+      <IconButton icon="reply" label={t.reply} onClick={() => onIntent({ kind: "reply", message })} />
+      {isOwn && <IconButton icon="edit" label={t.edit} onClick={() => onIntent({ kind: "edit", message })} />}
+      {(isOwn || room.isModerator) && (
+        <IconButton
+          icon="trash"
+          label={t.delete}
+          onClick={() => showDialog(<DeleteMessage room={room} message={message} />)}
+        />
+      )}
+    </div>
+  );
+}
+
+interface Props extends ActionProps {
+  /** The message to which this one replies, if it is loaded. */
+  original?: Message;
+  grouped: boolean;
+  linked: boolean;
+}
+
+export function RoomMessage({ room, message, original, grouped, linked, onIntent }: Props) {
+  const [hovered, setHovered] = useState(false);
+  const [focused, setFocused] = useState(false);
+  const { id, nick, at, writtenAt, reply } = message;
+  const occupant = room.occupancy.occupants.get(nick);
+  // The arrow keys select a message, and Tab then reaches its controls.
+  const tabIndex = focused ? 0 : -1;
+  const classes = ["message", grouped && "grouped", linked && "linked", room.weigh(message) === "mention" && "mention"];
+  return (
+    <article
+      class={classes.filter(Boolean).join(" ")}
+      tabIndex={-1}
+      onPointerEnter={(event) => setHovered(event.pointerType === "mouse")}
+      onPointerLeave={() => setHovered(false)}
+      onFocusIn={() => setFocused(true)}
+      onFocusOut={(event) =>
+        setFocused(
+          !!document.querySelector("dialog") || event.currentTarget.contains(event.relatedTarget as Node | null),
+        )
+      }
+    >
+      {!grouped && (
+        <Avatar
+          name={nick}
+          jid={`${room.jid}/${nick}`}
+          hash={occupant?.id === message.author ? occupant.avatar : undefined}
+        />
+      )}
+      <header>
+        <bdi class="author">{nick}</bdi>
+        <a class="time" tabIndex={tabIndex} href={href({ room: room.jid, message: id })} title={formatMoment(at)}>
+          {formatTime(at)}
+        </a>
+        {writtenAt && (
+          <span class="late" title={formatMoment(writtenAt)}>
+            {t.late(isSameDay(at, writtenAt) ? formatTime(writtenAt) : formatMoment(writtenAt))}
+          </span>
+        )}
+      </header>
+      {reply && (
+        <a class="quote" tabIndex={tabIndex} href={href({ room: room.jid, message: reply.id })}>
+          <Icon name="reply" />
+          {original && <bdi>{original.nick}</bdi>}
+          <span class="grow">{original ? original.text || t.deleted : t.earlierMessage}</span>
+        </a>
+      )}
+      <MessageText message={message} />
+      <Reactions room={room} message={message} tabIndex={tabIndex} />
+      {(hovered || focused) && !message.removal && <Actions room={room} message={message} onIntent={onIntent} />}
+    </article>
+  );
+}

@@ -1,0 +1,147 @@
+// The list of rooms, invitations and private messages, and the user's own controls.
+import { href, navigate, type Route } from "../browser/route";
+import { forgetSession } from "../browser/session";
+import type { Invitation } from "../state/invitations";
+import type { Room } from "../state/room";
+import { t } from "../text/catalogue";
+import { Failure } from "../xmpp/link";
+import { domain } from "../xmpp/stanza";
+import { Avatar } from "./avatar";
+import { CreateRoom } from "./dialogs/create-room";
+import { Preferences } from "./dialogs/preferences";
+import { Switcher } from "./dialogs/switcher";
+import { useShell } from "./hooks";
+import { Icon, IconButton } from "./icon";
+
+function RoomLink({ room, current }: { room: Room; current: boolean }) {
+  const { count, mentions, more } = room.unread;
+  const total = `${count}${more ? "+" : ""}`;
+  return (
+    <a
+      class={room.notify === "none" ? "row muted" : count > 0 ? "row unread" : "row"}
+      href={href({ room: room.jid })}
+      aria-current={current && "page"}
+    >
+      <Icon name="room" />
+      <bdi class="grow">{room.name}</bdi>
+      {room.outbox.items.some((item) => item.held || room.state !== "ready") && <small>{t.unsent}</small>}
+      {mentions > 0 && (
+        <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>
+          @{mentions}
+        </span>
+      )}
+      {count > 0 && (
+        <span class="badge count" role="img" aria-label={t.unread(total)}>
+          {total}
+        </span>
+      )}
+    </a>
+  );
+}
+
+function InvitationCard({ invitation }: { invitation: Invitation }) {
+  const { client } = useShell();
+  const { room, roomName, password } = invitation;
+  const accept = () => {
+    client.join({ jid: room, name: roomName, password }).catch((error: unknown) => client.report(error));
+    navigate({ room });
+  };
+  return (
+    <div class="invitation stack">
+      <p title={invitation.inviter}>{t.invitedBy(invitation.inviterName, roomName)}</p>
+      {invitation.reason && <small>{invitation.reason}</small>}
+      <div class="buttons">
+        <button onClick={() => client.invitations.decline(invitation)}>{t.decline}</button>
+        <button class="primary" onClick={accept}>
+          {t.join}
+        </button>
+      </div>
+    </div>
+  );
+}
+
+export function Sidebar({ route }: { route: Route }) {
+  const { client, showDialog } = useShell();
+  const { account, privateChats, sortedRooms } = client;
+  const avatar = sortedRooms.find((room) => room.occupancy.self)?.occupancy.self?.avatar;
+  const logOut = (event: Event) => {
+    if (!navigator.onLine) {
+      // Only a node can end the session.
+      event.preventDefault();
+      client.report(Failure.offline());
+    } else if (sortedRooms.some((room) => room.outbox.items.length > 0) && !confirm(t.logOutUnsent)) {
+      event.preventDefault();
+    } else {
+      forgetSession();
+    }
+  };
+  return (
+    <nav class="sidebar" aria-label={t.rooms}>
+      <div class="brand">
+        <img src="/static/icon.svg" alt="" />
+        <div class="grow">
+          <b>{t.product}</b>
+          <small>{domain(account.jid)}</small>
+        </div>
+      </div>
+      <button class="row switch" onClick={() => showDialog(<Switcher />)}>
+        <Icon name="search" />
+        <span class="grow">{t.goToRoom}</span>
+        <kbd>{t.switcherKeys}</kbd>
+      </button>
+      <div class="lists">
+        {client.invitations.all.map((invitation) => (
+          <InvitationCard key={invitation.room} invitation={invitation} />
+        ))}
+        <h2>{t.rooms}</h2>
+        {sortedRooms.map((room) => (
+          <RoomLink key={room.jid} room={room} current={route.room === room.jid && !route.person} />
+        ))}
+        {!account.invitedTo && (
+          <div class="more">
+            <a class="row" href={href({ page: "directory" })} aria-current={route.page === "directory" && "page"}>
+              <Icon name="list" />
+              {t.browseRooms}
+            </a>
+            <button class="row" onClick={() => showDialog(<CreateRoom />)}>
+              <Icon name="plus" />
+              {t.createRoom}
+            </button>
+          </div>
+        )}
+        {privateChats.all.length > 0 && <h2>{t.privateMessages}</h2>}
+        {privateChats.all.map(({ room, person, nick, unread }) => (
+          <a
+            key={room + person}
+            class={unread > 0 ? "row unread" : "row"}
+            href={href({ room, person })}
+            aria-current={route.room === room && route.person === person && "page"}
+          >
+            <Avatar name={nick} />
+            <bdi class="grow">{nick}</bdi>
+            {unread > 0 && (
+              <span class="badge mentions" role="img" aria-label={t.unread(String(unread))}>
+                {unread}
+              </span>
+            )}
+          </a>
+        ))}
+      </div>
+      <div id="account">
+        <a class="row" href="/account">
+          <Avatar name={account.nick} jid={account.jid} hash={avatar} />
+          <span class="grow">
+            <bdi>{account.nick}</bdi>
+            <small>{t.account}</small>
+          </span>
+        </a>
+        <IconButton icon="settings" label={t.preferences} onClick={() => showDialog(<Preferences />)} />
+        <form id="logout" method="post" action="/logout" onSubmit={logOut}>
+          <button class="icon" aria-label={t.logOut} title={t.logOut}>
+            <Icon name="logOut" />
+          </button>
+        </form>
+      </div>
+    </nav>
+  );
+}

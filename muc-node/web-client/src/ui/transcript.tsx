@@ -1,0 +1,106 @@
+// A room's messages, with the dividers between them.
+import { Fragment } from "preact";
+import { useMemo } from "preact/hooks";
+import type { Room } from "../state/room";
+import type { Message } from "../state/transcript";
+import { t } from "../text/catalogue";
+import { formatDay, formatTime, isSameDay } from "../text/format";
+import type { Intent } from "./composer";
+import { arrowStep } from "./hooks";
+import { Icon } from "./icon";
+import { continues, RoomMessage } from "./message";
+import { jumpToLatest, useScrolling } from "./scrolling";
+import { StyledLine } from "./styled";
+import { Unsent } from "./unsent";
+
+function Notice({ message: { kind, nick, text, notice, at } }: { message: Message }) {
+  return (
+    <p class="notice" data-type={notice}>
+      <span>
+        <StyledLine text={kind === "topic" ? t.topicSet(nick, text) : text} />
+      </span>
+      <time>{formatTime(at)}</time>
+    </p>
+  );
+}
+
+function moveFocus(event: KeyboardEvent) {
+  if (!arrowStep(event) || event.altKey) return;
+  event.preventDefault();
+  const articles = [...(event.currentTarget as HTMLElement).querySelectorAll("article")];
+  const index = articles.findIndex((article) => article.contains(document.activeElement));
+  (index < 0 ? articles.at(-1) : articles[index + arrowStep(event)])?.focus();
+}
+
+function firstUnread(room: Room, readUpTo: string) {
+  const { entries } = room.history;
+  const index = entries.findIndex((entry) => entry.id === readUpTo);
+  return index < 0 ? undefined : entries.slice(index + 1).find((entry) => room.weigh(entry) !== "none")?.id;
+}
+
+export function Transcript({
+  room,
+  linked,
+  onIntent,
+}: {
+  room: Room;
+  linked?: string;
+  onIntent: (intent: Intent) => void;
+}) {
+  const { ref, scroller } = useScrolling(room, linked);
+  const { messages, atStart, following } = room.history;
+  const unreadId = firstUnread(room, scroller.readUpTo);
+  const byId = useMemo(
+    () => new Map(messages.flatMap((message) => message.versions.map((id) => [id, message] as const))),
+    [messages],
+  );
+  return (
+    <>
+      <div
+        class="transcript"
+        ref={ref}
+        role="log"
+        aria-label={t.messages}
+        aria-live={following && scroller.opened ? "polite" : "off"}
+        tabIndex={0}
+        onKeyDown={moveFocus}
+        onScroll={(event) => scroller.onScroll(event.currentTarget)}
+      >
+        <p class="edge">{atStart ? t.beginning : room.context.link.online ? t.loading : t.olderOffline}</p>
+        {messages.map((message, index) => {
+          const previous = messages[index - 1];
+          return (
+            <Fragment key={message.id}>
+              {!(previous && isSameDay(previous.at, message.at)) && <p class="divider">{formatDay(message.at)}</p>}
+              {message.id === unreadId && <p class="divider new">{t.newMessages}</p>}
+              {message.kind === "notice" || message.kind === "topic" ? (
+                <Notice message={message} />
+              ) : (
+                <RoomMessage
+                  room={room}
+                  message={message}
+                  original={byId.get(message.reply?.id ?? "")}
+                  grouped={message.id !== unreadId && continues(previous, message)}
+                  linked={byId.get(linked ?? "") === message}
+                  onIntent={onIntent}
+                />
+              )}
+            </Fragment>
+          );
+        })}
+        <Unsent room={room} />
+      </div>
+      <div class="activity">
+        <p class="grow">
+          {room.state === "ready" ? room.typing.nicks.length > 0 && t.typing(room.typing.nicks) : room.refusal?.message}
+        </p>
+        {!following && (
+          <button class="jump" onClick={() => jumpToLatest(room)}>
+            <Icon name="down" />
+            {t.jumpToLatest}
+          </button>
+        )}
+      </div>
+    </>
+  );
+}

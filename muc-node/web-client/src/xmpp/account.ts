@@ -1,0 +1,87 @@
+// The data that an account shares between its devices: bookmarks, read positions and preferences.
+import { ignoreRefusal, type Link } from "./link";
+import * as ns from "./ns";
+import { attr, childText, type Element, isTrue, xml } from "./stanza";
+
+export interface Bookmark {
+  jid: string;
+  name?: string;
+  autojoin?: boolean;
+  nick?: string;
+  password?: string;
+  /** Other clients' data, which XEP-0402 requires an update to preserve. */
+  extensions?: Element;
+}
+
+export interface Preferences {
+  words: string[];
+  /** For each room: "all", "mentions" (the default) or "none". */
+  notify: Record<string, string>;
+}
+
+const pubsub = (link: Link, type: "get" | "set", action: Element) =>
+  link.request(type, undefined, xml("pubsub", { xmlns: ns.PUBSUB }, action));
+const publish = (link: Link, node: string, id: string, payload: Element) =>
+  pubsub(link, "set", xml("publish", { node }, xml("item", { id }, payload)));
+
+export const retractItem = (link: Link, node: string, id: string) =>
+  pubsub(link, "set", xml("retract", { node, notify: "true" }, xml("item", { id })));
+
+export async function fetchItems(link: Link, node: string) {
+  const result = await pubsub(link, "get", xml("items", { node })).catch(ignoreRefusal);
+  return result?.getChild("items")?.getChildren("item") ?? [];
+}
+
+export function parseBookmark(item: Element): Bookmark {
+  const conference = item.getChild("conference");
+  return {
+    jid: attr(item, "id"),
+    name: attr(conference, "name"),
+    autojoin: isTrue(attr(conference, "autojoin")),
+    nick: childText(conference, "nick"),
+    password: childText(conference, "password"),
+    extensions: conference?.getChild("extensions"),
+  };
+}
+
+export function publishBookmark(link: Link, { jid, name, nick, password, extensions }: Bookmark) {
+  const children = [nick && xml("nick", {}, nick), password && xml("password", {}, password), extensions];
+  return publish(
+    link,
+    ns.BOOKMARKS,
+    jid,
+    xml("conference", { xmlns: ns.BOOKMARKS, name, autojoin: "true" }, ...children),
+  );
+}
+
+export const parseReadPosition = (item: Element) => attr(item.getChild("displayed")?.getChild("stanza-id"), "id");
+
+export function publishReadPosition(link: Link, room: string, id: string) {
+  return publish(
+    link,
+    ns.DISPLAYED,
+    room,
+    xml("displayed", { xmlns: ns.DISPLAYED }, xml("stanza-id", { xmlns: ns.SID, by: room, id })),
+  );
+}
+
+const preferencesQuery = (...children: Element[][]) =>
+  xml("query", { xmlns: ns.PRIVATE }, xml("preferences", { xmlns: ns.PREFERENCES }, ...children));
+
+export async function fetchPreferences(link: Link): Promise<Preferences> {
+  const stored = (await link.request("get", undefined, preferencesQuery()).catch(ignoreRefusal))?.getChild(
+    "preferences",
+  );
+  return {
+    words: stored?.getChildren("word").map((word) => word.getText()) ?? [],
+    notify: Object.fromEntries(
+      stored?.getChildren("room").map((room) => [attr(room, "jid"), attr(room, "notify")]) ?? [],
+    ),
+  };
+}
+
+export function storePreferences(link: Link, preferences: Preferences) {
+  const words = preferences.words.map((word) => xml("word", {}, word));
+  const rooms = Object.entries(preferences.notify).map(([jid, notify]) => xml("room", { jid, notify }));
+  return link.request("set", undefined, preferencesQuery(words, rooms));
+}

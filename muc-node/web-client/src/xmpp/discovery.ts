@@ -1,0 +1,74 @@
+// Queries about rooms, their sites, and people.
+import { parseForm } from "./forms";
+import type { Link } from "./link";
+import * as ns from "./ns";
+import { attr, childText, type Element, isTrue, localpart, xml } from "./stanza";
+
+export interface Named {
+  jid: string;
+  name: string;
+}
+
+export type RoomInfo = Awaited<ReturnType<typeof fetchRoomInfo>>;
+export type Site = Awaited<ReturnType<typeof fetchSites>>[number];
+
+const parseNamed = (item: Element): Named => ({
+  jid: attr(item, "jid"),
+  name: attr(item, "name") || localpart(attr(item, "jid")),
+});
+
+/** Reads the items of all pages (XEP-0059) of a list. */
+export async function fetchList(link: Link, to: string, xmlns: string, filter?: Element) {
+  const items: Element[] = [];
+  let next: Element | undefined;
+  for (;;) {
+    const result = await link.request("get", to, xml("query", { xmlns }, filter, next));
+    const page = result?.getChildren("item") ?? [];
+    items.push(...page);
+    const last = childText(result?.getChild("set", ns.RSM), "last");
+    if (!last || page.length === 0) return items;
+    next = xml("set", { xmlns: ns.RSM }, xml("after", {}, last));
+  }
+}
+
+export const fetchRooms = async (link: Link, service: string) =>
+  (await fetchList(link, service, ns.DISCO_ITEMS)).map(parseNamed);
+
+export async function fetchRoomInfo(link: Link, room: string) {
+  const result = await link.request("get", room, xml("query", { xmlns: ns.DISCO_INFO }));
+  const fields = parseForm(result);
+  const value = (name: string) => fields.find((field) => field.name === `muc#${name}`)?.values[0] ?? "";
+  const has = (feature: string) => !!result?.getChildByAttr("var", feature);
+  return {
+    name: attr(result?.getChild("identity"), "name"),
+    // The node appends this statement for clients that cannot show a room's sites.
+    description: value("roominfo_description").replace(/(^| — )This room is shared with .*$/, ""),
+    avatar: value("roominfo_avatarhash"),
+    archived: has(ns.MAM),
+    membersOnly: has("muc_membersonly"),
+    showsAddresses: has("muc_nonanonymous"),
+    anyoneSetsTopic: isTrue(value("roominfo_changesubject")),
+    anyoneInvites: isTrue(value("roomconfig_allowinvites")),
+  };
+}
+
+export async function fetchSites(link: Link, room: string) {
+  const result = await link.request("get", room, xml("sites", { xmlns: ns.SITES }));
+  return (
+    result?.getChildren("site").map((site) => ({ domain: attr(site, "domain"), state: attr(site, "state") })) ?? []
+  );
+}
+
+export async function fetchPeople(link: Link, search: string) {
+  const result = await link.request("get", undefined, xml("people", { xmlns: ns.PEOPLE, search }));
+  return result?.getChildren("person").map(parseNamed) ?? [];
+}
+
+/** Returns a `data:` URL, or nothing if the vCard has no image. */
+export async function fetchAvatar(link: Link, jid: string) {
+  const photo = (await link.request("get", jid, xml("vCard", { xmlns: ns.VCARD })))?.getChild("PHOTO");
+  const type = childText(photo, "TYPE");
+  return /^image\/(png|jpeg|gif|webp)$/.test(type)
+    ? `data:${type};base64,${childText(photo, "BINVAL").replace(/\s/g, "")}`
+    : undefined;
+}

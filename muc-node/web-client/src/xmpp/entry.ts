@@ -1,0 +1,118 @@
+// Parses a message stanza into an entry of a room's log.
+import * as ns from "./ns";
+import { attr, bare, childText, type Element, newId, resource } from "./stanza";
+
+export interface Removal {
+  moderated: boolean;
+  reason: string;
+}
+
+export interface Entry {
+  /** The stanza id, or a local id if the room has not stored the entry. */
+  id: string;
+  stored: boolean;
+  /** The `id` attribute, which corrections refer to. */
+  senderId: string;
+  originId: string;
+  /** The occupant id (XEP-0421), which survives a change of nickname. Empty for the room itself. */
+  author: string;
+  nick: string;
+  /** When this site received the entry, in Unix milliseconds. */
+  at: number;
+  /** When the entry was written, if it arrived late. */
+  writtenAt?: number;
+  kind: "text" | "notice" | "topic" | "correction" | "reaction" | "retraction" | "other";
+  text: string;
+  /** The message that a correction, reaction or retraction amends. A tombstone names its retraction here. */
+  target?: string;
+  reply?: { id: string; quote: string };
+  mentions?: string[];
+  emojis?: string[];
+  notice?: string;
+  removal?: Removal;
+}
+
+export const delayOf = (element: Element | undefined) =>
+  Date.parse(attr(element?.getChild("delay", ns.DELAY), "stamp")) || undefined;
+
+export function parseEntry(message: Element, at: number): Entry {
+  const from = attr(message, "from");
+  const nick = resource(from);
+  const id = attr(
+    message.getChildren("stanza-id", ns.SID).find((element) => attr(element, "by") === bare(from)),
+    "id",
+  );
+  return {
+    id: id || newId(),
+    stored: !!id,
+    senderId: attr(message, "id"),
+    originId: attr(message.getChild("origin-id", ns.SID), "id"),
+    author: nick && (attr(message.getChild("occupant-id", ns.OCCUPANT_ID), "id") || from),
+    nick,
+    at,
+    writtenAt: delayOf(message),
+    text: "",
+    ...parseContent(message, nick),
+  };
+}
+
+function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Partial<Entry> {
+  const tombstone = message.getChild("retracted", ns.RETRACT);
+  if (tombstone) return { kind: "text", removal: parseRemoval(tombstone), target: attr(tombstone, "id") || undefined };
+
+  const legacy = message
+    .getChildren("apply-to", ns.FASTEN)
+    .find((element) => element.getChild("retract", ns.RETRACT_0));
+  const retract = message.getChild("retract", ns.RETRACT) ?? legacy;
+  if (retract) return { kind: "retraction", target: attr(retract, "id"), removal: parseRemoval(retract) };
+
+  const reactions = message.getChild("reactions", ns.REACTIONS);
+  if (reactions) {
+    const emojis = reactions
+      .getChildren("reaction")
+      .map((reaction) => reaction.getText())
+      .filter(isEmoji);
+    return {
+      kind: "reaction",
+      target: attr(reactions, "id"),
+      emojis: [...new Set(emojis)].slice(0, MAX_REACTIONS_PER_AUTHOR),
+    };
+  }
+
+  const text = childText(message, "body");
+  if (!text)
+    return message.getChild("subject") ? { kind: "topic", text: childText(message, "subject") } : { kind: "other" };
+
+  const notice = message.getChild("notice", ns.NOTICE);
+  if (notice || !nick) return { kind: "notice", text, notice: attr(notice, "type") || "announcement" };
+
+  const target = attr(message.getChild("replace", ns.CORRECT), "id") || undefined;
+  const references = message
+    .getChildren("reference", ns.REFERENCE)
+    .filter((reference) => attr(reference, "type") === "mention");
+  const mentions = references.map((reference) => attr(reference, "uri"));
+  return { kind: target ? "correction" : "text", target, mentions, ...splitReply(message, text) };
+}
+
+const MAX_REACTIONS_PER_AUTHOR = 20;
+
+const isEmoji = (text: string) => /^[\p{Extended_Pictographic}\p{Emoji_Component}]{1,16}$/u.test(text);
+
+function parseRemoval(element: Element): Removal {
+  const moderated = !!element.getChild("moderated", ns.MODERATE);
+  return { moderated, reason: moderated ? childText(element, "reason") : "" };
+}
+
+/** Separates a reply (XEP-0461) from the quotation that it includes for other clients. Offsets count code points. */
+function splitReply(message: Element, body: string): Pick<Entry, "text" | "reply"> {
+  const id = attr(message.getChild("reply", ns.REPLY), "id");
+  if (!id) return { text: body };
+  const range = message
+    .getChildren("fallback", ns.FALLBACK)
+    .find((fallback) => attr(fallback, "for") === ns.REPLY)
+    ?.getChild("body");
+  const characters = [...body];
+  const start = Number(attr(range, "start"));
+  const quote = characters.splice(start, Number(attr(range, "end")) - start).join("");
+  return { text: characters.join(""), reply: { id, quote: quote.replace(/^> ?/gm, "").trim() } };
+}

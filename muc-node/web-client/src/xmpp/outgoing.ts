@@ -1,0 +1,64 @@
+// Builds the messages that the user sends.
+import { t } from "../text/catalogue";
+import { findWord, mentionUri } from "../text/mentions";
+import * as ns from "./ns";
+import { type Element, xml } from "./stanza";
+
+export interface Draft {
+  text: string;
+  /** The nicknames that the text mentions. */
+  mentions?: string[];
+  /** The `id` attribute of the message that this one corrects. */
+  replaces?: string;
+  reply?: { id: string; nick: string };
+}
+
+const codePoints = (text: string) => [...text].length;
+
+export function message(type: "groupchat" | "chat", to: string, id: string, content: Element[]) {
+  const privateMarker = type === "chat" && xml("x", { xmlns: ns.MUC_USER });
+  return xml("message", { type, to, id }, content, xml("origin-id", { xmlns: ns.SID, id }), privateMarker);
+}
+
+/** The result depends only on the arguments, because a room recognises a repeat by its content. */
+export function textContent(room: string, { text, mentions = [], replaces, reply }: Draft) {
+  // The fallback names the author and quotes nothing, because a quotation would outlive the deletion of its original.
+  const prefix = reply?.nick ? `${reply.nick}: ` : "";
+  const content = [xml("body", {}, prefix + text)];
+  if (replaces) content.push(xml("replace", { xmlns: ns.CORRECT, id: replaces }));
+  if (reply)
+    content.push(xml("reply", { xmlns: ns.REPLY, id: reply.id, to: reply.nick ? `${room}/${reply.nick}` : undefined }));
+  if (prefix)
+    content.push(
+      xml("fallback", { xmlns: ns.FALLBACK, for: ns.REPLY }, xml("body", { start: 0, end: codePoints(prefix) })),
+    );
+  for (const nick of mentions) {
+    const begin = codePoints(prefix + text.slice(0, findWord(text, nick)));
+    content.push(
+      xml("reference", {
+        xmlns: ns.REFERENCE,
+        type: "mention",
+        begin,
+        end: begin + codePoints(nick),
+        uri: mentionUri(room, nick),
+      }),
+    );
+  }
+  return content;
+}
+
+export function reactionContent(id: string, emojis: string[]) {
+  const reactions = emojis.map((emoji) => xml("reaction", {}, emoji));
+  return [xml("reactions", { xmlns: ns.REACTIONS, id }, reactions), xml("store", { xmlns: ns.HINTS })];
+}
+
+export function retractionContent(id: string) {
+  return [
+    xml("retract", { xmlns: ns.RETRACT, id }),
+    xml("fallback", { xmlns: ns.FALLBACK, for: ns.RETRACT }),
+    xml("body", {}, t.retractionFallback),
+  ];
+}
+
+export const chatState = (room: string, state: "composing" | "active") =>
+  xml("message", { type: "groupchat", to: room }, xml(state, { xmlns: ns.CHAT_STATES }));

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MAX_AUTOMATIC_AGE_MS, RESEND_INTERVAL_MS } from "../src/state/outbox";
+import * as ns from "../src/xmpp/ns";
+import { attr } from "../src/xmpp/stanza";
+import { type FakeLink, groupchat, inRoom, memory, presence, ROOM, settle } from "./support";
+
+const messages = (link: FakeLink) => link.sent.filter((stanza) => stanza.is("message")).map(String);
+
+test("an unconfirmed message is repeated unchanged after a reload, until the room reflects it", async () => {
+  const backend = memory();
+  const before = await inRoom(backend);
+  before.room.send({ text: "hello" });
+  const { link, room } = await inRoom(backend);
+  assert.deepEqual(messages(link), messages(before.link));
+  const content = `<body>hello</body><origin-id xmlns='${ns.SID}' id='${room.outbox.items[0]?.id}'/>`;
+  link.deliver(groupchat("1", "other", content));
+  assert.equal(room.outbox.items.length, 1);
+  link.deliver(groupchat("2", "me", content));
+  assert.deepEqual((await inRoom(backend)).room.outbox.items, []);
+});
+
+test("a message that is too old to be recognised waits for the user", async () => {
+  const { link, room } = await inRoom();
+  room.outbox.add({ text: "hello" });
+  room.outbox.flush(Date.now() + MAX_AUTOMATIC_AGE_MS + 1);
+  assert.deepEqual(messages(link), []);
+  room.outbox.items.forEach((item) => room.outbox.retry(item));
+  room.tick();
+  assert.equal(messages(link).length, 1);
+});
+
+for (const [type, attempts] of [
+  ["wait", 2],
+  ["cancel", 1],
+] as const) {
+  test(`a message is ${attempts > 1 ? "repeated" : "held"} after an error of type ${type}`, async () => {
+    const { link, room } = await inRoom();
+    room.send({ text: "hello" });
+    link.deliver(
+      `<message type='error' from='${ROOM}' id='${room.outbox.items[0]?.id}'><error type='${type}'><policy-violation/></error></message>`,
+    );
+    room.outbox.flush(Date.now() + RESEND_INTERVAL_MS);
+    assert.equal(messages(link).length, attempts);
+    assert.equal(room.outbox.items.length, 1);
+  });
+}
+
+test("a rejoin presents the resume position, and keeps the occupants unless the room resets them", async () => {
+  const { link, client, room } = await inRoom();
+  link.deliver(presence("bob"));
+  client.onOffline();
+  await Promise.all([room.enter(), link.acceptJoin()]);
+  assert.deepEqual(link.sent.at(-1)?.getChild("presence-session")?.attrs, {
+    xmlns: ns.PRESENCE_SESSION,
+    type: "resume",
+    session: "s",
+    id: "7",
+  });
+  assert.ok(room.occupancy.occupants.has("bob"));
+  link.deliver(`<presence type='unavailable' from='${ROOM}'/>`);
+  assert.equal(room.occupancy.occupants.size, 0);
+});
+
+test("a bookmark does not re-create its room", async () => {
+  const { link, room } = await inRoom(memory(), [110, 201]);
+  assert.equal(room.refusal?.condition, "item-not-found");
+  assert.equal(attr(link.sent.at(-1), "type"), "unavailable");
+});
+
+test("messages that arrive during a count are counted once", async () => {
+  const { link, room } = await inRoom();
+  link.respond = () => {
+    const mention = groupchat("2", "bob", "<body>for ME</body>");
+    link.deliver(
+      groupchat("1", "bob", "<body>some</body>"),
+      mention,
+      mention,
+      groupchat("3", "me", "<body>own</body>"),
+    );
+    return "<unread count='5' mentions='0' last='1'/>";
+  };
+  room.recount();
+  await settle();
+  assert.deepEqual([room.unread.count, room.unread.mentions], [6, 1]);
+});
+
+test("only the user's own account can change the room list", async () => {
+  const { link, client } = await inRoom();
+  const event = `<event xmlns='${ns.PUBSUB_EVENT}'><items node='${ns.BOOKMARKS}'><retract id='${ROOM}'/></items></event>`;
+  link.deliver(`<message from='${ROOM}/bob'>${event}</message>`);
+  assert.equal(client.rooms.size, 1);
+  link.deliver(`<message from='me@example'>${event}</message>`);
+  assert.equal(client.rooms.size, 0);
+});
