@@ -26,9 +26,9 @@ hamlet receives
   <presence type='unavailable' from='elsinore@talk.denmark.lit/Hamlet'><x xmlns='http://jabber.org/protocol/muc#user'>
     <item affiliation='none' role='none' jid='hamlet@denmark.lit/castle'>
     <reason>Banned from rabbithole@rooms.wonderland.lit: Mad</reason></item>
-    <status code='110'/><status code='307'/></x></presence>
+    <status code='110'/><status code='301'/></x></presence>
 ophelia receives
   <presence type='unavailable' from='elsinore@talk.denmark.lit/Hamlet'><x xmlns='http://jabber.org/protocol/muc#user'>
     <item affiliation='none' role='none'><reason>Banned from rabbithole@rooms.wonderland.lit: Mad</reason></item>
-    <status code='307'/></x></presence>
+    <status code='301'/></x></presence>
 alice receives nothing

@@ -34,4 +34,4 @@ hamlet receives
   <presence type='unavailable' from='elsinore@talk.denmark.lit/Hamlet'><x xmlns='http://jabber.org/protocol/muc#user'>
     <item affiliation='none' role='none' jid='hamlet@denmark.lit/castle'>
     <reason>Banned from rabbithole@rooms.wonderland.lit</reason></item>
-    <status code='110'/><status code='307'/></x></presence>
+    <status code='110'/><status code='301'/></x></presence>

@@ -23,8 +23,8 @@ alice receives
 hamlet receives
   <presence type='unavailable' from='elsinore@talk.denmark.lit/Hamlet'>
     <x xmlns='http://jabber.org/protocol/muc#user'><item affiliation='none' role='none' jid='hamlet@denmark.lit/castle'>
-    <actor nick='Alice'/><reason>Mad</reason></item><status code='110'/><status code='307'/></x></presence>
+    <actor nick='Alice'/><reason>Mad</reason></item><status code='110'/><status code='301'/></x></presence>
 ophelia receives
   <presence type='unavailable' from='elsinore@talk.denmark.lit/Hamlet'>
     <x xmlns='http://jabber.org/protocol/muc#user'><item affiliation='none' role='none' jid='hamlet@denmark.lit/castle'>
-    <actor nick='Alice'/><reason>Mad</reason></item><status code='307'/></x></presence>
+    <actor nick='Alice'/><reason>Mad</reason></item><status code='301'/></x></presence>

@@ -115,6 +115,10 @@ pub struct Leave {
     /// The reason for the departure.
     #[serde(default)]
     pub cause: Cause,
+    /// The room kicked the occupant because another site has banned the user. Clients see a ban. Peers see a kick,
+    /// because the ban is not this room's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub banned_remotely: bool,
     /// The `<status/>` text of the user's unavailable presence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status: Option<String>,

@@ -14,7 +14,7 @@ use crate::feature::fast_reconnect::{self, JoinMode};
 use crate::feature::join::HistoryLimits;
 use crate::feature::{affiliation_versions, hats};
 use crate::notice;
-use crate::payload::{Leave, Message, NickChange, Payload};
+use crate::payload::{Cause, Leave, Message, NickChange, Payload};
 use crate::state::{DecodedRow, Occupant, Occupants, RoomInfo, RoomView};
 
 /// A message that is delivered more than this long after it was sent gets a `<delay/>` (XEP-0203).
@@ -445,6 +445,7 @@ pub(crate) fn leave_presence<'a>(
     leave: &'a Leave,
     content: &'a [u8],
 ) -> Presence<'a> {
+    let cause = if leave.banned_remotely { Cause::Banned } else { leave.cause };
     Presence {
         nick,
         unavailable: true,
@@ -459,7 +460,7 @@ pub(crate) fn leave_presence<'a>(
             actor: leave.actor.as_deref(),
             reason: leave.reason.as_deref(),
         },
-        statuses: leave.cause.status().into_iter().collect(),
+        statuses: cause.status().into_iter().collect(),
         extra_child: leave.destroy.as_ref().map(AsRef::as_ref),
     }
 }

@@ -79,7 +79,7 @@ fn kick_and_ban_reach_the_site_of_a_remote_occupant() {
             world.join(HAMLET, PEER_ROOM);
             assert_eq!(impact(world.in_room(ROOM, command)).sessions, 1);
             assert_contains(&world.received(ALICE), &[status]);
-            assert_contains(&world.received(HAMLET), &["code='307'", "code='110'"]);
+            assert_contains(&world.received(HAMLET), &[status, "code='110'"]);
             assert_eq!(world.nicks(ROOM), ["alice", "ophelia"]);
         }
     });

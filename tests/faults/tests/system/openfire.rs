@@ -251,7 +251,8 @@ async fn run_with_openfire_upstream(fixture: &mut Fixture) -> Result<()> {
         [("nick='Alice' role='none'", "kick"), ("jid='alice@wonderland.lit' affiliation='outcast'", "ban")]
     {
         remove_occupant(&mut admin, OPENFIRE_UPSTREAM, item).await?;
-        expect_removal(&mut alice, &format!("{WARREN_DOWNSTREAM}/Alice"), "307").await?;
+        let status = if tag == "ban" { "301" } else { "307" };
+        expect_removal(&mut alice, &format!("{WARREN_DOWNSTREAM}/Alice"), status).await?;
         if tag == "ban" {
             ensure!(alice.join(WARREN_DOWNSTREAM, "Alice", STEP_TIMEOUT).await.is_err(), "the ban was forgotten");
             let store = format!("sqlite:{}", fixture.node.store().display());

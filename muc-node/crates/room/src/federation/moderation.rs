@@ -102,7 +102,13 @@ impl Federation<'_> {
             leave::remove_occupant(
                 self.room,
                 &nick,
-                &Leave { cause: Cause::Kicked, reason, actor, ..Leave::default() },
+                &Leave {
+                    cause: Cause::Kicked,
+                    banned_remotely: codes.contains(&301),
+                    reason,
+                    actor,
+                    ..Leave::default()
+                },
             );
         } else if codes.contains(&307) {
             // The policy ignores the kick, so announce the user to the peer again.
