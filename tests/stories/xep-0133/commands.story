@@ -55,7 +55,8 @@ queen receives
       node='http://jabber.org/protocol/admin#announce' sessionid='{*}' status='completed'>
     <note type='info'>Rooms that received the announcement: 1</note></command></iq>
 alice receives
-  <message type='groupchat' from='den@rooms.wonderland.lit'><body>Croquet at nine</body></message>
+  <message type='groupchat' from='den@rooms.wonderland.lit/rooms.wonderland.lit'><body>Croquet at nine</body>
+    <notice xmlns='urn:warren:fmuc:0' type='announcement'/></message>
 
 queen sends
   <iq type='set' id='q5' to='rooms.wonderland.lit'>

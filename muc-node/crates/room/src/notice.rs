@@ -39,6 +39,8 @@ pub(crate) enum NoticeKind {
     Blocked,
     /// The sites with which the room is shared.
     Shared,
+    /// A message from the site's administrator.
+    Announcement,
 }
 
 impl NoticeKind {
@@ -54,6 +56,7 @@ impl NoticeKind {
             Self::Unheard => "unheard",
             Self::Blocked => "blocked",
             Self::Shared => "shared",
+            Self::Announcement => "announcement",
         }
     }
 }

@@ -482,7 +482,7 @@ fn is_sequencing_ns(ns: &str) -> bool {
 /// between sites, room list queries between sites, most notices, and the empty groupchat message with which a room
 /// checks that an occupant's client is still connected.
 pub fn is_housekeeping(stanza: &Element) -> bool {
-    if notice_type(stanza).is_some_and(|type_| type_ != "blocked") {
+    if notice_type(stanza).is_some_and(|type_| type_ != "blocked" && type_ != "announcement") {
         return true;
     }
     if stanza.get_child("query", DISCO_ITEMS).is_some() {

@@ -3,7 +3,6 @@
 
 use jid::BareJid;
 use warren_model::{Affiliation, Ban, Role};
-use warren_xmpp::{Content, El};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
 use super::{create, erase, role, service, webhook};
@@ -27,7 +26,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
         RoomCommand::Unban(user) => Response::Done(unban(room, user)?),
         RoomCommand::Destroy { reason } => Response::Done(destroy(room, reason.as_deref())?),
         RoomCommand::Announce(text) => {
-            service::announce(room, &Content::empty().with(El::new("body").text(text)));
+            service::announce(room, text);
             Response::Done(Impact::on_room(room.occupants.any_local(), 0))
         }
         RoomCommand::Erase(step) => erase::run(room, step)?,

@@ -1,9 +1,10 @@
 //! Handles an administrator's command to destroy the room or to broadcast an announcement. The command arrives as a
 //! message from the service's own domain (see `service/commands.rs` in `warren_node`).
 
-use warren_xmpp::{Content, MessageType, StanzaWriter, ns};
+use warren_xmpp::ns;
 
 use super::{Feature, Incoming, destroy};
+use crate::notice::{self, NoticeKind};
 use crate::room::Room;
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
@@ -23,8 +24,9 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         }
         return true;
     }
-    // Anything else is an announcement.
-    announce(room, content);
+    if let Some(body) = content.find("body", ns::CLIENT) {
+        announce(room, &body.text());
+    }
     true
 }
 
@@ -34,8 +36,7 @@ pub(super) fn destroy(room: &mut Room, reason: Option<&str>) {
     destroy::destroy_room(room, reason, None, None);
 }
 
-/// Broadcasts a message from the room to the local occupants, without logging it.
-pub(super) fn announce(room: &mut Room, content: &Content) {
-    let text = StanzaWriter::new(MessageType::Groupchat).from(room.info.jid().as_str()).raw(content.bytes()).finish();
-    room.broadcast(None, text);
+/// Broadcasts a notice to the local occupants, without logging it.
+pub(super) fn announce(room: &mut Room, text: &str) {
+    room.broadcast(None, notice::transient(&room.info, NoticeKind::Announcement, None, text));
 }
