@@ -17,6 +17,7 @@ hatter receives
       <feature var='http://jabber.org/protocol/muc#self-ping-optimization'/>
       <feature var='urn:xmpp:sid:0'/>
       <feature var='urn:xmpp:occupant-id:0'/>
+      <feature var='urn:warren:sites:0'/>
       <feature var='muc_membersonly'/>
       <feature var='muc_moderated'/>
       <feature var='muc_semianonymous'/>

@@ -62,6 +62,12 @@ pub const STABLE_ID: &str = "http://jabber.org/protocol/muc#stable_id";
 pub const FMUC: &str = "http://isode.com/protocol/fmuc";
 /// Warren's extensions of XEP-0289 between Warren sites.
 pub const WARREN_FMUC: &str = "urn:warren:fmuc:0";
+/// The search for accounts to invite.
+pub const WARREN_PEOPLE: &str = "urn:warren:people:0";
+/// The sites that share a room, and their reachability.
+pub const WARREN_SITES: &str = "urn:warren:sites:0";
+/// The numbers of unread messages and mentions in a room.
+pub const WARREN_UNREAD: &str = "urn:warren:unread:0";
 /// The disco#info field that lists the rooms on other sites that a room is shared with.
 pub const SHARED_WITH: &str = "{urn:warren:fmuc:0}shared-with";
 /// Fast reconnect (XEP-0311).

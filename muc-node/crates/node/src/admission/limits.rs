@@ -91,7 +91,10 @@ static LIMITS: [Limit; LIMIT_COUNT] = [
         unit: "archive queries",
         value: |limits| limits.archive_queries_per_minute,
         rate: Rate::per_minute,
-        cost: |stanza| usize::from(stanza.head.kind() == Kind::Iq && stanza.content.has_ns(ns::MAM)),
+        cost: |stanza| {
+            let reads_archive = || stanza.content.has_ns(ns::MAM) || stanza.content.has_ns(ns::WARREN_UNREAD);
+            usize::from(stanza.head.kind() == Kind::Iq && reads_archive())
+        },
     },
     Limit {
         name: SENT_BYTES,

@@ -19,6 +19,7 @@ use xmpp_parsers::rsm::{First, SetResult};
 
 use super::archive_query::{ArchiveQuery, Page, Requester, filter_form};
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
+use super::unread::UnreadCount;
 use super::{Feature, Incoming};
 use crate::federation::FederationState;
 use crate::io::ReadId;
@@ -61,6 +62,7 @@ const MAX_QUEUED_PER_ROOM: usize = 500;
 #[derive(Debug, Default)]
 pub(crate) struct Archive {
     running: BTreeMap<ReadId, RunningQuery>,
+    counting: BTreeMap<ReadId, (Head, UnreadCount)>,
     queued: VecDeque<Stanza>,
     /// When the next queued query may start. It is cached, because the node asks for the room's next deadline after
     /// every input.
@@ -69,13 +71,19 @@ pub(crate) struct Archive {
 
 impl Archive {
     fn is_full(&self) -> bool {
-        self.running.len() >= MAX_RUNNING_PER_ROOM
+        self.running.len() + self.counting.len() >= MAX_RUNNING_PER_ROOM
+    }
+
+    /// The requests that wait for a store read.
+    fn reads(&self) -> impl Iterator<Item = (ReadId, &Head)> {
+        let queries = self.running.iter().map(|(read, query)| (*read, &query.head));
+        queries.chain(self.counting.iter().map(|(read, (head, _))| (*read, head)))
     }
 
     /// Whether the same user already has a query running.
     fn is_busy(&self, from: &Jid) -> bool {
         let user: BareJid = from.to_bare();
-        self.running.values().any(|request| request.head.from.as_ref().is_some_and(|other| other.to_bare() == user))
+        self.reads().any(|(_, head)| head.from.as_ref().is_some_and(|other| other.to_bare() == user))
     }
 
     /// Starts a query. Queues it instead in three cases: the room is running too many queries, this user already has
@@ -101,6 +109,15 @@ impl Archive {
             }
             self.queued.push_back(stanza.clone());
             return self.due = self.compute_deadline(outbox);
+        }
+        if let Some(request) = stanza.content.find("unread", ns::WARREN_UNREAD) {
+            match UnreadCount::start(&request, from, view.info, federation) {
+                Ok((count, query)) => {
+                    self.counting.insert(outbox.query_store(query), (head.clone(), count));
+                }
+                Err(text) => outbox.refuse(head, ErrorType::Modify, Condition::BadRequest, &text),
+            }
+            return;
         }
         let affiliation = view.affiliation(&from.to_bare());
         let sender = view.occupants.nick_of(from).and_then(|nick| view.occupants.get(nick));
@@ -349,14 +366,14 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if incoming.nick.is_some() || !incoming.is_request() || room.info.config().archive_disabled {
         return false;
     }
-    let Some(child) = stanza.content.iter().find(|child| child.ns == ns::MAM) else { return false };
-    if let Err(reason) = may_read(room.view(), from) {
-        room.outbox.refuse(&stanza.head, ErrorType::Auth, Condition::Forbidden, reason);
+    let is_count = incoming.is_iq(IqType::Get, "unread", ns::WARREN_UNREAD);
+    let Some(child) = stanza.content.iter().find(|child| child.ns == ns::MAM || is_count) else { return false };
+    if !admit_reader(room, incoming) {
         return true;
     }
-    if incoming.sender.is_none() && room.topology().is_banned_remotely(&from.to_bare(), room.outbox.now()) {
-        let text = "you are banned at another site that shares this room";
-        room.outbox.refuse(&stanza.head, ErrorType::Auth, Condition::Forbidden, text);
+    if is_count {
+        let Parts { view, federation, features, outbox } = room.split();
+        features.archive.start(stanza, from, view, federation, outbox);
         return true;
     }
     match (&stanza.head.type_, child.name) {
@@ -384,6 +401,19 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     true
 }
 
+/// Refuses the request and returns false, unless its sender may read the room.
+pub(super) fn admit_reader(room: &mut Room, incoming: &Incoming<'_>) -> bool {
+    let is_banned_remotely =
+        incoming.sender.is_none() && room.topology().is_banned_remotely(&incoming.from.to_bare(), room.outbox.now());
+    let reason = match may_read(room.view(), &incoming.from) {
+        Err(reason) => reason,
+        Ok(()) if is_banned_remotely => "you are banned at another site that shares this room",
+        Ok(()) => return true,
+    };
+    room.outbox.refuse(&incoming.stanza.head, ErrorType::Auth, Condition::Forbidden, reason);
+    false
+}
+
 /// Checks that a user may read the archive. Occupants and admins may read it. Other users may read it if they could
 /// join without a password, except in an on-demand room (a local mirror of another site's room).
 pub(super) fn may_read(view: RoomView<'_>, from: &Jid) -> Result<(), &'static str> {
@@ -409,13 +439,22 @@ pub(super) fn may_read(view: RoomView<'_>, from: &Jid) -> Result<(), &'static st
 /// The archive queries that the room has accepted and not answered yet, each with the store read that it waits for, if
 /// any. They exist only in memory, so whoever discards the room must answer them.
 pub fn open_archive_queries(room: &Room) -> impl Iterator<Item = (Option<ReadId>, &Head)> {
-    let Archive { running, queued, .. } = &room.features.archive;
-    let running = running.iter().map(|(read, query)| (Some(*read), &query.head));
-    running.chain(queued.iter().map(|stanza| (None, &stanza.head)))
+    let archive = &room.features.archive;
+    let running = archive.reads().map(|(read, head)| (Some(read), head));
+    running.chain(archive.queued.iter().map(|stanza| (None, &stanza.head)))
 }
 
 /// Handles the result of a store read. Returns false if the read does not belong to an archive query.
 pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -> bool {
+    if let Some((head, mut count)) = room.features.archive.counting.remove(&read) {
+        if let Some(query) = count.advance(answer, &room.info) {
+            room.features.archive.counting.insert(room.outbox.query_store(query), (head, count));
+        } else {
+            room.outbox.send_result(&head, Some(count.to_element()));
+            start_queued_queries(room);
+        }
+        return true;
+    }
     let Some(request) = room.features.archive.running.remove(&read) else { return false };
     let reader = request.page.as_ref().and(request.head.from.clone());
     let Parts { view, features, outbox, .. } = room.split();

@@ -149,7 +149,7 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
         one_of(config.anonymity == Anonymity::NonAnonymous, "muc_nonanonymous", "muc_semianonymous"),
         one_of(config.password.is_some(), "muc_passwordprotected", "muc_unsecured"),
     ];
-    let archive = [ns::MAM, ns::MAM_EXTENDED].into_iter().filter(|_| !config.archive_disabled);
+    let archive = [ns::MAM, ns::MAM_EXTENDED, ns::WARREN_UNREAD].into_iter().filter(|_| !config.archive_disabled);
     let shared = shared::shared_rooms_field(view.info, federation);
     let features = own.chain(state).chain(archive).chain(shared.is_some().then_some(ns::FMUC));
     let text = |var: &str, value: &str| field(var, FieldType::TextSingle, [value]);

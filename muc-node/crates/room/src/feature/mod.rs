@@ -44,8 +44,10 @@ mod service;
 pub(crate) mod service_ban;
 pub(crate) mod service_settings;
 pub(crate) mod settings;
+mod sites;
 mod subject;
 pub(crate) mod transient;
+mod unread;
 mod vcard;
 mod voice_request;
 pub(crate) mod webhook;
@@ -198,6 +200,7 @@ pub(crate) const ALL: &[Feature] = &[
     register::FEATURE,
     vcard::FEATURE,
     ping::FEATURE,
+    sites::FEATURE,
     notify_preference::FEATURE,
     hats::FEATURE,
     disco::FEATURE,

@@ -59,11 +59,10 @@ impl Notifier {
         // drops them before this point. A message without a stanza id may be an undetected duplicate, so it gets a much
         // lower age limit to avoid repeated notifications.
         let is_stale = age > MAX_MESSAGE_AGE || age > DELAY_THRESHOLD && logged.row.id.is_none();
-        let modifies_earlier_message =
-            content.has_ns(ns::CORRECT) || content.has_ns(ns::REACTIONS) || super::retract::target(content).is_some();
-        let body = content.find("body", ns::CLIENT).map(|body| body.text()).filter(|body| !body.is_empty());
-        let Some(body) = body.filter(|_| !is_stale && !modifies_earlier_message) else { return };
-        let body = body.char_indices().nth(MAX_TEXT_CHARS).map_or(&body[..], |(end, _)| &body[..end]);
+        if is_stale {
+            return;
+        }
+        let Some(body) = &new_text(content) else { return };
 
         let mentioned = find_mentioned_users(view, federation, content, body);
         let subscribers = view.affiliations.mentions().subscribers();
@@ -143,11 +142,7 @@ fn find_mentioned_users(
     content: &Content,
     text: &str,
 ) -> BTreeSet<BareJid> {
-    let references = content.iter().filter(|child| {
-        child.is("reference", ns::REFERENCE) && child.attr("type").is_some_and(|type_| type_ == "mention")
-    });
-    let referred =
-        references.take(MAX_MENTIONED).filter_map(|child| resolve_mention_uri(view, federation, &child.attr("uri")?));
+    let referred = referenced_jids(content).filter_map(|jid| resolve_mention(view, federation, &jid));
     let named = view.affiliations.mentions().accounts_named_in(text, view.occupants).into_iter().cloned();
     referred
         .chain(named)
@@ -162,11 +157,31 @@ pub(super) fn accepts_notifications(info: &RoomInfo, row: &AffiliationRow) -> bo
     row.notify != Notify::Nothing && (info.is_declared() || row.nick.is_some() || row.last_nick.is_some())
 }
 
-/// The user that an XMPP URI (RFC 5122) refers to. The URI holds either the user's JID, or an occupant JID in this
-/// room or a peer room.
-fn resolve_mention_uri(view: RoomView<'_>, federation: &FederationState, uri: &str) -> Option<BareJid> {
-    let path = uri.strip_prefix("xmpp:")?.split('?').next()?;
-    let jid = Jid::new(&percent_decode(path)?).ok()?;
+/// The first [`MAX_TEXT_CHARS`] of a message's body. `None` if it has no text, or modifies an earlier message.
+pub(super) fn new_text(content: &Content) -> Option<String> {
+    if content.has_ns(ns::CORRECT) || content.has_ns(ns::REACTIONS) || super::retract::target(content).is_some() {
+        return None;
+    }
+    let mut body = content.find("body", ns::CLIENT).map(|body| body.text()).filter(|body| !body.is_empty())?;
+    if let Some((end, _)) = body.char_indices().nth(MAX_TEXT_CHARS) {
+        body.truncate(end);
+    }
+    Some(body)
+}
+
+/// The addresses in the XMPP URIs (RFC 5122) of a message's mentions (XEP-0372).
+pub(super) fn referenced_jids(content: &Content) -> impl Iterator<Item = Jid> {
+    let references = content.iter().filter(|child| {
+        child.is("reference", ns::REFERENCE) && child.attr("type").is_some_and(|type_| type_ == "mention")
+    });
+    references.take(MAX_MENTIONED).filter_map(|child| {
+        let uri = child.attr("uri")?;
+        Jid::new(&percent_decode(uri.strip_prefix("xmpp:")?.split('?').next()?)?).ok()
+    })
+}
+
+/// The user that a mention refers to. `jid` is either the user's JID, or an occupant JID in this room or a peer room.
+fn resolve_mention(view: RoomView<'_>, federation: &FederationState, jid: &Jid) -> Option<BareJid> {
     let user = jid.to_bare();
     if user != *view.info.jid() && !federation.is_peer(&user) {
         return Some(user);

@@ -3,8 +3,10 @@
 //! - `tracker`: when a notice is due
 //! - `text`: the wording
 //! - `reports`: outages elsewhere in a tree of rooms
+//! - `sites`: the current state of each site, for clients
 
 mod reports;
+mod sites;
 mod text;
 mod tracker;
 
@@ -30,6 +32,7 @@ use crate::room::Room;
 use crate::state::DecodedRow;
 
 pub(super) use reports::MAX_REPORTED_ROOMS;
+pub(crate) use sites::site_states;
 
 pub(crate) const SETTINGS: &[Setting] = &[Setting {
     var: "{urn:warren:fmuc:0}outage-notices",

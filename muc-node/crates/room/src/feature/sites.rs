@@ -1,0 +1,25 @@
+//! Tells a reader of the room which other sites share it, and whether each is reachable (`urn:warren:sites:0`).
+
+use warren_xmpp::{El, IqType, ns};
+
+use super::{Feature, Incoming, archive};
+use crate::federation::outage::site_states;
+use crate::room::Room;
+
+pub(super) const FEATURE: Feature = Feature { vars: &[ns::WARREN_SITES], handle };
+
+/// Keeps the result below the size limit of a stanza.
+const MAX_LISTED_SITES: usize = 500;
+
+fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
+    if incoming.nick.is_some() || !incoming.is_iq(IqType::Get, "sites", ns::WARREN_SITES) {
+        return false;
+    }
+    if archive::admit_reader(room, incoming) {
+        let sites = site_states(room).into_iter().take(MAX_LISTED_SITES);
+        let sites = sites.map(|(domain, state)| El::new("site").attr("domain", domain).attr("state", state.as_str()));
+        let result = El::ns("sites", ns::WARREN_SITES).children(sites);
+        room.outbox.send_result(&incoming.stanza.head, Some(result));
+    }
+    true
+}

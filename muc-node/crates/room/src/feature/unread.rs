@@ -1,0 +1,184 @@
+//! Counts the messages and mentions that follow a user's read position (`urn:warren:unread:0`).
+//!
+//! A count is an archive query, so [`super::archive`] checks the user's access and schedules it. It reads the room log
+//! backwards, and the room keeps no state about its readers.
+
+use jid::{BareJid, Jid};
+use warren_model::query::MAX_SCAN_POSITIONS;
+use warren_model::{ArchiveRef, LogKind, LogRow, Query, QueryResult, Seq, UnixMs};
+use warren_xmpp::{ChildRef, Content, El, ns};
+
+use super::notify;
+use crate::federation::FederationState;
+use crate::payload::Payload;
+use crate::state::{RoomInfo, mention_key};
+
+const PAGE_ROWS: usize = 250;
+/// A count ends when it has read this many messages, [`MAX_SCANNED_BYTES`] or [`MAX_PAGES`].
+const MAX_SCANNED_ROWS: usize = 1000;
+const MAX_SCANNED_BYTES: usize = 1 << 20;
+/// Limits the reads in a log that consists mostly of joins and leaves.
+const MAX_PAGES: usize = 8;
+const MAX_WORDS: usize = 20;
+/// With more removed messages than this, the result declares the client's cache stale instead of listing them.
+const MAX_REMOVED_IDS: usize = 50;
+
+/// What mentions a user.
+#[derive(Debug)]
+struct Reader {
+    account: BareJid,
+    /// The [`mention_key`] of the user's nick.
+    nick: Option<Box<str>>,
+    /// The [`mention_key`] of each highlight word.
+    words: Vec<Box<str>>,
+}
+
+impl Reader {
+    fn is_mentioned(&self, content: &Content, body: &str, room: &BareJid) -> bool {
+        let is_own = |jid: Jid| match jid.resource() {
+            Some(nick) if jid.to_bare() == *room => self.nick == Some(mention_key(nick.as_str())),
+            _ => jid.to_bare() == self.account,
+        };
+        let text = mention_key(body);
+        self.nick.iter().chain(&self.words).any(|phrase| contains_phrase(&text, phrase))
+            || notify::referenced_jids(content).any(is_own)
+    }
+}
+
+/// Whether `phrase` occurs in `text` as whole words.
+fn contains_phrase(text: &str, phrase: &str) -> bool {
+    !phrase.is_empty()
+        && text.match_indices(phrase).any(|(at, _)| {
+            !text[..at].ends_with(char::is_alphanumeric)
+                && !text[at + phrase.len()..].starts_with(char::is_alphanumeric)
+        })
+}
+
+/// The state of a running count.
+#[derive(Debug)]
+pub(super) struct UnreadCount {
+    reader: Reader,
+    has_read_position: bool,
+    /// The entries after this position are unread.
+    read: Seq,
+    /// The client has cached the entries after this position. `None` if its oldest message has expired.
+    cached: Option<Seq>,
+    /// The entries from this position on have been scanned.
+    before: Seq,
+    pages: usize,
+    scanned_rows: usize,
+    scanned_bytes: usize,
+    messages: usize,
+    mentions: usize,
+    last: Option<Box<str>>,
+    removed: Vec<Box<str>>,
+}
+
+impl UnreadCount {
+    /// Returns the count and its first query, or the reason that the request is malformed.
+    pub(super) fn start(
+        request: &ChildRef<'_>,
+        from: &Jid,
+        info: &RoomInfo,
+        federation: &FederationState,
+    ) -> Result<(Self, Query), String> {
+        let children = request.children();
+        let words = children.iter().filter(|child| child.is("word", ns::WARREN_UNREAD));
+        let words: Vec<_> = words.map(|word| mention_key(&word.text())).collect();
+        if words.len() > MAX_WORDS {
+            return Err(format!("a request may have at most {MAX_WORDS} highlight words"));
+        }
+        let start = || ArchiveRef::Since(UnixMs(0));
+        let end = || ArchiveRef::Since(UnixMs(u64::MAX));
+        let lookup = |name| request.attr(name).map(|id| federation.lookup_key(&id, info));
+        let refs = vec![start(), end(), lookup("after").unwrap_or_else(start), lookup("cached").unwrap_or_else(end)];
+        let count = Self {
+            reader: Reader { account: from.to_bare(), nick: request.attr("nick").as_deref().map(mention_key), words },
+            has_read_position: request.attr("after").is_some(),
+            read: Seq(0),
+            cached: None,
+            before: Seq(0),
+            pages: 0,
+            scanned_rows: 0,
+            scanned_bytes: 0,
+            messages: 0,
+            mentions: 0,
+            last: None,
+            removed: Vec::new(),
+        };
+        Ok((count, Query::Find { room: info.id(), refs }))
+    }
+
+    /// Handles the result of the previous query. Returns the next one, or `None` if the count has ended.
+    pub(super) fn advance(&mut self, answer: &QueryResult, info: &RoomInfo) -> Option<Query> {
+        match answer {
+            QueryResult::Positions(positions) => {
+                let [Some(start), Some(end), read, cached] = positions[..] else { return None };
+                let previous = |seq: Seq| Seq(seq.0.saturating_sub(1));
+                self.read = match read {
+                    Some(read) if self.has_read_position => read,
+                    _ => previous(start),
+                };
+                self.cached = cached.map(previous);
+                self.before = end;
+            }
+            QueryResult::Log(rows) => {
+                self.pages += 1;
+                self.before = rows.first().map_or(Seq(self.before.0.saturating_sub(MAX_SCAN_POSITIONS)), |row| row.seq);
+                for row in rows.iter().rev() {
+                    self.scan(row, info);
+                }
+            }
+            _ => return None,
+        }
+        let after = self.cached.map_or(self.read, |cached| cached.min(self.read));
+        let max = PAGE_ROWS.min(MAX_SCANNED_ROWS.saturating_sub(self.scanned_rows));
+        if self.has_reached(after) || max == 0 || self.pages == MAX_PAGES || self.scanned_bytes >= MAX_SCANNED_BYTES {
+            return None;
+        }
+        Some(Query::Messages { room: info.id(), after, before: self.before, backwards: true, max })
+    }
+
+    /// Whether all entries after `position` have been scanned.
+    fn has_reached(&self, position: Seq) -> bool {
+        self.before <= position.next()
+    }
+
+    fn scan(&mut self, row: &LogRow, info: &RoomInfo) {
+        self.scanned_rows += 1;
+        self.scanned_bytes += row.payload.len();
+        self.last.get_or_insert_with(|| info.id_of(row));
+        let Some(Payload::Message(message)) = Payload::decode(&row.payload) else { return };
+        if message.retracted.is_some() {
+            if self.cached.is_some_and(|cached| cached < row.seq) {
+                self.removed.push(info.id_of(row));
+            }
+            return;
+        }
+        let is_own = row.jid.as_ref().is_some_and(|author| author.to_bare() == self.reader.account);
+        let is_from_room = row.nick.is_empty();
+        if row.seq <= self.read || row.kind != LogKind::Message || is_own || is_from_room {
+            return;
+        }
+        if let Ok(content) = Content::parse(&message.content)
+            && let Some(body) = notify::new_text(&content)
+        {
+            self.messages += 1;
+            self.mentions += usize::from(self.reader.is_mentioned(&content, &body, info.jid()));
+        }
+    }
+
+    /// The payload of the IQ result.
+    pub(super) fn to_element(&self) -> El {
+        let result = El::ns("unread", ns::WARREN_UNREAD)
+            .attr("count", self.messages.to_string())
+            .attr("mentions", self.mentions.to_string())
+            .attr_opt("last", self.last.as_deref())
+            .attr_opt("more", (!self.has_reached(self.read)).then_some("true"));
+        if self.cached.is_some_and(|cached| self.has_reached(cached)) && self.removed.len() <= MAX_REMOVED_IDS {
+            result.children(self.removed.iter().map(|id| El::new("removed").attr("id", id)))
+        } else {
+            result.attr("stale", "true")
+        }
+    }
+}

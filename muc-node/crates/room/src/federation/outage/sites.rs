@@ -1,0 +1,60 @@
+//! The current state of each site that shares the room.
+
+use std::collections::BTreeMap;
+
+use warren_model::PeeringState;
+
+use super::connection_of;
+use super::tracker::{Connection, Fault};
+use crate::federation::policy::Policy;
+use crate::room::Room;
+
+/// If several rooms of one site take part, the site has the greatest of their states.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SiteState {
+    /// The site may take part, but the rooms are not connected and do not need to be.
+    Idle,
+    Reachable,
+    Connecting,
+    Refused,
+    Unreachable,
+}
+
+impl SiteState {
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Self::Idle => "idle",
+            Self::Reachable => "reachable",
+            Self::Connecting => "connecting",
+            Self::Refused => "refused",
+            Self::Unreachable => "unreachable",
+        }
+    }
+}
+
+/// The states by domain. A site behind a peer is included only while that peer reports it as unreachable.
+pub(crate) fn site_states(room: &Room) -> BTreeMap<&str, SiteState> {
+    let mut sites: BTreeMap<_, _> =
+        Policy::of(&room.info).permitted_sites().map(|site| (site, SiteState::Idle)).collect();
+    let trackers = &room.federation.outages.trackers;
+    let peers = room.federation.peerings().map(|(peer, peering)| {
+        let was_unreachable = trackers.get(peer).is_some_and(|tracker| tracker.episode().unreachable);
+        let state = match connection_of(room, peering, false, room.outbox.now()) {
+            Connection::Down(Fault::Unreachable, _) => SiteState::Unreachable,
+            Connection::Down(Fault::Refused, _) => SiteState::Refused,
+            // An attempt to reconnect does not end the outage.
+            Connection::Recovering if was_unreachable => SiteState::Unreachable,
+            Connection::Recovering => SiteState::Connecting,
+            Connection::Up if peering.state() != PeeringState::Idle => SiteState::Reachable,
+            Connection::Up | Connection::Unused => SiteState::Idle,
+        };
+        (peer, state)
+    });
+    let reported =
+        trackers.iter().filter(|(_, tracker)| tracker.episode().via.is_some() && tracker.episode().unreachable);
+    for (remote, state) in peers.chain(reported.map(|(remote, _)| (remote, SiteState::Unreachable))) {
+        let known = sites.entry(remote.domain().as_str()).or_insert(state);
+        *known = state.max(*known);
+    }
+    sites
+}
