@@ -48,6 +48,14 @@ pub struct ClientsSpec {
     /// any client that can reach the service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guests: Option<GuestsSpec>,
+    /// Whether users may search the names and addresses of all accounts, to invite them. Guests never may, and are not
+    /// listed. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub list_accounts: Option<bool>,
+    /// Whether the web client keeps recent and unsent messages in the browser, so that it works offline. Set it to
+    /// false for shared computers. Default true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub browser_cache: Option<bool>,
     /// Limits for connections, accounts and webhooks. Sizes in bytes may be quantities, such as 256Ki.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<ClientLimitsSpec>,

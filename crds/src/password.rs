@@ -17,6 +17,8 @@ pub const HASH_PREFIX: &str = "$scram$";
 
 /// Commands refuse a shorter password, and the accounts Secret gets a warning for one.
 pub const MIN_PASSWORD_CHARS: usize = 8;
+/// The longest password that a command or the account page accepts.
+pub const MAX_PASSWORD_BYTES: usize = 1024;
 
 /// Why SCRAM cannot use a password. Its text never quotes the password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,6 +9,7 @@ spec:
   homeDomains: [example.org]
   clients:
     domain: example.org              # accounts are user@example.org
+    listAccounts: true               # users pick the people to invite from a list
 ---
 apiVersion: warren.chat/v1alpha1
 kind: FederatedRoom

@@ -79,6 +79,8 @@ pub(super) fn service(
             GuestsSpec::Invited => Guests::Invited,
             GuestsSpec::Open => Guests::Open,
         },
+        list_accounts: spec.list_accounts.unwrap_or(default.list_accounts),
+        browser_cache_disabled: spec.browser_cache == Some(false),
         limits: limits("spec.clients.limits", spec.limits.as_ref(), finding),
         domain: domain?,
     };

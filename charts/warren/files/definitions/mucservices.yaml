@@ -179,6 +179,12 @@ spec:
                     maxItems: 64
                     type: array
                     x-kubernetes-list-type: set
+                  browserCache:
+                    description: |-
+                      Whether the web client keeps recent and unsent messages in the browser, so that it works offline. Set it to
+                      false for shared computers. Default true.
+                    nullable: true
+                    type: boolean
                   domain:
                     description: >-
                       The domain of the users' addresses. It must be one of homeDomains, and no other
@@ -315,6 +321,12 @@ spec:
                         nullable: true
                         type: integer
                     type: object
+                  listAccounts:
+                    description: |-
+                      Whether users may search the names and addresses of all accounts, to invite them. Guests never may, and are not
+                      listed. Default false.
+                    nullable: true
+                    type: boolean
                   loginTimeout:
                     description: The time that a connection has to log in. 1s to 10m. Default 30s.
                     maxLength: 32

@@ -6,7 +6,7 @@ use anyhow::{Context, anyhow, ensure};
 use jiff::Timestamp;
 use serde::Serialize;
 use warren_admin::{Account, AccountRequest, AppPassword, GuestLink, Outcome, Reply, Request, Secret, Service};
-use warren_crds::password::{self, MIN_PASSWORD_CHARS, SALT_BYTES};
+use warren_crds::password::{self, MAX_PASSWORD_BYTES, MIN_PASSWORD_CHARS, SALT_BYTES};
 
 use self::args::UserArgs;
 pub use self::args::{AccountCommand, AppPasswordCommand, GuestLinkCommand};
@@ -15,8 +15,6 @@ use crate::call::{Call, INCOMPLETE, variant};
 use crate::change::apply;
 use crate::console::Console;
 use crate::list::{or_dash, print};
-
-const MAX_PASSWORD_BYTES: usize = 1024;
 
 pub async fn account(command: &AccountCommand, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
     let set = |groups: &[String]| groups.iter().cloned().collect();

@@ -156,6 +156,7 @@ spec:
     publicUrl: {url}
     requireTls: false
     guests: Open
+    listAccounts: true
 {transport}---
 apiVersion: warren.chat/v1alpha1
 kind: FederatedRoom

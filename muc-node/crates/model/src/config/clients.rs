@@ -29,6 +29,12 @@ pub struct ClientsConfig {
     pub oidc: Option<OidcConfig>,
     /// Whether users may log in without an account.
     pub guests: Guests,
+    /// Users other than guests may search the accounts.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub list_accounts: bool,
+    /// The web client stores no messages in the browser.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub browser_cache_disabled: bool,
     /// Size, count and rate limits.
     pub limits: ClientLimits,
     /// The time that a connection has to authenticate and bind a resource.
@@ -53,6 +59,8 @@ impl ClientsConfig {
             accounts: BTreeMap::new(),
             oidc: None,
             guests: Guests::Disabled,
+            list_accounts: false,
+            browser_cache_disabled: false,
             limits: ClientLimits::default(),
             login_timeout: Duration::from_secs(30),
             resume_timeout: Duration::from_mins(1),
