@@ -1,9 +1,11 @@
 //! Tests of the HTTP listener and of `muc-node dev`. Those in `system` use Chromium, an OpenID provider, PostgreSQL and
 //! Alertmanager.
 
+mod account_page;
 mod client;
 mod company_login;
 mod dev;
+mod extensions;
 mod guest_links;
 mod listener;
 mod site;
@@ -11,6 +13,7 @@ mod webhooks;
 
 mod system {
     mod alertmanager;
+    mod chat;
     mod company_login;
     mod harness;
     mod quick_start;

@@ -102,10 +102,11 @@ impl Accounts {
     }
 
     /// Starts a browser session for the result of a login. The token is also a SASL password.
-    pub async fn create_session(&self, account: &Account, lifetime: Duration) -> Result<Token> {
+    pub async fn create_session(&self, account: &Account, browser: &str, lifetime: Duration) -> Result<Token> {
         let (row, token, password_id) = (self.active_account(&account.name).await?, new_token()?, account.password_id);
         let session = self.hash_token(&row, CredentialKind::Session, &token).await?;
-        let session = CredentialRow { expires_at: Some(session.created_at.plus(lifetime)), ..session };
+        let session =
+            CredentialRow { label: browser.to_owned(), expires_at: Some(session.created_at.plus(lifetime)), ..session };
         self.write(move |tx| {
             // A change of the password ends only the sessions that exist by then.
             if let Some(id) = password_id

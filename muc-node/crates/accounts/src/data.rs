@@ -16,19 +16,19 @@ use warren_gateway::{Login, Reachability};
 use warren_model::gcra::{Keyed, Rate};
 use warren_model::{Affiliation, ClientSettings, GUEST_PREFIX};
 use warren_os::clock;
-use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapshot};
+use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapshot, Transaction};
 use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply};
 
 use super::credentials::is_valid;
 use super::online::Loaded;
 use super::pool::Pool;
-use super::{Accounts, Error, Result, address, check_active, existing, guests, inbox, name_of, parse_name};
+use super::{Accounts, Error, Result, address, check_active, existing, guests, inbox, name_of, parse_name, people};
 
 const QUEUE_COUNT: usize = 4;
 const MAX_QUEUED_JOBS: usize = 4096;
 /// The rate limit for the requests of one user or occupant. The burst covers the vCards of a large room.
 const REQUEST_RATE: Rate = Rate::per_second(50).with_burst(Duration::from_secs(20));
-/// The number of requests that a write counts as. Each KiB of a request counts as one more.
+/// The number of requests that a write or a search counts as. Each KiB of a request counts as one more.
 const WRITE_COST: usize = 5;
 const MAX_GUEST_DATA_BYTES: usize = 64 << 10;
 /// An anonymous guest's data is held in memory.
@@ -70,6 +70,14 @@ impl Queues {
             requesters.update(requester, now, |limiter| limiter.charge(cost, REQUEST_RATE, now));
         }
         fits
+    }
+
+    /// Counts a write that does not pass through a queue.
+    pub fn admit_write(&self, account: &BareJid, bytes: usize) -> Result<()> {
+        if self.admit(&account.clone().into(), WRITE_COST + (bytes >> 10)) {
+            return Ok(());
+        }
+        Err(Error::Throttled("too many changes to the account: try again in a minute".to_owned()))
     }
 
     /// Waits until the jobs that are queued now have finished.
@@ -142,11 +150,13 @@ impl Accounts {
         };
         if stanza.head.kind() == Kind::Iq {
             let needs = Needs::of(&stanza);
-            if needs == Needs::Nothing {
+            let is_search = people::request(&stanza).is_some();
+            if needs == Needs::Nothing && !is_search {
                 return self.respond(&stanza, account::handle(&AccountData::default(), &stanza, 0).reply);
             }
             let requester = if is_from_session(&stanza) { from.to_bare().into() } else { from.clone() };
-            let cost = if needs == Needs::Write { WRITE_COST } else { 1 } + (stanza.content.bytes().len() >> 10);
+            let cost =
+                if needs == Needs::Write || is_search { WRITE_COST } else { 1 } + (stanza.content.bytes().len() >> 10);
             if !self.0.queues.admit(&requester, cost) {
                 return self
                     .refuse(&stanza, &Error::Throttled("too many requests for account data: slow down".to_owned()));
@@ -196,6 +206,10 @@ impl Accounts {
     }
 
     async fn answer(&self, account: &BareJid, iq: &Stanza) -> Result<()> {
+        if let Some(text) = people::request(iq).map(|request| request.attr("search").unwrap_or_default().into_owned()) {
+            self.respond(iq, self.list_people(account, iq, text).await?);
+            return Ok(());
+        }
         let transient = self.online().transient_data(account).cloned();
         if let Some(mut data) = transient {
             let outcome = account::handle(&data, iq, MAX_ANONYMOUS_DATA_BYTES);
@@ -205,8 +219,7 @@ impl Accounts {
             return Ok(());
         }
         let (settings, name, needs) = (self.current_settings()?, name_of(account), Needs::of(iq));
-        let limit = settings.clients.limits.account_data_bytes as usize;
-        let limit = if name.starts_with(GUEST_PREFIX) { limit.min(MAX_GUEST_DATA_BYTES) } else { limit };
+        let limit = max_data_bytes(&name, &settings);
         let key = name.clone();
         let data = self.read(move |db| match db.account(&key)? {
             Some(row) => load_data(db, &row, &settings, needs != Needs::Items),
@@ -216,14 +229,7 @@ impl Accounts {
         if !changes.is_empty() {
             self.write(move |tx| {
                 existing(tx, &name)?;
-                for Change { collection, id, payload } in changes {
-                    let (account, collection) = (name.clone(), collection.name().to_owned());
-                    match payload {
-                        Some(payload) => tx.put_item(&ItemRow { account, collection, id, payload })?,
-                        None => tx.delete_item(&account, &collection, &id)?,
-                    }
-                }
-                Ok(())
+                store_changes(tx, &name, changes)
             })
             .await?;
             // The client may send its presence as soon as it has the reply, and that needs the new avatar's hash. If
@@ -350,7 +356,23 @@ fn load(db: &mut Snapshot<'_>, account: &BareJid, settings: &ClientSettings) -> 
     })
 }
 
-fn load_data(
+pub(super) fn max_data_bytes(name: &str, settings: &ClientSettings) -> usize {
+    let limit = settings.clients.limits.account_data_bytes as usize;
+    if name.starts_with(GUEST_PREFIX) { limit.min(MAX_GUEST_DATA_BYTES) } else { limit }
+}
+
+pub(super) fn store_changes(tx: &mut Transaction<'_>, name: &str, changes: Vec<Change>) -> Result<()> {
+    for Change { collection, id, payload } in changes {
+        let collection = collection.name().to_owned();
+        match payload {
+            Some(payload) => tx.put_item(&ItemRow { account: name.to_owned(), collection, id, payload })?,
+            None => tx.delete_item(name, &collection, &id)?,
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn load_data(
     db: &mut Snapshot<'_>,
     row: &AccountRow,
     settings: &ClientSettings,

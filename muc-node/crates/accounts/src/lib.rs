@@ -18,8 +18,10 @@ mod login;
 mod manage;
 mod oidc;
 mod online;
+mod people;
 mod pool;
 mod scram;
+mod self_service;
 mod sync;
 #[cfg(test)]
 mod tests;
@@ -39,6 +41,8 @@ use tokio::runtime;
 use tokio::sync::{Notify, OnceCell, oneshot, watch};
 use tokio::time::timeout;
 use warren_admin::ErrorKind;
+pub use warren_crds::password::MIN_PASSWORD_CHARS;
+pub use warren_gateway::account::Avatar;
 use warren_model::{ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
 use warren_os::entropy;
 use warren_store::StoreError;
@@ -53,6 +57,7 @@ pub use self::manage::{count_data, erase_data};
 pub use self::oidc::{Backoff, DueRefresh, OidcLogin, Refresh, TokenFate};
 use self::online::Online;
 use self::pool::Pool;
+pub use self::self_service::BrowserSession;
 use self::throttle::Throttle;
 
 const READER_COUNT: usize = 2;
@@ -129,7 +134,7 @@ pub struct Account {
     pub jid: BareJid,
     /// How the account was created.
     pub kind: AccountKind,
-    /// The name that the identity provider reported, or that a guest chose.
+    /// The name that the identity provider reported, or that the user chose.
     pub display_name: Option<String>,
     /// The groups of which the account is a member.
     pub groups: BTreeSet<String>,

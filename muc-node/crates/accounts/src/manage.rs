@@ -13,7 +13,7 @@ use super::credentials::{self, new_credential};
 use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
 
 const MAX_GROUPS: usize = 1000;
-const MAX_DISPLAY_NAME_CHARS: usize = 64;
+pub(super) const MAX_DISPLAY_NAME_CHARS: usize = 64;
 
 pub(super) fn check_group_count(groups: &BTreeSet<String>) -> Result<()> {
     match groups.len() {
@@ -42,7 +42,11 @@ fn new_row(name: String, kind: AccountKind) -> AccountRow {
 }
 
 /// Stores an account with a new password. This ends all its sessions.
-fn put_with_password(tx: &mut Transaction<'_>, row: &mut AccountRow, password: &ScramCredentials) -> Result<()> {
+pub(super) fn put_with_password(
+    tx: &mut Transaction<'_>,
+    row: &mut AccountRow,
+    password: &ScramCredentials,
+) -> Result<()> {
     (row.salt, row.iterations) = (password.salt.clone(), password.iterations.into());
     tx.put_account(row)?;
     credentials::revoke(tx, &row.name, |_| true)?;
@@ -50,7 +54,7 @@ fn put_with_password(tx: &mut Transaction<'_>, row: &mut AccountRow, password: &
 }
 
 /// Refuses to change the password or the groups of an account whose source would undo the change.
-fn check_local(row: &AccountRow) -> Result<()> {
+pub(super) fn check_local(row: &AccountRow) -> Result<()> {
     let source = match row.kind {
         AccountKind::Local => return Ok(()),
         AccountKind::Declared => "is declared by the Secret in spec.clients.accountsSecretRef: change it there",

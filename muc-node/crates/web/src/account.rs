@@ -1,71 +1,162 @@
-//! The account page, on which a user of the company login creates and revokes app passwords.
+//! The account page: the user's name, avatar, password, app passwords and browser sessions.
+
+use std::net::IpAddr;
 
 use askama::Template;
 use axum::Extension;
+use axum::extract::Query;
+use axum::http::StatusCode;
 use axum::response::Response;
 use jiff::Timestamp;
 use serde::Deserialize;
-use warren_accounts::{Account, AccountKind, AppPassword, Token};
+use warren_accounts::{Account, AccountKind, Accounts, AppPassword, Avatar, BrowserSession, Error, Token};
 use warren_model::UnixMs;
 
+use crate::listener::Peer;
 use crate::request::Form;
 use crate::response::{Frame, Refusal, redirect, render};
 use crate::session::Session;
 use crate::site::{CurrentSite, Site};
+
+/// Leaves room for an avatar, which `account.js` scales down.
+const MAX_FORM_BYTES: usize = 64 << 10;
+/// The first three bytes of every JPEG image, in Base64.
+const JPEG_PREFIX: &str = "/9j/";
 
 #[derive(Template)]
 #[template(path = "account.html")]
 struct AccountPage<'a> {
     frame: Frame<'a>,
     account: &'a Account,
+    avatar: Option<Avatar>,
+    sessions: Vec<BrowserSession>,
     /// `None` if this kind of account cannot have any.
     app_passwords: Option<Vec<AppPassword>>,
     created: Option<Token>,
+    confirmation: Option<&'static str>,
+    is_password_refused: bool,
 }
 
 impl<'a> AccountPage<'a> {
-    async fn load(site: &'a Site, account: &'a Account) -> Result<Self, Refusal> {
+    async fn load(site: &'a Site, Session { account, token }: &'a Session) -> Result<Self, Refusal> {
+        let accounts = &site.services().accounts;
         let app_passwords = match account.kind {
-            AccountKind::Oidc => Some(site.services().accounts.app_passwords(&account.name).await?),
+            AccountKind::Oidc => Some(accounts.app_passwords(&account.name).await?),
             _ => None,
         };
-        Ok(Self { frame: Frame::new("Your account", site), account, app_passwords, created: None })
+        Ok(Self {
+            frame: Frame::new("Your account", site),
+            account,
+            avatar: accounts.avatar(account).await?,
+            sessions: accounts.browser_sessions(account, token).await?,
+            app_passwords,
+            created: None,
+            confirmation: None,
+            is_password_refused: false,
+        })
+    }
+
+    fn name(&self) -> &str {
+        self.account.display_name.as_ref().unwrap_or(&self.account.name)
+    }
+
+    fn initial(&self) -> String {
+        self.name().chars().take(1).flat_map(char::to_uppercase).collect()
     }
 }
 
-pub(super) async fn page(Extension(site): CurrentSite, session: Option<Session>) -> Result<Response, Refusal> {
-    match session {
-        Some(session) => Ok(render(&AccountPage::load(&site, &session.account).await?)),
-        None => Ok(redirect("/")),
-    }
+#[derive(Deserialize)]
+pub(super) struct AccountQuery {
+    saved: Option<String>,
 }
 
-/// Either the `label` of a new app password, or the id of one to `revoke`.
+pub(super) async fn page(
+    Extension(site): CurrentSite,
+    session: Option<Session>,
+    Query(query): Query<AccountQuery>,
+) -> Result<Response, Refusal> {
+    let Some(session) = session else { return Ok(redirect("/")) };
+    let confirmation = match query.saved.as_deref() {
+        Some("name") => Some("Your name is saved."),
+        Some("password") => Some("Your password is changed, and your other devices are logged out."),
+        Some("session") => Some("That browser is logged out."),
+        _ => None,
+    };
+    Ok(render(&AccountPage { confirmation, ..AccountPage::load(&site, &session).await? }))
+}
+
+/// The fields of all forms on the page. Those that are present select the action.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(super) struct AccountForm {
-    label: String,
+    name: Option<String>,
+    /// A JPEG image in Base64. An empty value removes the avatar.
+    avatar: Option<String>,
+    /// The password that replaces `current`.
+    password: Option<String>,
+    current: String,
+    /// The id of a browser session to end.
+    end: Option<u64>,
+    /// The id of an app password to revoke.
     revoke: Option<u64>,
+    /// The name of a new app password.
+    label: String,
+}
+
+enum Outcome {
+    Redirect(&'static str),
+    AppPassword(Token),
 }
 
 pub(super) async fn submit(
     Extension(site): CurrentSite,
+    Extension(peer): Extension<Peer>,
     session: Option<Session>,
-    Form(form): Form<AccountForm>,
+    Form(form): Form<AccountForm, MAX_FORM_BYTES>,
 ) -> Result<Response, Refusal> {
-    let Some(Session { account, .. }) = session else { return Ok(redirect("/?ended")) };
-    let accounts = &site.services().accounts;
-    if let Some(id) = form.revoke {
+    let Some(session) = session else { return Ok(redirect("/?ended")) };
+    let is_password_form = form.password.is_some();
+    match apply(&site.services().accounts, &session, form, peer.addr).await {
+        Ok(Outcome::Redirect(location)) => Ok(redirect(location)),
+        Ok(Outcome::AppPassword(password)) => {
+            Ok(render(&AccountPage { created: Some(password), ..AccountPage::load(&site, &session).await? }))
+        }
+        Err(error) => {
+            let refusal = match error {
+                Error::NotAuthorized => Refusal::new(StatusCode::FORBIDDEN, "your current password is wrong"),
+                other => other.into(),
+            };
+            let page = AccountPage::load(&site, &session).await?;
+            let frame = page.frame.with_alert(&refusal);
+            Ok(refusal.finish(render(&AccountPage { frame, is_password_refused: is_password_form, ..page })))
+        }
+    }
+}
+
+async fn apply(accounts: &Accounts, session: &Session, form: AccountForm, from: IpAddr) -> Result<Outcome, Error> {
+    let Session { account, token } = session;
+    let location = if let Some(name) = form.name {
+        accounts.set_display_name(account, &name).await?;
+        "/account?saved=name"
+    } else if let Some(base64) = form.avatar {
+        if !base64.is_empty() && !base64.starts_with(JPEG_PREFIX) {
+            return Err(Error::Invalid("the picture is not a JPEG image: choose another one".to_owned()));
+        }
+        accounts.set_avatar(account, Avatar { media_type: "image/jpeg".to_owned(), base64 }).await?;
+        "/account"
+    } else if let Some(password) = form.password {
+        accounts.change_password(account, token, &form.current, &password, from).await?;
+        "/account?saved=password"
+    } else if let Some(id) = form.end {
+        accounts.revoke_session(account, id).await?;
+        "/account?saved=session"
+    } else if let Some(id) = form.revoke {
         accounts.revoke_app_password(&account.name, id).await?;
-        return Ok(redirect("/account"));
-    }
-    // The page is read afterwards, so that it lists the new password.
-    let created = accounts.create_app_password(&account.name, form.label.trim()).await;
-    let page = AccountPage::load(&site, &account).await?;
-    match created.map_err(Refusal::from) {
-        Ok(password) => Ok(render(&AccountPage { created: Some(password), ..page })),
-        Err(refusal) => Ok(refusal.finish(render(&AccountPage { frame: page.frame.with_alert(&refusal), ..page }))),
-    }
+        "/account"
+    } else {
+        return accounts.create_app_password(&account.name, &form.label).await.map(Outcome::AppPassword);
+    };
+    Ok(Outcome::Redirect(location))
 }
 
 fn date(time: UnixMs) -> String {

@@ -1,10 +1,12 @@
-//! Static files: Warren's own, which are part of the binary, and those of Converse.js, which are installed beside it.
+//! Static files: those of the pages, which are part of the binary, and the web client, which is installed beside it.
 
 use std::path::{Path, PathBuf};
 
 use axum::Extension;
 use axum::extract::{self, Request};
-use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH};
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_MODIFIED_SINCE, IF_NONE_MATCH, VARY,
+};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use data_encoding::BASE64URL_NOPAD;
@@ -25,15 +27,24 @@ const DEFAULT_DIRECTORIES: [&str; 3] = ["../share/warren/web-client", "share/war
 
 /// Browsers keep the files, but ask whether they have changed.
 const REVALIDATE: &str = "no-cache";
+/// For the files in `assets/`, whose names contain a hash of their content.
+const IMMUTABLE: &str = "public, max-age=31536000, immutable";
+
+/// The content security policy of the web client's page and of its service worker.
+const CLIENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
+     img-src 'self' data: blob:; manifest-src 'self'; worker-src 'self'; form-action 'self'; base-uri 'none'; \
+     frame-ancestors 'none'";
 
 pub(super) async fn builtin(
     extract::Path(name): extract::Path<String>,
     request: HeaderMap,
 ) -> Result<Response, Refusal> {
     let (content_type, body) = match name.as_str() {
+        "account.js" => ("text/javascript; charset=utf-8", include_str!("static/account.js")),
         "chat.css" => ("text/css; charset=utf-8", include_str!("static/chat.css")),
         "chat.js" => ("text/javascript; charset=utf-8", include_str!("static/chat.js")),
         "icon.svg" => ("image/svg+xml", include_str!("static/icon.svg")),
+        "login.js" => ("text/javascript; charset=utf-8", include_str!("static/login.js")),
         "pages.css" => ("text/css; charset=utf-8", include_str!("static/pages.css")),
         _ => return Err(Refusal::not_found()),
     };
@@ -50,7 +61,15 @@ pub(super) async fn web_client(Extension(site): CurrentSite, request: Request) -
     site.services().web_client.serve(request).await
 }
 
-/// The installed Converse.js.
+/// The program in the directory of the web client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClientKind {
+    Warren,
+    /// Deprecated. The node supplies its page, `chat.js` and `chat.css`.
+    Converse,
+}
+
+/// The installed web client.
 #[derive(Debug)]
 pub struct WebClient {
     directories: Vec<PathBuf>,
@@ -70,8 +89,16 @@ impl WebClient {
     }
 
     /// The directory is looked up again each time, so that the client can be installed while the node runs.
-    fn directory(&self) -> Option<&PathBuf> {
-        self.directories.iter().find(|directory| directory.join("converse.min.js").is_file())
+    fn directory(&self) -> Option<(&PathBuf, ClientKind)> {
+        // A directory of Converse.js can have an `index.html` too.
+        let markers = [("converse.min.js", ClientKind::Converse), ("index.html", ClientKind::Warren)];
+        self.directories.iter().find_map(|directory| {
+            markers.into_iter().find(|(file, _)| directory.join(file).is_file()).map(|(_, kind)| (directory, kind))
+        })
+    }
+
+    pub(super) fn kind(&self) -> Option<ClientKind> {
+        self.directory().map(|(_, kind)| kind)
     }
 
     /// Whether one of the directories has the web client.
@@ -80,18 +107,31 @@ impl WebClient {
     }
 
     /// The request's path is relative to the directory. Hidden files are not served.
-    async fn serve(&self, request: Request) -> Result<Response, Refusal> {
-        let directory = self.directory().ok_or_else(Refusal::not_found)?;
+    pub(super) async fn serve(&self, mut request: Request) -> Result<Response, Refusal> {
+        let (directory, kind) = self.directory().ok_or_else(Refusal::not_found)?;
         if request.uri().path().contains("/.") || request.uri().path().contains('%') {
             return Err(Refusal::not_found());
         }
-        let mut files = ServeDir::new(directory).precompressed_gzip().append_index_html_on_directories(false);
-        match files.try_call(request).await {
-            Ok(response) if response.status() != StatusCode::NOT_FOUND => {
-                Ok(([(CACHE_CONTROL, REVALIDATE)], response).into_response())
-            }
-            _ => Err(Refusal::not_found()),
+        if kind == ClientKind::Converse {
+            return Ok(([(CACHE_CONTROL, REVALIDATE)], read_file(directory, request).await?).into_response());
         }
+        let caching = if request.uri().path().starts_with("/assets/") { IMMUTABLE } else { REVALIDATE };
+        let scope = (request.uri().path() == "/sw.js").then_some([("service-worker-allowed", "/")]);
+        // The validators derive from a file's size and time. Both can be equal in two reproducible builds, and a browser
+        // would then keep a page whose assets no longer exist.
+        request.headers_mut().remove(IF_NONE_MATCH);
+        request.headers_mut().remove(IF_MODIFIED_SINCE);
+        let headers = [(CACHE_CONTROL, caching), (VARY, "accept-encoding"), (CONTENT_SECURITY_POLICY, CLIENT_POLICY)];
+        Ok((headers, scope, read_file(directory, request).await?).into_response())
+    }
+}
+
+async fn read_file(directory: &Path, request: Request) -> Result<Response, Refusal> {
+    let mut files =
+        ServeDir::new(directory).precompressed_br().precompressed_gzip().append_index_html_on_directories(false);
+    match files.try_call(request).await {
+        Ok(response) if response.status() != StatusCode::NOT_FOUND => Ok(response.into_response()),
+        _ => Err(Refusal::not_found()),
     }
 }
 

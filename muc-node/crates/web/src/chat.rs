@@ -1,39 +1,54 @@
 //! The page of the web client, and the credentials with which its script logs in to XMPP.
 
 use askama::Template;
-use axum::http::StatusCode;
+use axum::extract::Request;
 use axum::http::header::CONTENT_SECURITY_POLICY;
+use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde_json::{Value, json};
+use warren_accounts::AccountKind;
 
-use crate::assets::HOW_TO_INSTALL;
+use crate::assets::{ClientKind, HOW_TO_INSTALL};
 use crate::response::{Refusal, redirect, render};
 use crate::session::Session;
 use crate::site::CurrentSite;
 
 /// Converse.js sets `style` attributes, and shows avatars from `data:` and `blob:` URLs. Scripts and connections are
 /// limited to this service.
-const POLICY: &str = "default-src 'none'; script-src 'self'; connect-src 'self'; style-src 'self' 'unsafe-inline'; \
-     img-src 'self' data: blob:; font-src 'self'; media-src 'self'; form-action 'self'; base-uri 'none'; \
-     frame-ancestors 'none'";
+const CONVERSE_POLICY: &str = "default-src 'none'; script-src 'self'; connect-src 'self'; \
+     style-src 'self' 'unsafe-inline'; img-src 'self' data: blob:; font-src 'self'; media-src 'self'; \
+     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 #[derive(Template)]
 #[template(path = "chat.html")]
-struct ChatPage<'a> {
+struct ConversePage<'a> {
     domain: &'a str,
 }
 
-pub(super) async fn page(Extension(site): CurrentSite, session: Option<Session>) -> Result<Response, Refusal> {
+pub(super) async fn page(
+    Extension(site): CurrentSite,
+    session: Option<Session>,
+    mut request: Request,
+) -> Result<Response, Refusal> {
     if session.is_none() {
         return Ok(redirect("/"));
     }
-    if !site.services().web_client.is_installed() {
-        let message = format!("the web client is not installed on this node: {HOW_TO_INSTALL}");
-        return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message));
+    let client = &site.services().web_client;
+    match client.kind() {
+        Some(ClientKind::Warren) => {
+            *request.uri_mut() = Uri::from_static("/index.html");
+            client.serve(request).await
+        }
+        Some(ClientKind::Converse) => {
+            let page = render(&ConversePage { domain: &site.clients().domain });
+            Ok(([(CONTENT_SECURITY_POLICY, CONVERSE_POLICY)], page).into_response())
+        }
+        None => {
+            let message = format!("the web client is not installed on this node: {HOW_TO_INSTALL}");
+            Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message))
+        }
     }
-    let page = render(&ChatPage { domain: &site.clients().domain });
-    Ok(([(CONTENT_SECURITY_POLICY, POLICY)], page).into_response())
 }
 
 /// The same-origin policy keeps other websites from reading the response.
@@ -51,5 +66,11 @@ pub(super) async fn credentials(
         "nick": account.display_name.as_ref().unwrap_or(&account.name),
         "roomDomain": site.settings().service.domain,
         "rooms": rooms,
+        // A new account with the name of a deleted one must not inherit its cache.
+        "accountId": format!("{}/{}", account.jid, account.created_at.0),
+        "guest": account.kind == AccountKind::Guest,
+        "invitedTo": account.room,
+        "cache": !site.clients().browser_cache_disabled,
+        "people": site.services().accounts.may_list_people(&account.jid),
     })))
 }

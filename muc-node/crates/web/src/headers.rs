@@ -13,6 +13,33 @@ pub fn lists(header: &str, item: &str) -> bool {
     header.split(',').any(|entry| entry.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case(item))
 }
 
+/// Describes a `User-Agent` header, as in "Firefox on Linux". The result is empty for an unknown browser.
+pub fn browser_name(header: &str) -> String {
+    // The order matters, because a browser also names those that it imitates.
+    const BROWSERS: &[(&str, &str)] = &[
+        ("Edg", "Edge"),
+        ("Firefox", "Firefox"),
+        ("FxiOS", "Firefox"),
+        ("Chrome", "Chrome"),
+        ("CriOS", "Chrome"),
+        ("Safari", "Safari"),
+    ];
+    const SYSTEMS: &[(&str, &str)] = &[
+        ("Android", "Android"),
+        ("iPhone", "iPhone"),
+        ("iPad", "iPad"),
+        ("Windows", "Windows"),
+        ("Macintosh", "macOS"),
+        ("Linux", "Linux"),
+    ];
+    let find =
+        |names: &[(&str, &'static str)]| names.iter().find(|(token, _)| header.contains(token)).map(|(_, name)| *name);
+    match (find(BROWSERS), find(SYSTEMS)) {
+        (Some(browser), Some(system)) => format!("{browser} on {system}"),
+        (browser, _) => browser.unwrap_or_default().to_owned(),
+    }
+}
+
 /// The client's address according to an `X-Forwarded-For` header that arrived from `peer`.
 ///
 /// Each proxy appends the address of its own peer, and the client can write anything before that. The result is

@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::Extension;
 use axum::extract::{Path, Query};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use jid::BareJid;
 use serde::Deserialize;
@@ -42,8 +42,8 @@ impl<'a> StartPage<'a> {
         }
     }
 
-    fn folds_password_form(&self) -> bool {
-        (self.offers_company_login || self.offers_guests) && self.occasion != Occasion::PasswordRefused
+    fn offers_other_logins(&self) -> bool {
+        self.offers_company_login || self.offers_guests
     }
 
     fn refuse(self, refusal: &Refusal) -> Response {
@@ -92,10 +92,11 @@ pub(super) async fn start_page(
 pub(super) async fn with_password(
     Extension(site): CurrentSite,
     Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
     Form(form): Form<PasswordForm>,
 ) -> Result<Response, Refusal> {
     match site.services().accounts.password_login(form.username.trim(), &form.password, peer.addr).await {
-        Ok(account) => session::start(&site, &account).await,
+        Ok(account) => session::start(&site, &account, &headers).await,
         Err(error) => Ok(StartPage::new(&site, Occasion::PasswordRefused).refuse(&error.into())),
     }
 }
@@ -104,10 +105,11 @@ pub(super) async fn with_password(
 pub(super) async fn as_guest(
     Extension(site): CurrentSite,
     Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
     Form(form): Form<GuestForm>,
 ) -> Result<Response, Refusal> {
     match site.services().accounts.create_guest(Some(form.nick.trim()), peer.addr).await {
-        Ok((_, token)) => session::enter(&site, &token),
+        Ok((_, token)) => session::enter(&site, &token, &headers),
         Err(error) => Ok(StartPage::new(&site, Occasion::Visit).refuse(&error.into())),
     }
 }
@@ -135,12 +137,13 @@ pub(super) async fn invitation_page(
 pub(super) async fn with_invitation(
     Extension(site): CurrentSite,
     Path(token): Path<String>,
+    headers: HeaderMap,
     Form(form): Form<GuestForm>,
 ) -> Result<Response, Refusal> {
     let accounts = &site.services().accounts;
     let link = accounts.guest_link(&token).await?.ok_or_else(invalid_link)?;
     match accounts.redeem_guest_link(&token, Some(form.nick.trim())).await.map_err(Refusal::from) {
-        Ok((_, token)) => session::enter(&site, &token),
+        Ok((_, token)) => session::enter(&site, &token, &headers),
         Err(refusal) => {
             let frame = Frame::new("Invitation", &site).with_alert(&refusal);
             Ok(refusal.finish(render(&InvitationPage { frame, room: &link.room, logged_in_as: None })))

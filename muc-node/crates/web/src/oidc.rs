@@ -129,7 +129,7 @@ pub(super) async fn finish_login(
         Outcome::LoggedIn(account) => account,
         Outcome::Repeat { asks_consent } => return send_to_provider(&site, asks_consent).await,
     };
-    let response = session::start(&site, &account).await?;
+    let response = session::start(&site, &account, &headers).await?;
     Ok(with_cookie(response, &url.new_cookie(COOKIE, "", Duration::ZERO)))
 }
 

@@ -33,14 +33,14 @@ pub(super) async fn read_body(body: Body, max_bytes: usize) -> Result<Bytes, Ref
 }
 
 /// An [`axum::Form`] that must arrive in time, and whose errors are shown as pages.
-pub(super) struct Form<T>(pub T);
+pub(super) struct Form<T, const MAX_BYTES: usize = MAX_FORM_BYTES>(pub T);
 
-impl<T: DeserializeOwned> FromRequest<()> for Form<T> {
+impl<T: DeserializeOwned, const MAX_BYTES: usize> FromRequest<()> for Form<T, MAX_BYTES> {
     type Rejection = Refusal;
 
     async fn from_request(request: Request, state: &()) -> Result<Self, Refusal> {
         let (parts, body) = request.into_parts();
-        let request = Request::from_parts(parts, read_body(body, MAX_FORM_BYTES).await?.into());
+        let request = Request::from_parts(parts, read_body(body, MAX_BYTES).await?.into());
         match axum::Form::from_request(request, state).await {
             Ok(axum::Form(form)) => Ok(Self(form)),
             Err(error) => Err(Refusal::new(StatusCode::BAD_REQUEST, format!("the form is malformed: {error}"))),

@@ -11,9 +11,9 @@ use warren_accounts as accounts;
 
 use crate::site::Site;
 
-/// The content security policy of every response but the web client's page. It allows no scripts.
-const DEFAULT_POLICY: &str =
-    "default-src 'none'; style-src 'self'; img-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+/// The content security policy of every response but the web client's. The account page has its avatar in a `data:` URL.
+const DEFAULT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
+     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// Why a request was not carried out.
 #[derive(Debug)]

@@ -7,14 +7,22 @@ use anyhow::Context;
 use axum::Extension;
 use axum::extract::OptionalFromRequestParts;
 use axum::http::HeaderMap;
+use axum::http::header::{self, USER_AGENT};
 use axum::http::request::Parts;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
+use cookie::Cookie;
+use percent_encoding::percent_decode_str;
 use warren_accounts::{Account, Token};
 
+use crate::headers::browser_name;
 use crate::response::{Refusal, redirect, with_cookie};
 use crate::site::{CurrentSite, Site};
 
 const COOKIE: &str = "session";
+/// Holds the fragment of the URL that led to the login page. `login.js` sets it.
+const LINK_COOKIE: &str = "warren-link";
+/// Deletes the web client's cache, which belongs to one session.
+const CLEAR_STORAGE: [(&str, &str); 1] = [("clear-site-data", "\"storage\"")];
 
 /// A browser that is logged in. A handler takes it as `Option<Session>`.
 pub(super) struct Session {
@@ -34,22 +42,36 @@ impl OptionalFromRequestParts<()> for Session {
 }
 
 /// Starts a session for an account that has just authenticated, and sends the browser to the web client.
-pub(super) async fn start(site: &Site, account: &Account) -> Result<Response, Refusal> {
-    let token = site.services().accounts.create_session(account, site.clients().session_lifetime).await?;
-    enter(site, &token)
+pub(super) async fn start(site: &Site, account: &Account, headers: &HeaderMap) -> Result<Response, Refusal> {
+    let browser = browser_name(headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default());
+    let token = site.services().accounts.create_session(account, &browser, site.clients().session_lifetime).await?;
+    enter(site, &token, headers)
 }
 
 /// Sets the cookie of a new session, and sends the browser to the web client.
-pub(super) fn enter(site: &Site, token: &Token) -> Result<Response, Refusal> {
+pub(super) fn enter(site: &Site, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
     let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().session_lifetime);
-    Ok(with_cookie(redirect("/chat"), &cookie))
+    let link = requested_link(headers).unwrap_or_default();
+    let response = with_cookie((CLEAR_STORAGE, redirect(&format!("/chat{link}"))).into_response(), &cookie);
+    if link.is_empty() {
+        return Ok(response);
+    }
+    Ok(with_cookie(response, &Cookie::build(LINK_COOKIE).path("/").removal().build()))
 }
 
-/// Ends the session of a request on all nodes, and sends the browser to the start page.
+fn requested_link(headers: &HeaderMap) -> Option<String> {
+    let mut cookies = Cookie::split_parse(headers.get(header::COOKIE)?.to_str().ok()?).flatten();
+    let cookie = cookies.find(|cookie| cookie.name() == LINK_COOKIE)?;
+    let link = percent_decode_str(cookie.value()).decode_utf8_lossy().into_owned();
+    (link.starts_with('#') && link.bytes().all(|byte| byte.is_ascii_graphic())).then_some(link)
+}
+
+/// Ends the session of a request on all nodes, clears the web client's cache, and sends the browser to the start page.
 pub(super) async fn end(Extension(site): CurrentSite, headers: HeaderMap) -> Result<Response, Refusal> {
     let url = site.public_url()?;
     if let Some(token) = url.cookie(&headers, COOKIE) {
         site.services().accounts.end_session(&token).await?;
     }
-    Ok(with_cookie(redirect("/"), &url.new_cookie(COOKIE, "", Duration::ZERO)))
+    let response = (CLEAR_STORAGE, redirect("/")).into_response();
+    Ok(with_cookie(response, &url.new_cookie(COOKIE, "", Duration::ZERO)))
 }

@@ -122,6 +122,12 @@ impl Xmpp {
         self.0.send(Message::text(xml)).await.unwrap();
     }
 
+    /// Sends an IQ with further `attributes`, and returns the response.
+    pub async fn iq(&mut self, attributes: &str, payload: &str) -> String {
+        self.send(&format!("<iq xmlns='jabber:client' id='request' {attributes}>{payload}</iq>")).await;
+        self.expect("id='request'").await
+    }
+
     /// Sends `count` WebSocket pings of the maximum size.
     pub async fn ping(&mut self, count: usize) {
         for _ in 0..count {

@@ -31,6 +31,16 @@ async fn session_starts_with_the_right_password_and_ends_at_logout() {
 }
 
 #[tokio::test]
+async fn login_clears_the_cache_and_returns_to_the_requested_message() {
+    let site = WebSite::on_loopback("").await;
+    for (link, location) in [("%23ops%2F1", "/chat#ops/1"), ("%2F..%2Faccount", "/chat"), ("%23a%0Ab", "/chat")] {
+        let response =
+            submit(site.addr, "/login", &format!("warren-link={link}"), "username=ann&password=correct-horse").await;
+        assert_eq!([response.header("location"), response.header("clear-site-data")], [location, "\"storage\""]);
+    }
+}
+
+#[tokio::test]
 async fn other_websites_can_neither_connect_nor_submit_forms() {
     let site = WebSite::on_loopback("allowedOrigins: ['https://app.example.test', 'capacitor://localhost']").await;
     let own = format!("http://localhost:{}", site.addr.port());
@@ -74,6 +84,46 @@ async fn static_files_and_errors_have_the_security_headers() {
         assert_eq!((missing.status, missing.header("cache-control")), (404, "no-store"), "{path}");
     }
     assert_eq!(http(site.addr, "GET /absent", &[("Host", "rebound.example")], "").await.status, 421);
+}
+
+#[tokio::test]
+async fn web_client_is_compressed_and_only_its_hashed_files_are_immutable() {
+    let client = tempfile::tempdir().unwrap();
+    std::fs::create_dir(client.path().join("assets")).unwrap();
+    for name in ["index.html", "sw.js", "manifest.webmanifest", "assets/a.js", "assets/a.js.gz", "assets/a.js.br"] {
+        std::fs::write(client.path().join(name), name).unwrap();
+    }
+    let flag = format!("--web-client={}", client.path().display());
+    let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &[&flag]).await;
+    let page = site.get("/chat", &site.log_in().await).await;
+    assert_eq!([&page.body, page.header("cache-control")], ["index.html", "no-cache"]);
+    let policy = page.header("content-security-policy");
+    assert!(policy.starts_with("default-src 'none'") && !policy.contains("unsafe"), "{policy}");
+    let cached = [("If-None-Match", page.header("etag"))];
+    assert_eq!(http(site.addr, "GET /client/index.html", &cached, "").await.status, 200);
+
+    let worker = site.get("/client/sw.js", "").await;
+    assert_eq!([worker.header("service-worker-allowed"), worker.header("content-security-policy")], ["/", policy]);
+    assert_eq!(site.get("/client/manifest.webmanifest", "").await.header("content-type"), "application/manifest+json");
+    for (accepted, file) in [("identity", "assets/a.js"), ("gzip", "assets/a.js.gz"), ("gzip, br", "assets/a.js.br")] {
+        let script = http(site.addr, "GET /client/assets/a.js", &[("Accept-Encoding", accepted)], "").await;
+        assert_eq!([&script.body, script.header("vary")], [file, "accept-encoding"]);
+        assert!(script.header("cache-control").ends_with("immutable"));
+    }
+    assert_eq!(site.get("/client/assets/b.js", "").await.header("cache-control"), "no-store");
+    assert!(!site.node.log().contains("deprecated"));
+}
+
+#[tokio::test]
+async fn converse_directory_is_served_with_a_deprecation_warning() {
+    let client = tempfile::tempdir().unwrap();
+    for name in ["converse.min.js", "index.html"] {
+        std::fs::write(client.path().join(name), "").unwrap();
+    }
+    let flag = format!("--web-client={}", client.path().display());
+    let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &[&flag]).await;
+    assert!(site.get("/chat", &site.log_in().await).await.body.contains("/client/converse.min.js"));
+    site.node.wait_for_log("Converse.js as the web client is deprecated").await;
 }
 
 #[tokio::test]

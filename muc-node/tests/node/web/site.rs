@@ -1,14 +1,18 @@
 //! A node with direct client access on free ports.
 
 use std::net::SocketAddr;
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
+use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
+use tokio::process::Command;
 use tokio::time::sleep;
+use warren_testkit::node::binary;
 use warren_testkit::peers::Port;
 
-use super::client::{Xmpp, http, submit};
+use super::client::{Response, Xmpp, http, submit};
 use crate::common::{Node, TIMEOUT};
 
 pub const ROOM: &str = "ops@rooms.example.test";
@@ -86,6 +90,21 @@ stringData: {{accounts: 'ann:correct-horse', token: '{TOKEN}'}}
     /// Logs in as Ann, and returns the session cookie.
     pub async fn log_in(&self) -> String {
         submit(self.addr, "/login", "", "username=ann&password=correct-horse").await.cookie().to_owned()
+    }
+
+    /// Adds a local account with Ann's password, and returns a session cookie.
+    pub async fn add_account(&self, name: &str) -> String {
+        let mut command = Command::new(binary().unwrap());
+        command.args(["account", "add", name, "--socket=admin.sock"]).current_dir(self.dir.path());
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+        child.stdin.take().unwrap().write_all(b"correct-horse\n").await.unwrap();
+        assert!(child.wait().await.unwrap().success());
+        submit(self.addr, "/login", "", &format!("username={name}&password=correct-horse")).await.cookie().to_owned()
+    }
+
+    /// Requests a page with a session cookie.
+    pub async fn get(&self, path: &str, cookie: &str) -> Response {
+        http(self.addr, &format!("GET {path}"), &[("Cookie", cookie)], "").await
     }
 
     /// Ann, as an occupant of [`ROOM`].

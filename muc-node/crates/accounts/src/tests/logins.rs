@@ -179,7 +179,7 @@ async fn each_app_password_and_session_works_until_it_is_revoked() {
     let site = Site::new();
     let (web, node) = (site.node(), site.node());
     let ann = web.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
-    let mut secrets = vec![web.accounts.create_session(&ann, HOUR).await.unwrap()];
+    let mut secrets = vec![web.accounts.create_session(&ann, "Firefox", HOUR).await.unwrap()];
     for label in ["laptop", "phone"] {
         secrets.push(web.accounts.create_app_password("ann", label).await.unwrap());
     }
@@ -213,7 +213,7 @@ async fn rejected_or_lapsed_account_is_suspended_until_its_next_login() {
     let (web, node) = (site.node(), site.node());
     let ann = web.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
     let password = web.accounts.create_app_password("ann", "laptop").await.unwrap();
-    let session = web.accounts.create_session(&ann, HOUR).await.unwrap();
+    let session = web.accounts.create_session(&ann, "Firefox", HOUR).await.unwrap();
     let lapse = Refresh::Verified {
         groups: vec!["sre".into()],
         refresh_token: None,
@@ -256,7 +256,7 @@ async fn session_of_a_member_or_an_invited_guest_ends_after_its_lifetime() {
     site.configure(|settings| settings.clients.session_lifetime = Duration::ZERO);
     let node = site.node();
     let ann = node.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
-    let session = node.accounts.create_session(&ann, Duration::ZERO).await.unwrap();
+    let session = node.accounts.create_session(&ann, "Firefox", Duration::ZERO).await.unwrap();
     let (_, url) = node.accounts.create_guest_link(ROOM.parse().unwrap(), HOUR, 1).await.unwrap();
     let guest = node.accounts.redeem_guest_link(url.expose().rsplit('/').next().unwrap(), None).await.unwrap();
     for (account, token) in [(ann, session), guest] {
@@ -351,9 +351,9 @@ async fn login_that_overlaps_a_password_change_gets_no_session() {
     node.accounts.set_password("ann", hash("new")).await.unwrap();
     declare("new");
     for stale in [ann, bob] {
-        assert_eq!(node.accounts.create_session(&stale, HOUR).await, Err(Error::NotAuthorized));
+        assert_eq!(node.accounts.create_session(&stale, "Firefox", HOUR).await, Err(Error::NotAuthorized));
         let current = node.accounts.password_login(&stale.name, "new", FROM).await.unwrap();
-        node.accounts.create_session(&current, HOUR).await.unwrap();
+        node.accounts.create_session(&current, "Firefox", HOUR).await.unwrap();
     }
 }
 

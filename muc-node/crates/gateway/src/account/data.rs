@@ -37,10 +37,12 @@ pub enum Collection {
     Hidden,
     /// Private XML (XEP-0049), by namespace and name.
     Private,
+    /// The read positions (XEP-0490), by chat.
+    Displayed,
 }
 
 impl Collection {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Bookmark,
         Self::DeclaredBookmark,
         Self::Nick,
@@ -50,6 +52,7 @@ impl Collection {
         Self::Vcard4,
         Self::Hidden,
         Self::Private,
+        Self::Displayed,
     ];
 
     /// The collection's name in the store. It must never change.
@@ -64,6 +67,7 @@ impl Collection {
             Self::Vcard4 => "vcard4",
             Self::Hidden => "hidden",
             Self::Private => "private",
+            Self::Displayed => "displayed",
         }
     }
 
@@ -75,6 +79,7 @@ impl Collection {
     /// The size limit of the whole collection. It keeps every reply below the limit for outgoing stanzas.
     fn max_bytes(self) -> usize {
         match self {
+            Self::Displayed => 256 << 10,
             Self::AvatarData => 192 << 10,
             Self::Bookmark | Self::Private => 128 << 10,
             Self::DeclaredBookmark => 64 << 10,

@@ -1,11 +1,12 @@
-//! Notifications to an account's own sessions about changes to its bookmarks and profile (XEP-0163 section 4.3).
+//! Notifications to an account's own sessions about changes to its data (XEP-0163 section 4.3).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 use jid::BareJid;
 use warren_xmpp::{El, MessageType, Stanza, StanzaWriter, Template};
 
+use super::pep::DISPLAYED;
 use super::profile::{self, CURRENT};
 use super::{AccountData, Collection, bookmarks};
 use crate::outgoing::start_tag;
@@ -20,8 +21,8 @@ const PROFILE: [(Collection, &str, Option<&str>); 3] = [
     (Collection::Vcard4, profile::VCARD4, None),
 ];
 /// The nodes that have notifications.
-pub const EVENT_NODES: [&str; 5] =
-    [bookmarks::NATIVE, bookmarks::LEGACY, profile::NICK, profile::AVATAR_METADATA, profile::VCARD4];
+pub const EVENT_NODES: [&str; 6] =
+    [bookmarks::NATIVE, bookmarks::LEGACY, profile::NICK, profile::AVATAR_METADATA, profile::VCARD4, DISPLAYED];
 
 /// What an account's sessions know of its data. It is much smaller than the data, because a node keeps one for each
 /// connected account.
@@ -29,6 +30,8 @@ pub const EVENT_NODES: [&str; 5] =
 pub struct Summary {
     /// A hash of each bookmark.
     bookmarks: BTreeMap<BareJid, u64>,
+    /// A hash of each read position with its chat.
+    displayed: BTreeSet<u64>,
     /// The id and the payload of each part in [`PROFILE`].
     profile: [Option<(String, Vec<u8>)>; 3],
     /// The hash of the avatar, if other users may see it.
@@ -64,6 +67,7 @@ impl AccountData {
     pub fn summary(&self) -> Summary {
         Summary {
             bookmarks: bookmarks::list(self).into_iter().map(|(room, bookmark)| (room, hash(&bookmark))).collect(),
+            displayed: self.all(Collection::Displayed).map(|position| hash(&position)).collect(),
             profile: PROFILE
                 .map(|(collection, ..)| self.all(collection).next().map(|(id, item)| (id.to_owned(), item.to_vec()))),
             avatar_hash: profile::avatar_info(self, false).map(|(hash, _)| hash),
@@ -81,6 +85,8 @@ impl AccountData {
         if !events.is_empty() {
             events.push(event(account, bookmarks::LEGACY, item(CURRENT).child(bookmarks::legacy_list(self))));
         }
+        let moved = self.all(Collection::Displayed).filter(|position| !known.displayed.contains(&hash(position)));
+        events.extend(moved.map(|(chat, payload)| event(account, DISPLAYED, item(chat).raw(payload))));
         for ((collection, node, element), known) in PROFILE.into_iter().zip(&known.profile) {
             let current = self.all(collection).next();
             let known = known.as_ref().map(|(id, payload)| (id.as_str(), payload.as_slice()));

@@ -1,4 +1,5 @@
-//! The data that clients keep on their account: bookmarks, a profile and private XML. There is no contact list.
+//! The data that clients keep on their account: bookmarks, read positions, a profile and private XML. There is no
+//! contact list.
 //!
 //! The caller loads an [`AccountData`], passes it to [`handle`] with an IQ, stores the resulting [`Change`]s and sends
 //! the reply. Notifications do not come from requests. The caller keeps a [`Summary`] of what the account's sessions
@@ -26,6 +27,7 @@ use self::data::Edit;
 pub use self::data::{AccountData, Change, Collection};
 pub use self::events::{EVENT_NODES, Event, Summary};
 pub use self::inbox::OfflineMessage;
+pub use self::profile::Avatar;
 
 const ROSTER: &str = "jabber:iq:roster";
 const PRIVATE: &str = "jabber:iq:private";

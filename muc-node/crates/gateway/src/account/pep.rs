@@ -1,31 +1,37 @@
-//! The subset of the personal eventing protocol (XEP-0163) that bookmarks and profiles need. The set of nodes is fixed.
+//! The subset of the personal eventing protocol (XEP-0163) that bookmarks, profiles and read positions need. The set of
+//! nodes is fixed.
 
 use std::collections::BTreeSet;
 
+use jid::Jid;
 use warren_xmpp::{ChildRef, Condition, El, ErrorType, form, ns};
 
 use super::profile::{self, CURRENT};
 use super::{AccountData, Collection, Edit, PUBSUB_ERRORS, PUBSUB_OWNER, Refusal, Response, bookmarks};
 
+/// The node of the read positions (XEP-0490).
+pub(super) const DISPLAYED: &str = "urn:xmpp:mds:displayed:0";
 const ACCESS_MODEL: &str = "pubsub#access_model";
 const OPEN: &str = "open";
 const WHITELIST: &str = "whitelist";
 /// There are no contacts, so every model except `open` admits only the owner.
 const ACCESS_MODELS: [&str; 5] = [OPEN, "presence", "roster", "authorize", WHITELIST];
 
-const NODES: [(&str, Node); 6] = [
+const NODES: [(&str, Node); 7] = [
     (bookmarks::NATIVE, Node::Bookmarks),
     (bookmarks::LEGACY, Node::LegacyBookmarks),
     (profile::NICK, Node::Profile(Collection::Nick)),
     (profile::AVATAR_METADATA, Node::Profile(Collection::AvatarMetadata)),
     (profile::AVATAR_DATA, Node::Profile(Collection::AvatarData)),
     (profile::VCARD4, Node::Profile(Collection::Vcard4)),
+    (DISPLAYED, Node::Displayed),
 ];
 
 #[derive(Clone, Copy)]
 enum Node {
     Bookmarks,
     LegacyBookmarks,
+    Displayed,
     /// A part of the profile, which has at most one item.
     Profile(Collection),
 }
@@ -35,10 +41,11 @@ impl Node {
         NODES.into_iter().find(|(known, _)| *known == name).map(|(_, node)| node)
     }
 
-    /// The nodes for bookmarks always exist. A part of the profile exists once it has an item or a configuration.
+    /// The nodes for bookmarks always exist. Any other node exists once it has an item or a configuration.
     fn exists(self, data: &AccountData) -> bool {
         match self {
             Self::Bookmarks | Self::LegacyBookmarks => true,
+            Self::Displayed => data.all(Collection::Displayed).next().is_some(),
             Self::Profile(collection) => data.all(collection).next().is_some() || profile::is_hidden(data, collection),
         }
     }
@@ -65,6 +72,7 @@ impl Node {
         match self {
             Self::Bookmarks => bookmarks::list(data).keys().map(ToString::to_string).collect(),
             Self::LegacyBookmarks => vec![CURRENT.to_owned()],
+            Self::Displayed => data.all(Collection::Displayed).map(|(id, _)| id.to_owned()).collect(),
             Self::Profile(collection) => data.all(collection).map(|(id, _)| id.to_owned()).collect(),
         }
     }
@@ -110,6 +118,9 @@ pub(super) fn get(data: &AccountData, pubsub: &ChildRef<'_>, is_owner: bool) -> 
         Some(Node::LegacyBookmarks) if is_owner => {
             item(CURRENT).map(|item| item.child(bookmarks::legacy_list(data))).into_iter().collect()
         }
+        Some(Node::Displayed) if is_owner => {
+            data.all(Collection::Displayed).filter_map(|(id, payload)| Some(item(id)?.raw(payload))).collect()
+        }
         Some(Node::Profile(collection)) if is_owner || !profile::is_hidden(data, collection) => {
             let (id, payload) = data.all(collection).next().ok_or_else(no_such_node)?;
             item(id).map(|item| item.raw(payload)).into_iter().collect()
@@ -136,7 +147,7 @@ pub(super) fn set(edit: &mut Edit<'_>, pubsub: &ChildRef<'_>) -> Response {
 fn publish(edit: &mut Edit<'_>, request: &ChildRef<'_>, options: Option<ChildRef<'_>>) -> Response {
     let name = request.attr("node").unwrap_or_default();
     let node = Node::named(&name).ok_or_else(|| {
-        unsupported("publish", "this service stores only bookmarks, a nickname, an avatar and a vCard for an account")
+        unsupported("publish", "this service stores only bookmarks, read positions, a nickname, an avatar and a vCard")
     })?;
     let items = request.children();
     let item = items.find("item", ns::PUBSUB).filter(|_| items.len() == 1);
@@ -163,6 +174,9 @@ fn publish(edit: &mut Edit<'_>, request: &ChildRef<'_>, options: Option<ChildRef
         Node::LegacyBookmarks if payload.is("storage", bookmarks::LEGACY) => {
             bookmarks::replace_legacy_list(edit, &payload)?;
         }
+        Node::Displayed if payload.is("displayed", DISPLAYED) && payload.children().has("stanza-id", ns::SID) => {
+            edit.put(Collection::Displayed, parse_chat(item.attr("id").as_deref())?.as_str(), payload.bytes)?;
+        }
         Node::Profile(collection) if payload.ns == name || collection == Collection::Vcard4 => {
             edit.replace(collection, id, payload.bytes)?;
         }
@@ -170,6 +184,11 @@ fn publish(edit: &mut Edit<'_>, request: &ChildRef<'_>, options: Option<ChildRef
     }
     let published = El::new("publish").attr("node", &name).child(El::new("item").attr("id", id));
     Ok(Some(El::ns("pubsub", ns::PUBSUB).child(published)))
+}
+
+fn parse_chat(id: Option<&str>) -> Result<Jid, Refusal> {
+    let chat = id.and_then(|id| Jid::new(id).ok());
+    chat.ok_or_else(|| Refusal::bad_request("the id of a read position must be the address of the chat"))
 }
 
 fn invalid_payload(text: &str) -> Refusal {
@@ -189,6 +208,7 @@ fn retract(edit: &mut Edit<'_>, request: &ChildRef<'_>) -> Result<(), Refusal> {
         let id = item.attr("id");
         let id = match node {
             Node::Bookmarks => bookmarks::parse_room(id.as_deref())?.to_string(),
+            Node::Displayed => parse_chat(id.as_deref())?.to_string(),
             Node::LegacyBookmarks | Node::Profile(_) => id.as_deref().unwrap_or(CURRENT).to_owned(),
         };
         if !existing.contains(&id) {
@@ -198,6 +218,7 @@ fn retract(edit: &mut Edit<'_>, request: &ChildRef<'_>) -> Result<(), Refusal> {
             Node::Bookmarks => bookmarks::remove(edit, &bookmarks::parse_room(Some(&id))?)?,
             // The node has one item, and removing it parses every bookmark, so further ids are ignored.
             Node::LegacyBookmarks => return bookmarks::remove_all(edit),
+            Node::Displayed => edit.delete(Collection::Displayed, &id),
             Node::Profile(collection) => edit.delete(collection, &id),
         }
     }
@@ -217,7 +238,7 @@ fn set_access_model(edit: &mut Edit<'_>, node: Node, model: &str) -> Result<(), 
         Node::Profile(collection) if ACCESS_MODELS.contains(&model) => {
             edit.put(Collection::Hidden, collection.name(), model.as_bytes())?;
         }
-        Node::Bookmarks | Node::LegacyBookmarks if model == WHITELIST => {}
+        Node::Bookmarks | Node::LegacyBookmarks | Node::Displayed if model == WHITELIST => {}
         _ => {
             let refusal =
                 Refusal::new(ErrorType::Modify, Condition::NotAcceptable, "the node has no such access model");
@@ -248,6 +269,7 @@ pub(super) fn manage(edit: &mut Edit<'_>, pubsub: &ChildRef<'_>, is_set: bool) -
             edit.clear(collection);
             edit.delete(Collection::Hidden, collection.name());
         }
+        ("purge" | "delete", true, Node::Displayed) => edit.clear(Collection::Displayed),
         ("purge" | "delete", true, _) => bookmarks::remove_all(edit)?,
         _ => return Err(unsupported("modify-affiliations", "a node has no subscribers or affiliations to manage")),
     }

@@ -5,7 +5,7 @@ use data_encoding::{BASE64, HEXLOWER};
 use sha1::{Digest, Sha1};
 use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, ns};
 
-use super::{AccountData, Collection, Edit, Refusal, Response};
+use super::{AccountData, Change, Collection, Edit, Refusal, Response};
 
 pub(super) const NICK: &str = "http://jabber.org/protocol/nick";
 pub(super) const AVATAR_METADATA: &str = "urn:xmpp:avatar:metadata";
@@ -34,13 +34,43 @@ pub(super) fn avatar_info(data: &AccountData, is_owner: bool) -> Option<(String,
     Some((hash.into(), info.attr("type")?.into()))
 }
 
+/// The picture of an account.
+#[derive(Debug)]
+pub struct Avatar {
+    /// The type that its publisher stated, such as `image/png`.
+    pub media_type: String,
+    /// The image.
+    pub base64: String,
+}
+
+fn avatar(data: &AccountData, is_owner: bool) -> Option<Avatar> {
+    let (hash, media_type) = avatar_info(data, is_owner)?;
+    let base64 = Content::from_canonical(data.get(Collection::AvatarData, &hash)?)?.iter().next()?.text();
+    Some(Avatar { media_type, base64 })
+}
+
+impl AccountData {
+    /// The avatar, even if its owner hides it from others.
+    pub fn avatar(&self) -> Option<Avatar> {
+        avatar(self, true)
+    }
+
+    /// The changes that replace the avatar. An empty image removes it.
+    ///
+    /// # Errors
+    /// If the image is not Base64, or would grow the data beyond `max_bytes`.
+    pub fn avatar_changes(&self, avatar: &Avatar, max_bytes: usize) -> Result<Vec<Change>, String> {
+        let mut edit = Edit::new(self);
+        set_avatar(&mut edit, avatar).and_then(|()| edit.finish(max_bytes)).map_err(|refusal| refusal.text)
+    }
+}
+
 pub(super) fn vcard(data: &AccountData, is_owner: bool) -> Response {
     let fields = only_item(data, Collection::Vcard).unwrap_or_default();
     let may_see_nick = is_owner || !is_hidden(data, Collection::Nick);
     let nick = only_item(data, Collection::Nick).and_then(|item| item.iter().next().map(|nick| nick.text()));
-    let photo = avatar_info(data, is_owner).and_then(|(hash, type_)| {
-        let image = Content::from_canonical(data.get(Collection::AvatarData, &hash)?)?.iter().next()?.text();
-        Some(El::new("PHOTO").child(El::new("TYPE").text(&type_)).child(El::new("BINVAL").text(&image)))
+    let photo = avatar(data, is_owner).map(|Avatar { media_type, base64 }| {
+        El::new("PHOTO").child(El::new("TYPE").text(&media_type)).child(El::new("BINVAL").text(&base64))
     });
     let nick = nick.filter(|nick| may_see_nick && !nick.is_empty()).map(|nick| El::new("NICKNAME").text(&nick));
     if !is_owner && fields.is_empty() && nick.is_none() && photo.is_none() {
@@ -62,7 +92,11 @@ pub(super) fn set_vcard(edit: &mut Edit<'_>, vcard: &ChildRef<'_>) -> Result<(),
 
     let photo = fields.find("PHOTO", ns::VCARD).map(|photo| photo.children()).unwrap_or_default();
     let text = |name| photo.find(name, ns::VCARD).map(|child| child.text()).unwrap_or_default();
-    let encoded: String = text("BINVAL").split_ascii_whitespace().collect();
+    set_avatar(edit, &Avatar { media_type: text("TYPE"), base64: text("BINVAL") })
+}
+
+fn set_avatar(edit: &mut Edit<'_>, avatar: &Avatar) -> Result<(), Refusal> {
+    let encoded: String = avatar.base64.split_ascii_whitespace().collect();
     if encoded.is_empty() {
         edit.clear(Collection::AvatarData);
         edit.clear(Collection::AvatarMetadata);
@@ -71,7 +105,7 @@ pub(super) fn set_vcard(edit: &mut Edit<'_>, vcard: &ChildRef<'_>) -> Result<(),
     let image = BASE64.decode(encoded.as_bytes()).map_err(|_| Refusal::bad_request("the photo is not valid Base64"))?;
     let hash = HEXLOWER.encode(&Sha1::digest(&image));
     let info =
-        El::new("info").attr("id", &hash).attr("bytes", image.len().to_string()).attr("type", text("TYPE").trim());
+        El::new("info").attr("id", &hash).attr("bytes", image.len().to_string()).attr("type", avatar.media_type.trim());
     edit.replace(Collection::AvatarData, &hash, &El::ns("data", AVATAR_DATA).text(&encoded).to_bytes())?;
     edit.replace(Collection::AvatarMetadata, &hash, &El::ns("metadata", AVATAR_METADATA).child(info).to_bytes())
 }

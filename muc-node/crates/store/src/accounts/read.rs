@@ -67,6 +67,21 @@ impl<'a> Snapshot<'a> {
         self.select("name > ?1 ORDER BY name LIMIT ?2", [after.into(), max.into()])
     }
 
+    /// Lists up to `max` enabled accounts, other than guests, whose name or display name contains `text`. The account
+    /// with exactly that name is first. In a display name, SQLite ignores the case of ASCII letters only.
+    pub fn search_accounts(&mut self, text: &str, max: usize) -> Result<Vec<AccountRow>> {
+        let pattern = format!("%{}%", text.replace('!', "!!").replace('%', "!%").replace('_', "!_"));
+        let name_pattern = pattern.to_lowercase();
+        let name = text.to_lowercase();
+        let condition = "kind <> ?1 AND NOT disabled \
+                         AND (name LIKE ?2 ESCAPE '!' OR lower(display_name) LIKE lower(?3) ESCAPE '!') \
+                         ORDER BY name <> ?4, name LIMIT ?5";
+        self.select(
+            condition,
+            [AccountKind::Guest.value(), name_pattern.value(), pattern.value(), name.value(), max.into()],
+        )
+    }
+
     /// Lists all accounts of one kind.
     pub fn accounts_of_kind(&mut self, kind: AccountKind) -> Result<Vec<AccountRow>> {
         self.select("kind = ?1", [kind.value()])

@@ -47,7 +47,7 @@ pub struct AccountRow {
     pub salt: Vec<u8>,
     /// The SCRAM iteration count of all the account's credentials.
     pub iterations: u64,
-    /// The name that the identity provider reported, or that a guest chose.
+    /// The name that the identity provider reported, or that the user chose.
     pub display_name: Option<String>,
     /// The issuer of an OIDC account. No two accounts have the same issuer and subject.
     pub issuer: Option<String>,
@@ -113,7 +113,7 @@ pub struct CredentialRow {
     pub account: String,
     /// The purpose.
     pub kind: CredentialKind,
-    /// The name that the user gave to an app password.
+    /// The name that the user gave to an app password, or the kind of browser that holds a session.
     pub label: String,
     /// The SHA-256 hash of a session token, by which the session is found.
     pub token_hash: Option<Vec<u8>>,
