@@ -19,7 +19,7 @@ TEST    := $(CARGO) test $(FLAGS) --workspace
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help run web-client demo cluster-demo test test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
+.PHONY: help run web-client demo cluster-demo test test-web-client test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
@@ -30,7 +30,7 @@ run: web-client  ## Run two federated sites with a web client on this machine, u
 	$(CARGO) build $(FLAGS) -p warren-muc-node
 	@exec $(OUT)/muc-node dev --two-sites $(if $(HTTP_PORT),--http-port $(HTTP_PORT)) $(if $(XMPP_PORT),--xmpp-port $(XMPP_PORT))
 
-web-client:      ## Download the web client into target/web-client, where a built muc-node finds it (needs npm)
+web-client:      ## Build the web client into target/web-client, where a built muc-node finds it (needs npm)
 	@./packages/web-client $(TARGET)/web-client
 
 deps:            ## Install the servers and clients that system tests use, from the distribution
@@ -39,6 +39,7 @@ deps:            ## Install the servers and clients that system tests use, from 
 browser:         ## Install Chromium, Converse.js and an OpenID provider for system tests (CHROMIUM=PATH uses another browser)
 	@./tests/install-servers $(if $(CHROMIUM),,chromium) $(if $(shell command -v npm),,npm)
 	@./tests/browser/install
+	@./tests/browser/install muc-node/web-client
 	@./packages/web-client $(TARGET)/web-client
 
 cluster-tools:   ## Install Kubernetes, etcd, CoreDNS and Helm into ~/.cache/warren (needs micromamba)
@@ -58,7 +59,11 @@ test:            ## Run the tests that need only Rust, make and a C compiler
 	$(BUILD)
 	$(TEST) --no-fail-fast -- --skip system::
 
-test-system: deps browser cluster-tools ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name)
+test-web-client: ## Run the web client's unit tests (needs npm)
+	@./tests/browser/install muc-node/web-client
+	cd muc-node/web-client && npm test
+
+test-system: deps browser cluster-tools $(if $(ONLY),,test-web-client) ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name)
 	$(BUILD)
 	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)' $(ONLY)
 

@@ -5,8 +5,9 @@
 #     kind load docker-image localhost/$name:0.2.0
 #   done
 FROM docker.io/library/node:22-bookworm-slim AS web-client
-COPY packages/web-client /usr/local/bin/
-RUN web-client /web-client
+COPY packages/web-client /src/packages/
+COPY muc-node/web-client /src/muc-node/web-client
+RUN /src/packages/web-client /web-client
 
 FROM docker.io/library/rust:1.95-bookworm AS build
 WORKDIR /src

@@ -31,8 +31,8 @@ fn debian_package_has_manual_pages_completions_the_web_client_and_a_private_envi
     let script = root.join("usr/share/bash-completion/completions/muc-node");
     assert_eq!(output_of(Command::new("bash").args(["-c", complete]).arg(script)), "--all-rooms\n");
 
-    assert!(read("usr/share/warren/web-client/LICENSE").contains("Mozilla Public License"));
-    assert!(read("usr/share/warren/web-client/converse.min.js").contains("converse-loaded"));
+    assert!(read("usr/share/warren/web-client/LICENSES.txt").contains("preact"));
+    assert!(read("usr/share/warren/web-client/index.html").contains("/client/assets/"));
 
     assert!(read("DEBIAN/conffiles").lines().any(|line| line == "/etc/default/muc-node"));
     assert_eq!(root.join("etc/default/muc-node").metadata().unwrap().permissions().mode() & 0o777, 0o600);
