@@ -16,7 +16,7 @@ use crate::listener::Peer;
 use crate::request::Form;
 use crate::response::{Frame, Refusal, redirect, render};
 use crate::session::Session;
-use crate::site::{CurrentSite, Site};
+use crate::site::{CurrentSite, Website};
 
 /// Leaves room for an avatar, which `account.js` scales down.
 const MAX_FORM_BYTES: usize = 64 << 10;
@@ -38,7 +38,7 @@ struct AccountPage<'a> {
 }
 
 impl<'a> AccountPage<'a> {
-    async fn load(site: &'a Site, Session { account, token }: &'a Session) -> Result<Self, Refusal> {
+    async fn load(site: &'a Website, Session { account, token }: &'a Session) -> Result<Self, Refusal> {
         let accounts = &site.services().accounts;
         let app_passwords = match account.kind {
             AccountKind::Oidc => Some(accounts.app_passwords(&account.name).await?),

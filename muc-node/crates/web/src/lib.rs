@@ -42,7 +42,7 @@ pub use self::assets::{HOW_TO_INSTALL, WebClient};
 use self::listener::Scheme;
 pub use self::metrics::WebMetrics;
 pub use self::oidc::{LoginProblems, TokenKey};
-use self::site::Site;
+use self::site::Website;
 
 const WORKER_THREADS: usize = 2;
 /// The time allowed at shutdown for the refreshes that are in progress. An interrupted one can end a user's login.
@@ -150,9 +150,11 @@ async fn follow_settings(
     loop {
         let current = settings.borrow_and_update().clone();
         open = match (open, current) {
-            (None, Some(current)) => Some(Listeners::open(addresses, Site::new(services.clone(), current, None))),
+            (None, Some(current)) => Some(Listeners::open(addresses, Website::new(services.clone(), current, None))),
             (Some(listeners), Some(current)) => {
-                listeners.sites.send_modify(|site| *site = Arc::new(Site::new(services.clone(), current, Some(site))));
+                listeners
+                    .sites
+                    .send_modify(|site| *site = Arc::new(Website::new(services.clone(), current, Some(site))));
                 Some(listeners)
             }
             (Some(listeners), None) => {
@@ -174,13 +176,13 @@ async fn follow_settings(
 
 /// The tasks that run while the MucService has `spec.clients`.
 struct Listeners {
-    sites: watch::Sender<Arc<Site>>,
+    sites: watch::Sender<Arc<Website>>,
     tasks: JoinSet<()>,
     refresher: tokio::task::JoinHandle<()>,
 }
 
 impl Listeners {
-    fn open(addresses: &[(Scheme, Option<SocketAddr>)], site: Site) -> Self {
+    fn open(addresses: &[(Scheme, Option<SocketAddr>)], site: Website) -> Self {
         if site.public_url().is_ok() {
             match site.services().web_client.kind() {
                 None => tracing::warn!("the web client is not installed: {HOW_TO_INSTALL}"),

@@ -22,7 +22,7 @@ use warren_model::ProxyConfig;
 use warren_tls::{BoxedIo, ConnectionLimit, proxy};
 
 use super::origin::PublicUrl;
-use super::site::Site;
+use super::site::Website;
 use super::{headers, router};
 
 /// The limit for each listener. A WebSocket counts against the limits of the client gateway instead.
@@ -63,7 +63,7 @@ pub(super) struct Peer {
 }
 
 /// Listens on `addr` until the future is dropped. Retries while the address cannot be bound.
-pub(super) async fn run(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver<Arc<Site>>) {
+pub(super) async fn run(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver<Arc<Website>>) {
     let name = scheme.name();
     let host = sites.borrow().services().host.clone();
     let listener = loop {
@@ -140,7 +140,7 @@ async fn identify(
     }
 }
 
-async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Receiver<Arc<Site>>, router: Router) {
+async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Receiver<Arc<Website>>, router: Router) {
     let site = sites.borrow().clone();
     let io = match timeout(HANDSHAKE_TIMEOUT, handshake(scheme, socket, site)).await {
         Ok(Ok(established)) => established,
@@ -170,7 +170,7 @@ async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Re
 }
 
 /// Performs the TLS handshake, if the scheme has one.
-async fn handshake(scheme: Scheme, socket: TcpStream, site: Arc<Site>) -> io::Result<BoxedIo> {
+async fn handshake(scheme: Scheme, socket: TcpStream, site: Arc<Website>) -> io::Result<BoxedIo> {
     socket.set_nodelay(true)?;
     if scheme == Scheme::Http {
         return Ok(Box::pin(socket));
@@ -183,7 +183,7 @@ async fn handshake(scheme: Scheme, socket: TcpStream, site: Arc<Site>) -> io::Re
 
 /// A proxy in front of the HTTP listener ends TLS and reports the client in `X-Forwarded-For`. A proxy in front of the
 /// HTTPS listener cannot add that header, so there it would come from the client.
-fn peer(site: &Site, scheme: Scheme, from: IpAddr, request: &HeaderMap) -> Peer {
+fn peer(site: &Website, scheme: Scheme, from: IpAddr, request: &HeaderMap) -> Peer {
     if scheme == Scheme::Https {
         return Peer { addr: from, secure: true };
     }

@@ -13,7 +13,7 @@ use crate::listener::Peer;
 use crate::request::Form;
 use crate::response::{Frame, Refusal, redirect, render};
 use crate::session::{self, Session};
-use crate::site::{CurrentSite, Site};
+use crate::site::{CurrentSite, Website};
 
 #[derive(Template)]
 #[template(path = "start.html")]
@@ -33,7 +33,7 @@ enum Occasion {
 }
 
 impl<'a> StartPage<'a> {
-    fn new(site: &'a Site, occasion: Occasion) -> Self {
+    fn new(site: &'a Website, occasion: Occasion) -> Self {
         Self {
             frame: Frame::new("Group chat", site),
             offers_company_login: site.provider().is_some(),

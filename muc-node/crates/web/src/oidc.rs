@@ -34,7 +34,7 @@ pub use self::vault::TokenKey;
 use super::listener::Peer;
 use super::response::{Refusal, redirect, with_cookie};
 use super::session;
-use super::site::{CurrentSite, Site};
+use super::site::{CurrentSite, Website};
 
 pub(super) const CALLBACK_PATH: &str = "/oidc/callback";
 const COOKIE: &str = "login";
@@ -80,7 +80,7 @@ pub(super) async fn start_login(Extension(site): CurrentSite) -> Result<Response
     send_to_provider(&site, false).await
 }
 
-async fn send_to_provider(site: &Site, asks_consent: bool) -> Result<Response, Refusal> {
+async fn send_to_provider(site: &Website, asks_consent: bool) -> Result<Response, Refusal> {
     let (url, provider) = (site.public_url()?, site.provider().ok_or_else(Refusal::not_found)?);
     let attempt = Attempt { verifier: BASE64URL_NOPAD.encode(&entropy::bytes::<32>()?), asks_consent };
     let location = provider.authorization_url(&attempt, url.join(CALLBACK_PATH)).await.map_err(login_failed)?;

@@ -9,7 +9,7 @@ use axum::response::{AppendHeaders, Html, IntoResponse, Redirect, Response};
 use cookie::Cookie;
 use warren_accounts as accounts;
 
-use crate::site::Site;
+use crate::site::Website;
 
 /// The content security policy of every response but the web client's. The account page has its avatar in a `data:` URL.
 const DEFAULT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
@@ -93,7 +93,7 @@ pub(super) struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    pub fn new(title: &'a str, site: &'a Site) -> Self {
+    pub fn new(title: &'a str, site: &'a Website) -> Self {
         Self { title, subtitle: &site.clients().domain, error: None }
     }
 

@@ -16,7 +16,7 @@ use warren_accounts::{Account, Token};
 
 use crate::headers::browser_name;
 use crate::response::{Refusal, redirect, with_cookie};
-use crate::site::{CurrentSite, Site};
+use crate::site::{CurrentSite, Website};
 
 const COOKIE: &str = "session";
 /// Holds the fragment of the URL that led to the login page. `login.js` sets it.
@@ -34,7 +34,7 @@ impl OptionalFromRequestParts<()> for Session {
     type Rejection = Refusal;
 
     async fn from_request_parts(parts: &mut Parts, (): &()) -> Result<Option<Self>, Refusal> {
-        let site = parts.extensions.get::<Arc<Site>>().context("the listener has not added the site")?;
+        let site = parts.extensions.get::<Arc<Website>>().context("the listener has not added the site")?;
         let Some(token) = site.public_url()?.cookie(&parts.headers, COOKIE) else { return Ok(None) };
         let account = site.services().accounts.session(&token).await?;
         Ok(account.map(|account| Self { account, token }))
@@ -42,14 +42,14 @@ impl OptionalFromRequestParts<()> for Session {
 }
 
 /// Starts a session for an account that has just authenticated, and sends the browser to the web client.
-pub(super) async fn start(site: &Site, account: &Account, headers: &HeaderMap) -> Result<Response, Refusal> {
+pub(super) async fn start(site: &Website, account: &Account, headers: &HeaderMap) -> Result<Response, Refusal> {
     let browser = browser_name(headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default());
     let token = site.services().accounts.create_session(account, &browser, site.clients().session_lifetime).await?;
     enter(site, &token, headers)
 }
 
 /// Sets the cookie of a new session, and sends the browser to the web client.
-pub(super) fn enter(site: &Site, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
+pub(super) fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
     let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().session_lifetime);
     let link = requested_link(headers).unwrap_or_default();
     let response = with_cookie((CLEAR_STORAGE, redirect(&format!("/chat{link}"))).into_response(), &cookie);

@@ -14,17 +14,17 @@ use super::origin::PublicUrl;
 use super::response::Refusal;
 
 /// Extracts the site that was current when the request arrived.
-pub(super) type CurrentSite = Extension<Arc<Site>>;
+pub(super) type CurrentSite = Extension<Arc<Website>>;
 
 /// The state of the listeners under one configuration. A change of the configuration replaces it.
-pub(super) struct Site {
+pub(super) struct Website {
     services: Arc<Services>,
     settings: Arc<ClientSettings>,
     public_url: Option<PublicUrl>,
     provider: Option<Arc<Provider>>,
 }
 
-impl Site {
+impl Website {
     /// Keeps the login provider of `previous`, with its cached keys, if the provider's settings are unchanged.
     pub fn new(services: Arc<Services>, settings: Arc<ClientSettings>, previous: Option<&Self>) -> Self {
         let provider = settings.clients.oidc.as_ref().map(|config| {

@@ -28,7 +28,7 @@ use warren_os::{clock, entropy};
 use super::headers;
 use super::request::read_body;
 use super::response::Refusal;
-use super::site::{CurrentSite, Site};
+use super::site::{CurrentSite, Website};
 
 /// The limit for one node. It leaves most of the node's capacity for room commands to the administrators.
 const MAX_CONCURRENT_POSTS: usize = 64;
@@ -129,7 +129,12 @@ fn json_line(value: &Value) -> Response {
     ([(CONTENT_TYPE, "application/json")], format!("{value}\n")).into_response()
 }
 
-async fn post(site: &Site, webhook: &(BareJid, String), request: &HeaderMap, body: Body) -> Result<Response, Refusal> {
+async fn post(
+    site: &Website,
+    webhook: &(BareJid, String),
+    request: &HeaderMap,
+    body: Body,
+) -> Result<Response, Refusal> {
     let limits = &site.services().webhooks;
     limits.charge(webhook, site.clients().limits.webhook_posts_per_minute, clock::boot())?;
     let _permit = limits.concurrent_posts.try_acquire().map_err(|_| {
@@ -161,7 +166,7 @@ async fn post(site: &Site, webhook: &(BareJid, String), request: &HeaderMap, bod
 }
 
 /// Waits until the node has memory for the body, and reads it.
-async fn read_text(site: &Site, request: &HeaderMap, body: Body) -> Result<String, Refusal> {
+async fn read_text(site: &Website, request: &HeaderMap, body: Body) -> Result<String, Refusal> {
     let max_bytes = site.clients().limits.webhook_body_bytes;
     let length = body.size_hint().exact().and_then(|length| u32::try_from(length).ok());
     let memory = site.services().webhooks.buffered_bytes.acquire_many(length.unwrap_or(max_bytes).min(max_bytes));
@@ -181,7 +186,7 @@ fn unconfirmed() -> Refusal {
 }
 
 /// Returns the room and the name of the webhook that a request addresses, if the request has its token.
-fn authenticate(site: &Site, address: Address, request: &HeaderMap) -> Result<(BareJid, String), Refusal> {
+fn authenticate(site: &Website, address: Address, request: &HeaderMap) -> Result<(BareJid, String), Refusal> {
     let bearer = request.get(AUTHORIZATION).and_then(|value| headers::bearer_token(value.to_str().ok()?));
     let token = address.token.as_deref().or(bearer).ok_or_else(unauthorized)?;
     let settings = site.settings();

@@ -15,7 +15,7 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
 use crate::listener::Peer;
 use crate::response::{Refusal, render};
-use crate::site::{CurrentSite, Site};
+use crate::site::{CurrentSite, Website};
 use crate::{headers, origin};
 
 pub(super) const PATH: &str = "/xmpp-websocket";
@@ -31,7 +31,7 @@ pub(super) async fn upgrade(
     handshake(&site, peer, request).unwrap_or_else(Refusal::into_text)
 }
 
-fn handshake(site: &Site, peer: Peer, request: Request) -> Result<Response, Refusal> {
+fn handshake(site: &Website, peer: Peer, request: Request) -> Result<Response, Refusal> {
     check_origin(site, request.headers())?;
     let lists = |name, item| {
         let mut values = request.headers().get_all(name).iter();
@@ -66,7 +66,7 @@ fn handshake(site: &Site, peer: Peer, request: Request) -> Result<Response, Refu
 }
 
 /// Admits this service's own pages, the allowed origins, and programs other than browsers, which send no `Origin`.
-fn check_origin(site: &Site, headers: &HeaderMap) -> Result<(), Refusal> {
+fn check_origin(site: &Website, headers: &HeaderMap) -> Result<(), Refusal> {
     let own =
         if site.public_url().is_ok() { Some(site.addressed_origin(headers)?.ascii_serialization()) } else { None };
     let Some(origin) = headers.get(ORIGIN) else { return Ok(()) };
@@ -92,7 +92,7 @@ pub(super) async fn host_meta_json(Extension(site): CurrentSite, headers: Header
     discovery(&site, &headers, |link| Json(json!({ "links": [{ "rel": link.relation, "href": link.url }] })))
 }
 
-fn discovery<R: IntoResponse>(site: &Site, headers: &HeaderMap, format: impl FnOnce(HostMeta) -> R) -> Response {
+fn discovery<R: IntoResponse>(site: &Website, headers: &HeaderMap, format: impl FnOnce(HostMeta) -> R) -> Response {
     match websocket_url(site, headers) {
         Ok(url) => {
             ([(ACCESS_CONTROL_ALLOW_ORIGIN, "*")], format(HostMeta { relation: LINK_RELATION, url })).into_response()
@@ -102,7 +102,7 @@ fn discovery<R: IntoResponse>(site: &Site, headers: &HeaderMap, format: impl FnO
 }
 
 /// Clients ask the users' domain for the URL, so that `Host` is accepted too.
-fn websocket_url(site: &Site, headers: &HeaderMap) -> Result<String, Refusal> {
+fn websocket_url(site: &Website, headers: &HeaderMap) -> Result<String, Refusal> {
     if !origin::addresses_domain(headers, &site.clients().domain) {
         site.addressed_origin(headers)?;
     }

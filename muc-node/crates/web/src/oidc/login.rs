@@ -9,7 +9,7 @@ use super::provider::{Identity, Provider};
 use super::vault::Vault;
 use super::{Attempt, admission, refresh};
 use crate::response::Refusal;
-use crate::site::Site;
+use crate::site::Website;
 
 const NOT_ADMITTED: &str = "your account at the login provider may not use this service: log in with another account, \
                             or ask an administrator for access";
@@ -24,7 +24,7 @@ pub(super) enum Outcome {
 }
 
 pub(super) async fn complete(
-    site: &Site,
+    site: &Website,
     provider: &Provider,
     attempt: &Attempt,
     identity: Identity,
@@ -96,7 +96,7 @@ pub(super) async fn complete(
 /// RFC 7009 section 2.1 lets a provider revoke related tokens too. Keycloak does so within one session, and Google
 /// always. The new token is therefore tried once, and the result is `None` if it was revoked as well.
 async fn revoke_replaced_token(
-    site: &Site,
+    site: &Website,
     provider: &Provider,
     vault: &Vault,
     subject: &str,

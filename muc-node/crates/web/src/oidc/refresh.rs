@@ -17,7 +17,7 @@ use super::http::REQUEST_TIMEOUT;
 use super::provider::{Provider, Refreshed};
 use super::vault::Vault;
 use super::{CALLBACK_PATH, admission};
-use crate::site::Site;
+use crate::site::Website;
 
 /// The number of accounts that a node refreshes at once.
 const BATCH_SIZE: usize = 16;
@@ -42,7 +42,7 @@ pub(super) fn delay(config: &OidcConfig) -> Duration {
 }
 
 /// Runs until the sender of `sites` is dropped. Refreshes that are in progress then still finish.
-pub(crate) async fn run(mut sites: watch::Receiver<Arc<Site>>) {
+pub(crate) async fn run(mut sites: watch::Receiver<Arc<Website>>) {
     while sites.has_changed().is_ok() {
         let site = sites.borrow_and_update().clone();
         let mut pause = MAX_POLL_INTERVAL;
@@ -63,7 +63,7 @@ pub(crate) async fn run(mut sites: watch::Receiver<Arc<Site>>) {
 }
 
 /// Keeps the provider's keys current, and reports its failures in the node's status. Never returns.
-pub(crate) async fn monitor(sites: watch::Receiver<Arc<Site>>) {
+pub(crate) async fn monitor(sites: watch::Receiver<Arc<Website>>) {
     let mut last_probe: Option<(Arc<Provider>, Instant)> = None;
     let mut has_rejection_wave = false;
     loop {
@@ -86,7 +86,7 @@ pub(crate) async fn monitor(sites: watch::Receiver<Arc<Site>>) {
 }
 
 /// Returns the number of accounts that were due.
-async fn refresh_batch(site: &Site, provider: &Provider) -> Result<usize, accounts::Error> {
+async fn refresh_batch(site: &Website, provider: &Provider) -> Result<usize, accounts::Error> {
     if !provider.retry_after().is_zero() {
         return Ok(0);
     }
@@ -99,7 +99,7 @@ async fn refresh_batch(site: &Site, provider: &Provider) -> Result<usize, accoun
     Ok(due.len())
 }
 
-async fn refresh(site: &Site, provider: &Provider, vault: &Vault, account: &DueRefresh) {
+async fn refresh(site: &Website, provider: &Provider, vault: &Vault, account: &DueRefresh) {
     // The token must not go to a provider that did not issue it.
     let is_issuer = account.issuer == provider.config().issuer;
     let outcome = if is_issuer && account.is_needed {
