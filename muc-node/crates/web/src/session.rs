@@ -21,7 +21,7 @@ use crate::site::{CurrentSite, Website};
 const COOKIE: &str = "session";
 /// Holds the fragment of the URL that led to the login page. `login.js` sets it.
 const LINK_COOKIE: &str = "warren-link";
-/// Deletes the web client's cache, which belongs to one session.
+/// Deletes the web client's cache and its unsent messages.
 const CLEAR_STORAGE: [(&str, &str); 1] = [("clear-site-data", "\"storage\"")];
 
 /// A browser that is logged in. A handler takes it as `Option<Session>`.
@@ -52,7 +52,7 @@ pub(super) async fn start(site: &Website, account: &Account, headers: &HeaderMap
 pub(super) fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
     let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().session_lifetime);
     let link = requested_link(headers).unwrap_or_default();
-    let response = with_cookie((CLEAR_STORAGE, redirect(&format!("/chat{link}"))).into_response(), &cookie);
+    let response = with_cookie(redirect(&format!("/chat{link}")), &cookie);
     if link.is_empty() {
         return Ok(response);
     }

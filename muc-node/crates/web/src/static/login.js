@@ -1,5 +1,9 @@
-// Remembers a link to a room or a message for the end of the login, because browsers do not send a URL's fragment.
+// Prepares the browser for a login.
 
 export {};
 
+// Remember a link to a room or a message, because browsers do not send a URL's fragment.
 if (location.hash) document.cookie = `warren-link=${encodeURIComponent(location.hash)}; Path=/; Max-Age=900; SameSite=Lax`;
+
+// The web client must not open the previous account's cache before it knows who has logged in.
+localStorage.removeItem("account");
