@@ -31,7 +31,7 @@ async fn session_starts_with_the_right_password_and_ends_at_logout() {
 }
 
 #[tokio::test]
-async fn login_clears_the_cache_and_returns_to_the_requested_message() {
+async fn login_returns_to_the_requested_message() {
     let site = WebSite::on_loopback("").await;
     for (link, location) in [("%23ops%2F1", "/chat#ops/1"), ("%2F..%2Faccount", "/chat"), ("%23a%0Ab", "/chat")] {
         let response =

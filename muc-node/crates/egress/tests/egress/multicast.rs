@@ -79,7 +79,7 @@ fn world_with_large_broadcast() -> World {
     offer_multicast(&mut world, &id);
     (2..=30).for_each(|session| world.put(1, member(session, "x.lit", 2)));
     world.put(2, member(31, "x.lit", 1));
-    let large = StanzaWriter::new(MessageType::Groupchat).el(El::new("body").text("x".repeat(100_000))).finish();
+    let large = StanzaWriter::new(MessageType::Groupchat).el(El::new("body").text(&"x".repeat(100_000))).finish();
     let large = Broadcast { variants: large.into(), ..broadcast(1, Some(11)) };
     world.release(1, Some(11), Output::Broadcast(large.into()));
     world
