@@ -1,7 +1,7 @@
 // Starts the client.
 import { render } from "preact";
 import { notify } from "./browser/notifications";
-import { identify, openStores, restoreLink, stayConnected } from "./browser/session";
+import { identify, openStores, stayConnected } from "./browser/session";
 import { Client } from "./state/client";
 import { t } from "./text/catalogue";
 import { App } from "./ui/app";
@@ -10,7 +10,6 @@ import { Connection } from "./xmpp/connection";
 const TICK_INTERVAL_MS = 2000;
 
 async function start() {
-  restoreLink();
   render(
     <p class="empty" role="status">
       {t.connecting}

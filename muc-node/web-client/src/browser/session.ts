@@ -11,7 +11,6 @@ const SESSION_TIMEOUT_MS = 20_000;
 /** How long the start waits for the node before it shows the cache. */
 const CACHE_DELAY_MS = 3000;
 const ACCOUNT_KEY = "account";
-const LINK_KEY = "warren-link";
 
 interface Session {
   account: Account;
@@ -104,11 +103,4 @@ export async function stayConnected(client: Client, connection: Connection, firs
     await backOff(attempt);
     session = await fetchSession();
   }
-}
-
-/** Returns to the link that the user opened before logging in, which the login page has saved. */
-export function restoreLink() {
-  const fragment = storage("sessionStorage")?.getItem(LINK_KEY);
-  storage("sessionStorage")?.removeItem(LINK_KEY);
-  if (fragment?.startsWith("#")) history.replaceState(null, "", fragment);
 }

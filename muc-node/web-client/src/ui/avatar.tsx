@@ -20,7 +20,7 @@ function Picture({ jid, hash }: { jid: string; hash: string }) {
 }
 
 export function Avatar({ name, jid, hash }: { name: string; jid?: string; hash?: string }) {
-  const hue = [...name].reduce((sum, character) => (sum * 37 + character.charCodeAt(0)) % 360, 0);
+  const hue = [...name].reduce((sum, character) => ((sum + character.charCodeAt(0)) * 137) % 359, 0);
   return (
     <span class="avatar" style={{ "--hue": hue }} data-initial={[...name][0]} aria-hidden="true">
       {jid && hash && <Picture jid={jid} hash={hash} />}

@@ -11,6 +11,8 @@ import { Icon, IconButton } from "./icon";
 /** Even after XML escaping, this fits into the node's default limit for a stanza. */
 const MAX_MESSAGE_CHARACTERS = 50_000;
 const MAX_SUGGESTIONS = 6;
+/** Commands of other clients, which their users do not mean to publish. */
+const SLASH_COMMAND = /^\/(ban|help|invite|join|kick|msg|mute|nick|op|query|topic|voice)(\s|$)/;
 
 /** Keeps drafts across a change of room, also on a site that allows no storage. */
 const drafts = new Map<string, string>();
@@ -73,6 +75,7 @@ export function Composer({ draftKey, label, blocked, names, intent, onIntentDone
     event.preventDefault();
     if (blocked || !text.trim()) return;
     if (text.length > MAX_MESSAGE_CHARACTERS) return client.report(t.tooLong(MAX_MESSAGE_CHARACTERS));
+    if (SLASH_COMMAND.test(text)) return client.report(t.noSlashCommands);
     onSend(text.trimEnd());
     update("");
     onIntentDone?.();

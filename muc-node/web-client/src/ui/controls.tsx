@@ -44,11 +44,18 @@ interface SelectProps {
   onChange: (value: string) => void;
 }
 
+/** An arrow key would change a closed list at once, and could grant rights on the way to another option. */
+function openOnArrow(event: KeyboardEvent) {
+  if (!event.key.startsWith("Arrow") || !("showPicker" in HTMLSelectElement.prototype)) return;
+  event.preventDefault();
+  (event.currentTarget as HTMLSelectElement).showPicker();
+}
+
 export function Select({ label, options, value, onChange }: SelectProps) {
   return (
     <label>
       <span>{label}</span>
-      <select value={value} onChange={(event) => onChange(event.currentTarget.value)}>
+      <select value={value} onKeyDown={openOnArrow} onChange={(event) => onChange(event.currentTarget.value)}>
         {[...options].map(([key, text]) => (
           <option key={key} value={key}>
             {text}

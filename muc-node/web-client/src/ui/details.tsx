@@ -96,7 +96,7 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
         {action(t.register, <RoomForm room={room} title={t.register} xmlns={ns.REGISTER} />)}
         {action(t.commands, <Commands room={room} />)}
         {action(t.leave, <LeaveRoom room={room} />)}
-        {room.isOwner && action(t.destroy, <DestroyRoom room={room} />)}
+        {room.isOwner && <div class="problem">{action(t.destroy, <DestroyRoom room={room} />)}</div>}
       </section>
     </aside>
   );

@@ -16,6 +16,8 @@ export function Unsent({ room }: { room: Room }) {
           <header>
             <bdi class="author">{room.nick}</bdi>
             {!item.held && <small>{progress}</small>}
+            {item.held && <button onClick={() => outbox.retry(item)}>{t.sendAgain}</button>}
+            {(item.held || state !== "ready") && <button onClick={() => outbox.remove(item.id)}>{t.discard}</button>}
           </header>
           <StyledText text={item.draft.text} />
           {item.held && (
@@ -23,8 +25,6 @@ export function Unsent({ room }: { room: Room }) {
               {t.notSent} {describe(item.held)}
             </p>
           )}
-          {item.held && <button onClick={() => outbox.retry(item)}>{t.sendAgain}</button>}
-          {(item.held || state !== "ready") && <button onClick={() => outbox.remove(item.id)}>{t.discard}</button>}
         </div>
       ))}
     </>

@@ -1,5 +1,6 @@
 // Renders a form that the node has defined (XEP-0004).
 import { useState } from "preact/hooks";
+import { t } from "../../text/catalogue";
 import type { Field, Values } from "../../xmpp/forms";
 import { isTrue } from "../../xmpp/stanza";
 import { Form, Input, Select } from "../controls";
@@ -30,7 +31,8 @@ function Control({
   values: string[];
   onChange: (values: string[]) => void;
 }) {
-  const { name, label, type, options, required } = field;
+  const { name, type, options, required } = field;
+  const label = t.fieldLabels.get(name) ?? field.label;
   const [first = ""] = values;
   switch (type) {
     case "hidden":
@@ -103,14 +105,16 @@ export function DataForm({
   );
   return (
     <Form action={action} onSubmit={() => onSubmit(values)}>
-      {fields.map((field) => (
-        <Control
-          key={field}
-          field={field}
-          values={values[field.name] ?? field.values}
-          onChange={(changed) => setValues({ ...values, [field.name]: changed })}
-        />
-      ))}
+      <div class="fields stack">
+        {fields.map((field) => (
+          <Control
+            key={field}
+            field={field}
+            values={values[field.name] ?? field.values}
+            onChange={(changed) => setValues({ ...values, [field.name]: changed })}
+          />
+        ))}
+      </div>
     </Form>
   );
 }
