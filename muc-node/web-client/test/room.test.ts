@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAX_AUTOMATIC_AGE_MS, RESEND_INTERVAL_MS } from "../src/state/outbox";
+import { Failure } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
 import { attr } from "../src/xmpp/stanza";
 import { type FakeLink, groupchat, inRoom, memory, presence, ROOM, settle } from "./support";
@@ -92,4 +93,21 @@ test("only the user's own account can change the room list", async () => {
   assert.equal(client.rooms.size, 1);
   link.deliver(`<message from='me@example'>${event}</message>`);
   assert.equal(client.rooms.size, 0);
+});
+
+test("a room stays in the list if the connection ends before its bookmark is stored", async () => {
+  const { link, client } = await inRoom();
+  link.respond = () => {
+    throw Failure.offline();
+  };
+  await assert.rejects(client.join({ jid: ROOM }));
+  client.onOffline();
+  const requests: string[] = [];
+  link.respond = (payload) => {
+    requests.push(String(payload));
+    return "<empty/>";
+  };
+  await Promise.all([client.onOnline(), link.acceptJoin()]);
+  assert.equal(client.rooms.get(ROOM)?.state, "ready");
+  assert.match(requests.join(), /<conference/);
 });

@@ -27,6 +27,8 @@ export class Client implements Context {
   onChange?: () => void;
   onAlert?: (alert: Alert) => void;
   #unsaved = false;
+  /** The rooms whose bookmark the node has not confirmed. A reconnect must not drop them from the list. */
+  readonly #unconfirmed = new Set<Room>();
 
   constructor(
     readonly link: Link,
@@ -67,8 +69,9 @@ export class Client implements Context {
     ]);
     this.preferences = preferences;
     const bookmarks = items.map(stored.parseBookmark);
-    for (const jid of this.rooms.keys()) {
-      if (!bookmarks.some((bookmark) => bookmark.jid === jid)) this.#applyBookmark({ jid });
+    for (const [jid, room] of this.rooms) {
+      if (this.#unconfirmed.has(room)) this.#bookmark(room).catch(ignoreFailure);
+      else if (!bookmarks.some((bookmark) => bookmark.jid === jid)) this.#applyBookmark({ jid });
     }
     for (const bookmark of bookmarks) this.#applyBookmark(bookmark);
     for (const item of positions) this.rooms.get(attr(item, "id"))?.unread.adopt(stored.parseReadPosition(item));
@@ -160,8 +163,10 @@ export class Client implements Context {
 
   async #bookmark(room: Room) {
     this.invitations.remove(room.jid);
-    await room.refreshInfo();
+    this.#unconfirmed.add(room);
+    if (!room.bookmark.name) await room.refreshInfo();
     await stored.publishBookmark(this.link, { ...room.bookmark, name: room.name });
+    this.#unconfirmed.delete(room);
   }
 
   #add(bookmark: stored.Bookmark) {
@@ -173,6 +178,7 @@ export class Client implements Context {
 
   #remove(room: Room) {
     room.leave();
+    this.#unconfirmed.delete(room);
     this.rooms.delete(room.jid);
     this.changed();
   }

@@ -14,6 +14,8 @@ export class Occupancy {
   archived = true;
   /** The latest join has created the room. */
   created = false;
+  /** The latest join has resumed the previous one, so the room's configuration is unchanged. */
+  resumed = false;
   #position?: { session: string; id: string };
   #finishJoin?: (failure?: Failure) => void;
   #hasSelfPresence = false;
@@ -27,7 +29,8 @@ export class Occupancy {
   /** Returns after the room's whole response, which ends with the subject. */
   join(nick: string, password: string | undefined, historyLength: number) {
     if (!this.context.link.online) return Promise.reject(Failure.offline());
-    if (!this.#position) this.occupants.clear();
+    this.resumed = !!this.#position;
+    if (!this.resumed) this.occupants.clear();
     const muc = xml(
       "x",
       { xmlns: ns.MUC },
@@ -116,6 +119,7 @@ export class Occupancy {
   #forgetOccupants() {
     this.occupants.clear();
     this.#position = undefined;
+    this.resumed = false;
   }
 }
 

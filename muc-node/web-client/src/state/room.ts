@@ -124,6 +124,7 @@ export class Room {
         });
       }
       if (!this.occupancy.joined) return;
+      if (this.info && !this.occupancy.resumed) void this.refreshInfo();
       this.state = "ready";
       this.outbox.flush();
       this.context.changed();

@@ -49,7 +49,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
 
   useEffect(() => {
     if (!ready) return;
-    void room.refreshInfo();
+    if (!room.info) void room.refreshInfo();
     void room.refreshSites();
     const timer = setInterval(() => document.hidden || void room.refreshSites(), SITES_INTERVAL_MS);
     return () => clearInterval(timer);
