@@ -81,9 +81,10 @@ await run({ origins, screenshots: options.screenshots }, async (newVisitor) => {
 
   const outsider = await newVisitor("outsider");
   await logIn(outsider, options.outsider);
-  await outsider.waitFor("[data-connection=connected] converse-rooms-list");
-  await outsider.page.evaluate((jid) => (location.hash = `#converse/room?jid=${jid}`), room);
-  await outsider.waitFor("converse-muc-disconnected", "member");
+  await outsider.waitFor("[data-connection=connected] .directory");
+  await outsider.page.evaluate((jid) => (location.hash = `#room=${jid}`), room);
+  await outsider.press(".entrance button", "Join");
+  await outsider.waitFor(".entrance", "This room is private");
   await outsider.follow("#logout button");
   await outsider.page.goto(`${url}/chat`);
   await outsider.waitFor("#company-login");

@@ -1,5 +1,7 @@
-// The ESLint rules for the repository's JavaScript. tests/lint-javascript applies them.
+// The ESLint rules for the repository's JavaScript and TypeScript. tests/lint-javascript applies them.
 import js from "@eslint/js";
+import hooks from "eslint-plugin-react-hooks";
+import typescript from "typescript-eslint";
 
 export default [
   js.configs.recommended,
@@ -13,4 +15,17 @@ export default [
       "prefer-const": "error",
     },
   },
+  ...typescript.config({
+    files: ["**/*.ts", "**/*.tsx"],
+    extends: [typescript.configs.strict, hooks.configs["recommended-latest"]],
+    rules: {
+      "no-restricted-syntax": [
+        "error",
+        {
+          selector: "[name=/^(dangerouslySetInnerHTML|innerHTML|outerHTML|insertAdjacentHTML)$/]",
+          message: "Build DOM nodes, so that user text stays text.",
+        },
+      ],
+    },
+  }),
 ];

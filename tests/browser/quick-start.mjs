@@ -24,9 +24,19 @@ await run({ origins: urls, screenshots }, async (newVisitor) => {
   await ship.waitForMessage("Headquarters here");
   await hq.send(hqRoom, "If the link between us fails, both sites keep working and catch up afterwards.");
   await ship.waitForMessage("catch up afterwards");
+  await ship.act("catch up afterwards", "Add a reaction");
+  await ship.press("dialog button", "👍");
+  await ship.waitForNo("dialog");
+  await ship.send(shipRoom, "@Alice good to know. `muc-node peers` shows *no backlog* here.");
+  await hq.waitFor(".reactions", "👍");
+  await hq.waitFor(".mention code", "muc-node peers");
+  await hq.waitFor(".site[data-state=reachable]");
   await hq.page.screenshot({ path: path.join(screenshots, "quick-start.png") });
 
   // The emoji picker loads its data on demand.
-  await hq.page.click("converse-emoji-dropdown button");
-  await hq.waitFor("converse-emoji-picker .insert-emoji");
+  await hq.press("[aria-label='Insert an emoji']");
+  await hq.fill("dialog input", "rabbit");
+  await hq.press("dialog button", "🐇");
+  await hq.press("[aria-label=Send]:enabled");
+  await ship.waitForMessage("🐇");
 });

@@ -4,7 +4,8 @@ import puppeteer from "puppeteer-core";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
-const TIMEOUT_MS = 60_000;
+const TIMEOUT_MS = Number(process.env.BROWSER_TIMEOUT_MS ?? 60_000);
+const POLL_INTERVAL_MS = 50;
 
 /** One user's browser profile, with its own cookies. */
 export class Visitor {
@@ -41,10 +42,11 @@ export class Visitor {
    */
   async waitFor(selector, text = "") {
     const matches = (/** @type {string} */ query, /** @type {string} */ part) =>
-      [...document.querySelectorAll(query)].some((element) => element.textContent?.includes(part));
-    await this.page.waitForFunction(matches, { polling: 100 }, selector, text).catch((cause) => {
+      [...document.querySelectorAll(query)].find((element) => element.textContent?.includes(part));
+    const found = await this.page.waitForFunction(matches, { polling: POLL_INTERVAL_MS }, selector, text).catch((cause) => {
       throw new Error(`there is no ${selector} with the text "${text}" at ${this.page.url()}`, { cause });
     });
+    return /** @type {import("puppeteer-core").ElementHandle} */ (found);
   }
 
   /**
@@ -67,7 +69,7 @@ export class Visitor {
 
   /** @param {string} room */
   async waitForRoom(room) {
-    await this.waitFor(`[data-connection=connected] converse-muc[jid="${room}"] .chat-textarea:not([disabled])`);
+    await this.waitFor(`[data-room="${room}"][data-state=ready]`);
   }
 
   /**
@@ -76,13 +78,98 @@ export class Visitor {
    */
   async send(room, text) {
     await this.waitForRoom(room);
-    await this.page.type(`converse-muc[jid="${room}"] .chat-textarea`, `${text}\n`);
+    await this.write(text);
+  }
+
+  /**
+   * Pastes a text into the message box, and presses Enter.
+   * @param {string} text
+   */
+  async write(text) {
+    await this.fill(".composer textarea", text);
+    await this.page.keyboard.press("Enter");
+  }
+
+  /**
+   * Replaces the content of a field.
+   * @param {string} selector
+   * @param {string} text
+   */
+  async fill(selector, text) {
+    const field = await this.waitFor(selector);
+    await field.focus();
+    await field.evaluate((element) => /** @type {HTMLInputElement} */ (element).select());
+    await this.page.keyboard.sendCharacter(text);
+  }
+
+  /**
+   * Activates a control with the keyboard. Unlike a click, that cannot miss while the layout changes.
+   * @param {string} selector
+   * @param {string} text A part of the control's text.
+   */
+  async press(selector, text = "") {
+    await (await this.waitFor(selector, text)).press("Enter");
+  }
+
+  /** Submits the form of the open dialog, and waits for it to close. */
+  async submitDialog() {
+    await this.press("dialog .primary");
+    await this.waitForNo("dialog");
+  }
+
+  /**
+   * @param {string} text A part of a message.
+   * @param {string} label The label of one of the message's buttons.
+   */
+  async act(text, label) {
+    await (await this.waitFor("article", text)).focus();
+    await this.press(`article:focus [aria-label="${label}"]`);
+  }
+
+  /** @param {string} label The label of a button in the room's details. */
+  async choose(label) {
+    if (!(await this.page.$(".details"))) await this.press(".people");
+    await this.press(".details button", label);
+  }
+
+  /** @param {string} room A room in the user's list. */
+  async open(room) {
+    await this.press(`.sidebar a[href="#room=${room}"]`);
+    await this.waitForRoom(room);
+  }
+
+  /** @param {string} selector */
+  texts(selector) {
+    return this.page.$$eval(selector, (elements) => elements.map((element) => element.textContent));
+  }
+
+  /**
+   * @param {string} selector
+   * @param {string} text A part of the text of the element that must disappear.
+   */
+  async waitForNo(selector, text = "") {
+    const isAbsent = (/** @type {string} */ query, /** @type {string} */ part) =>
+      ![...document.querySelectorAll(query)].some((element) => element.textContent?.includes(part));
+    await this.page.waitForFunction(isAbsent, { polling: POLL_INTERVAL_MS }, selector, text).catch((cause) => {
+      throw new Error(`there is still a ${selector} with the text "${text}" at ${this.page.url()}`, { cause });
+    });
   }
 
   /** @param {string} text */
   async waitForMessage(text) {
-    await this.waitFor("converse-chat-message-body", text);
+    await this.waitFor("article .text", text);
   }
+}
+
+export function launch() {
+  return puppeteer.launch({
+    executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+    args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", ...(process.env.CHROMIUM_ARGS?.split("\n") ?? [])],
+    // Chromium exits when the pipe closes, even if this script is killed.
+    pipe: true,
+    acceptInsecureCerts: true,
+    defaultViewport: { width: 1000, height: 560 },
+  });
 }
 
 /**
@@ -91,14 +178,7 @@ export class Visitor {
  * @param {(newVisitor: (name: string) => Promise<Visitor>) => Promise<void>} scenario
  */
 export async function run({ origins, screenshots }, scenario) {
-  const browser = await puppeteer.launch({
-    executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-    args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", ...(process.env.CHROMIUM_ARGS?.split("\n") ?? [])],
-    // Chromium exits when the pipe closes, even if this script is killed.
-    pipe: true,
-    acceptInsecureCerts: true,
-    defaultViewport: { width: 1000, height: 560 },
-  });
+  const browser = await launch();
   /** @type {Map<string, Visitor>} */
   const visitors = new Map();
   try {

@@ -1,0 +1,56 @@
+// The account page, and the separation of accounts in one browser.
+import assert from "node:assert/strict";
+import { PASSWORD, until } from "./site.mjs";
+import { addAccount, device, hq, ship, tab, test } from "./world.mjs";
+
+test("a user changes the password and the avatar, and logging out clears the browser", async () => {
+  const user = await device("paula");
+  await user.send(await user.create("Diary", "private"), "Dear diary");
+  await user.waitForMessage("Dear diary");
+  await until("the message is cached", async () => (await user.stored()).includes("Dear diary"));
+  await user.follow("#account a");
+  const picture = `${hq.directory}/avatar.png`;
+  await user.page.screenshot({ path: picture, clip: { x: 0, y: 0, width: 64, height: 64 } });
+  const field = await user.page.$("input#avatar-file");
+  await Promise.all([user.page.waitForNavigation(), field?.uploadFile(picture)]);
+  await user.page.click("#password summary");
+  await user.fill("[name=current]", PASSWORD);
+  await user.fill("[name=password]", "battery staple");
+  await user.follow("#change-password");
+  await user.follow("a[href='/chat']");
+  await user.waitFor("article .avatar img");
+  await user.follow("#logout button");
+  assert.doesNotMatch(await user.stored(), /diary|paula/i);
+  await user.logIn("paula", "battery staple");
+});
+
+test("the next account in a browser neither sees nor sends what the previous one left", async () => {
+  const user = await device("quinn");
+  const room = await user.create("Kiosk");
+  hq.web.cut();
+  await user.write("left behind");
+  await user.waitFor(".pending", "Not sent yet");
+  await user.page.goto("about:blank");
+  hq.web.restore();
+  const profile = user.page.browserContext();
+  await profile.deleteCookie(...(await profile.cookies()));
+
+  await addAccount("rita");
+  await user.page.goto(hq.url);
+  await user.logIn("rita");
+  assert.doesNotMatch(await user.stored(), /left behind/);
+  await user.join(room);
+  await user.write("my own");
+  await user.waitForMessage("my own");
+  assert.deepEqual(await user.texts(".message .text"), ["my own"]);
+});
+
+test("a site without the browser cache stores nothing", async () => {
+  const guest = await tab("about:blank");
+  await guest.joinAsGuest(ship.url, "Visitor");
+  await guest.send(ship.room("bridge"), "Hello from the ship's library");
+  await guest.waitForMessage("library");
+  await guest.page.reload();
+  await guest.waitForMessage("library");
+  assert.equal(await guest.stored(), "[{},{}]");
+});

@@ -1,0 +1,141 @@
+// Bytes on the network, and the size of the DOM.
+import assert from "node:assert/strict";
+import { bot, device, hq, options, regular, ship, tab, test } from "./world.mjs";
+
+/** @type {(count: number, first?: number) => string[]} */
+const numbered = (count, first = 0) => Array.from({ length: count }, (_, index) => String(first + index));
+
+/**
+ * @param {import("./world.mjs").User} user
+ * @param {(stanza: string) => void} listener Receives the stanzas of both directions.
+ */
+async function watchStanzas(user, listener) {
+  const protocol = await user.page.createCDPSession();
+  await protocol.send("Network.enable");
+  protocol.on("Network.webSocketFrameSent", ({ response }) => listener(response.payloadData));
+  protocol.on("Network.webSocketFrameReceived", ({ response }) => listener(response.payloadData));
+  return protocol;
+}
+
+test("a first visit takes at most 120 KB until the user can write", async () => {
+  const guest = await tab("about:blank");
+  ship.web.bytes = 0;
+  await guest.joinAsGuest(ship.url, "Newcomer");
+  await guest.waitFor(".edge", "no earlier messages");
+  await guest.page.evaluate(() => navigator.serviceWorker.ready);
+  console.log(`first visit: ${ship.web.bytes} bytes`);
+  assert.ok(ship.web.bytes <= 120_000);
+
+  const protocol = await guest.page.createCDPSession();
+  const { installabilityErrors } = await protocol.send("Page.getInstallabilityErrors");
+  assert.deepEqual(
+    installabilityErrors.filter(({ errorId }) => errorId !== "in-incognito"),
+    [],
+  );
+});
+
+test("a return visit takes at most 1.5 KB for each room until all marks are right", async () => {
+  const rooms = numbered(options.thorough ? 100 : 20).map((number) => ship.room(`busy-${number}`));
+  const writer = await bot("bob", ship);
+  const reader = await bot("vera", ship);
+  const user = await tab(ship.url);
+  await user.logIn("vera");
+  await user.page.evaluate(() => navigator.serviceWorker.ready);
+  await user.page.goto("about:blank");
+  for (const room of rooms) {
+    await writer.join(room, "Bob");
+    const item = `<item id='${room}'><conference xmlns='urn:xmpp:bookmarks:1' autojoin='true'/></item>`;
+    await Promise.all([
+      writer.say(room, ...numbered(100)),
+      reader.exchange(
+        `<iq type='set' id='add'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:bookmarks:1'>${item}</publish></pubsub></iq>`,
+        "result",
+      ),
+    ]);
+  }
+
+  // The client joins the rooms after the marks, so the relay's total would depend on the timing of this test.
+  let bytes = 0;
+  let counts = 0;
+  const protocol = await watchStanzas(user, (stanza) => {
+    if (counts < rooms.length) bytes += Buffer.byteLength(stanza);
+    if (/<unread .*count=.100/.test(stanza)) counts++;
+  });
+  protocol.on("Network.loadingFinished", ({ encodedDataLength }) => (bytes += encodedDataLength));
+  await user.page.goto(`${ship.url}/chat#room=${ship.room("unlisted")}`);
+  await user.waitFor("title", `(${rooms.length * 100})`);
+  console.log(`return visit with ${rooms.length} rooms: ${bytes} bytes`);
+  assert.ok(counts >= rooms.length && bytes <= rooms.length * 1500);
+});
+
+test("scrolling through a long archive shows every message in order, and keeps the DOM bounded", async () => {
+  const total = options.thorough ? 50_000 : 1000;
+  const room = hq.room("long");
+  const erin = await bot("erin");
+  await erin.join(room, "Erin");
+  for (let first = 0; first < total; first += 1000) await erin.say(room, ...numbered(1000, first));
+  const alice = await regular("alice");
+  await alice.join(room);
+  await alice.waitForMessage(String(total - 1));
+
+  let maxNodes = 0;
+  for (let oldest = total; oldest > 0;) {
+    await alice.page.waitForFunction(
+      (previous) => {
+        if (Number(document.querySelector("article .text")?.textContent) < previous) return true;
+        document.querySelector(".transcript")?.scrollTo(0, 0);
+      },
+      { polling: 20 },
+      oldest,
+    );
+    const { shown, nodes } = await alice.page.evaluate(() => ({
+      shown: [...document.querySelectorAll("article .text")].map((text) => text.textContent),
+      nodes: document.querySelectorAll("*").length,
+    }));
+    assert.ok(shown.includes(String(oldest - 1)), "no message is skipped");
+    oldest = Number(shown[0]);
+    assert.deepEqual(shown, numbered(shown.length, oldest));
+    maxNodes = Math.max(maxNodes, nodes);
+  }
+  console.log(`${total} messages: at most ${maxNodes} elements`);
+  assert.ok(maxNodes < 3000);
+  await alice.press(".jump");
+  assert.ok(await (await alice.waitFor("article .text", String(total - 1))).isIntersectingViewport());
+});
+
+test("rejoining a crowded room after 20 changes takes at most 15 KB, apart from the login", async () => {
+  const room = ship.room("crowd");
+  const host = await bot("bob", ship);
+  await host.join(room, "Bob");
+  await host.say(room, "Welcome");
+  // The full list of even the smaller crowd exceeds the limit.
+  const accounts = numbered(options.thorough ? 20 : 2);
+  const crowd = [];
+  for (const seat of numbered(options.thorough ? 50 : 30)) {
+    const arrivals = accounts.map(async (account) => {
+      const member = await bot(`crowd${account}`, ship);
+      await member.join(room, `Person ${account}-${seat}`);
+      return member;
+    });
+    crowd.push(...(await Promise.all(arrivals)));
+  }
+  const user = await device("yara", ship);
+
+  await user.join(room);
+  await user.waitForMessage("Welcome");
+
+  ship.web.cut();
+  await user.waitFor("[data-connection=connecting]");
+  for (const member of crowd.splice(0, 19)) await member.exchange("</stream:stream>", "</stream:stream>");
+  await host.say(room, "Goodbye");
+  let roomBytes = 0;
+  await watchStanzas(user, (stanza) => {
+    if (stanza.includes(room)) roomBytes += Buffer.byteLength(stanza);
+  });
+  ship.web.bytes = 0;
+  ship.web.restore();
+  await user.waitForMessage("Goodbye");
+  await user.waitFor(".people", `${crowd.length + 2} people`);
+  console.log(`reconnect to ${crowd.length + 2} people: ${roomBytes} bytes, or ${ship.web.bytes} with the login`);
+  assert.ok(roomBytes > 0 && roomBytes <= 15_000);
+});

@@ -1,0 +1,105 @@
+// Writing, amending and linking messages.
+import assert from "node:assert/strict";
+import { bot, hq, regular, tab, test } from "./world.mjs";
+
+/** @param {string} name The name of a new room of Alice's, which Dave joins. */
+async function meet(name) {
+  const alice = await regular("alice");
+  const dave = await regular("dave");
+  const room = await alice.create(name);
+  await dave.join(room);
+  return { alice, dave, room };
+}
+
+test("a code fence with a language is shown as code", async () => {
+  const { alice, dave } = await meet("Code");
+  await alice.write("*Look*:\n```rust\nlet x = *y* 2;\n```");
+  await dave.waitFor("article strong", "Look");
+  assert.deepEqual(await dave.texts("article pre"), ["let x = *y* 2;"]);
+});
+
+test("users complete names, reply, edit, delete and moderate with the keyboard", async () => {
+  const { alice, dave } = await meet("Design");
+  await alice.waitFor(".people", "2 people");
+  await alice.page.type("textarea", "@da");
+  await alice.page.keyboard.press("Tab");
+  await dave.waitFor(".activity", "alice is typing");
+  await alice.page.keyboard.type("redy?\n");
+  await dave.waitFor(".mention", "@dave redy?");
+  await dave.waitForNo(".activity", "typing");
+  await dave.act("redy?", "Reply");
+  await dave.write("Nearly");
+  await alice.waitFor(".quote", "redy?");
+
+  await alice.page.keyboard.press("ArrowUp");
+  await alice.write("ready?");
+  await dave.waitFor("article", "(edited)");
+  assert.deepEqual(await dave.texts("article .text"), ["ready?", "Nearly"]);
+
+  await alice.act("ready?", "Delete");
+  await alice.submitDialog();
+  await alice.act("Nearly", "Delete");
+  await alice.fill("dialog input", "Off topic");
+  await alice.submitDialog();
+  await dave.waitFor(".removed", "Off topic");
+  await dave.page.reload();
+  await dave.waitFor(".edge", "no earlier messages");
+  assert.deepEqual(await dave.texts(".removed, article .text"), [
+    "This message was deleted.",
+    "A moderator removed this message: Off topic",
+  ]);
+});
+
+test("a reaction moves no message, and a link opens an old message after a login", async () => {
+  const alice = await regular("alice");
+  const room = await alice.create("Links");
+  const erin = await bot("erin");
+  await erin.join(room, "Erin");
+  await erin.say(room, "older", "newer");
+  await alice.page.reload();
+  await alice.waitFor(".edge", "no earlier messages");
+  const firstTime = (/** @type {typeof alice} */ user) =>
+    user.page.$eval("a.time", ({ href, title }) => ({ href, title }));
+  const before = await firstTime(alice);
+  // The time is shown to the second.
+  await new Promise((resolve) => setTimeout(resolve, 1000));
+  await alice.act("older", "Add a reaction");
+  await alice.press("dialog button", "🎉");
+  await alice.waitFor(".reactions [aria-pressed=true]", "🎉 1");
+  await erin.say(room, ...Array.from({ length: 60 }, (_, index) => `filler ${index}`));
+
+  const other = await tab(before.href);
+  await other.logIn("alice");
+  await other.waitFor(".jump");
+  assert.ok(await (await other.waitFor(".linked .reactions", "🎉 1")).isIntersectingViewport());
+  assert.deepEqual((await other.texts("article .text")).slice(0, 2), ["older", "newer"]);
+  assert.deepEqual(await firstTime(other), before);
+});
+
+test("private messages have their own view, and never go to the next holder of a name", async () => {
+  const { alice, dave, room } = await meet("Hallway");
+  await alice.write("/msg dave Between us");
+  await alice.waitFor(".banner", "no slash commands");
+  await alice.press(".banner button");
+  await alice.choose("dave");
+  await alice.press("dialog button", "Write privately");
+  await alice.waitFor(".private .facts", "not stored");
+  await alice.write("Between us");
+  await dave.press(".sidebar .unread", "alice");
+  await dave.waitFor(".private article", "Between us");
+  await dave.write("Understood");
+  await alice.waitFor(".private article", "Understood");
+  assert.doesNotMatch(await hq.command("log", room), /Between us/);
+
+  await dave.open(room);
+  await dave.choose("Leave the room");
+  await dave.submitDialog();
+  await alice.waitFor(".composer", "dave cannot be reached");
+  const erin = await bot("erin");
+  await erin.join(room, "dave");
+  await erin.say(room, "I took the name");
+  await alice.waitFor(".sidebar .unread", "Hallway");
+  await alice.write("A secret");
+  await alice.waitFor("[aria-label=Send]:disabled");
+  assert.deepEqual(await alice.texts("article .text"), ["Between us", "Understood"]);
+});

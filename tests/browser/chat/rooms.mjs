@@ -1,0 +1,136 @@
+// Finding, creating and managing rooms.
+import assert from "node:assert/strict";
+import { until, WEBHOOK_TOKEN } from "./site.mjs";
+import { device, hq, regular, ship, test } from "./world.mjs";
+
+test("a user without bookmarks sees the rooms that the user may join", async () => {
+  const user = await device("žofia");
+  await user.waitFor(".directory li", "Staff");
+  assert.doesNotMatch((await user.texts(".directory li")).join(), /On call/);
+  await user.press(`[data-listing="${hq.room("staff")}"] button`, "Join");
+  await user.waitForRoom(hq.room("staff"));
+});
+
+test("an announcement appears as a notice, and neither it nor a webhook counts as a person", async () => {
+  const alice = await regular("alice");
+  await alice.join(hq.room("alerts"));
+  await fetch(`${hq.url}/hooks/alerts/ci/${WEBHOOK_TOKEN}`, { method: "POST", body: "Build passed" });
+  await alice.waitForMessage("Build passed");
+  await hq.command("announce", "Restart at 18:00", "--all-rooms");
+  await alice.waitFor(".notice[data-type=announcement]", "Restart at 18:00");
+  assert.deepEqual(await alice.texts(".people"), ["1 person"]);
+});
+
+test("a private room admits a colleague who is picked from a list", async () => {
+  const alice = await regular("alice");
+  const dave = await regular("dave");
+  const room = await alice.create("Budget", "private");
+  await alice.waitFor(".facts", "Private");
+  await dave.page.goto(`${hq.url}/chat#room=${room}`);
+  await dave.press(".entrance button", "Join");
+  await dave.waitFor(".entrance", "This room is private");
+
+  await alice.choose("Invite people");
+  await alice.press(`[data-listing="dave@${hq.domain}"] button`);
+  await alice.waitFor("dialog [role=status]", "Invited");
+  await alice.fill("dialog input", "nobody");
+  await alice.press(`[data-listing="nobody@${hq.domain}"] button`);
+  await alice.waitFor("dialog [role=alert]", "no account with that name");
+  await alice.page.keyboard.press("Escape");
+  await dave.waitFor(".invitation", "alice invited you to Budget");
+  await dave.press(".invitation button", "Join");
+  await dave.send(room, "Thanks");
+  await alice.waitForMessage("Thanks");
+});
+
+test("an owner sets the topic and a password, silences, removes and bans, and deletes the room", async () => {
+  const alice = await regular("alice");
+  const dave = await regular("dave");
+  const room = await alice.create("Managed");
+  await alice.choose("Change the topic");
+  await alice.fill("dialog input", "Friday's release");
+  await alice.submitDialog();
+  await alice.choose("Room settings");
+  await (await alice.waitFor("dialog .check", "assword")).click();
+  await alice.fill("dialog [type=password]", "sesame");
+  await alice.submitDialog();
+
+  await dave.page.goto(`${hq.url}/chat#room=${room}`);
+  await dave.press(".entrance button", "Join");
+  await dave.fill(".entrance [type=password]", "sesame");
+  await dave.press(".entrance button");
+  await dave.waitForRoom(room);
+  await dave.waitFor(".header", "Friday's release");
+  await dave.choose("Change your name here");
+  await dave.fill("dialog input", "David");
+  await dave.submitDialog();
+
+  await alice.choose("David");
+  await alice.page.select("dialog select", "visitor");
+  await dave.waitFor(".composer", "Only people whom a moderator has allowed");
+  await alice.waitForNo("dialog");
+  await alice.choose("David");
+  await alice.press("dialog button", "Remove");
+  await alice.submitDialog();
+  await dave.waitFor(".entrance", "A moderator removed you");
+  await dave.press(".entrance button");
+  await dave.waitForRoom(room);
+
+  await alice.choose("Members and bans");
+  await alice.fill("dialog [name=jid]", `dave@${hq.domain}`);
+  await alice.page.select("dialog form select", "outcast");
+  await alice.press("dialog .primary");
+  await alice.waitFor("dialog li", "dave@");
+  await dave.waitFor(".entrance", "You are banned");
+  await alice.page.keyboard.press("Escape");
+  await alice.choose("Delete the room");
+  await alice.submitDialog();
+  await alice.waitForNo(".sidebar a", "Managed");
+  await dave.press(".entrance button");
+  await dave.waitFor(".entrance", "This room was deleted");
+});
+
+test("a user reserves a name and runs a command of the room", async () => {
+  const alice = await regular("alice");
+  await alice.create("Forms");
+  await alice.choose("Reserve your name");
+  await alice.fill("dialog [name$=roomnick]", "alice");
+  await alice.submitDialog();
+  await alice.choose("Commands");
+  await alice.press("dialog button", "Choose notifications");
+  await alice.press("dialog .primary");
+  await alice.waitFor("dialog [role=status]");
+  await alice.page.keyboard.press("Escape");
+});
+
+test("a room without an archive shows its join history", async () => {
+  const alice = await regular("alice");
+  const dave = await regular("dave");
+  const room = await alice.create("Fleeting");
+  await alice.choose("Room settings");
+  await (await alice.waitFor("dialog .check", "rchive")).click();
+  await alice.submitDialog();
+  await alice.waitFor(".facts", "No archive");
+  await alice.write("before");
+  await alice.waitForMessage("before");
+  await dave.join(room);
+  await dave.write("after");
+  await dave.waitForMessage("after");
+  assert.deepEqual(await dave.texts("article .text, .late"), ["before", "after"]);
+});
+
+test("room facts are in the header, and a ban by the other site is shown with its reason", async () => {
+  const mallory = await device("mallory", ship);
+  await mallory.join(ship.room("bridge"));
+  await mallory.waitFor(".facts .site[data-state=reachable]", "rooms.hq.localhost");
+  await mallory.waitFor(".facts", "Messages are archived");
+  await mallory.waitFor(".edge", "no earlier messages");
+  assert.doesNotMatch((await mallory.texts(".transcript")).join(), /is shared|logging/);
+
+  await until("headquarters sees the user", async () =>
+    (await hq.command("occupants", hq.room("bridge"))).includes("mallory"),
+  );
+  await hq.command("ban", `mallory@${ship.domain}`, "--room", hq.room("bridge"), "--reason", "Too much spam");
+  await mallory.waitFor(".entrance h2", "banned");
+  await mallory.waitFor(".entrance", "Too much spam");
+});

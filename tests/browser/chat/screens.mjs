@@ -1,0 +1,132 @@
+// Accessibility and layout of each screen.
+import assert from "node:assert/strict";
+import path from "node:path";
+import axe from "axe-core";
+import { bot, DESKTOP, device, hq, options, PHONE, test } from "./world.mjs";
+
+/** Runs in the page. Describes the controls that overlap each other or leave the screen. */
+function layoutFaults() {
+  const controls = [
+    ...(document.querySelector("dialog") ?? document).querySelectorAll("a, button, input, select, textarea"),
+  ];
+  const boxes = controls.map((control) => {
+    let { top, bottom } = control.getBoundingClientRect();
+    for (let parent = control.parentElement; parent; parent = parent.parentElement) {
+      if (getComputedStyle(parent).overflowY === "visible") continue;
+      top = Math.max(top, parent.getBoundingClientRect().top);
+      bottom = Math.min(bottom, parent.getBoundingClientRect().bottom);
+    }
+    const { left, right } = control.getBoundingClientRect();
+    return { name: control.ariaLabel ?? control.textContent, top, bottom, left, right };
+  });
+  return boxes.flatMap((a, index) => {
+    if (a.right > innerWidth) return [`${a.name} leaves the screen`];
+    const others = boxes
+      .slice(index + 1)
+      .filter(
+        (b) =>
+          Math.min(a.right, b.right) - Math.max(a.left, b.left) > 1 &&
+          Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 1,
+      );
+    return others.map((b) => `${a.name} overlaps ${b.name}`);
+  });
+}
+
+/** Runs in the page. */
+async function accessibilityFaults() {
+  const engine = /** @type {typeof axe} */ (Reflect.get(window, "axe"));
+  const { violations } = await engine.run(document.querySelector("dialog") ?? document, {
+    resultTypes: ["violations"],
+    preload: false,
+  });
+  const serious = violations.filter(({ impact }) => impact === "serious" || impact === "critical");
+  return serious.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.target).join(", ")}`);
+}
+
+/** @type {(user: import("./world.mjs").User, name: string) => Promise<void>} */
+export async function inspect({ page }, name) {
+  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
+  for (const size of [PHONE, DESKTOP]) {
+    await page.setViewport(size);
+    for (const theme of options.thorough ? ["dark", "light"] : [size === PHONE ? "dark" : "light"]) {
+      await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: theme }]);
+      const faults = [...(await page.evaluate(layoutFaults)), ...(await page.evaluate(accessibilityFaults))];
+      const variant = `${name}-${size.width}-${theme}`;
+      if (options.thorough) await page.screenshot({ path: path.join(options.screenshots, `${variant}.png`) });
+      assert.deepEqual(faults, [], `${variant}: ${faults.join("; ")}`);
+    }
+  }
+}
+
+test("no screen has overlapping controls or serious accessibility findings", async () => {
+  const user = await device("sam");
+  await user.waitFor(".directory li", "Staff");
+  await inspect(user, "directory");
+  await user.page.goto(`${hq.url}/chat#room=${hq.room("staff")}`);
+  await user.waitFor(".entrance");
+  await inspect(user, "entrance");
+  await user.join(hq.room("staff"));
+  const room = await user.create("Release");
+  const erin = await bot("erin");
+  await erin.join(hq.room("staff"), "Erin Okafor");
+  await erin.say(hq.room("staff"), "Lunch, Sam?");
+  await erin.join(room, "Erin Okafor", "<status>On call this week</status>");
+  await erin.say(
+    room,
+    "The candidate for *2.4* is ready: https://ci.example/2.4",
+    "```sh\nhelm upgrade chat warren/site --version 2.4.0 --reuse-values\n```",
+    "> Restart one node at a time.\n@sam does that still apply?",
+  );
+  await user.act("candidate", "Add a reaction");
+  await inspect(user, "emoji");
+  await user.press("dialog button", "🚀");
+  await user.waitFor(".reactions");
+  await user.act("still apply", "Reply");
+  await user.write("Yes. Wait for `ready` after each one.");
+  await user.waitForMessage("Wait for");
+  await user.page.keyboard.type("@");
+  await inspect(user, "room");
+  await user.page.keyboard.press("Backspace");
+  await user.press(".people");
+  await inspect(user, "details");
+
+  for (const [name, opener, label, content] of /** @type {const} */ ([
+    ["switcher", ".sidebar button", "Go to room", "li"],
+    ["create", ".sidebar button", "Create a room", "form"],
+    ["preferences", "[aria-label=Preferences]", "", "form"],
+    ["invite", ".details button", "Invite people", "li"],
+    ["settings", ".details button", "Room settings", "form"],
+    ["members", ".details button", "Members and bans", "li"],
+    ["person", ".person", "Erin", "select"],
+  ])) {
+    await user.page.keyboard.press("Escape");
+    await user.press(opener, label);
+    await user.waitFor(`dialog ${content}`);
+    await inspect(user, name);
+  }
+  await user.press("dialog button", "Write privately");
+  await user.waitFor(".private");
+  await user.write("Do you have a minute?");
+  await user.waitForMessage("a minute");
+  await inspect(user, "private");
+  await user.page.goto(`${hq.url}/chat#page=rooms`);
+  await user.waitFor(".directory li", "Staff");
+  await inspect(user, "rooms");
+});
+
+test("on a phone, taps open a room, reach the message box and show a message's actions", async () => {
+  const user = await device("uma");
+  const room = await user.create("Pocket");
+  // This reloads the page.
+  await user.page.setViewport({ ...PHONE, isMobile: true, hasTouch: true });
+  await user.waitForRoom(room);
+  await user.page.tap(".back");
+  await (await user.waitFor("[data-page=rooms] .sidebar a", "Pocket")).tap();
+  await (await user.waitFor("textarea")).tap();
+  await user.waitFor("textarea:focus");
+  await user.page.keyboard.type("Hi");
+  await user.page.tap("[aria-label=Send]");
+  await (await user.waitFor("article", "Hi")).tap();
+  await (await user.waitFor("[aria-label=Edit]")).tap();
+  await user.waitFor(".intent", "Editing");
+});

@@ -1,0 +1,146 @@
+// One site: a node with its manifests, behind relays for browsers and for the other site.
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import fs from "node:fs";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { Relay } from "./relay.mjs";
+
+export const PASSWORD = "correct horse";
+export const WEBHOOK_TOKEN = "token-of-the-browser-tests";
+const TIMEOUT_MS = 60_000;
+
+/**
+ * @param {string} description
+ * @param {() => unknown} condition
+ */
+export async function until(description, condition) {
+  const deadline = Date.now() + TIMEOUT_MS;
+  while (!(await condition())) {
+    if (Date.now() > deadline) throw new Error(`timed out waiting until ${description}`);
+    await sleep(20);
+  }
+}
+
+/** @type {(kind: string, name: string, spec: object) => object} */
+const manifest = (kind, name, spec) => ({ apiVersion: "warren.chat/v1alpha1", kind, metadata: { name }, spec });
+
+export class Site {
+  /** @type {import("node:child_process").ChildProcess | undefined} */
+  #node;
+
+  /**
+   * @param {string} name
+   * @param {number[]} ports Five free ports.
+   * @param {string} parent The directory for the site's own directory.
+   * @param {{binary: string, client?: string, screenshots: string}} options
+   */
+  constructor(name, [web = 0, http = 0, link = 0, s2s = 0, c2s = 0], parent, options) {
+    this.domain = `${name}.localhost`;
+    this.ports = { http, link, s2s, c2s };
+    this.url = `http://localhost:${web}`;
+    this.web = new Relay(web, http);
+    this.link = new Relay(link, s2s);
+    this.options = options;
+    this.directory = path.join(parent, name);
+    this.store = `--store=sqlite:${this.directory}/rooms.db`;
+    this.log = fs.openSync(path.join(options.screenshots, `chat-${name}.log`), "w");
+    fs.mkdirSync(this.directory);
+  }
+
+  /** @param {string} name */
+  room(name) {
+    return `${name}@rooms.${this.domain}`;
+  }
+
+  /**
+   * @param {Site} peer
+   * @param {object} clients Further fields of `spec.clients`.
+   * @param {Record<string, object>} rooms The spec of each room.
+   */
+  configure(peer, clients, rooms) {
+    const { domain } = this;
+    const documents = [
+      manifest("MucService", "chat", {
+        domain: `rooms.${domain}`,
+        homeDomains: [domain],
+        limits: {
+          messagesPerSecond: 10_000,
+          stanzasPerSecond: 10_000,
+          bytesPerSecond: 4_000_000,
+          roomsPerUser: 200,
+          maxSessionsPerUser: 100,
+        },
+        clients: {
+          domain,
+          publicUrl: this.url,
+          requireTls: false,
+          guests: "Open",
+          limits: { inputBytesPerSecond: 4_000_000, maxSessionsPerAccount: 100 },
+          ...clients,
+        },
+        transport: { s2s: { requireTls: false, mechanisms: ["Dialback"], deniedNetworks: ["0.0.0.0/0", "::/0"] } },
+      }),
+      manifest("FederationPeer", "other", {
+        domain: `rooms.${peer.domain}`,
+        flavour: "Warren",
+        sharesArchive: true,
+        vouch: { domains: [peer.domain] },
+        rooms: { localparts: ["bridge"] },
+        endpoints: [{ host: "127.0.0.1", port: peer.ports.link }],
+        timers: { ackTimeout: "2s", retry: "200ms" },
+      }),
+      { apiVersion: "v1", kind: "Secret", metadata: { name: "webhook" }, stringData: { token: WEBHOOK_TOKEN } },
+      ...Object.entries(rooms).map(([name, spec]) =>
+        manifest("FederatedRoom", name, { serviceRef: { name: "chat" }, ...spec }),
+      ),
+    ];
+    fs.writeFileSync(
+      `${this.directory}/warren.yaml`,
+      documents.map((document) => JSON.stringify(document)).join("\n---\n"),
+    );
+  }
+
+  /** Starts the node, unless it is running. */
+  async start() {
+    if (this.#node) return;
+    const { http, s2s, c2s } = this.ports;
+    const flags = [
+      `--manifests=${this.directory}/warren.yaml`,
+      this.store,
+      "--admin=off",
+      "--s2s-ca=/etc/ssl/certs/ca-certificates.crt",
+    ];
+    flags.push(`--http=127.0.0.1:${http}`, `--s2s=127.0.0.1:${s2s}`, `--c2s=127.0.0.1:${c2s}`);
+    if (this.options.client) flags.push(`--web-client=${this.options.client}`);
+    // With setpriv, the node ends even if this script is killed.
+    const node = spawn("setpriv", ["--pdeathsig=KILL", this.options.binary, "serve", ...flags], {
+      stdio: ["ignore", this.log, this.log],
+    });
+    this.#node = node;
+    await until(`${this.domain} is ready`, () => {
+      if (node.exitCode !== null)
+        throw new Error(`${this.domain} has exited: see its log in ${this.options.screenshots}`);
+      return fetch(`http://127.0.0.1:${http}/healthz`).then(
+        (response) => response.ok,
+        () => false,
+      );
+    });
+  }
+
+  async kill() {
+    if (this.#node?.kill("SIGKILL")) await once(this.#node, "exit");
+    this.#node = undefined;
+  }
+
+  /**
+   * Runs an administration command, with the password on its standard input.
+   * @param {string[]} args
+   */
+  async command(...args) {
+    const running = promisify(execFile)(this.options.binary, [...args, this.store]);
+    running.child.stdin?.on("error", () => {}).end(`${PASSWORD}\n`);
+    return (await running).stdout;
+  }
+}

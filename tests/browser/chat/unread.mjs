@@ -1,0 +1,74 @@
+// Unread marks, the shared read position, and notifications.
+import assert from "node:assert/strict";
+import { addAccount, bot, device, hq, regular, test } from "./world.mjs";
+
+test("members by group and by domain see unread and mention marks on every device after an absence", async () => {
+  for (const name of ["carol", "oscar"]) await addAccount(name, hq, "--groups", "sre");
+  const rooms = [hq.room("oncall"), hq.room("staff")];
+  const oscar = await bot("oscar");
+  const laptop = await device("carol");
+  const phone = await device("carol");
+  await phone.press(".sidebar a", "Browse rooms");
+  for (const room of rooms) {
+    await laptop.join(room);
+    await laptop.press(".sidebar a", "Browse rooms");
+    await oscar.join(room, "Oscar");
+    await oscar.say(room, "read already");
+    await phone.waitFor(".sidebar .count", "1");
+    await laptop.open(room);
+    await phone.waitForNo(".sidebar .count");
+  }
+
+  for (const user of [laptop, phone]) await user.page.goto("about:blank");
+  for (const room of rooms) await oscar.say(room, "The disk is full", "Carol, can you look?");
+  for (const user of [laptop, phone]) {
+    await user.page.goto(`${hq.url}/chat#page=directory`);
+    await user.waitFor("title", "(4)");
+    assert.deepEqual(await user.texts(".sidebar .badge"), ["@1", "2", "@1", "2"]);
+  }
+
+  await laptop.page.keyboard.down("Control");
+  await laptop.page.keyboard.press("k");
+  await laptop.page.keyboard.up("Control");
+  await laptop.page.keyboard.type("sta\n");
+  await laptop.waitFor(".divider.new + article", "The disk is full");
+  await phone.waitFor("title", "(2)");
+});
+
+test("notifications follow the highlight words and the choice for the room", async () => {
+  const dave = await regular("dave");
+  const room = await dave.create("Noisy");
+  const erin = await bot("erin");
+  await erin.join(room, "Erin");
+  // Headless Chromium has no desktop that could show a notification.
+  const shown = await dave.page.evaluateHandle(() => {
+    /** @type {unknown[]} */
+    const bodies = [];
+    class Recorder {
+      static permission = "granted";
+      constructor(/** @type {string} */ title, /** @type {NotificationOptions} */ { body }) {
+        bodies.push(`${title}: ${body}`);
+      }
+    }
+    Object.assign(window, { Notification: Recorder });
+    return bodies;
+  });
+  await dave.press("[aria-label=Preferences]");
+  await dave.fill("dialog [name=words]", "outage");
+  await dave.submitDialog();
+  await dave.press(".sidebar a", "Browse rooms");
+  await dave.waitFor(".directory");
+  await erin.say(room, "lunch?", "An OUTAGE!");
+  await dave.waitFor(".sidebar a", "Noisy@12");
+
+  await dave.open(room);
+  await dave.waitForNo(".sidebar .unread", "Noisy");
+  await dave.press(".people");
+  await dave.page.select(".details select", "none");
+  await dave.waitFor(".sidebar .muted", "Noisy");
+  await dave.press(".sidebar a", "Browse rooms");
+  await dave.waitFor(".directory");
+  await erin.say(room, "another outage");
+  await dave.waitFor(".sidebar a", "Noisy@11");
+  assert.deepEqual(await shown.jsonValue(), ["Erin in Noisy: An OUTAGE!"]);
+});

@@ -1,0 +1,225 @@
+// The sites and the browser that the tests share, and the loop that runs the tests.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import os from "node:os";
+import path from "node:path";
+import { launch, Visitor } from "../web-client.mjs";
+import { Bot } from "./bot.mjs";
+import { PASSWORD, Site } from "./site.mjs";
+
+/**
+ * @typedef {object} Options
+ * @property {string} binary The path of `muc-node`.
+ * @property {number[]} ports Ten free ports.
+ * @property {string} screenshots The directory for screenshots and the nodes' logs.
+ * @property {string} [client] The built web client, unless it is in the node's default place.
+ * @property {string} [only] A regular expression that selects tests by name.
+ * @property {boolean} [thorough] Uses the full sizes, and checks and saves each screen in both themes at both widths.
+ */
+
+/** @type {Options} */
+export const options = JSON.parse(process.argv[2] ?? "");
+export const DESKTOP = { width: 1280, height: 800 };
+export const PHONE = { width: 390, height: 800 };
+
+const directory = fs.mkdtempSync(path.join(os.tmpdir(), "warren-chat-"));
+export const hq = new Site("hq", options.ports.slice(0, 5), directory, options);
+export const ship = new Site("ship", options.ports.slice(5), directory, options);
+const sites = [hq, ship];
+
+const webhooks = [{ name: "ci", nick: "CI", tokenSecretRef: { name: "webhook", key: "token" } }];
+hq.configure(
+  ship,
+  { listAccounts: true },
+  {
+    bridge: { title: "Bridge", description: "Headquarters and the ship", federation: { jidExposure: "Real" } },
+    alerts: { title: "Alerts", description: "Builds and monitoring", webhooks },
+    staff: {
+      title: "Staff",
+      config: { membersOnly: true },
+      affiliations: { entries: [{ jid: hq.domain, affiliation: "Member" }] },
+    },
+    oncall: {
+      title: "On call",
+      bookmark: true,
+      config: { membersOnly: true },
+      groups: [{ name: "sre", affiliation: "Member" }],
+    },
+  },
+);
+const uplink = { mode: "PrimaryPrimary", join: "Always", candidates: [{ peer: "other" }] };
+ship.configure(
+  hq,
+  { browserCache: false },
+  { bridge: { title: "Bridge", bookmark: true, federation: { jidExposure: "Real", uplink } } },
+);
+
+const browser = await launch();
+/** @type {Map<string, () => Promise<void>>} */
+const tests = new Map();
+/** @type {Set<string>} */
+const accounts = new Set();
+/** @type {Set<User>} */
+const users = new Set();
+/** @type {Bot[]} */
+const bots = [];
+/** @type {Map<string, User>} */
+const regulars = new Map();
+
+export class User extends Visitor {
+  /** @param {import("puppeteer-core").Page} page */
+  constructor(page) {
+    super(
+      page,
+      sites.map((site) => site.url),
+    );
+    page.on("pageerror", (error) => this.violations.push(String(error)));
+  }
+
+  /** @param {string} name */
+  async logIn(name, password = PASSWORD) {
+    await this.page.$$eval("details", (all) => all.forEach((details) => (details.open = true)));
+    await this.fill("[name=username]", name);
+    await this.fill("[name=password]", password);
+    await this.follow("form:has([name=password]) button");
+    await this.waitFor("[data-connection=connected]");
+  }
+
+  /**
+   * Follows a link to a room, and joins it if necessary.
+   * @param {string} room
+   */
+  async join(room) {
+    await this.waitFor("[data-connection=connected]");
+    const isListed = await this.page.$(`.sidebar a[href="#room=${room}"]`);
+    await this.page.evaluate((jid) => (location.hash = `#room=${jid}`), room);
+    if (!isListed) await this.press(".entrance button", "Join");
+    await this.waitForRoom(room);
+  }
+
+  /**
+   * Creates a room at headquarters, and returns its address.
+   * @param {string} name
+   */
+  async create(name, access = "public") {
+    await this.press(".sidebar button", "Create a room");
+    await this.fill("dialog [name=name]", name);
+    await this.page.click(`dialog [value=${access}]`);
+    await this.submitDialog();
+    const room = hq.room(name.toLowerCase());
+    await this.waitForRoom(room);
+    return room;
+  }
+
+  /** Everything that the page has in Web Storage. */
+  stored() {
+    return this.page.evaluate(() => JSON.stringify([localStorage, sessionStorage]));
+  }
+}
+
+/** @type {(name: string, body: () => Promise<void>) => void} */
+export const test = (name, body) => void tests.set(name, body);
+
+/** @type {(name: string, site?: Site, ...flags: string[]) => Promise<void>} */
+export async function addAccount(name, site = hq, ...flags) {
+  if (!accounts.has(`${name}@${site.domain}`)) await site.command("account", "add", name, ...flags);
+  accounts.add(`${name}@${site.domain}`);
+}
+
+/**
+ * Opens a tab until the end of the test.
+ * @param {string} url
+ * @param {User} [sibling] A tab of the same browser profile. Without one, the profile is new.
+ */
+export async function tab(url, sibling) {
+  const user = new User(await (sibling?.page.browserContext() ?? (await browser.createBrowserContext())).newPage());
+  users.add(user);
+  await user.page.setViewport(DESKTOP);
+  await user.page.goto(url);
+  return user;
+}
+
+/**
+ * Logs in with a new browser profile.
+ * @param {string} name
+ */
+export async function device(name, site = hq) {
+  await addAccount(name, site);
+  const user = await tab(site.url);
+  await user.logIn(name);
+  return user;
+}
+
+/**
+ * A user at headquarters whose tab stays open between tests.
+ * @param {"alice" | "dave"} name
+ */
+export async function regular(name) {
+  const user = regulars.get(name) ?? (await device(name));
+  regulars.set(name, user);
+  await user.waitFor("[data-connection=connected]");
+  return user;
+}
+
+/** @param {string} name */
+export async function bot(name, site = hq) {
+  await addAccount(name, site);
+  const client = new Bot(site);
+  bots.push(client);
+  await client.logIn(name);
+  return client;
+}
+
+async function cleanUp() {
+  for (const client of bots.splice(0)) client.socket.end("</stream:stream>");
+  for (const user of users) {
+    if ([...regulars.values()].includes(user)) continue;
+    users.delete(user);
+    if (!user.page.browserContext().closed) await user.page.browserContext().close();
+  }
+}
+
+/** @type {(name: string, body: () => Promise<void>) => Promise<void>} */
+async function runTest(name, body) {
+  const start = Date.now();
+  try {
+    await body();
+    assert.deepEqual(
+      [...users].flatMap((user) => user.violations),
+      [],
+    );
+    console.log(`ok: ${name} (${Date.now() - start} ms)`);
+  } catch (error) {
+    process.exitCode = 1;
+    console.error(`FAILED: ${name}`, error);
+    for (const [index, { page, log }] of [...users].entries()) {
+      const file = path.join(options.screenshots, `failed-${name.replace(/\W+/g, "-").slice(0, 30)}-${index}.png`);
+      await page
+        .bringToFront()
+        .then(() => page.screenshot({ path: file }))
+        .catch(() => {});
+      console.error([file, ...log.slice(-5)].join("\n"));
+    }
+    regulars.clear();
+  }
+  await cleanUp();
+}
+
+export async function runTests() {
+  try {
+    const selected = [...tests].filter(([name]) => new RegExp(options.only ?? "").test(name));
+    assert.notEqual(selected.length, 0, "no test matches");
+    for (const [name, body] of selected) {
+      for (const site of sites) {
+        site.web.restore();
+        site.link.restore();
+        await site.start();
+      }
+      await runTest(name, body);
+    }
+  } finally {
+    await browser.close();
+    for (const site of sites) await site.kill();
+    fs.rmSync(directory, { recursive: true });
+  }
+}
