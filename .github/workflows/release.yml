@@ -41,8 +41,9 @@ jobs:
       # Build on Debian 12, because binaries linked there run on newer systems but not vice versa. The tarball's binaries are static.
       - run: |
           version=${GITHUB_REF_NAME#v} target=$(uname -m)-unknown-linux-gnu
+          make web-client # the container has no npm
           docker run --rm -v "$PWD:/src" -w /src -e CARGO_TARGET_DIR=target/bookworm docker.io/library/rust:1.95-bookworm sh -ec "
-            make deb PROFILE=release
+            WARREN_WEB_CLIENT=/src/target/web-client make deb PROFILE=release
             RUSTFLAGS='-C target-feature=+crt-static' cargo build --release --locked -p warren-muc-node -p warren-operator -p warren-talk --target $target"
           sudo chown -R "$USER" target
           packages/tarball "target/bookworm/$target/release" "warren-$version" "target/warren-$version-linux-${{ matrix.architecture }}.tar.gz"
