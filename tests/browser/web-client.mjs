@@ -164,7 +164,14 @@ export class Visitor {
 export function launch() {
   return puppeteer.launch({
     executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-    args: ["--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", ...(process.env.CHROMIUM_ARGS?.split("\n") ?? [])],
+    args: [
+      "--no-sandbox",
+      "--disable-gpu",
+      "--disable-dev-shm-usage",
+      // These start further renderers for each profile, which doubles its cost.
+      "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess",
+      ...(process.env.CHROMIUM_ARGS?.split("\n") ?? []),
+    ],
     // Chromium exits when the pipe closes, even if this script is killed.
     pipe: true,
     acceptInsecureCerts: true,

@@ -65,6 +65,7 @@ export class Site {
       manifest("MucService", "chat", {
         domain: `rooms.${domain}`,
         homeDomains: [domain],
+        archive: { maxMessages: 0 },
         limits: {
           messagesPerSecond: 10_000,
           stanzasPerSecond: 10_000,
