@@ -24,15 +24,29 @@ test("a user changes the password and the avatar, and logging out clears the bro
   await user.logIn("paula", "battery staple");
 });
 
-test("the next account in a browser neither sees nor sends what the previous one left", async () => {
+test("unsent text outlasts an expired login, and no other account sees or sends it", async () => {
   const user = await device("quinn");
   const room = await user.create("Kiosk");
+  const profile = user.page.browserContext();
+  await user.write("delivered");
+  await user.waitForMessage("delivered");
+  await until("the message is cached", async () => (await user.stored()).includes("delivered"));
+  hq.web.cut();
+  await user.write("queued");
+  await user.fill("textarea", "half a thought");
+  await profile.deleteCookie(...(await profile.cookies()));
+  hq.web.restore();
+  await user.waitFor("#ended");
+  assert.doesNotMatch(await user.stored(), /delivered/);
+  await user.logIn("quinn");
+  await user.waitForMessage("queued");
+  assert.equal(await user.page.$eval("textarea", (field) => field.value), "half a thought");
+
   hq.web.cut();
   await user.write("left behind");
   await user.waitFor(".pending", "Not sent yet");
   await user.page.goto("about:blank");
   hq.web.restore();
-  const profile = user.page.browserContext();
   await profile.deleteCookie(...(await profile.cookies()));
 
   await addAccount("rita");
@@ -42,7 +56,7 @@ test("the next account in a browser neither sees nor sends what the previous one
   await user.join(room);
   await user.write("my own");
   await user.waitForMessage("my own");
-  assert.deepEqual(await user.texts(".message .text"), ["my own"]);
+  assert.deepEqual(await user.texts(".message .text"), ["delivered", "queued", "my own"]);
 });
 
 test("a site without the browser cache stores nothing", async () => {

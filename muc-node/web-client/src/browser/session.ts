@@ -1,7 +1,7 @@
 // The browser's login session, and the connection that lasts as long as it does.
 import type { Client } from "../state/client";
 import type { Account } from "../state/context";
-import { Store } from "../state/store";
+import { seal, Store } from "../state/store";
 import type { Connection } from "../xmpp/connection";
 import { withoutOverrides } from "../xmpp/stanza";
 
@@ -45,6 +45,13 @@ export function forgetSession() {
   clearStorage();
 }
 
+/** Keeps unsent text for the account's next login, unless the user has logged out in another tab. */
+function suspendSession() {
+  leaving = true;
+  if (seal(storage("localStorage"))) seal(storage("sessionStorage"));
+  else clearStorage();
+}
+
 /** Returns nothing if no node responds. Goes to the login page if the session has ended. */
 async function fetchSession(): Promise<Session | undefined> {
   if (leaving) return;
@@ -55,7 +62,7 @@ async function fetchSession(): Promise<Session | undefined> {
       return { account: { ...account, nick: withoutOverrides(account.nick) }, password };
     }
     if (response.status === 401 && !leaving) {
-      forgetSession();
+      suspendSession();
       location.replace(`/?ended${location.hash}`);
     }
   } catch (error) {

@@ -9,7 +9,7 @@ import type { Account, Alert, Context } from "./context";
 import { Invitations } from "./invitations";
 import { PrivateChats } from "./private-chats";
 import { Room } from "./room";
-import type { Store } from "./store";
+import { OUTBOX_PREFIX, type Store } from "./store";
 
 const ROOMS_KEY = "rooms";
 const MAX_LOCALPART_CHARACTERS = 48;
@@ -39,6 +39,7 @@ export class Client implements Context {
     this.invitations = new Invitations(this);
     this.privateChats = new PrivateChats(this, tabStore);
     for (const bookmark of store.get<stored.Bookmark[]>(ROOMS_KEY) ?? []) this.#add(bookmark);
+    for (const key of store.keys(OUTBOX_PREFIX)) this.#add({ jid: bare(key.slice(OUTBOX_PREFIX.length)) });
     link.listen((stanza) => this.#receive(stanza));
   }
 

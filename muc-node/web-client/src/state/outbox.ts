@@ -3,11 +3,11 @@ import type { Failure } from "../xmpp/link";
 import { type Draft, message, textContent } from "../xmpp/outgoing";
 import { newId } from "../xmpp/stanza";
 import type { Context } from "./context";
+import { OUTBOX_PREFIX } from "./store";
 
 /** A room recognises repeats for 24 hours. The user decides about older messages. */
 export const MAX_AUTOMATIC_AGE_MS = 23 * 3_600_000;
 export const RESEND_INTERVAL_MS = 15_000;
-export const OUTBOX_PREFIX = "outbox/";
 
 export interface Pending {
   id: string;

@@ -8,6 +8,24 @@ const OWNER_KEY = "owner";
 /** The prefix of the keys that may be evicted. */
 export const CACHE_PREFIX = "cache/";
 
+export const OUTBOX_PREFIX = "outbox/";
+export const DRAFT_PREFIX = "draft/";
+/** Present from the end of a session until its account logs in again. It stops open tabs from writing. */
+const SEALED_KEY = "sealed";
+
+const keysOf = (backend?: Backend) =>
+  Array.from({ length: backend?.length ?? 0 }, (_, index) => backend?.key(index) ?? "");
+
+/** Deletes everything but what the user has written and not sent. Returns false if the backend has no owner. */
+export function seal(backend?: Backend) {
+  if (!backend?.getItem(OWNER_KEY)) return false;
+  for (const key of keysOf(backend)) {
+    if (key !== OWNER_KEY && !key.startsWith(OUTBOX_PREFIX) && !key.startsWith(DRAFT_PREFIX)) backend.removeItem(key);
+  }
+  backend.setItem(SEALED_KEY, "true");
+  return true;
+}
+
 export class Store {
   readonly #owner: string;
 
@@ -17,14 +35,17 @@ export class Store {
     accountId: string,
   ) {
     this.#owner = `${FORMAT_VERSION}/${accountId}`;
+    backend?.removeItem(SEALED_KEY);
     if (this.#owned) return;
     backend?.clear();
     backend?.setItem(OWNER_KEY, this.#owner);
   }
 
-  /** The backend, unless another tab has logged out or changed the account. */
+  /** The backend, unless the session has ended or another tab has changed the account. */
   get #owned() {
-    return this.backend?.getItem(OWNER_KEY) === this.#owner ? this.backend : undefined;
+    return this.backend?.getItem(OWNER_KEY) === this.#owner && !this.backend.getItem(SEALED_KEY)
+      ? this.backend
+      : undefined;
   }
 
   get<T>(key: string): T | undefined {
@@ -33,10 +54,7 @@ export class Store {
   }
 
   keys(prefix: string) {
-    const backend = this.#owned;
-    return Array.from({ length: backend?.length ?? 0 }, (_, index) => backend?.key(index) ?? "").filter((key) =>
-      key.startsWith(prefix),
-    );
+    return keysOf(this.#owned).filter((key) => key.startsWith(prefix));
   }
 
   /** Returns whether the value was stored. Cached messages make way if the quota is exhausted. */

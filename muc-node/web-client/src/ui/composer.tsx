@@ -1,5 +1,6 @@
 // The message box, with completion of names.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { DRAFT_PREFIX } from "../state/store";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { matches } from "../text/format";
@@ -40,7 +41,7 @@ const hasTouchKeyboard = () => matchMedia("(pointer: coarse)").matches;
 export function Composer({ draftKey, label, blocked, names, intent, onIntentDone, onEditLast, onType, onSend }: Props) {
   const { client, showDialog } = useShell();
   const ref = useRef<HTMLTextAreaElement>(null);
-  const storeKey = `draft/${draftKey}`;
+  const storeKey = DRAFT_PREFIX + draftKey;
   const [draft, setDraft] = useState(() => drafts.get(draftKey) ?? client.tabStore.get<string>(storeKey) ?? "");
   const [edit, setEdit] = useState<{ intent: Intent; text: string }>();
   /** The part of a name between an `@` and the caret. */
