@@ -1,7 +1,7 @@
 // The browser's login session, and the connection that lasts as long as it does.
 import type { Client } from "../state/client";
 import type { Account } from "../state/context";
-import { Store } from "../state/store";
+import { seal, Store } from "../state/store";
 import type { Connection } from "../xmpp/connection";
 import { withoutOverrides } from "../xmpp/stanza";
 
@@ -11,7 +11,6 @@ const SESSION_TIMEOUT_MS = 20_000;
 /** How long the start waits for the node before it shows the cache. */
 const CACHE_DELAY_MS = 3000;
 const ACCOUNT_KEY = "account";
-const LINK_KEY = "warren-link";
 
 interface Session {
   account: Account;
@@ -46,6 +45,13 @@ export function forgetSession() {
   clearStorage();
 }
 
+/** Keeps unsent text for the account's next login, unless the user has logged out in another tab. */
+function suspendSession() {
+  leaving = true;
+  if (seal(storage("localStorage"))) seal(storage("sessionStorage"));
+  else clearStorage();
+}
+
 /** Returns nothing if no node responds. Goes to the login page if the session has ended. */
 async function fetchSession(): Promise<Session | undefined> {
   if (leaving) return;
@@ -56,7 +62,7 @@ async function fetchSession(): Promise<Session | undefined> {
       return { account: { ...account, nick: withoutOverrides(account.nick) }, password };
     }
     if (response.status === 401 && !leaving) {
-      forgetSession();
+      suspendSession();
       location.replace(`/?ended${location.hash}`);
     }
   } catch (error) {
@@ -104,11 +110,4 @@ export async function stayConnected(client: Client, connection: Connection, firs
     await backOff(attempt);
     session = await fetchSession();
   }
-}
-
-/** Returns to the link that the user opened before logging in, which the login page has saved. */
-export function restoreLink() {
-  const fragment = storage("sessionStorage")?.getItem(LINK_KEY);
-  storage("sessionStorage")?.removeItem(LINK_KEY);
-  if (fragment?.startsWith("#")) history.replaceState(null, "", fragment);
 }

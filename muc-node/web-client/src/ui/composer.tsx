@@ -1,5 +1,6 @@
 // The message box, with completion of names.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { DRAFT_PREFIX } from "../state/store";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { matches } from "../text/format";
@@ -11,6 +12,8 @@ import { Icon, IconButton } from "./icon";
 /** Even after XML escaping, this fits into the node's default limit for a stanza. */
 const MAX_MESSAGE_CHARACTERS = 50_000;
 const MAX_SUGGESTIONS = 6;
+/** Commands of other clients, which their users do not mean to publish. */
+const SLASH_COMMAND = /^\/(ban|help|invite|join|kick|msg|mute|nick|op|query|topic|voice)(\s|$)/;
 
 /** Keeps drafts across a change of room, also on a site that allows no storage. */
 const drafts = new Map<string, string>();
@@ -38,7 +41,7 @@ const hasTouchKeyboard = () => matchMedia("(pointer: coarse)").matches;
 export function Composer({ draftKey, label, blocked, names, intent, onIntentDone, onEditLast, onType, onSend }: Props) {
   const { client, showDialog } = useShell();
   const ref = useRef<HTMLTextAreaElement>(null);
-  const storeKey = `draft/${draftKey}`;
+  const storeKey = DRAFT_PREFIX + draftKey;
   const [draft, setDraft] = useState(() => drafts.get(draftKey) ?? client.tabStore.get<string>(storeKey) ?? "");
   const [edit, setEdit] = useState<{ intent: Intent; text: string }>();
   /** The part of a name between an `@` and the caret. */
@@ -73,6 +76,7 @@ export function Composer({ draftKey, label, blocked, names, intent, onIntentDone
     event.preventDefault();
     if (blocked || !text.trim()) return;
     if (text.length > MAX_MESSAGE_CHARACTERS) return client.report(t.tooLong(MAX_MESSAGE_CHARACTERS));
+    if (SLASH_COMMAND.test(text)) return client.report(t.noSlashCommands);
     onSend(text.trimEnd());
     update("");
     onIntentDone?.();
