@@ -34,11 +34,13 @@ impl Egress {
         let Some(slot) = self.table.find_linked(from.domain().as_str()) else { return consumed };
         let ordinary = ping.is_none() && !error;
         let Some(route) = self.table.route(slot) else { return consumed };
+        // The end of an incident changes the deadline of the path.
+        let ends_incident = route.one_way.incident().is_some();
         route.note_arrival(now.mono);
         if ordinary && from.node().is_some() {
             route.peer.record_room_stanza(now.mono);
         }
-        if ordinary && !route.phase.is_unhealthy() && !route.awaits_stanza() {
+        if ordinary && !ends_incident && !route.phase.is_unhealthy() && !route.awaits_stanza() {
             return consumed;
         }
         self.start_link_timeout(now);
