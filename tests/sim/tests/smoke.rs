@@ -110,6 +110,18 @@ fn late_move_leaves_no_outdated_occupant_list() {
 }
 
 #[test]
+fn rare_races_with_direct_users_pass() {
+    for (seed, race) in [
+        (1_798_379_016, "the next owner resends the response to a join"),
+        (1_798_410_384, "a stanza ends the one-way incident of an unused path"),
+        (1_798_410_435, "a node holds a client for 8 s after its takeover"),
+    ] {
+        let violations = run_plan(Plan::new(seed).with_direct_users(), None, false).violations;
+        assert!(violations.is_empty(), "{race}: {violations:?}");
+    }
+}
+
+#[test]
 fn runs_are_deterministic() {
     for seed in [1, 17, 42] {
         let (first, again) = (run(seed, None, false), run(seed, None, true));

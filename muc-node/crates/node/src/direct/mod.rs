@@ -199,7 +199,8 @@ impl DirectState {
     /// Runs the periodic work, which ends the grace periods that have elapsed.
     pub(crate) fn tick(&mut self, host: &RoomHost, now: Duration) {
         self.switch.tick(self.config.reconnect_grace, now);
-        for (room, session) in self.orphans.take_expired(self.config.reconnect_grace, now) {
+        let disconnect_time = if self.is_standalone { Duration::ZERO } else { orphans::DISCONNECT_TIME };
+        for (room, session) in self.orphans.take_expired(disconnect_time + self.config.reconnect_grace, now) {
             // A room that has moved starts the grace period again on its new owner.
             if host.room(&room).is_some()
                 && self.serves(session.domain().as_str())

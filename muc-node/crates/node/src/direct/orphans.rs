@@ -6,6 +6,10 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 
+/// How long the clients of a node may stay connected to it after its takeover, until it or they notice. Their grace
+/// period starts only then.
+pub(super) const DISCONNECT_TIME: Duration = Duration::from_secs(20);
+
 /// The time since which each session in each room has been an orphan.
 #[derive(Debug, Default)]
 pub(super) struct Orphans(BTreeMap<(BareJid, Jid), Duration>);
