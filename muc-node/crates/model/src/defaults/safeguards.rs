@@ -209,6 +209,11 @@ impl RoomConfig {
     #[must_use]
     pub fn with_declaration(&self, declared: &Self) -> Self {
         let mut next = Self { owners: OwnersConfig { user_created: None, ..self.owners.clone() }, ..declared.clone() };
+        // A room that an earlier release declared may not have applied that release's last declaration, so its settings
+        // can be outdated. The node has compared `declared` with that declaration before storing it.
+        if !self.unset.recorded && self.owners.user_created.is_none() {
+            return next;
+        }
         for keep in self.triggered(declared).filter_map(|guard| guard.keep) {
             keep(self, &mut next);
             // The same declaration is applied again when the room is next loaded. Record which fields it omitted, so
@@ -331,6 +336,14 @@ mod tests {
     fn earlier_release_can_still_open_a_room_that_it_declared() {
         let declared = RoomConfig { members_only: true, ..RoomConfig::default() };
         assert_eq!(declared.with_declaration(&RoomConfig::default()), RoomConfig::default());
+    }
+
+    #[test]
+    fn result_is_the_same_if_a_room_skips_a_declaration_of_an_earlier_release() {
+        let outdated = RoomConfig { archive_disabled: true, ..RoomConfig::default() };
+        let current = outdated.with_declaration(&RoomConfig::default());
+        assert_eq!(outdated.with_declaration(&minimal()), current.with_declaration(&minimal()));
+        assert_eq!(reported(&outdated, &minimal()), ["spec.archive.enabled"], "without that declaration");
     }
 
     #[test]
