@@ -20,7 +20,7 @@ pub struct Listeners {
     http: Port,
     /// The address of a provider that serves its metadata and keys, and responds to each token request with 503.
     pub issuer: String,
-    /// The form of the provider's latest token request.
+    /// The forms of all token requests so far, which include the node's probes of the provider.
     pub token_request: watch::Receiver<String>,
 }
 
@@ -84,7 +84,7 @@ async fn respond(
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).unwrap();
         let mut form = vec![0; length.parse().unwrap()];
         socket.read_exact(&mut form).await?;
-        forms.send_replace(String::from_utf8(form).unwrap());
+        forms.send_modify(|forms| forms.push_str(&String::from_utf8(form).unwrap()));
         ("503 Service Unavailable", String::new())
     } else if head.starts_with("GET /keys") {
         ("200 OK", keys.to_string())
