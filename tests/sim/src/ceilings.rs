@@ -6,7 +6,7 @@ const MIN_SEEDS: u64 = 1000;
 /// The ceiling for outdated occupant lists and subjects, per 1,000 seeds.
 const MAX_OUTDATED_VIEWS_PER_THOUSAND: u64 = 20;
 /// The ceiling for messages that first reach a client after a later one, per 1,000 received messages.
-const MAX_LATE_DELIVERIES_PER_THOUSAND: u64 = 20;
+const MAX_LATE_DELIVERIES_PER_THOUSAND: u64 = 5;
 
 /// What the checker has excused in a range of seeds.
 #[derive(Clone, Copy, Debug, Default)]
