@@ -1,4 +1,5 @@
-//! Runs the first 200 seeds and some regression seeds, and checks that runs are deterministic.
+//! Runs the first 60 seeds and some regression seeds, and checks that runs are deterministic. The nightly workflow runs
+//! thousands more.
 
 use std::ops::Range;
 
@@ -9,13 +10,13 @@ use warren_sim::{run, run_plan, run_with_link};
 
 // The range is split into two tests so that it runs on two cores.
 #[test]
-fn seeds_below_100_pass() {
-    assert_seeds_pass(0..100);
+fn seeds_below_30_pass() {
+    assert_seeds_pass(0..30);
 }
 
 #[test]
-fn seeds_from_100_pass() {
-    assert_seeds_pass(100..200);
+fn seeds_from_30_pass() {
+    assert_seeds_pass(30..60);
 }
 
 fn assert_seeds_pass(seeds: Range<u64>) {
