@@ -12,13 +12,14 @@ use crate::web::dev::Dev;
 async fn web_client_serves_a_team_on_two_sites() {
     let reserved: Vec<_> = (0..10).map(|_| Port::reserve().unwrap()).collect();
     let ports: Vec<_> = reserved.iter().map(Port::number).collect();
-    let options = json!({ "binary": binary().unwrap(), "ports": ports, "screenshots": SCREENSHOTS });
+    let thorough = std::env::var_os("FULL_SIZE").is_some();
+    let options =
+        json!({ "binary": binary().unwrap(), "ports": ports, "screenshots": SCREENSHOTS, "thorough": thorough });
     let mut script = Script::start("chat.mjs", &options);
-    let mut report = Vec::new();
     while let Some(line) = script.read().await {
-        report.push(line);
+        println!("{line}");
     }
-    assert!(script.succeeded().await, "{}", report.join("\n"));
+    assert!(script.succeeded().await);
 }
 
 #[tokio::test]
