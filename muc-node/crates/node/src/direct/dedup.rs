@@ -68,6 +68,11 @@ impl SeenRows {
         true
     }
 
+    /// The epoch of the owner that sent the room's newest entry, if that is still known.
+    pub(super) fn epoch(&self, room: RoomId) -> Option<Epoch> {
+        self.rooms.get(&room).map(|newest| newest.pass.0)
+    }
+
     /// Records the arrival of an entry. Returns `None` if a later entry has already arrived.
     fn advance(&mut self, row: RowMark, now: Duration) -> Option<&mut Newest> {
         let pass = (row.epoch, row.replayed);

@@ -66,6 +66,24 @@ impl Incoming {
         }
     }
 
+    /// Records a member without a mesh session. It may abandon frames for this node before they have ever connected.
+    pub(super) fn note_unconnected(&mut self, node: Incarnation, now: Duration) {
+        self.0.entry(node).or_default().disconnected_at.get_or_insert(now);
+    }
+
+    /// Returns true if an unreachable node may have abandoned frames. The caller must then end all sessions, so only
+    /// later frames matter from now on.
+    pub(super) fn take_possible_loss(&mut self, now: Duration) -> bool {
+        let mut may_be_lost = false;
+        for since in self.0.values_mut().filter_map(|source| source.disconnected_at.as_mut()) {
+            if now >= *since + MAX_SAFE_OUTAGE {
+                *since = now;
+                may_be_lost = true;
+            }
+        }
+        may_be_lost
+    }
+
     /// Forgets the nodes that have left the cluster. Returns true if one of them may have abandoned frames, which no
     /// later frame can reveal.
     pub(super) fn forget_former_members(&mut self, cluster: &ClusterState, now: Duration) -> bool {

@@ -88,6 +88,16 @@ impl LocalGateway {
         }
     }
 
+    /// Whether the record's room may have changed its owner since its last entry for this node's sessions.
+    pub(super) fn is_from_new_owner(&self, record: &Record) -> bool {
+        match record {
+            Record::Multicast { row: Some(row), .. } => self.seen.epoch(row.room).is_none_or(|last| last < row.epoch),
+            // The response to the first join has no earlier entry.
+            Record::Unicast { row: Some(row), .. } => self.seen.epoch(row.room).is_some_and(|last| last < row.epoch),
+            _ => false,
+        }
+    }
+
     /// Handles a record from this node or another one.
     pub(super) fn apply(&mut self, record: Record, now: Duration) -> Applied {
         match record {

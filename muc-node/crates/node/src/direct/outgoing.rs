@@ -202,6 +202,14 @@ impl Outgoing {
         }
     }
 
+    /// Restarts the timeout of the unacknowledged frames. The other node judges by the length of the outage whether
+    /// frames may have been abandoned.
+    pub(super) fn handle_disconnected(&mut self, node: Incarnation, now: Duration) {
+        if let Some(channel) = self.channels.get_mut(&GatewayId::of(node)) {
+            channel.retained.iter_mut().for_each(|frame| frame.at = now);
+        }
+    }
+
     /// Abandons the frames of the gateways that have not acknowledged them in time.
     pub(super) fn expire(&mut self, now: Duration) {
         for channel in self.channels.values_mut() {

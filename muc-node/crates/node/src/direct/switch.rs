@@ -141,6 +141,10 @@ impl Switch {
 
     /// Passes a record to this node's gateway. Returns the query that the gateway claims, if any.
     fn apply(&mut self, record: Record, now: Duration) -> Option<u64> {
+        // The previous owner may be an unreachable node. A client that saw this entry would never fetch the lost ones.
+        if self.local.is_from_new_owner(&record) && self.incoming.take_possible_loss(now) {
+            self.resync();
+        }
         match self.local.apply(record, now) {
             Applied::Claimed(query) => return Some(query),
             Applied::Undeliverable(stanzas) => self.handle_sessionless(&stanzas, now),
@@ -222,6 +226,11 @@ impl Switch {
         if self.incoming.forget_former_members(cluster, now) {
             self.resync();
         }
+        for node in view.open().map(|row| row.incarnation) {
+            if node != cluster.me() && !cluster.is_connected(node) {
+                self.incoming.note_unconnected(node, now);
+            }
+        }
         self.outgoing.set_view(view, cluster.me())
     }
 
@@ -238,6 +247,7 @@ impl Switch {
 
     pub(super) fn handle_disconnected(&mut self, node: Incarnation, now: Duration) {
         self.incoming.set_connected(node, false, now);
+        self.outgoing.handle_disconnected(node, now);
     }
 
     /// Tells `node` that this node serves direct clients.

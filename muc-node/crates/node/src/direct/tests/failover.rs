@@ -95,6 +95,37 @@ fn long_mesh_outage_disconnects_only_the_clients_that_missed_output() {
 }
 
 #[test]
+fn first_entry_of_a_new_owner_disconnects_the_clients_that_missed_output() {
+    let mut site = Site::new(Transport::None);
+    let alice = site.join("alice", 1);
+    site.join("bob", 2);
+    site.partition(0, 2);
+    site.send_groupchat(&alice, "abandoned");
+    site.wait(GRACE);
+    site.take_over(0, 1);
+    site.read_view(1);
+    site.send_groupchat(&alice, "after the gap");
+    assert_eq!(resynced(&site), [2]);
+}
+
+#[test]
+fn end_of_an_owner_that_never_connected_disconnects_the_clients_that_missed_output() {
+    let mut site = Site::new(Transport::None);
+    let alice = site.join("alice", 1);
+    let bob = site.join("bob", 2);
+    site.start(3);
+    site.black_hole(2, 3);
+    site.kill(0, 3);
+    site.heal(1, 3);
+    site.send_groupchat(&alice, "abandoned");
+    site.wait(GRACE);
+    assert_eq!(site.screen(&alice), ["abandoned"]);
+    assert!(site.screen(&bob).is_empty());
+    site.kill(3, 1);
+    assert_eq!(resynced(&site), [2]);
+}
+
+#[test]
 fn users_of_a_dead_node_leave_only_if_they_do_not_return_within_the_grace() {
     for dead in [0, 2] {
         let mut site = Site::new(Transport::None);

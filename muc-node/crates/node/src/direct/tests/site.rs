@@ -158,16 +158,20 @@ impl Site {
 
     /// Stops a node without a shutdown, and lets `heir` take over its shards.
     pub fn kill(&mut self, dead: usize, heir: usize) {
+        self.take_over(dead, heir);
+        for node in self.nodes.keys().copied().collect::<Vec<_>>() {
+            self.read_view(node);
+        }
+    }
+
+    /// Like [`Site::kill`], but no node has read the new view yet.
+    pub fn take_over(&mut self, dead: usize, heir: usize) {
         self.nodes.remove(&dead);
-        let survivors: Vec<_> = self.nodes.keys().copied().collect();
-        for node in &survivors {
-            self.partition(*node, dead);
+        for node in self.nodes.keys().copied().collect::<Vec<_>>() {
+            self.partition(node, dead);
         }
         let (dead, shards) = (incarnation(dead), all_shards_to(heir));
         self.store.take_over_node(dead, None, incarnation(heir), &shards, self.now.wall).unwrap().unwrap();
-        for node in survivors {
-            self.read_view(node);
-        }
     }
 
     /// Lets time pass.
