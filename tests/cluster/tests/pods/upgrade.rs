@@ -89,9 +89,9 @@ fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
         world::delete_crds(cluster).await?;
         let set = format!("{REGISTRY},resources.limits.memory=512Mi");
         system.helm(&["install", "warren", &operator_chart, "--set", &set, "--wait", "--timeout=50s"]).await?;
-        let images = "server.image=localhost/prosody:1,database.image=localhost/postgres:1";
+        let local = "server.image=localhost/prosody:1,database.image=localhost/postgres:1,storage.size=1Gi";
         let limits = ["service", "server", "database"].map(|pods| format!("{pods}.resources.limits.memory=512Mi"));
-        let set = format!("{REGISTRY},{images},{}", limits.join(","));
+        let set = format!("{REGISTRY},{local},{}", limits.join(","));
         let notes = chat.helm(&["install", "chat", &site_chart, "--set", &set]).await?;
         let commands = world::commands(&notes);
         let [ready, accounts, ..] = &commands[..] else { bail!("expected commands in the notes: {notes}") };
