@@ -100,6 +100,9 @@ fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
         let accounts = chat.shell(accounts).await?;
         chat.use_chart_server(accounts).await?;
         let mut talk = Conversation::join((&chat, ROOM), (&chat, ROOM)).await?;
+        talk.during("earlier version", pause(2)).await?;
+        // The upgrade replaces the chart's Prosody, which disconnects its users. `helm test` talks afterwards.
+        talk.end().await?;
 
         // The quota comes after the installation, because the hook of release e68484c4 cannot start under it.
         let quota = json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "quota"},
@@ -109,12 +112,9 @@ fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
             world.kubectl(&["wait", "quota/quota", "--for=jsonpath={.status.used}", "--timeout=30s"]).await?;
         }
         let old_pods = [operator_pods(&system).await?, pods(&chat).await?].concat();
-        talk.during("an upgrade by the guide", async {
-            chat.shell(&guide_commands()?.replace("warren-system", system.name())).await?;
-            wait_for_rollout(&chat, "{..image}", &format!("localhost/next/muc-node:{VERSION}")).await
-        })
-        .await?;
-        talk.end().await?;
+        chat.shell(&guide_commands()?.replace("warren-system", system.name())).await?;
+        wait_for_rollout(&chat, "{..image}", &format!("localhost/next/muc-node:{VERSION}")).await?;
+        chat.shell("kubectl rollout status statefulset --timeout=120s").await?;
 
         eventually("every pod runs this build", async || check_build(&system, &chat, &old_pods).await).await?;
         chat.helm(&["test", "chat", "--timeout=50s"]).await?;
