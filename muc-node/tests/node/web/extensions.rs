@@ -83,6 +83,17 @@ async fn accounts_are_not_listed_by_default() {
     assert_eq!([&session["people"], &session["cache"]], [false, true]);
 }
 
+#[tokio::test]
+async fn full_address_is_confirmed_without_the_list_of_people() {
+    let site = WebSite::on_loopback("").await;
+    submit(site.addr, "/account", &site.add_account("bob").await, "name=Robert+Mann").await;
+    let mut ann = site.occupant().await;
+    assert!(search(&mut ann, "Bob@example.test").await.contains("<person jid='bob@example.test'/>"));
+    let unknown = search(&mut ann, "bo@example.test").await;
+    assert!(unknown.contains("type='result'") && !unknown.contains("<person"), "{unknown}");
+    assert!(search(&mut ann, "bob@other.test").await.contains("forbidden"));
+}
+
 const LISTING: &str = "publicUrl: 'http://localhost:PORT', requireTls: false, listAccounts: true, guests: Open";
 
 async fn check_search(site: &WebSite) {
@@ -91,7 +102,10 @@ async fn check_search(site: &WebSite) {
     site.add_account("joanna").await;
     assert_eq!(run(&["account", "disable", "joanna", "--socket=admin.sock"], site.dir.path()).await.code, 0);
     let guest = submit(site.addr, "/guest", "", "nick=Anna").await;
-    assert!(search(&mut Xmpp::with_session(site.addr, guest.cookie()).await, "").await.contains("forbidden"));
+    let mut guest = Xmpp::with_session(site.addr, guest.cookie()).await;
+    for text in ["", "bob@example.test"] {
+        assert!(search(&mut guest, text).await.contains("forbidden"));
+    }
 
     let mut ann = site.occupant().await;
     for (text, expected) in
