@@ -40,19 +40,32 @@ const common = /** @type {const} */ ({
   charset: "utf8",
   target: "es2022",
 });
-const page = await build({
+const assets = /** @type {const} */ ({
   ...common,
-  entryPoints: ["src/main.tsx", "src/styles/main.css"],
   entryNames: "[name]-[hash]",
   outdir: path.join(output, "assets"),
   publicPath: "/client/assets",
-  loader: { ".json": "file" },
   format: "esm",
+});
+const urlOf = (/** @type {{path: string}} */ file) => `${assets.publicPath}/${path.basename(file.path)}`;
+
+const languages = fs.readdirSync("src/text/languages").filter((name) => name !== "en.ts");
+const translations = await build({ ...assets, entryPoints: languages.map((name) => `src/text/languages/${name}`) });
+for (const file of translations.outputFiles) emit(file.path, file.text);
+const TRANSLATIONS = JSON.stringify(
+  Object.fromEntries(translations.outputFiles.map((file) => [path.basename(file.path).split("-")[0], urlOf(file)])),
+);
+
+const page = await build({
+  ...assets,
+  entryPoints: ["src/main.tsx", "src/styles/main.css"],
+  loader: { ".json": "file" },
+  define: { TRANSLATIONS },
   metafile: true,
 });
 for (const file of page.outputFiles) emit(file.path, file.text);
 
-const urls = page.outputFiles.map((file) => `/client/assets/${path.basename(file.path)}`);
+const urls = page.outputFiles.map(urlOf);
 const script = urls.find((url) => url.endsWith(".js"));
 const styles = urls.find((url) => url.endsWith(".css"));
 if (!script || !styles) throw new Error("esbuild produced no script or no style sheet");
@@ -63,7 +76,7 @@ const worker = await build({
   ...common,
   entryPoints: ["worker/sw.ts"],
   outdir: output,
-  define: { ASSETS: JSON.stringify([script, styles]) },
+  define: { ASSETS: JSON.stringify([script, styles]), TRANSLATIONS },
 });
 for (const file of worker.outputFiles) emit(file.path, file.text);
 

@@ -6,11 +6,14 @@
 import "./chat/messages.mjs";
 import "./chat/rooms.mjs";
 import "./chat/unread.mjs";
+import "./chat/search.mjs";
+import "./chat/conversations.mjs";
 import "./chat/accounts.mjs";
 import "./chat/user-text.mjs";
 import "./chat/screens.mjs";
 import "./chat/economy.mjs";
 import "./chat/outages.mjs";
+import "./chat/working-day.mjs";
 import { runTests } from "./chat/world.mjs";
 
 await runTests();

@@ -1,9 +1,6 @@
 // The quick start: a guest on each site of `muc-node dev --two-sites` talks in the shared room.
 //
 //   node quick-start.mjs '{"urls": [URL, URL], "screenshots": DIR}'
-//
-// Saves what the first guest sees as quick-start.png.
-import path from "node:path";
 import { run } from "./web-client.mjs";
 
 /** @type {{urls: [string, string], screenshots: string}} */
@@ -31,7 +28,6 @@ await run({ origins: urls, screenshots }, async (newVisitor) => {
   await hq.waitFor(".reactions", "👍");
   await hq.waitFor(".mention code", "muc-node peers");
   await hq.waitFor(".site[data-state=reachable]");
-  await hq.page.screenshot({ path: path.join(screenshots, "quick-start.png") });
 
   // The emoji picker loads its data on demand.
   await hq.press("[aria-label='Insert an emoji']");

@@ -10,7 +10,7 @@ declare module "@xmpp/client-core" {
     stop(): Promise<unknown>;
     send(stanza: Element): Promise<void>;
     on(event: "stanza", listener: (stanza: Element) => void): void;
-    on(event: "error" | "disconnect" | "close", listener: () => void): void;
+    on(event: "connect" | "error" | "disconnect" | "close", listener: () => void): void;
   }
 }
 declare module "@xmpp/iq/caller.js" {
@@ -24,6 +24,7 @@ declare module "@xmpp/iq/callee.js" {
   import type { Element } from "ltx";
   export default function install(parts: object): {
     get(xmlns: string, name: string, handler: (context: { element: Element }) => Element | true): void;
+    set(xmlns: string, name: string, handler: () => true): void;
   };
 }
 declare module "@xmpp/sasl" {

@@ -1,30 +1,35 @@
 // Starts the client.
 import { render } from "preact";
+import { language, loadTranslation } from "./browser/language";
 import { notify } from "./browser/notifications";
 import { identify, openStores, stayConnected } from "./browser/session";
 import { Client } from "./state/client";
 import { t } from "./text/catalogue";
 import { App } from "./ui/app";
 import { Connection } from "./xmpp/connection";
+import { ignoreFailure } from "./xmpp/link";
 
 const TICK_INTERVAL_MS = 2000;
 
 async function start() {
+  const identity = identify();
+  await loadTranslation();
   render(
     <p class="empty" role="status">
       {t.connecting}
     </p>,
     document.body,
   );
-  const { account, session } = await identify();
+  const { account, session } = await identity;
   const { store, tabStore } = openStores(account);
   const connection = new Connection(`${location.origin.replace(/^http/, "ws")}/xmpp-websocket`);
   const client = new Client(connection, account, store, tabStore);
-  client.onAlert = notify;
+  client.onAlert = (alert) => notify(alert, client.preferences.sound);
   render(<App client={client} />, document.body);
 
   setInterval(() => client.tick(), TICK_INTERVAL_MS);
   document.addEventListener("visibilitychange", () => client.tick());
+  addEventListener("focus", () => void client.refreshPreferences().catch(ignoreFailure));
   addEventListener("pagehide", () => {
     client.tick();
     connection.close();
@@ -37,7 +42,7 @@ async function start() {
     if (client.sortedRooms.some((room) => room.outbox.unsaved.size > 0)) event.preventDefault();
   });
   if ("serviceWorker" in navigator)
-    navigator.serviceWorker.register("/client/sw.js", { scope: "/chat" }).catch(console.warn);
+    navigator.serviceWorker.register(`/client/sw.js?language=${language}`, { scope: "/chat" }).catch(console.warn);
   await stayConnected(client, connection, session);
 }
 

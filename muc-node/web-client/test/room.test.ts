@@ -111,3 +111,15 @@ test("a room stays in the list if the connection ends before its bookmark is sto
   assert.equal(client.rooms.get(ROOM)?.state, "ready");
   assert.match(requests.join(), /<conference/);
 });
+
+test("a mention during a lost connection causes one notification", async () => {
+  const { link, client, room } = await inRoom();
+  const titles: string[] = [];
+  client.onAlert = ({ title }) => titles.push(title);
+  for (const counts of ["count='1' mentions='0'", "count='2' mentions='1'", "count='3' mentions='1'"]) {
+    client.onOffline();
+    link.respond = () => `<unread ${counts}/>`;
+    await Promise.all([room.enter(), link.acceptJoin()]);
+  }
+  assert.deepEqual(titles, ["lobby"]);
+});

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parseCommand, splitName } from "../src/text/commands";
 import { findWord } from "../src/text/mentions";
 import { parseStyling, type Styled } from "../src/text/styling";
 
@@ -34,4 +35,14 @@ test("a mention is a whole word in any case, and never a pattern", () => {
   assert.equal(findWord("also @AL!", "Al"), 6);
   assert.equal(findWord("Zoë", "Zo"), -1);
   assert.equal(findWord("a c++ (dev)", "c++ (dev)"), 2);
+});
+
+test("actions, paths and indented text are not commands", () => {
+  for (const text of ["/me waves", "/etc/hosts", " /kick Al", "// note"]) assert.equal(parseCommand(text), undefined);
+  assert.deepEqual(parseCommand("/MSG Al one\ntwo"), { name: "msg", rest: "Al one\ntwo" });
+});
+
+test("a command addresses the longest whole name", () => {
+  assert.deepEqual(splitName("@al bo hi", ["Al", "Al Bo"]), { name: "Al Bo", rest: "hi" });
+  assert.deepEqual(splitName("Alf hi", ["Al"]), { name: "Alf", rest: "hi" });
 });

@@ -5,6 +5,7 @@ export {};
 declare const self: ServiceWorkerGlobalScope;
 /** The files that the page needs to start. Their names contain content hashes. The build defines this constant. */
 declare const ASSETS: string[];
+declare const TRANSLATIONS: Record<string, string>;
 
 const CACHE = ASSETS.join();
 const PAGE = "/client/index.html";
@@ -13,6 +14,8 @@ const PAGE_TIMEOUT_MS = 3000;
 async function install() {
   const cache = await caches.open(CACHE);
   await cache.addAll([PAGE, "/static/icon.svg", ...ASSETS]);
+  const translation = TRANSLATIONS[new URLSearchParams(self.location.search).get("language") ?? ""];
+  if (translation) await cache.add(translation);
   // During a rolling upgrade, the page can come from another release. The browser retries a failed installation.
   const page = await (await cache.match(PAGE))?.text();
   if (!ASSETS.every((asset) => page?.includes(asset))) throw new Error("the page belongs to another release");
@@ -35,8 +38,19 @@ async function loadPage(request: Request) {
   return (await caches.match(PAGE, { cacheName: CACHE })) ?? network;
 }
 
+async function show(url: string) {
+  const [tab] = await self.clients.matchAll({ type: "window" });
+  await (tab ? (await tab.focus()).navigate(url) : self.clients.openWindow(url));
+}
+
 self.addEventListener("install", (event) => event.waitUntil(install()));
 self.addEventListener("activate", (event) => event.waitUntil(activate()));
+
+// Browsers on phones show notifications through the worker.
+self.addEventListener("notificationclick", (event) => {
+  event.notification.close();
+  event.waitUntil(show(`/chat${event.notification.data}`));
+});
 
 self.addEventListener("fetch", (event) => {
   const { request } = event;

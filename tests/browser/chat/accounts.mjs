@@ -1,7 +1,8 @@
 // The account page, and the separation of accounts in one browser.
 import assert from "node:assert/strict";
+import { inspect } from "./screens.mjs";
 import { PASSWORD, until } from "./site.mjs";
-import { addAccount, device, hq, ship, tab, test } from "./world.mjs";
+import { addAccount, device, hq, regular, ship, tab, test } from "./world.mjs";
 
 test("a user changes the password and the avatar, and logging out clears the browser", async () => {
   const user = await device("paula");
@@ -9,6 +10,7 @@ test("a user changes the password and the avatar, and logging out clears the bro
   await user.waitForMessage("Dear diary");
   await until("the message is cached", async () => (await user.stored()).includes("Dear diary"));
   await user.follow("#account a");
+  await inspect(user, "account");
   const picture = `${hq.directory}/avatar.png`;
   await user.page.screenshot({ path: picture, clip: { x: 0, y: 0, width: 64, height: 64 } });
   const field = await user.page.$("input#avatar-file");
@@ -21,10 +23,11 @@ test("a user changes the password and the avatar, and logging out clears the bro
   await user.waitFor("article .avatar img");
   await user.follow("#logout button");
   assert.doesNotMatch(await user.stored(), /diary|paula/i);
+  await inspect(user, "login");
   await user.logIn("paula", "battery staple");
 });
 
-test("unsent text outlasts an expired login, and no other account sees or sends it", async () => {
+test("unsent text outlasts an ended login, and no other account sees or sends it", async () => {
   const user = await device("quinn");
   const room = await user.create("Kiosk");
   const profile = user.page.browserContext();
@@ -34,7 +37,7 @@ test("unsent text outlasts an expired login, and no other account sees or sends 
   hq.web.cut();
   await user.write("queued");
   await user.fill("textarea", "half a thought");
-  await profile.deleteCookie(...(await profile.cookies()));
+  for (const action of ["disable", "enable"]) await hq.command("account", action, "quinn");
   hq.web.restore();
   await user.waitFor("#ended");
   assert.doesNotMatch(await user.stored(), /delivered/);
@@ -67,4 +70,41 @@ test("a site without the browser cache stores nothing", async () => {
   await guest.page.reload();
   await guest.waitForMessage("library");
   assert.equal(await guest.stored(), "[{},{}]");
+});
+
+test("a login that skips the start page, as a link to the company login does, never shows the previous cache", async () => {
+  const user = await device("nina");
+  await user.create("Confidential", "private");
+  await until("the room is cached", async () => (await user.stored()).includes("Confidential"));
+  await addAccount("rita");
+  await user.page.evaluate(
+    (password) => fetch("/login", { method: "POST", body: new URLSearchParams({ username: "rita", password }) }),
+    PASSWORD,
+  );
+  await user.page.evaluate(() => navigator.serviceWorker.ready);
+  hq.web.cut();
+  await user.page.reload();
+  await until("the client has tried twice", () => user.log.filter((line) => line.includes("cannot reach")).length > 1);
+  assert.doesNotMatch(await user.page.content(), /Confidential/);
+  hq.web.restore();
+  await user.waitFor("#account", "rita");
+});
+
+test("a guest link opens its room and nothing else, until it is revoked", async () => {
+  const alice = await regular("alice");
+  const room = await alice.create("Incident", "private");
+  const link = (await hq.command("guest-link", "create", room, "--expires", "1h")).trim();
+  const guest = await tab("about:blank");
+  await guest.joinAsGuest(link, "Vendor");
+  await guest.send(room, "How can I help?");
+  await alice.waitForMessage("How can I help?");
+  await guest.page.goto(link);
+  await guest.waitForRoom(room);
+  await guest.waitForMessage("How can I help?");
+  assert.deepEqual(await guest.texts(".lists :is(a, button)"), ["Incident"]);
+
+  const [id = ""] = /^\d+/m.exec(await hq.command("guest-link", "list")) ?? [];
+  await hq.command("guest-link", "revoke", id);
+  await guest.waitFor("#ended");
+  assert.doesNotMatch(await guest.stored(), /How can I help/);
 });

@@ -1,5 +1,6 @@
 // Bytes on the network, and the size of the DOM.
 import assert from "node:assert/strict";
+import { until } from "./site.mjs";
 import { bot, device, hq, options, regular, ship, tab, test } from "./world.mjs";
 
 /** @type {(count: number, first?: number) => string[]} */
@@ -103,7 +104,7 @@ test("scrolling through a long archive shows every message in order, and keeps t
   assert.ok(await (await alice.waitFor("article .text", String(total - 1))).isIntersectingViewport());
 });
 
-test("rejoining a crowded room after 20 changes takes at most 15 KB, apart from the login", async () => {
+test("rejoining a crowded room after 20 changes takes at most 15 KB with the login", async () => {
   const room = ship.room("crowd");
   const host = await bot("bob", ship);
   await host.join(room, "Bob");
@@ -121,21 +122,21 @@ test("rejoining a crowded room after 20 changes takes at most 15 KB, apart from 
   }
   const user = await device("yara", ship);
 
+  let isRead = false;
+  await watchStanzas(user, (stanza) => (isRead ||= /pubsub#event.*<displayed/.test(stanza)));
   await user.join(room);
-  await user.waitForMessage("Welcome");
+  await until("the read position is stored", () => isRead);
+  // In a focused tab, a timer would decide whether storing the next read position falls within the measurement.
+  await user.page.evaluate(() => (document.hasFocus = () => false));
 
   ship.web.cut();
   await user.waitFor("[data-connection=connecting]");
   for (const member of crowd.splice(0, 19)) await member.exchange("</stream:stream>", "</stream:stream>");
   await host.say(room, "Goodbye");
-  let roomBytes = 0;
-  await watchStanzas(user, (stanza) => {
-    if (stanza.includes(room)) roomBytes += Buffer.byteLength(stanza);
-  });
   ship.web.bytes = 0;
   ship.web.restore();
   await user.waitForMessage("Goodbye");
   await user.waitFor(".people", `${crowd.length + 2} people`);
-  console.log(`reconnect to ${crowd.length + 2} people: ${roomBytes} bytes, or ${ship.web.bytes} with the login`);
-  assert.ok(roomBytes > 0 && roomBytes <= 15_000);
+  console.log(`reconnect to ${crowd.length + 2} people: ${ship.web.bytes} bytes`);
+  assert.ok(ship.web.bytes <= 15_000);
 });

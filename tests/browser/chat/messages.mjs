@@ -1,6 +1,6 @@
 // Writing, amending and linking messages.
 import assert from "node:assert/strict";
-import { bot, hq, regular, tab, test } from "./world.mjs";
+import { bot, regular, tab, test } from "./world.mjs";
 
 /** @param {string} name The name of a new room of Alice's, which Dave joins. */
 async function meet(name) {
@@ -74,32 +74,4 @@ test("a reaction moves no message, and a link opens an old message after a login
   assert.ok(await (await other.waitFor(".linked .reactions", "🎉 1")).isIntersectingViewport());
   assert.deepEqual((await other.texts("article .text")).slice(0, 2), ["older", "newer"]);
   assert.deepEqual(await firstTime(other), before);
-});
-
-test("private messages have their own view, and never go to the next holder of a name", async () => {
-  const { alice, dave, room } = await meet("Hallway");
-  await alice.write("/msg dave Between us");
-  await alice.waitFor(".banner", "no slash commands");
-  await alice.press(".banner button");
-  await alice.choose("dave");
-  await alice.press("dialog button", "Write privately");
-  await alice.waitFor(".private .facts", "not stored");
-  await alice.write("Between us");
-  await dave.press(".sidebar .unread", "alice");
-  await dave.waitFor(".private article", "Between us");
-  await dave.write("Understood");
-  await alice.waitFor(".private article", "Understood");
-  assert.doesNotMatch(await hq.command("log", room), /Between us/);
-
-  await dave.open(room);
-  await dave.choose("Leave the room");
-  await dave.submitDialog();
-  await alice.waitFor(".composer", "dave cannot be reached");
-  const erin = await bot("erin");
-  await erin.join(room, "dave");
-  await erin.say(room, "I took the name");
-  await alice.waitFor(".sidebar .unread", "Hallway");
-  await alice.write("A secret");
-  await alice.waitFor("[aria-label=Send]:disabled");
-  assert.deepEqual(await alice.texts("article .text"), ["Between us", "Understood"]);
 });

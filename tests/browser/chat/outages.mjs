@@ -2,11 +2,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "./screens.mjs";
-import { until } from "./site.mjs";
+import { LATE_AFTER_MS, until } from "./site.mjs";
 import { bot, device, hq, regular, ship, tab, test } from "./world.mjs";
-
-/** A room marks a message as late after 10 s. */
-const LATE_AFTER_MS = 10_500;
 
 test("after an outage, each message is under its author, and the late one is marked", async () => {
   const alice = await regular("alice");

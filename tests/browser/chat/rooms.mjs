@@ -1,7 +1,7 @@
 // Finding, creating and managing rooms.
 import assert from "node:assert/strict";
 import { until, WEBHOOK_TOKEN } from "./site.mjs";
-import { device, hq, regular, ship, test } from "./world.mjs";
+import { addAccount, bot, device, hq, regular, ship, test } from "./world.mjs";
 
 test("a user without bookmarks sees the rooms that the user may join", async () => {
   const user = await device("žofia");
@@ -133,4 +133,41 @@ test("room facts are in the header, and a ban by the other site is shown with it
   await hq.command("ban", `mallory@${ship.domain}`, "--room", hq.room("bridge"), "--reason", "Too much spam");
   await mallory.waitFor(".entrance h2", "banned");
   await mallory.waitFor(".entrance", "Too much spam");
+});
+
+test("a site without a list of people reports an unknown invitee", async () => {
+  await addAccount("bob", ship);
+  const user = await device("ines", ship);
+  await user.create("Galley", "private", ship);
+  await user.write("/invite bobb");
+  await user.waitFor(".composer [role=alert]", "no account with that name");
+  await user.write("/invite bob");
+  await user.waitFor(".banner", "You have invited bob");
+});
+
+test("slash commands manage a room, and a failed one is kept and not published", async () => {
+  const alice = await regular("alice");
+  const room = await alice.create("Console");
+  const erin = await bot("erin");
+  await erin.join(room, "Erin Okafor");
+  await alice.page.type("textarea", "/to\nShip it\n");
+  await alice.waitFor(".header p", "Ship it");
+  await alice.write("/mgs Erin a secret");
+  await alice.waitFor(".composer [role=alert]", "no command /mgs");
+  assert.equal(await alice.page.$eval("textarea", (field) => field.value), "/mgs Erin a secret");
+  await alice.press(".people");
+  await alice.write("/mute @erin okafor");
+  await alice.waitFor(".person", "May only read");
+  await alice.write("/nick Captain");
+  await alice.waitFor(".person", "Captain");
+  await alice.write("/ban Erin Okafor Too loud");
+  await alice.waitFor(".people", "1 person");
+  await alice.write("/modtools");
+  await alice.waitFor("dialog li", "Too loud");
+  await alice.page.keyboard.press("Escape");
+  await alice.write("/etc/hosts is fine");
+  await alice.waitForMessage("is fine");
+  assert.deepEqual(await alice.texts("article .text"), ["/etc/hosts is fine"]);
+  await alice.write("/join #staff");
+  await alice.waitForRoom(hq.room("staff"));
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import axe from "axe-core";
-import { bot, DESKTOP, device, hq, options, PHONE, test } from "./world.mjs";
+import { bot, DESKTOP, device, hq, options, PHONE, tab, test } from "./world.mjs";
 
 /** Runs in the page. Describes the controls that overlap each other or leave the screen. */
 function layoutFaults() {
@@ -87,13 +87,18 @@ test("no screen has overlapping controls or serious accessibility findings", asy
   await user.page.keyboard.type("@");
   await inspect(user, "room");
   await user.page.keyboard.press("Backspace");
+  await user.write("/help");
+  await user.waitFor("dialog dl");
+  await inspect(user, "help");
+  await user.page.keyboard.press("Escape");
   await user.press(".people");
   await inspect(user, "details");
 
   for (const [name, opener, label, content] of /** @type {const} */ ([
-    ["switcher", ".sidebar button", "Go to room", "li"],
+    ["switcher", ".sidebar button", "Go to", "li"],
     ["create", ".sidebar button", "Create a room", "form"],
     ["preferences", "[aria-label=Preferences]", "", "form"],
+    ["new-conversation", ".sidebar button", "New conversation", "li"],
     ["invite", ".details button", "Invite people", "li"],
     ["settings", ".details button", "Room settings", "form"],
     ["members", ".details button", "Members and bans", "li"],
@@ -104,11 +109,7 @@ test("no screen has overlapping controls or serious accessibility findings", asy
     await user.waitFor(`dialog ${content}`);
     await inspect(user, name);
   }
-  await user.press("dialog button", "Write privately");
-  await user.waitFor(".private");
-  await user.write("Do you have a minute?");
-  await user.waitForMessage("a minute");
-  await inspect(user, "private");
+  await user.page.keyboard.press("Escape");
   await user.page.goto(`${hq.url}/chat#page=rooms`);
   await user.waitFor(".directory li", "Staff");
   await inspect(user, "rooms");
@@ -129,4 +130,19 @@ test("on a phone, taps open a room, reach the message box and show a message's a
   await (await user.waitFor("article", "Hi")).tap();
   await (await user.waitFor("[aria-label=Edit]")).tap();
   await user.waitFor(".intent", "Editing");
+});
+
+test("the client uses the first of the browser's languages that it knows, also offline", async () => {
+  const user = await tab("about:blank");
+  const protocol = await user.page.createCDPSession();
+  await protocol.send("Emulation.setUserAgentOverride", { userAgent: "Chrome", acceptLanguage: "rm,de-CH,en" });
+  await user.joinAsGuest(hq.url, "Reto");
+  await user.press(`[data-listing="${hq.room("alerts")}"] button`, "Beitreten");
+  await user.waitFor(".edge", "keine älteren");
+  await inspect(user, "german");
+  await user.page.evaluate(() => navigator.serviceWorker.ready);
+  await protocol.send("Network.clearBrowserCache");
+  hq.web.cut();
+  await user.page.reload();
+  await user.waitFor("html[lang=de] .sidebar", "Räume");
 });

@@ -9,6 +9,8 @@ import { Relay } from "./relay.mjs";
 
 export const PASSWORD = "correct horse";
 export const WEBHOOK_TOKEN = "token-of-the-browser-tests";
+/** A room marks a message as late after 10 s. */
+export const LATE_AFTER_MS = 10_500;
 const TIMEOUT_MS = 60_000;
 
 /**
@@ -88,7 +90,7 @@ export class Site {
         flavour: "Warren",
         sharesArchive: true,
         vouch: { domains: [peer.domain] },
-        rooms: { localparts: ["bridge"] },
+        rooms: { localparts: ["bridge", "operations"] },
         endpoints: [{ host: "127.0.0.1", port: peer.ports.link }],
         timers: { ackTimeout: "2s", retry: "200ms" },
       }),

@@ -27,34 +27,21 @@ test("members by group and by domain see unread and mention marks on every devic
     assert.deepEqual(await user.texts(".sidebar .badge"), ["@1", "2", "@1", "2"]);
   }
 
-  await laptop.page.keyboard.down("Control");
-  await laptop.page.keyboard.press("k");
-  await laptop.page.keyboard.up("Control");
+  await laptop.chord("Control", "k");
   await laptop.page.keyboard.type("sta\n");
   await laptop.waitFor(".divider.new + article", "The disk is full");
   await phone.waitFor("title", "(2)");
 });
 
-test("notifications follow the highlight words and the choice for the room", async () => {
+test("notifications follow the highlight words, and the choices for the room and the sound", async () => {
   const dave = await regular("dave");
   const room = await dave.create("Noisy");
   const erin = await bot("erin");
   await erin.join(room, "Erin");
-  // Headless Chromium has no desktop that could show a notification.
-  const shown = await dave.page.evaluateHandle(() => {
-    /** @type {unknown[]} */
-    const bodies = [];
-    class Recorder {
-      static permission = "granted";
-      constructor(/** @type {string} */ title, /** @type {NotificationOptions} */ { body }) {
-        bodies.push(`${title}: ${body}`);
-      }
-    }
-    Object.assign(window, { Notification: Recorder });
-    return bodies;
-  });
+  const alerts = await dave.recordAlerts();
   await dave.press("[aria-label=Preferences]");
   await dave.fill("dialog [name=words]", "outage");
+  await dave.page.click("dialog [name=sound]");
   await dave.submitDialog();
   await dave.press(".sidebar a", "Browse rooms");
   await dave.waitFor(".directory");
@@ -70,5 +57,5 @@ test("notifications follow the highlight words and the choice for the room", asy
   await dave.waitFor(".directory");
   await erin.say(room, "another outage");
   await dave.waitFor(".sidebar a", "Noisy@11");
-  assert.deepEqual(await shown.jsonValue(), ["Erin in Noisy: An OUTAGE!"]);
+  assert.deepEqual(await alerts.jsonValue(), { shown: ["Erin in Noisy: An OUTAGE!"], tones: 0 });
 });

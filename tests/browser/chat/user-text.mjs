@@ -1,7 +1,7 @@
 // Text from users stays text.
 import assert from "node:assert/strict";
 import { escape } from "./bot.mjs";
-import { bot, device, hq, test } from "./world.mjs";
+import { addPerson, bot, device, hq, test } from "./world.mjs";
 
 /** Addresses cannot contain direction overrides, so neither can a nickname. */
 const NICK = "<img src=x id=injected> javascript:alert(1)";
@@ -58,9 +58,29 @@ test("markup, javascript: links and direction overrides have no effect in any fi
     "dialog h2",
   );
 
-  await user.press("dialog button", "Write privately");
+  await user.press("dialog button", "Write without storing");
   erin.socket.write(`<message type='chat' to='${room}/tess'><body>${text}</body></message>`);
   await check(".private .text");
+  await user.press(".sidebar a", "Search messages");
+  await user.search("injected", 2);
+  await check(".result .author", ".result .text", ".place", ".filters option");
+  await user.page.goto(`${hq.url}/chat#${new URLSearchParams({ page: "search", text: TEXT, author: NICK })}`);
+  await user.waitFor("mark", "javascript:alert");
+  await check(".result .text");
+
+  await addPerson("trudy", NICK);
+  await user.press(".sidebar button", "New conversation");
+  await user.fill("dialog input", "trudy");
+  await check("dialog [role=option]");
+  await user.page.keyboard.press("Enter");
+  await user.waitFor(".header p", "trudy@");
+  await user.write(TEXT);
+  await user.choose("Block");
+  await check("title", "h1", ".sidebar [aria-current=page]", "article .text", ".profile", "dialog h2");
+  await user.page.keyboard.press("Escape");
+  await user.chord("Control", "k");
+  await check("dialog [role=option]");
+  await user.page.keyboard.press("Escape");
   await user.open(room);
   await query("admin", `<item nick='tess' role='none'><reason>${text}</reason></item>`);
   await check(".entrance p");

@@ -5,7 +5,7 @@ import os from "node:os";
 import path from "node:path";
 import { launch, Visitor } from "../web-client.mjs";
 import { Bot } from "./bot.mjs";
-import { PASSWORD, Site } from "./site.mjs";
+import { PASSWORD, Site, until } from "./site.mjs";
 
 /**
  * @typedef {object} Options
@@ -33,6 +33,7 @@ hq.configure(
   { listAccounts: true },
   {
     bridge: { title: "Bridge", description: "Headquarters and the ship", federation: { jidExposure: "Real" } },
+    operations: { title: "Operations", description: "Daily work on both sites", federation: { jidExposure: "Real" } },
     alerts: { title: "Alerts", description: "Builds and monitoring", webhooks },
     staff: {
       title: "Staff",
@@ -51,7 +52,10 @@ const uplink = { mode: "PrimaryPrimary", join: "Always", candidates: [{ peer: "o
 ship.configure(
   hq,
   { browserCache: false },
-  { bridge: { title: "Bridge", bookmark: true, federation: { jidExposure: "Real", uplink } } },
+  {
+    operations: { title: "Operations", federation: { jidExposure: "Real", uplink } },
+    bridge: { title: "Bridge", bookmark: true, federation: { jidExposure: "Real", uplink } },
+  },
 );
 
 const browser = await launch();
@@ -98,17 +102,62 @@ export class User extends Visitor {
   }
 
   /**
-   * Creates a room at headquarters, and returns its address.
+   * Creates a room, and returns its address.
    * @param {string} name
    */
-  async create(name, access = "public") {
+  async create(name, access = "public", site = hq) {
     await this.press(".sidebar button", "Create a room");
     await this.fill("dialog [name=name]", name);
     await this.page.click(`dialog [value=${access}]`);
     await this.submitDialog();
-    const room = hq.room(name.toLowerCase());
+    const room = site.room(name.toLowerCase());
     await this.waitForRoom(room);
     return room;
+  }
+
+  /**
+   * @param {import("puppeteer-core").KeyInput[]} keys Keys to hold down together.
+   */
+  async chord(...keys) {
+    for (const key of keys) await this.page.keyboard.down(key);
+    for (const key of keys) await this.page.keyboard.up(key);
+  }
+
+  /**
+   * Submits the search form until it finds `count` results, because the index follows the log with a delay.
+   * @param {string} text
+   * @param {number} count
+   */
+  async search(text, count) {
+    await this.fill("[type=search]", text);
+    await until(`the search for ${text} has ${count} results`, async () => {
+      const previous = await this.page.$(".search [role=status]");
+      await this.page.keyboard.press("Enter");
+      await this.page.waitForFunction((status) => !status?.isConnected, { polling: 20 }, previous);
+      await this.waitFor(".search [role=status]");
+      await this.waitForNo(".search [role=status]", "Searching");
+      return (await this.texts(".result")).length === count;
+    });
+  }
+
+  /** Records notifications and tones, because headless Chromium has neither a desktop nor a loudspeaker. */
+  recordAlerts() {
+    return this.page.evaluateHandle(() => {
+      const record = { shown: /** @type {string[]} */ ([]), tones: 0 };
+      class Recorder {
+        static permission = "granted";
+        constructor(/** @type {string} */ title, /** @type {NotificationOptions} */ { body }) {
+          record.shown.push(`${title}: ${body}`);
+        }
+      }
+      Object.assign(window, { Notification: Recorder });
+      const { start } = OscillatorNode.prototype;
+      OscillatorNode.prototype.start = function (when = 0) {
+        start.call(this, when);
+        record.tones++;
+      };
+      return record;
+    });
   }
 
   /** Everything that the page has in Web Storage. */
@@ -124,6 +173,21 @@ export const test = (name, body) => void tests.set(name, body);
 export async function addAccount(name, site = hq, ...flags) {
   if (!accounts.has(`${name}@${site.domain}`)) await site.command("account", "add", name, ...flags);
   accounts.add(`${name}@${site.domain}`);
+}
+
+/** @type {(username: string, name: string, site?: Site) => Promise<void>} */
+export async function addPerson(username, name, site = hq) {
+  await addAccount(username, site);
+  /** @type {(route: string, fields: Record<string, string>, cookie?: string) => Promise<Response>} */
+  const post = (route, fields, cookie = "") =>
+    fetch(site.url + route, {
+      method: "POST",
+      redirect: "manual",
+      headers: { origin: site.url, cookie },
+      body: new URLSearchParams(fields),
+    });
+  const login = await post("/login", { username, password: PASSWORD });
+  assert.ok((await post("/account", { name }, login.headers.getSetCookie()[0])).status < 400);
 }
 
 /**

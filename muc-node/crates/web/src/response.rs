@@ -131,6 +131,10 @@ pub(super) fn with_cookie(response: Response, cookie: &Cookie<'_>) -> Response {
 
 /// Adds each security header that the handler has not set.
 pub(super) fn add_security_headers(response: &mut Response, https: bool) {
+    // A WebSocket handshake has no content to protect, and every reconnect would pay for the headers.
+    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        return;
+    }
     let headers = [
         ("content-security-policy", DEFAULT_POLICY),
         ("cache-control", "no-store"),

@@ -21,6 +21,8 @@ use crate::site::{CurrentSite, Website};
 const COOKIE: &str = "session";
 /// Holds the fragment of the URL that led to the login page. `login.js` sets it.
 const LINK_COOKIE: &str = "warren-link";
+/// Tells the web client that its cache may belong to another account. The client deletes this cookie.
+const NEW_LOGIN_COOKIE: &str = "warren-new-login";
 /// Deletes the web client's cache and its unsent messages.
 const CLEAR_STORAGE: [(&str, &str); 1] = [("clear-site-data", "\"storage\"")];
 
@@ -53,6 +55,9 @@ pub(super) fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Resul
     let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().session_lifetime);
     let link = requested_link(headers).unwrap_or_default();
     let response = with_cookie(redirect(&format!("/chat{link}")), &cookie);
+    let mut marker = Cookie::build((NEW_LOGIN_COOKIE, "1")).path("/").build();
+    marker.set_max_age(cookie.max_age());
+    let response = with_cookie(response, &marker);
     if link.is_empty() {
         return Ok(response);
     }

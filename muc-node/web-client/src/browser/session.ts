@@ -11,6 +11,8 @@ const SESSION_TIMEOUT_MS = 20_000;
 /** How long the start waits for the node before it shows the cache. */
 const CACHE_DELAY_MS = 3000;
 const ACCOUNT_KEY = "account";
+/** The node sets this cookie at each login. */
+const NEW_LOGIN_COOKIE = "warren-new-login";
 
 interface Session {
   account: Account;
@@ -72,6 +74,10 @@ async function fetchSession(): Promise<Session | undefined> {
 
 /** The account that is logged in or, while no node responds, the one that was logged in last. */
 export async function identify(): Promise<{ account: Account; session?: Session }> {
+  if (document.cookie.includes(NEW_LOGIN_COOKIE)) {
+    storage("localStorage")?.removeItem(ACCOUNT_KEY);
+    document.cookie = `${NEW_LOGIN_COOKIE}=; Path=/; Max-Age=0`;
+  }
   const cachedAccount = () => JSON.parse(storage("localStorage")?.getItem(ACCOUNT_KEY) ?? "null") as Account | null;
   for (let attempt = 0; ; attempt++) {
     const session = await (cachedAccount() ? Promise.race([fetchSession(), sleep(CACHE_DELAY_MS)]) : fetchSession());
@@ -96,6 +102,8 @@ function needsReload(old: Account, { jid, accountId = old.accountId, cache = old
 }
 
 export async function stayConnected(client: Client, connection: Connection, first?: Session) {
+  const isStored = () => !!client.store.get(ACCOUNT_KEY);
+  const wasStored = isStored();
   let session = first;
   for (let attempt = 0; !leaving; attempt++) {
     if (session) {
@@ -103,11 +111,13 @@ export async function stayConnected(client: Client, connection: Connection, firs
         openStores(session.account);
         return location.reload();
       }
-      await connection.run(session.account.jid, session.password, () => client.onOnline());
+      const { refused } = await connection.run(session.account.jid, session.password, () => client.onOnline());
       if (client.connected) attempt = 0;
       client.onOffline();
+      if (refused) session = undefined;
     }
     await backOff(attempt);
-    session = await fetchSession();
+    // A reconnect reuses the credentials to save a request, unless another tab has ended or replaced the login.
+    if (!session || (wasStored && !isStored())) session = await fetchSession();
   }
 }

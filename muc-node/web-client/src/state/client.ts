@@ -2,9 +2,11 @@
 import { t } from "../text/catalogue";
 import * as stored from "../xmpp/account";
 import { capabilities } from "../xmpp/capabilities";
+import { startConversation } from "../xmpp/conversations";
 import { Failure, ignoreFailure, ignoreRefusal, type Link } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
 import { attr, bare, childText, type Element, newId, resource, xml } from "../xmpp/stanza";
+import { Blocklist } from "./blocklist";
 import type { Account, Alert, Context } from "./context";
 import { Invitations } from "./invitations";
 import { PrivateChats } from "./private-chats";
@@ -16,9 +18,10 @@ const MAX_LOCALPART_CHARACTERS = 48;
 
 export class Client implements Context {
   readonly rooms = new Map<string, Room>();
+  readonly blocklist = new Blocklist(this);
   readonly invitations: Invitations;
   readonly privateChats: PrivateChats;
-  preferences: stored.Preferences = { words: [], notify: {} };
+  preferences: stored.Preferences = { words: [], sound: true, notify: {} };
   availability = { show: "", status: "" };
   /** The client is logged in, and has loaded the account's data. */
   connected = false;
@@ -27,6 +30,7 @@ export class Client implements Context {
   onChange?: () => void;
   onAlert?: (alert: Alert) => void;
   #unsaved = false;
+  #hasPreferences = false;
   /** The rooms whose bookmark the node has not confirmed. A reconnect must not drop them from the list. */
   readonly #unconfirmed = new Set<Room>();
 
@@ -43,8 +47,11 @@ export class Client implements Context {
     link.listen((stanza) => this.#receive(stanza));
   }
 
+  /** Rooms, then conversations. */
   get sortedRooms() {
-    return [...this.rooms.values()].sort((a, b) => a.name.localeCompare(b.name));
+    return [...this.rooms.values()].sort(
+      (a, b) => Number(!!a.partner) - Number(!!b.partner) || a.name.localeCompare(b.name),
+    );
   }
 
   changed() {
@@ -63,12 +70,11 @@ export class Client implements Context {
 
   async onOnline() {
     const { link } = this;
-    const [items, positions, preferences] = await Promise.all([
+    const [items, positions] = await Promise.all([
       stored.fetchItems(link, ns.BOOKMARKS),
       stored.fetchItems(link, ns.DISPLAYED),
-      stored.fetchPreferences(link),
+      this.#hasPreferences || this.refreshPreferences(),
     ]);
-    this.preferences = preferences;
     const bookmarks = items.map(stored.parseBookmark);
     for (const [jid, room] of this.rooms) {
       if (this.#unconfirmed.has(room)) this.#bookmark(room).catch(ignoreFailure);
@@ -96,7 +102,7 @@ export class Client implements Context {
     this.#unsaved = false;
     this.store.set(
       ROOMS_KEY,
-      this.sortedRooms.map(({ jid, name, bookmark }) => ({ jid, name, nick: bookmark.nick })),
+      this.sortedRooms.map(({ jid, name, partner, bookmark }) => ({ jid, name, partner, nick: bookmark.nick })),
     );
     this.rooms.forEach((room) => room.save());
   }
@@ -107,6 +113,12 @@ export class Client implements Context {
     const room = this.#add(bookmark);
     await room.enter();
     if (room.state !== "refused") await this.#bookmark(room);
+  }
+
+  async startConversation(jid: string) {
+    const room = this.#add(await startConversation(this.link, jid));
+    this.#openConversation(room).catch(ignoreFailure);
+    return room;
   }
 
   async create(name: string, description: string, access: "public" | "private") {
@@ -125,6 +137,8 @@ export class Client implements Context {
       "muc#roomconfig_persistentroom": ["true"],
       "muc#roomconfig_publicroom": [String(access === "public")],
       "muc#roomconfig_membersonly": [String(access === "private")],
+      // People can start a conversation only with someone whose address they see.
+      ...(access === "private" && { "muc#roomconfig_whois": ["anyone"] }),
     });
     if (room.refusal) {
       this.#remove(room);
@@ -138,7 +152,9 @@ export class Client implements Context {
 
   async leave(room: Room) {
     await stored.retractItem(this.link, ns.BOOKMARKS, room.jid).catch(ignoreRefusal);
-    stored.retractItem(this.link, ns.DISPLAYED, room.jid).catch(ignoreFailure);
+    // The next message reopens a conversation, and only that message is then unread.
+    if (room.partner) room.unread.publish();
+    else stored.retractItem(this.link, ns.DISPLAYED, room.jid).catch(ignoreFailure);
     for (const { id } of room.outbox.items) room.outbox.remove(id);
     this.#remove(room);
   }
@@ -148,9 +164,19 @@ export class Client implements Context {
     const preferences = await stored.fetchPreferences(this.link);
     update(preferences);
     await stored.storePreferences(this.link, preferences);
+    this.#adoptPreferences(preferences);
+  }
+
+  /** The node does not push the changes that other devices make. */
+  async refreshPreferences() {
+    this.#adoptPreferences(await stored.fetchPreferences(this.link));
+  }
+
+  #adoptPreferences(preferences: stored.Preferences) {
+    this.#hasPreferences = true;
     const wordsChanged = preferences.words.join() !== this.preferences.words.join();
     this.preferences = preferences;
-    if (wordsChanged) this.rooms.forEach((room) => room.recount());
+    if (wordsChanged && this.connected) this.rooms.forEach((room) => room.recount());
     this.changed();
   }
 
@@ -160,6 +186,16 @@ export class Client implements Context {
     for (const room of this.rooms.values()) {
       if (room.occupancy.joined) room.occupancy.announce(room.nick);
     }
+  }
+
+  /** A conversation that was closed continues at its stored read position. */
+  async #openConversation(room: Room) {
+    if (room.state !== "ready") {
+      const items = await stored.fetchItems(this.link, ns.DISPLAYED, room.jid);
+      const item = items.find((other) => attr(other, "id") === room.jid);
+      if (item && room.unread.adopt(stored.parseReadPosition(item))) room.recount();
+    }
+    if (room.state !== "left") await room.enter();
   }
 
   async #bookmark(room: Room) {
@@ -192,6 +228,7 @@ export class Client implements Context {
   }
 
   #receive(stanza: Element) {
+    if (attr(stanza, "type") === "set" && stanza.getChildByAttr("xmlns", ns.BLOCKING)) void this.blocklist.refresh();
     if (stanza.is("iq") || stanza.getChild("result", ns.MAM)) return;
     const from = attr(stanza, "from") || this.account.jid;
     const type = attr(stanza, "type");
@@ -219,7 +256,16 @@ export class Client implements Context {
   #receiveEvent(items: Element | undefined) {
     if (items && attr(items, "node") === ns.BOOKMARKS) {
       // A `<retract/>` parses as a bookmark without autojoin.
-      for (const item of items.getChildElements()) this.#applyBookmark(stored.parseBookmark(item));
+      for (const item of items.getChildElements()) {
+        const bookmark = stored.parseBookmark(item);
+        const isNew = !this.rooms.has(bookmark.jid);
+        this.#applyBookmark(bookmark);
+        const room = this.rooms.get(bookmark.jid);
+        if (isNew && room?.partner) {
+          room.alertsOnEntry = true;
+          this.#openConversation(room).catch(ignoreFailure);
+        }
+      }
     } else if (items && attr(items, "node") === ns.DISPLAYED) {
       for (const item of items.getChildren("item")) {
         const room = this.rooms.get(attr(item, "id"));

@@ -12,6 +12,7 @@ export interface Account {
   invitedTo?: string | null;
   cache?: boolean;
   people?: boolean;
+  conversations?: boolean;
 }
 
 export interface Alert {

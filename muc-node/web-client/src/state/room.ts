@@ -46,6 +46,8 @@ export class Room {
   sites: Site[] = [];
   topic: string;
   ownId?: string;
+  /** A message has put this conversation into the list, and may precede the join. */
+  alertsOnEntry = false;
   #needsRecount = false;
   #saved = "";
 
@@ -71,7 +73,22 @@ export class Room {
     this.typing = new Typing(context, jid);
   }
 
+  get partner() {
+    return this.bookmark.partner;
+  }
+
+  get presentPartner() {
+    const { partner } = this;
+    return partner && [...this.occupancy.occupants.values()].find(({ jid }) => jid === partner.jid);
+  }
+
+  /** The number of unread messages that address the user. */
+  get urgent() {
+    return this.partner ? this.unread.count : this.unread.mentions;
+  }
+
   get name() {
+    if (this.partner) return this.partner.name || t.formerUser;
     return this.info?.name || this.bookmark.name || localpart(this.jid);
   }
 
@@ -80,7 +97,12 @@ export class Room {
   }
 
   get notify() {
-    return this.context.preferences.notify[this.jid] ?? "mentions";
+    return this.context.preferences.notify[this.jid] ?? (this.partner ? "all" : "mentions");
+  }
+
+  get #notifiable() {
+    if (this.notify === "none") return 0;
+    return this.notify === "all" ? this.unread.count : this.unread.mentions;
   }
 
   get isModerator() {
@@ -93,6 +115,16 @@ export class Room {
 
   get isAdmin() {
     return this.isOwner || this.occupancy.self?.affiliation === "admin";
+  }
+
+  /** The people who are in the room or have written recently. */
+  get names() {
+    const authors = this.history.messages.filter(({ kind }) => kind === "text").map(({ nick }) => nick);
+    return [...new Set([...this.occupancy.occupants.keys(), ...authors])];
+  }
+
+  get lastOwnMessage() {
+    return this.history.messages.findLast((other) => this.isOwn(other) && other.kind === "text" && !other.removal);
   }
 
   isOwn(entry: Entry) {
@@ -113,6 +145,8 @@ export class Room {
     if (this.state === "entering" || this.state === "ready") return;
     this.state = "entering";
     this.refusal = undefined;
+    // After a lost connection, the user must hear of what a notification would have announced.
+    const known = this.occupancy.self ? this.#notifiable : Infinity;
     this.context.changed();
     try {
       await this.#join(configuration);
@@ -126,6 +160,9 @@ export class Room {
       if (!this.occupancy.joined) return;
       if (this.info && !this.occupancy.resumed) void this.refreshInfo();
       this.state = "ready";
+      if (this.alertsOnEntry && this.unread.count > 0) this.#alertOfNewest().catch(ignoreFailure);
+      this.alertsOnEntry = false;
+      if (this.#notifiable > known) this.context.alert({ room: this.jid, title: this.name, text: t.newMessages });
       this.outbox.flush();
       this.context.changed();
     } catch (error) {
@@ -135,8 +172,9 @@ export class Room {
   }
 
   async #join(configuration?: Values) {
-    // Counting first shows the marks of all rooms before their occupant lists arrive.
-    const countError = await this.#recount().catch((error: unknown) => error);
+    // Counting first shows the marks of all rooms before their occupant lists arrive. A rejoin has no such list.
+    const isRejoin = this.occupancy.self && this.occupancy.archived;
+    const countError = isRejoin ? undefined : await this.#recount().catch((error: unknown) => error);
     if (this.state !== "entering") throw Failure.offline();
     const mayLackArchive = failedWith(countError, "service-unavailable", "forbidden");
     if (mayLackArchive && !this.occupancy.self) this.history.clear();
@@ -241,13 +279,25 @@ export class Room {
       this.history.atEnd = false;
       return;
     }
-    const weight = this.weigh(entry);
-    if (!this.unread.receive(entry.id, weight)) return;
+    if (!this.unread.receive(entry.id, this.weigh(entry))) return;
     this.history.receive(entry);
     if (entry.kind === "notice" && this.info) void this.refreshSites();
     if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
+    this.#alert(entry);
+  }
+
+  async #alertOfNewest() {
+    await this.history.loadLatest();
+    const newest = this.history.messages.at(-1);
+    if (newest) this.#alert(newest);
+  }
+
+  #alert(entry: Entry) {
+    const weight = this.weigh(entry);
     if (weight !== "none" && (this.notify === "all" || (this.notify === "mentions" && weight === "mention"))) {
-      this.context.alert({ room: this.jid, title: t.personInRoom(entry.nick, this.name), text: entry.text });
+      this.alertsOnEntry = false;
+      const title = this.partner ? t.privateFrom(this.name) : t.personInRoom(entry.nick, this.name);
+      this.context.alert({ room: this.jid, title, text: entry.text });
     }
   }
 
@@ -264,6 +314,11 @@ export class Room {
     const mentions = [...this.occupancy.occupants.keys()].filter((nick) => findWord(draft.text, `@${nick}`) >= 0);
     this.outbox.add({ ...draft, mentions });
     if (this.state === "ready") this.outbox.flush();
+  }
+
+  rename(nick: string) {
+    if (this.state !== "ready") throw Failure.offline();
+    this.occupancy.announce(nick);
   }
 
   toggleReaction(target: Message, emoji: string) {

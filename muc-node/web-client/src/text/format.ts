@@ -3,10 +3,12 @@ import { t } from "./catalogue";
 
 const timeFormat = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
 const dayFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "full" });
+const dateFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 const momentFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
 
 export const formatTime = (at: number) => timeFormat.format(at);
 export const formatDay = (at: number) => dayFormat.format(at);
+export const formatDate = (at: number) => dateFormat.format(at);
 export const formatMoment = (at: number) => momentFormat.format(at);
 export const isSameDay = (a: number, b: number) => new Date(a).toDateString() === new Date(b).toDateString();
 
@@ -19,3 +21,6 @@ export function describe(problem: unknown) {
 }
 
 export const matches = (text: string, filter: string) => text.toLowerCase().includes(filter.trim().toLowerCase());
+
+export const formatTitle = (count: number, view?: string) =>
+  `${count > 0 ? `(${count}) ` : ""}${view ? `${view} · ` : ""}${t.product}`;

@@ -4,7 +4,7 @@ import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { currentRoute, href, navigate, type Route } from "../browser/route";
 import type { Client } from "../state/client";
 import { t } from "../text/catalogue";
-import { describe } from "../text/format";
+import { describe, formatTitle } from "../text/format";
 import { Switcher } from "./dialogs/switcher";
 import { Directory } from "./directory";
 import { Entrance } from "./entrance";
@@ -12,6 +12,7 @@ import { arrowStep, ShellContext, useWindowEvent } from "./hooks";
 import { IconButton } from "./icon";
 import { PrivateView } from "./private-view";
 import { RoomView } from "./room-view";
+import { SearchView } from "./search-view";
 import { Sidebar } from "./sidebar";
 
 /** A burst of stanzas causes one render. */
@@ -48,6 +49,7 @@ function resolveRoute(client: Client) {
 function View({ client, route }: { client: Client; route: Route }) {
   const chat = client.privateChats.find(route.room, route.person);
   const room = client.rooms.get(route.room ?? "");
+  if (route.page === "search") return <SearchView route={route} />;
   if (chat) return <PrivateView key={href(route)} chat={chat} room={room} />;
   if (room && room.state !== "refused") return <RoomView key={room.jid} room={room} linked={route.message} />;
   if (route.room) return <Entrance key={route.room} jid={route.room} room={room} />;
@@ -65,7 +67,7 @@ export function App({ client }: { client: Client }) {
     ...rooms.map((room) => (room.notify === "none" ? 0 : room.unread.count)),
     ...client.privateChats.all.map((chat) => chat.unread),
   ];
-  const title = t.title(
+  const title = formatTitle(
     counts.reduce((sum, count) => sum + count, 0),
     client.rooms.get(route.room ?? "")?.name,
   );
@@ -78,6 +80,9 @@ export function App({ client }: { client: Client }) {
     if (event.key === "k" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault();
       showDialog(<Switcher />);
+    } else if (event.key.toLowerCase() === "f" && event.shiftKey && (event.ctrlKey || event.metaKey) && !dialog) {
+      event.preventDefault();
+      navigate({ page: "search" });
     } else if (event.altKey && arrowStep(event) && !dialog) {
       event.preventDefault();
       const index = rooms.findIndex((room) => room.jid === route.room) + arrowStep(event);

@@ -1,22 +1,44 @@
 // A list of suggestions that the user steers from a text field.
+import type { ComponentChild } from "preact";
 import { useId, useState } from "preact/hooks";
 import { t } from "../text/catalogue";
+import type { Named } from "../xmpp/discovery";
+import { Avatar } from "./avatar";
 import { arrowStep } from "./hooks";
 
-export function useChoices<T>(items: T[], label: (item: T) => string, pick: (item: T) => void) {
+export const MAX_CHOICES = 8;
+
+interface Choice {
+  key: string;
+  label: ComponentChild;
+  pick: () => void;
+}
+
+export function personChoice({ jid, name }: Named, pick: (jid: string) => void): Choice {
+  const label = (
+    <>
+      <Avatar name={name} />
+      <bdi class="grow">{name}</bdi>
+      <small>{jid}</small>
+    </>
+  );
+  return { key: jid, label, pick: () => pick(jid) };
+}
+
+export function useChoices(items: Choice[], pickKeys = ["Enter"]) {
   const id = useId();
-  const [chosen, setChosen] = useState<T>();
+  const [chosen, setChosen] = useState<string>();
   const index = Math.max(
     0,
-    items.findIndex((item) => item === chosen),
+    items.findIndex((item) => item.key === chosen),
   );
   const current = items[index];
 
   /** Returns whether the list has used the key. */
   const handleKey = (event: KeyboardEvent) => {
     if (current === undefined) return false;
-    if (arrowStep(event)) setChosen(items.at((index + arrowStep(event)) % items.length));
-    else if ((event.key === "Enter" || event.key === "Tab") && !event.shiftKey) pick(current);
+    if (arrowStep(event)) setChosen(items.at((index + arrowStep(event)) % items.length)?.key);
+    else if (pickKeys.includes(event.key) && !event.shiftKey) current.pick();
     else return false;
     event.preventDefault();
     return true;
@@ -25,13 +47,14 @@ export function useChoices<T>(items: T[], label: (item: T) => string, pick: (ite
     <ul id={id} class="choices" role="listbox" aria-label={t.suggestions}>
       {items.map((item, position) => (
         <li
-          key={item}
+          key={item.key}
+          class="row"
           id={`${id}-${position}`}
           role="option"
           aria-selected={position === index}
-          onClick={() => pick(item)}
+          onClick={item.pick}
         >
-          {label(item)}
+          {item.label}
         </li>
       ))}
     </ul>

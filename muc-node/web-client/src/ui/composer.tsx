@@ -1,19 +1,21 @@
-// The message box, with completion of names.
+// The message box, with completion of names and commands.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Room } from "../state/room";
 import { DRAFT_PREFIX } from "../state/store";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
+import { parseCommand } from "../text/commands";
 import { matches } from "../text/format";
 import { useChoices } from "./choices";
+import { Problem } from "./controls";
 import { EmojiPicker } from "./dialogs/emoji-picker";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
+import { commandNames, runCommand } from "./slash-commands";
 
 /** Even after XML escaping, this fits into the node's default limit for a stanza. */
 const MAX_MESSAGE_CHARACTERS = 50_000;
 const MAX_SUGGESTIONS = 6;
-/** Commands of other clients, which their users do not mean to publish. */
-const SLASH_COMMAND = /^\/(ban|help|invite|join|kick|msg|mute|nick|op|query|topic|voice)(\s|$)/;
 
 /** Keeps drafts across a change of room, also on a site that allows no storage. */
 const drafts = new Map<string, string>();
@@ -28,7 +30,8 @@ interface Props {
   label: string;
   /** Why the user cannot send. */
   blocked?: string;
-  names?: () => string[];
+  /** The room whose people and commands are available. */
+  room?: Room;
   intent?: Intent;
   onIntentDone?: () => void;
   onEditLast?: () => void;
@@ -38,14 +41,24 @@ interface Props {
 
 const hasTouchKeyboard = () => matchMedia("(pointer: coarse)").matches;
 
-export function Composer({ draftKey, label, blocked, names, intent, onIntentDone, onEditLast, onType, onSend }: Props) {
+function complete(partial: string, room: Room) {
+  const typed = partial.slice(1);
+  if (partial.startsWith("@"))
+    return room.names.filter((name) => name !== room.nick && matches(name, typed)).map((name) => `@${name}`);
+  // Enter must run a complete command.
+  if (commandNames.includes(typed)) return [];
+  return commandNames.filter((name) => name.startsWith(typed)).map((name) => `/${name}`);
+}
+
+export function Composer({ draftKey, label, blocked, room, intent, onIntentDone, onEditLast, onType, onSend }: Props) {
   const { client, showDialog } = useShell();
   const ref = useRef<HTMLTextAreaElement>(null);
   const storeKey = DRAFT_PREFIX + draftKey;
   const [draft, setDraft] = useState(() => drafts.get(draftKey) ?? client.tabStore.get<string>(storeKey) ?? "");
   const [edit, setEdit] = useState<{ intent: Intent; text: string }>();
-  /** The part of a name between an `@` and the caret. */
+  /** The `@name` or `/command` that ends at the caret. */
   const [partial, setPartial] = useState<string>();
+  const [problem, setProblem] = useState<unknown>();
   const text = intent?.kind !== "edit" ? draft : edit?.intent === intent ? edit.text : intent.message.text;
 
   useLayoutEffect(() => {
@@ -53,8 +66,9 @@ export function Composer({ draftKey, label, blocked, names, intent, onIntentDone
   }, [intent]);
 
   const update = (value: string, caret = 0) => {
-    setPartial(/(?:^|\s)@(\S*)$/.exec(value.slice(0, caret))?.[1]);
-    onType?.(value);
+    setPartial(/(?:(?<=^|\s)@\S*|^\/[a-z]*)$/.exec(value.slice(0, caret))?.[0]);
+    setProblem(undefined);
+    onType?.(value.startsWith("/") ? "" : value);
     if (intent?.kind === "edit") return setEdit({ intent, text: value });
     setDraft(value);
     drafts.set(draftKey, value);
@@ -67,16 +81,29 @@ export function Composer({ draftKey, label, blocked, names, intent, onIntentDone
     update(field.value);
     field.focus();
   };
-  const suggestions = partial === undefined ? [] : (names?.() ?? []).filter((name) => matches(name, partial));
-  const choices = useChoices(suggestions.slice(0, MAX_SUGGESTIONS), String, (name) =>
-    insert(`${name} `, partial?.length),
+  const suggestions = partial && room ? complete(partial, room) : [];
+  const choices = useChoices(
+    suggestions
+      .slice(0, MAX_SUGGESTIONS)
+      .map((key) => ({ key, label: key, pick: () => insert(`${key} `, partial?.length) })),
+    ["Enter", "Tab"],
   );
 
+  const command = intent?.kind === "edit" ? undefined : parseCommand(text);
+  const canSubmit = !!command || (!blocked && !!text.trim());
+  const execute = ({ name, rest }: { name: string; rest: string }) => {
+    if (!room) return setProblem(t.unknownCommand(name));
+    update("");
+    runCommand(name, { client, showDialog, room, rest }).catch((error: unknown) => {
+      if (!drafts.get(draftKey)) update(text);
+      setProblem(error);
+    });
+  };
   const submit = (event: Event) => {
     event.preventDefault();
-    if (blocked || !text.trim()) return;
-    if (text.length > MAX_MESSAGE_CHARACTERS) return client.report(t.tooLong(MAX_MESSAGE_CHARACTERS));
-    if (SLASH_COMMAND.test(text)) return client.report(t.noSlashCommands);
+    if (!canSubmit) return;
+    if (text.length > MAX_MESSAGE_CHARACTERS) return setProblem(t.tooLong(MAX_MESSAGE_CHARACTERS));
+    if (command) return execute(command);
     onSend(text.trimEnd());
     update("");
     onIntentDone?.();
@@ -96,6 +123,7 @@ export function Composer({ draftKey, label, blocked, names, intent, onIntentDone
   return (
     <form class="composer" onSubmit={submit}>
       {choices.list}
+      <Problem error={problem} />
       {blocked && (
         <p class="intent" role="status">
           {blocked}
@@ -126,7 +154,7 @@ export function Composer({ draftKey, label, blocked, names, intent, onIntentDone
           label={t.insertEmoji}
           onClick={() => showDialog(<EmojiPicker title={t.insertEmoji} onPick={insert} />)}
         />
-        <button class="icon primary" aria-label={t.send} disabled={!!blocked || !text.trim()}>
+        <button class="icon primary" aria-label={t.send} disabled={!canSubmit}>
           <Icon name="send" />
         </button>
       </div>

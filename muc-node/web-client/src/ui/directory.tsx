@@ -60,7 +60,7 @@ export function Directory() {
   return (
     <section class="view">
       <Header title={t.browseRooms} />
-      <div class="directory stack">
+      <div class="page directory stack">
         <Filter label={t.filterRooms} onChange={setFilter} />
         <Problem error={error} />
         <ul class="listing" data-empty={value ? t.noRooms : t.loading}>

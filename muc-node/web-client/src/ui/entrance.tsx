@@ -1,17 +1,23 @@
 // A room that the user has not joined, or that has refused or removed the user.
+import { useCallback } from "preact/hooks";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { describe } from "../text/format";
+import { fetchRoomInfo } from "../xmpp/discovery";
 import { failedWith } from "../xmpp/link";
 import { localpart } from "../xmpp/stanza";
 import { Form, Input } from "./controls";
 import { LeaveRoom } from "./dialogs/room-actions";
 import { Header } from "./header";
-import { useShell } from "./hooks";
+import { useLoaded, useShell } from "./hooks";
 import { Unsent } from "./unsent";
 
 export function Entrance({ jid, room }: { jid: string; room?: Room }) {
   const { client, showDialog } = useShell();
+  const { link, connected } = client;
+  const { value: info } = useLoaded(
+    useCallback(async () => (connected ? fetchRoomInfo(link, jid) : undefined), [link, connected, jid]),
+  );
   const refusal = room?.refusal;
   const join = (field: (name: string) => string) =>
     client.join({
@@ -21,7 +27,7 @@ export function Entrance({ jid, room }: { jid: string; room?: Room }) {
     });
   return (
     <section class="view">
-      <Header title={room?.name ?? localpart(jid)}>
+      <Header title={info?.name || room?.name || localpart(jid)} subtitle={info?.description}>
         {room && <button onClick={() => showDialog(<LeaveRoom room={room} />)}>{t.leave}</button>}
       </Header>
       {(room || client.connected) && (

@@ -1,7 +1,8 @@
 // Hooks that the components share.
 import { type ComponentChild, createContext } from "preact";
-import { useContext, useEffect, useLayoutEffect, useState } from "preact/hooks";
+import { useCallback, useContext, useEffect, useLayoutEffect, useState } from "preact/hooks";
 import type { Client } from "../state/client";
+import { findPeople, matchesPerson } from "../state/people";
 
 export interface Shell {
   client: Client;
@@ -31,6 +32,13 @@ export function useLoaded<T>(load: () => Promise<T>) {
     return () => void (current = false);
   }, [load]);
   return state;
+}
+
+export function usePeople(search: string) {
+  const { client } = useShell();
+  const { value = [] } = useLoaded(useCallback(() => findPeople(client, search.trim()), [client, search]));
+  // Enter must not pick a person from the response to an earlier search.
+  return value.filter((person) => matchesPerson(person, search));
 }
 
 /** Tracks the progress and the failure of an action that the user starts. */

@@ -8,6 +8,8 @@ import { formatMoment, formatTime, isSameDay } from "../text/format";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { EmojiPicker } from "./dialogs/emoji-picker";
+import { NewConversation } from "./dialogs/new-conversation";
+import { Person } from "./dialogs/person";
 import { DeleteMessage } from "./dialogs/room-actions";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
@@ -106,10 +108,18 @@ interface Props extends ActionProps {
 }
 
 export function RoomMessage({ room, message, original, grouped, linked, onIntent }: Props) {
+  const { client, showDialog } = useShell();
   const [hovered, setHovered] = useState(false);
   const [focused, setFocused] = useState(false);
   const { id, nick, at, writtenAt, reply } = message;
-  const occupant = room.occupancy.occupants.get(nick);
+  const holder = room.occupancy.occupants.get(nick);
+  const occupant = holder?.id === message.author ? holder : undefined;
+  const profile = occupant ? (
+    <Person room={room} person={occupant} />
+  ) : (
+    client.account.conversations && <NewConversation name={nick} />
+  );
+  const author = <bdi class="author">{nick}</bdi>;
   // The arrow keys select a message, and Tab then reaches its controls.
   const tabIndex = focused ? 0 : -1;
   const classes = ["message", grouped && "grouped", linked && "linked", room.weigh(message) === "mention" && "mention"];
@@ -126,15 +136,15 @@ export function RoomMessage({ room, message, original, grouped, linked, onIntent
         )
       }
     >
-      {!grouped && (
-        <Avatar
-          name={nick}
-          jid={`${room.jid}/${nick}`}
-          hash={occupant?.id === message.author ? occupant.avatar : undefined}
-        />
-      )}
+      {!grouped && <Avatar name={nick} jid={`${room.jid}/${nick}`} hash={occupant?.avatar} />}
       <header>
-        <bdi class="author">{nick}</bdi>
+        {profile && !grouped && !room.partner ? (
+          <button class="plain" tabIndex={tabIndex} onClick={() => showDialog(profile)}>
+            {author}
+          </button>
+        ) : (
+          author
+        )}
         <a class="time" tabIndex={tabIndex} href={href({ room: room.jid, message: id })} title={formatMoment(at)}>
           {formatTime(at)}
         </a>

@@ -1,11 +1,14 @@
 // An open room: its header, transcript and message box.
 import { useEffect, useState } from "preact/hooks";
+import { navigate } from "../browser/route";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Composer, type Intent } from "./composer";
+import { ConversationDetails } from "./conversation-details";
 import { Details } from "./details";
 import { Header } from "./header";
-import { Icon } from "./icon";
+import { useShell } from "./hooks";
+import { Icon, IconButton } from "./icon";
 import { StyledLine } from "./styled";
 import { Transcript } from "./transcript";
 import { jumpToLatest } from "./scrolling";
@@ -41,19 +44,39 @@ function Facts({ room }: { room: Room }) {
   );
 }
 
+function ConversationFacts({ room }: { room: Room }) {
+  // Absence says little, because the other person joins only after the first message, and may close the conversation.
+  const person = room.state === "ready" && room.presentPartner;
+  return (
+    <p class="facts">
+      {person && (
+        <span class="site" data-state={person.show ? "idle" : "reachable"}>
+          {t.availabilities.get(person.show) ?? t.availabilities.get("")}
+        </span>
+      )}
+      <span class="access">
+        {t.private} · {room.occupancy.archived ? t.archived : t.notArchived}
+      </span>
+    </p>
+  );
+}
+
 export function RoomView({ room, linked }: { room: Room; linked?: string }) {
   const [intent, setIntent] = useState<Intent>();
   const [showsDetails, setShowsDetails] = useState(false);
-  const { occupancy, typing } = room;
+  const { blocklist } = useShell().client;
+  const { occupancy, typing, partner } = room;
   const ready = room.state === "ready";
 
   useEffect(() => {
     if (!ready) return;
+    if (room.partner) return void blocklist.refresh();
     if (!room.info) void room.refreshInfo();
-    void room.refreshSites();
+    // A room that is known not to be shared can wait for the timer.
+    if (!room.info || room.sites.length > 0 || !room.occupancy.resumed) void room.refreshSites();
     const timer = setInterval(() => document.hidden || void room.refreshSites(), SITES_INTERVAL_MS);
     return () => clearInterval(timer);
-  }, [room, ready]);
+  }, [room, ready, blocklist]);
 
   const send = (text: string) => {
     if (intent?.kind === "edit") {
@@ -65,42 +88,40 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     }
   };
   const editLast = () => {
-    const message = room.history.messages.findLast(
-      (other) => room.isOwn(other) && other.kind === "text" && !other.removal,
-    );
+    const message = room.lastOwnMessage;
     if (message) setIntent({ kind: "edit", message });
   };
   const subtitle = room.topic || room.info?.description;
+  const Panel = partner ? ConversationDetails : Details;
+  const readOnly = occupancy.self?.role === "visitor" ? t.readOnly : undefined;
 
   return (
     <>
       <section class="view" data-room={room.jid} data-state={room.state}>
-        <Header title={room.name} subtitle={subtitle && <StyledLine text={subtitle} />}>
+        <Header title={room.name} subtitle={partner ? partner.jid : subtitle && <StyledLine text={subtitle} />}>
+          <IconButton
+            icon="search"
+            label={t.searchHere}
+            onClick={() => navigate({ page: "search", within: room.jid })}
+          />
           <button
             class="people"
             title={t.details}
             aria-expanded={showsDetails}
             onClick={() => setShowsDetails(!showsDetails)}
           >
-            <Icon name="people" />
-            {ready ? t.people(occupancy.occupants.size) : t.details}
+            <Icon name={partner ? "info" : "people"} />
+            {ready && !partner ? t.people(occupancy.occupants.size) : t.details}
           </button>
         </Header>
-        <Facts room={room} />
+        {partner ? <ConversationFacts room={room} /> : <Facts room={room} />}
         <Transcript room={room} linked={linked} onIntent={setIntent} />
 
         <Composer
           draftKey={room.jid}
           label={t.writeTo(room.name)}
-          blocked={occupancy.self?.role === "visitor" ? t.readOnly : undefined}
-          names={() =>
-            [
-              ...new Set([
-                ...occupancy.occupants.keys(),
-                ...room.history.messages.filter(({ kind }) => kind === "text").map(({ nick }) => nick),
-              ]),
-            ].filter((nick) => nick !== room.nick)
-          }
+          blocked={partner && blocklist.all.includes(partner.jid) ? t.youBlock(room.name) : readOnly}
+          room={room}
           intent={intent}
           onIntentDone={() => setIntent(undefined)}
           onEditLast={editLast}
@@ -108,7 +129,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
           onSend={send}
         />
       </section>
-      {showsDetails && <Details room={room} onClose={() => setShowsDetails(false)} />}
+      {showsDetails && <Panel room={room} onClose={() => setShowsDetails(false)} />}
     </>
   );
 }

@@ -8,33 +8,22 @@ import { Failure } from "../xmpp/link";
 import { domain } from "../xmpp/stanza";
 import { Avatar } from "./avatar";
 import { CreateRoom } from "./dialogs/create-room";
+import { NewConversation } from "./dialogs/new-conversation";
 import { Preferences } from "./dialogs/preferences";
 import { Switcher } from "./dialogs/switcher";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
+import { RoomLabel } from "./room-label";
 
 function RoomLink({ room, current }: { room: Room; current: boolean }) {
-  const { count, mentions, more } = room.unread;
-  const total = `${count}${more ? "+" : ""}`;
+  const { count } = room.unread;
   return (
     <a
       class={room.notify === "none" ? "row muted" : count > 0 ? "row unread" : "row"}
       href={href({ room: room.jid })}
       aria-current={current && "page"}
     >
-      <Icon name="room" />
-      <bdi class="grow">{room.name}</bdi>
-      {room.outbox.items.some((item) => item.held || room.state !== "ready") && <small>{t.unsent}</small>}
-      {mentions > 0 && (
-        <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>
-          @{mentions}
-        </span>
-      )}
-      {count > 0 && (
-        <span class="badge count" role="img" aria-label={t.unread(total)}>
-          {total}
-        </span>
-      )}
+      <RoomLabel room={room} />
     </a>
   );
 }
@@ -64,6 +53,10 @@ export function Sidebar({ route }: { route: Route }) {
   const { client, showDialog } = useShell();
   const { account, privateChats, sortedRooms } = client;
   const avatar = sortedRooms.find((room) => room.occupancy.self)?.occupancy.self?.avatar;
+  const conversations = sortedRooms.filter((room) => room.partner);
+  const link = (room: Room) => (
+    <RoomLink key={room.jid} room={room} current={route.room === room.jid && !route.person} />
+  );
   const logOut = (event: Event) => {
     if (!navigator.onLine) {
       // Only a node can end the session.
@@ -85,18 +78,20 @@ export function Sidebar({ route }: { route: Route }) {
         </div>
       </div>
       <button class="row switch" onClick={() => showDialog(<Switcher />)}>
-        <Icon name="search" />
-        <span class="grow">{t.goToRoom}</span>
+        <Icon name="goTo" />
+        <span class="grow">{t.goTo}</span>
         <kbd>{t.switcherKeys}</kbd>
       </button>
+      <a class="row find" href={href({ page: "search" })} aria-current={route.page === "search" && "page"}>
+        <Icon name="search" />
+        {t.searchMessages}
+      </a>
       <div class="lists">
         {client.invitations.all.map((invitation) => (
           <InvitationCard key={invitation.room} invitation={invitation} />
         ))}
         <h2>{t.rooms}</h2>
-        {sortedRooms.map((room) => (
-          <RoomLink key={room.jid} room={room} current={route.room === room.jid && !route.person} />
-        ))}
+        {sortedRooms.filter((room) => !room.partner).map(link)}
         {!account.invitedTo && (
           <div class="more">
             <a class="row" href={href({ page: "directory" })} aria-current={route.page === "directory" && "page"}>
@@ -109,7 +104,8 @@ export function Sidebar({ route }: { route: Route }) {
             </button>
           </div>
         )}
-        {privateChats.all.length > 0 && <h2>{t.privateMessages}</h2>}
+        {(account.conversations || conversations.length + privateChats.all.length > 0) && <h2>{t.privateMessages}</h2>}
+        {conversations.map(link)}
         {privateChats.all.map(({ room, person, nick, unread }) => (
           <a
             key={room + person}
@@ -119,6 +115,7 @@ export function Sidebar({ route }: { route: Route }) {
           >
             <Avatar name={nick} />
             <bdi class="grow">{nick}</bdi>
+            <small>{t.notStored}</small>
             {unread > 0 && (
               <span class="badge mentions" role="img" aria-label={t.unread(String(unread))}>
                 {unread}
@@ -126,6 +123,14 @@ export function Sidebar({ route }: { route: Route }) {
             )}
           </a>
         ))}
+        {account.conversations && (
+          <div class="more">
+            <button class="row" onClick={() => showDialog(<NewConversation />)}>
+              <Icon name="plus" />
+              {t.newConversation}
+            </button>
+          </div>
+        )}
       </div>
       <div id="account">
         <a class="row" href="/account">

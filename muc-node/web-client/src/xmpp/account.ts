@@ -1,4 +1,6 @@
 // The data that an account shares between its devices: bookmarks, read positions and preferences.
+import { parsePartner } from "./conversations";
+import type { Named } from "./discovery";
 import { ignoreRefusal, type Link } from "./link";
 import * as ns from "./ns";
 import { attr, childText, type Element, isTrue, xml } from "./stanza";
@@ -9,13 +11,16 @@ export interface Bookmark {
   autojoin?: boolean;
   nick?: string;
   password?: string;
+  /** The other person, if the room is a private conversation. */
+  partner?: Named;
   /** Other clients' data, which XEP-0402 requires an update to preserve. */
   extensions?: Element;
 }
 
 export interface Preferences {
   words: string[];
-  /** For each room: "all", "mentions" (the default) or "none". */
+  sound: boolean;
+  /** For each room: "all", "mentions" or "none". */
   notify: Record<string, string>;
 }
 
@@ -27,8 +32,8 @@ const publish = (link: Link, node: string, id: string, payload: Element) =>
 export const retractItem = (link: Link, node: string, id: string) =>
   pubsub(link, "set", xml("retract", { node, notify: "true" }, xml("item", { id })));
 
-export async function fetchItems(link: Link, node: string) {
-  const result = await pubsub(link, "get", xml("items", { node })).catch(ignoreRefusal);
+export async function fetchItems(link: Link, node: string, id?: string) {
+  const result = await pubsub(link, "get", xml("items", { node }, id && xml("item", { id }))).catch(ignoreRefusal);
   return result?.getChild("items")?.getChildren("item") ?? [];
 }
 
@@ -40,6 +45,7 @@ export function parseBookmark(item: Element): Bookmark {
     autojoin: isTrue(attr(conference, "autojoin")),
     nick: childText(conference, "nick"),
     password: childText(conference, "password"),
+    partner: parsePartner(conference?.getChild("extensions")?.getChild("conversation", ns.CONVERSATIONS)),
     extensions: conference?.getChild("extensions"),
   };
 }
@@ -74,6 +80,7 @@ export async function fetchPreferences(link: Link): Promise<Preferences> {
   );
   return {
     words: stored?.getChildren("word").map((word) => word.getText()) ?? [],
+    sound: !stored?.getChild("silent"),
     notify: Object.fromEntries(
       stored?.getChildren("room").map((room) => [attr(room, "jid"), attr(room, "notify")]) ?? [],
     ),
@@ -83,5 +90,5 @@ export async function fetchPreferences(link: Link): Promise<Preferences> {
 export function storePreferences(link: Link, preferences: Preferences) {
   const words = preferences.words.map((word) => xml("word", {}, word));
   const rooms = Object.entries(preferences.notify).map(([jid, notify]) => xml("room", { jid, notify }));
-  return link.request("set", undefined, preferencesQuery(words, rooms));
+  return link.request("set", undefined, preferencesQuery(words, rooms, preferences.sound ? [] : [xml("silent")]));
 }

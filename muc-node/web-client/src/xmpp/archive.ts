@@ -1,8 +1,9 @@
-// Reads a room's archive (XEP-0313).
+// Reads and searches a room's archive (XEP-0313, XEP-0431).
 import { delayOf, type Entry, parseEntry } from "./entry";
+import { submission, type Values } from "./forms";
 import type { Link } from "./link";
 import * as ns from "./ns";
-import { attr, isTrue, newId, xml } from "./stanza";
+import { attr, childText, isTrue, newRequestId, xml } from "./stanza";
 
 /** An empty `before` selects the newest page, and an empty `after` the oldest. */
 export type Cursor = { before: string } | { after: string };
@@ -13,8 +14,8 @@ export interface Page {
   complete: boolean;
 }
 
-export async function readArchive(link: Link, room: string, cursor: Cursor, max: number): Promise<Page> {
-  const queryid = newId();
+export async function readArchive(link: Link, room: string, cursor: Cursor, max: number, filter?: Values) {
+  const queryid = newRequestId();
   const entries: Entry[] = [];
   const stopListening = link.listen((stanza) => {
     const result = stanza.getChild("result", ns.MAM);
@@ -25,6 +26,26 @@ export async function readArchive(link: Link, room: string, cursor: Cursor, max:
   });
   const position = Object.entries(cursor).map(([name, id]) => xml(name, {}, id));
   const set = xml("set", { xmlns: ns.RSM }, xml("max", {}, String(max)), position);
-  const fin = await link.request("set", room, xml("query", { xmlns: ns.MAM, queryid }, set)).finally(stopListening);
-  return { entries, complete: isTrue(attr(fin, "complete")) };
+  const fin = await link
+    .request("set", room, xml("query", { xmlns: ns.MAM, queryid }, filter && submission(filter), set))
+    .finally(stopListening);
+  return { entries, complete: isTrue(attr(fin, "complete")), first: childText(fin?.getChild("set"), "first") };
+}
+
+export interface Criteria {
+  text: string;
+  /** A nickname. */
+  author?: string;
+  /** Inclusive bounds, in Unix milliseconds. */
+  start?: number;
+  end?: number;
+}
+
+/** A room limits its work for each query, so even an empty page can be incomplete. `first` is the next `before`. */
+export function searchArchive(link: Link, room: string, criteria: Criteria, before: string, max: number) {
+  const filter: Values = { FORM_TYPE: [ns.MAM], [`{${ns.FULLTEXT}}fulltext`]: [criteria.text] };
+  if (criteria.author) filter.with = [`${room}/${criteria.author}`];
+  if (criteria.start) filter.start = [new Date(criteria.start).toISOString()];
+  if (criteria.end) filter.end = [new Date(criteria.end).toISOString()];
+  return readArchive(link, room, { before }, max, filter);
 }

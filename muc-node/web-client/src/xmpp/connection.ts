@@ -13,7 +13,7 @@ import SaslFactory from "saslmechanisms";
 import { describeClient } from "./capabilities";
 import { Failure, ignoreFailure, type Link } from "./link";
 import * as ns from "./ns";
-import { attr, domain, type Element, localpart, newId, xml } from "./stanza";
+import { attr, domain, type Element, localpart, newRequestId, xml } from "./stanza";
 
 const REQUEST_TIMEOUT_MS = 60_000;
 /** A node that loses power closes no connections. One silent interval causes a ping, and a second ends the stream. */
@@ -27,6 +27,7 @@ function createStream(service: string, jid: string, password: string) {
   const iqCaller = installCaller({ middleware, entity });
   const iqCallee = installCallee({ middleware, entity });
   iqCallee.get(ns.PING, "ping", () => true);
+  for (const push of ["block", "unblock"]) iqCallee.set(ns.BLOCKING, push, () => true);
   iqCallee.get(ns.DISCO_INFO, "query", ({ element }) => describeClient(attr(element, "node") || undefined));
 
   const saslFactory = new SaslFactory();
@@ -48,13 +49,18 @@ export class Connection implements Link {
     return this.#stream !== undefined;
   }
 
-  /** Logs in, calls `onOnline`, and returns when the stream has ended or `onOnline` has failed. */
+  /**
+   * Logs in, calls `onOnline`, and returns when the stream has ended or `onOnline` has failed. `refused` means that a
+   * node accepted the connection but not the login.
+   */
   async run(jid: string, password: string, onOnline: () => Promise<void>) {
     const stream = createStream(this.url, jid, password);
     const { entity, iqCaller } = stream;
     let silentIntervals = 0;
     let watchdog;
     let ended = false;
+    let reached = false;
+    entity.on("connect", () => (reached = true));
     entity.on("stanza", (stanza) => {
       silentIntervals = 0;
       if (!ended) this.#listeners.forEach((listener) => listener(stanza));
@@ -79,9 +85,11 @@ export class Connection implements Link {
     });
     ended = true;
     clearInterval(watchdog);
+    const refused = reached && !this.#stream;
     this.#stream = undefined;
     entity.socket?.end();
     iqCaller.handlers.forEach((request) => request.reject(Failure.offline()));
+    return { refused };
   }
 
   close() {
@@ -96,7 +104,7 @@ export class Connection implements Link {
     if (!this.#stream) throw Failure.offline();
     try {
       const result = await this.#stream.iqCaller.request(
-        xml("iq", { type, to, id: newId() }, payload),
+        xml("iq", { type, to, id: newRequestId() }, payload),
         REQUEST_TIMEOUT_MS,
       );
       return result.getChildElements()[0];

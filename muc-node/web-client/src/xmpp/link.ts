@@ -22,6 +22,7 @@ export class Failure extends Error {
   }
 
   static parse(error: Element | undefined) {
+    if (error?.getChild("blocked")) return new Failure("blocked");
     const condition = error?.getChildElements()[0]?.name ?? "undefined-condition";
     return new Failure(condition, childText(error, "text"), attr(error, "type") === "wait");
   }

@@ -1,9 +1,11 @@
 // XML namespaces.
 
+export const BLOCKING = "urn:xmpp:blocking";
 export const BOOKMARKS = "urn:xmpp:bookmarks:1";
 export const CAPS = "http://jabber.org/protocol/caps";
 export const CHAT_STATES = "http://jabber.org/protocol/chatstates";
 export const COMMANDS = "http://jabber.org/protocol/commands";
+export const CONVERSATIONS = "urn:warren:conversations:0";
 export const CORRECT = "urn:xmpp:message-correct:0";
 export const DELAY = "urn:xmpp:delay";
 export const DISCO_INFO = "http://jabber.org/protocol/disco#info";
@@ -12,6 +14,7 @@ export const DISPLAYED = "urn:xmpp:mds:displayed:0";
 export const FALLBACK = "urn:xmpp:fallback:0";
 export const FASTEN = "urn:xmpp:fasten:0";
 export const FORMS = "jabber:x:data";
+export const FULLTEXT = "urn:xmpp:fulltext:0";
 export const HATS = "urn:xmpp:hats:0";
 export const HINTS = "urn:xmpp:hints";
 export const MAM = "urn:xmpp:mam:2";

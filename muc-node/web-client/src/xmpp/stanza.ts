@@ -39,3 +39,6 @@ export const domain = (jid: string) => bare(jid).replace(/.*@/, "");
 /** Unlike `crypto.randomUUID`, this also works on a page without TLS. */
 export const newId = () =>
   Array.from(crypto.getRandomValues(new Uint32Array(3)), (part) => part.toString(36)).join("-");
+
+/** A shorter id, which must be unique and unguessable only until the response arrives. */
+export const newRequestId = () => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(6))));

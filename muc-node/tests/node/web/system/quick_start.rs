@@ -1,4 +1,4 @@
-//! The quick start in a browser. `docs/images/web-client.png` is this test's `quick-start.png`.
+//! The quick start in a browser.
 
 use serde_json::json;
 

@@ -1,5 +1,4 @@
 // An occupant's profile, and a moderator's actions on the occupant.
-import { navigate } from "../../browser/route";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
 import { type Rights, setRights } from "../../xmpp/administration";
@@ -8,6 +7,7 @@ import { Avatar } from "../avatar";
 import { Input, Problem, Select } from "../controls";
 import { useAction, useShell } from "../hooks";
 import { Dialog, FormDialog } from "./dialog";
+import { NewConversation, writePrivately } from "./new-conversation";
 
 export function Person({ room, person }: { room: Room; person: Occupant }) {
   const { client, showDialog } = useShell();
@@ -26,11 +26,8 @@ export function Person({ room, person }: { room: Room; person: Occupant }) {
         <Input label={t.reason} name="reason" />
       </FormDialog>,
     );
-  const write = () => {
-    client.privateChats.open(room.jid, id, nick);
-    showDialog();
-    navigate({ room: room.jid, person: id });
-  };
+  const write = () => run(() => writePrivately(client, room, person).then(() => showDialog()));
+  const needsAddress = isOther && !jid && client.account.conversations;
   return (
     <Dialog title={nick}>
       <div class="profile">
@@ -52,6 +49,11 @@ export function Person({ room, person }: { room: Room; person: Occupant }) {
           onChange={(affiliation) => change({ jid, affiliation })}
         />
       )}
+      {needsAddress && (
+        <small>
+          {t.addressHidden(nick)} {t.pickAccount}
+        </small>
+      )}
       <Problem error={error} />
       {isOther && (
         <div class="buttons">
@@ -61,7 +63,8 @@ export function Person({ room, person }: { room: Room; person: Occupant }) {
           {room.isAdmin && jid && (
             <button onClick={() => expel(t.banPerson(nick), t.ban, { jid, affiliation: "outcast" })}>{t.ban}</button>
           )}
-          <button class="primary" onClick={write}>
+          {needsAddress && <button onClick={write}>{t.writeUnstored}</button>}
+          <button class="primary" onClick={needsAddress ? () => showDialog(<NewConversation name={nick} />) : write}>
             {t.writePrivately}
           </button>
         </div>

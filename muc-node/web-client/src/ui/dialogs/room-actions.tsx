@@ -5,7 +5,6 @@ import type { Room } from "../../state/room";
 import type { Message } from "../../state/transcript";
 import { t } from "../../text/catalogue";
 import { destroy, fetchForm, moderate, setTopic, submitForm } from "../../xmpp/administration";
-import { Failure } from "../../xmpp/link";
 import { Input, Problem } from "../controls";
 import { useLoaded, useShell } from "../hooks";
 import { DataForm } from "./data-form";
@@ -24,12 +23,8 @@ export function ChangeTopic({ room }: { room: Room }) {
 }
 
 export function ChangeNickname({ room }: { room: Room }) {
-  const rename = (nick: string) => {
-    if (room.state !== "ready") throw Failure.offline();
-    room.occupancy.announce(nick);
-  };
   return (
-    <FormDialog title={t.changeNickname} action={t.save} onSubmit={(field) => rename(field("nick").trim())}>
+    <FormDialog title={t.changeNickname} action={t.save} onSubmit={(field) => room.rename(field("nick").trim())}>
       <Input label={t.nickname} name="nick" defaultValue={room.nick} pattern=".*\S.*" required />
     </FormDialog>
   );
@@ -37,9 +32,10 @@ export function ChangeNickname({ room }: { room: Room }) {
 
 export function LeaveRoom({ room }: { room: Room }) {
   const { client } = useShell();
+  const label = room.partner ? t.closeConversation : t.leave;
   return (
-    <FormDialog title={t.leave} action={t.leave} onSubmit={() => client.leave(room).then(() => navigate({}))}>
-      <p>{t.leaveHint}</p>
+    <FormDialog title={label} action={label} onSubmit={() => client.leave(room).then(() => navigate({}))}>
+      <p>{room.partner ? t.closeConversationHint : t.leaveHint}</p>
     </FormDialog>
   );
 }

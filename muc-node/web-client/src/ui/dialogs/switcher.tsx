@@ -1,30 +1,48 @@
-// The quick switcher. Rooms with mentions and unread messages come first.
+// The quick switcher. Rooms with mentions and unread messages come first, then people, then a search.
 import { useState } from "preact/hooks";
-import { navigate } from "../../browser/route";
-import type { Room } from "../../state/room";
+import { navigate, type Route } from "../../browser/route";
+import { canConverse } from "../../state/people";
 import { t } from "../../text/catalogue";
 import { matches } from "../../text/format";
-import { useChoices } from "../choices";
-import { Filter } from "../controls";
-import { useShell } from "../hooks";
+import { MAX_CHOICES, personChoice, useChoices } from "../choices";
+import { Filter, Problem } from "../controls";
+import { useAction, usePeople, useShell } from "../hooks";
+import { Icon } from "../icon";
+import { RoomLabel } from "../room-label";
 import { Dialog } from "./dialog";
-
-const MAX_ROOMS = 10;
+import { openConversation } from "./new-conversation";
 
 export function Switcher() {
   const { client, showDialog } = useShell();
   const [filter, setFilter] = useState("");
-  const rooms = client.sortedRooms.filter((room) => matches(room.name, filter));
-  rooms.sort((a, b) => b.unread.mentions - a.unread.mentions || b.unread.count - a.unread.count);
-  const open = (room: Room) => {
+  const { error, run } = useAction();
+  const text = filter.trim();
+  const rooms = client.sortedRooms.filter((room) => matches(room.name, text));
+  rooms.sort((a, b) => b.urgent - a.urgent || b.unread.count - a.unread.count);
+  const people = usePeople(text).filter(
+    ({ jid }) => canConverse(client.account, jid) && !rooms.some((room) => room.partner?.jid === jid),
+  );
+  const open = (route: Route) => {
     showDialog();
-    navigate({ room: room.jid });
+    navigate(route);
   };
-  const choices = useChoices(rooms.slice(0, MAX_ROOMS), (room) => room.name, open);
+  const start = (jid: string) => run(() => openConversation(client, jid).then(() => showDialog()));
+  const items = [
+    ...rooms.map((room) => ({ key: room.jid, label: <RoomLabel room={room} />, pick: () => open({ room: room.jid }) })),
+    ...people.map((person) => personChoice(person, start)),
+  ].slice(0, MAX_CHOICES);
+  const search = (
+    <>
+      <Icon name="search" />
+      <span class="grow">{text ? t.searchFor(text) : t.searchMessages}</span>
+    </>
+  );
+  const choices = useChoices([...items, { key: "search", label: search, pick: () => open({ page: "search", text }) }]);
   return (
-    <Dialog title={t.goToRoom}>
-      <Filter label={t.name} onChange={setFilter} onKeyDown={choices.handleKey} {...choices.fieldAttributes} />
-      {choices.list || <p class="empty">{t.noMatches}</p>}
+    <Dialog title={t.goTo}>
+      <Filter label={t.roomOrPerson} onChange={setFilter} onKeyDown={choices.handleKey} {...choices.fieldAttributes} />
+      <Problem error={error} />
+      {choices.list}
     </Dialog>
   );
 }

@@ -1,0 +1,111 @@
+// The slash commands of the message box. Each is a shortcut to something that a button also does.
+import { navigate } from "../browser/route";
+import { addressOf, invitePerson } from "../state/people";
+import type { Room } from "../state/room";
+import { t } from "../text/catalogue";
+import { splitName } from "../text/commands";
+import { setRights, setTopic } from "../xmpp/administration";
+import * as ns from "../xmpp/ns";
+import { Help } from "./dialogs/help";
+import { Invite } from "./dialogs/invite";
+import { Members } from "./dialogs/members";
+import { NewConversation, openConversation, writePrivately } from "./dialogs/new-conversation";
+import { ChangeNickname, ChangeTopic, DeleteMessage, DestroyRoom, LeaveRoom, RoomForm } from "./dialogs/room-actions";
+import type { Shell } from "./hooks";
+
+interface Call extends Shell {
+  room: Room;
+  /** The text after the command's name. */
+  rest: string;
+}
+
+function target({ room, rest }: Call) {
+  const { occupants } = room.occupancy;
+  const { name, rest: text } = splitName(rest, [...occupants.keys()]);
+  if (!name) throw new Error(t.nameMissing);
+  return { name, person: occupants.get(name), text };
+}
+
+const setRole = (role: string) => (call: Call) => {
+  const { name, person, text } = target(call);
+  if (!person) throw new Error(t.nobodyNamed(name));
+  return setRights(call.client.link, call.room.jid, { nick: name, role }, text);
+};
+
+const setAffiliation = (affiliation: string) => (call: Call) => {
+  const { name, person, text } = target(call);
+  if (!person && !name.includes("@")) throw new Error(t.nobodyNamed(name));
+  if (person && !person.jid) throw new Error(t.addressHidden(name));
+  return setRights(call.client.link, call.room.jid, { jid: person?.jid ?? name, affiliation }, text);
+};
+
+async function invite({ client, showDialog, room, rest }: Call) {
+  if (!rest) return showDialog(<Invite room={room} />);
+  await invitePerson(client, room.jid, addressOf(client.account, rest));
+  client.report(t.invitedPerson(rest));
+}
+
+async function join({ client, rest }: Call) {
+  if (!rest) return navigate({ page: "directory" });
+  const name = rest.replace(/^#/, "").replace(/\s+/g, "-").toLowerCase();
+  const jid = name.includes("@") ? name : `${name}@${client.account.roomDomain}`;
+  await client.join({ jid });
+  navigate({ room: jid });
+}
+
+async function msg(call: Call) {
+  if (!call.rest) return call.showDialog(<NewConversation />);
+  const { name, person, text } = target(call);
+  if (person) return writePrivately(call.client, call.room, person, text);
+  // An absent person's name in a room may be the username of someone else, so only a full address will do.
+  if (!name.includes("@")) throw new Error(t.nobodyNamed(name));
+  await openConversation(call.client, name.toLowerCase(), text);
+}
+
+function retract({ showDialog, room }: Call) {
+  if (!room.lastOwnMessage) throw new Error(t.messageGone);
+  showDialog(<DeleteMessage room={room} message={room.lastOwnMessage} />);
+}
+
+const help = ({ showDialog }: Call) => showDialog(<Help />);
+const leave = ({ showDialog, room }: Call) => showDialog(<LeaveRoom room={room} />);
+const topic = ({ client, showDialog, room, rest }: Call) =>
+  rest ? setTopic(client.link, room.jid, rest) : showDialog(<ChangeTopic room={room} />);
+
+const COMMANDS = new Map<string, (call: Call) => unknown>([
+  ["admin", setAffiliation("admin")],
+  ["away", ({ client, rest }) => client.setAvailability("away", rest)],
+  ["back", ({ client }) => client.setAvailability("", "")],
+  ["ban", setAffiliation("outcast")],
+  ["close", leave],
+  ["deop", setRole("participant")],
+  ["destroy", ({ showDialog, room }) => showDialog(<DestroyRoom room={room} />)],
+  ["help", help],
+  ["invite", invite],
+  ["join", join],
+  ["kick", setRole("none")],
+  ["leave", leave],
+  ["me", help],
+  ["member", setAffiliation("member")],
+  ["modtools", ({ showDialog, room }) => showDialog(<Members room={room} />)],
+  ["msg", msg],
+  ["mute", setRole("visitor")],
+  ["nick", ({ showDialog, room, rest }) => (rest ? room.rename(rest) : showDialog(<ChangeNickname room={room} />))],
+  ["op", setRole("moderator")],
+  ["owner", setAffiliation("owner")],
+  ["register", ({ showDialog, room }) => showDialog(<RoomForm room={room} title={t.register} xmlns={ns.REGISTER} />)],
+  ["retract", retract],
+  ["revoke", setAffiliation("none")],
+  ["search", ({ room, rest }) => navigate({ page: "search", within: room.jid, text: rest })],
+  ["subject", topic],
+  ["topic", topic],
+  ["voice", setRole("participant")],
+]);
+
+export const commandNames = [...COMMANDS.keys()];
+
+export async function runCommand(name: string, call: Call) {
+  const command = COMMANDS.get(name);
+  if (!command) throw new Error(t.unknownCommand(name));
+  await command(call);
+}

@@ -1,0 +1,74 @@
+// A new user's day in a team on two sites. Its purpose is the screenshots, so only a thorough run includes it.
+import { setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "./screens.mjs";
+import { LATE_AFTER_MS, WEBHOOK_TOKEN } from "./site.mjs";
+import { addPerson, device, hq, options, ship, test } from "./world.mjs";
+
+/** @type {(username: string, name: string, site?: typeof hq) => ReturnType<typeof device>} */
+async function arrive(username, name, site = hq) {
+  await addPerson(username, name, site);
+  const user = await device(username, site);
+  await user.join(site.room("operations"));
+  return user;
+}
+
+async function workingDay() {
+  const maya = await arrive("maya", "Maya Lindqvist");
+  for (const room of ["alerts", "staff", "operations"]) await maya.join(hq.room(room));
+  const priya = await arrive("priya", "Priya Nair");
+  const tomas = await arrive("tomas", "Tomás Reyes", ship);
+  await inspect(maya, "day-arrival");
+
+  await priya.write(
+    "Release *2.4* passed staging. The ship is next:\n```sh\nhelm upgrade sonar charts/sonar --version 2.4.0\n```",
+  );
+  for (const user of [maya, tomas]) {
+    await user.act("passed staging", "Add a reaction");
+    await user.press("dialog button", "🚀");
+    await user.waitForNo("dialog");
+  }
+  await tomas.write("We are entering the fjord, so the satellite link may drop.");
+  await maya.waitForMessage("fjord");
+  for (const site of [hq, ship]) site.link.cut();
+  await tomas.write("Please hold the release until the survey run ends.");
+  await priya.write("I will wait for the ship before I start.");
+  await Promise.all([sleep(LATE_AFTER_MS), tomas.waitFor(".site[data-state=unreachable]")]);
+  await inspect(tomas, "day-outage");
+  for (const site of [hq, ship]) site.link.restore();
+  await maya.act("hold the release", "Reply");
+  await maya.write("Understood. Tell us when you are ready.");
+  await tomas.waitForMessage("Understood");
+  await tomas.write("@Maya Lindqvist the run is done, and `sonar-01` is all yours.");
+
+  await priya.press("article button", "Maya");
+  await inspect(priya, "day-person");
+  await priya.press("dialog button", "Write privately");
+  await priya.waitFor("dialog [aria-selected=true]", "maya@");
+  await priya.page.keyboard.press("Enter");
+  await priya.waitFor("h1", "Maya");
+  await priya.write("Would you like to run this release yourself?");
+  await priya.join(hq.room("staff"));
+  await priya.write("Please welcome @Maya Lindqvist to the team!");
+  await fetch(`${hq.url}/hooks/alerts/ci/${WEBHOOK_TOKEN}`, {
+    method: "POST",
+    body: "Release 2.4.0: all 312 tests passed",
+  });
+  await maya.waitFor("title", "(3)");
+  await maya.waitFor(".site[data-state=reachable]");
+  await inspect(maya, "day-room");
+
+  await priya.create("Onboarding", "private");
+  await priya.write("/invite maya");
+  await maya.waitFor(".invitation", "Priya Nair invited you");
+  await maya.page.goto(`${hq.url}/chat#page=rooms`);
+  await inspect(maya, "day-list");
+  await maya.press(".sidebar a", "Search messages");
+  await maya.search("release", 4);
+  await inspect(maya, "day-search");
+  await maya.press(".result", "yourself");
+  await maya.write("Gladly, if you watch the first time.");
+  await maya.waitForMessage("Gladly");
+  await inspect(maya, "day-conversation");
+}
+
+if (options.thorough) test("a new user gets through a working day on two sites", workingDay);
