@@ -56,6 +56,10 @@ pub struct ClientsSpec {
     /// false for shared computers. Default true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub browser_cache: Option<bool>,
+    /// Whether users may start private conversations and write in them. With false, existing conversations stay
+    /// readable. Default true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conversations: Option<bool>,
     /// Limits for connections, accounts and webhooks. Sizes in bytes may be quantities, such as 256Ki.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<ClientLimitsSpec>,

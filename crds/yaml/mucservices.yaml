@@ -185,6 +185,12 @@ spec:
                       false for shared computers. Default true.
                     nullable: true
                     type: boolean
+                  conversations:
+                    description: |-
+                      Whether users may start private conversations and write in them. With false, existing conversations stay
+                      readable. Default true.
+                    nullable: true
+                    type: boolean
                   domain:
                     description: >-
                       The domain of the users' addresses. It must be one of homeDomains, and no other

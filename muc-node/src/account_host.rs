@@ -1,7 +1,7 @@
 //! Connects the accounts to the client listeners and to the event loop.
 
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use anyhow::Context;
 use bytes::Bytes;
@@ -12,9 +12,10 @@ use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::Groups;
 use warren_store::StoreError;
 use warren_store::accounts::AccountStore;
-use warren_xmpp::Stanza;
-use warren_xmpp::direct::{Delivery, Event};
+use warren_xmpp::direct::{Delivery, Event, SessionAddress};
+use warren_xmpp::{Kind, Stanza};
 
+use crate::admin::api;
 use crate::c2s::{self, C2s, SaslExchange};
 use crate::client_channel::{Hub, Port, Role, Sender};
 use crate::control::Control;
@@ -24,9 +25,19 @@ use crate::store::StoreUrl;
 ///
 /// # Errors
 /// If a thread cannot start.
-pub(crate) fn start(store: &StoreUrl, hub: &Hub, c2s: &C2s, control: Control) -> anyhow::Result<(Accounts, Threads)> {
+pub(crate) fn start(
+    store: &StoreUrl,
+    hub: &Hub,
+    c2s: &C2s,
+    api: &Arc<api::Context>,
+) -> anyhow::Result<(Accounts, Threads)> {
     let port = hub.attach(Role::Accounts).context("the event loop has stopped")?;
-    let host = Arc::new(NodeHost { c2s: c2s.clone(), rooms: hub.sender(), control });
+    let host = Arc::new(NodeHost {
+        c2s: c2s.clone(),
+        rooms: hub.sender(),
+        control: api.control().clone(),
+        api: Arc::downgrade(api),
+    });
     let (accounts, threads) = Accounts::start(store, hub.settings(), host, |accounts| receive(accounts, port))?;
     c2s.set_accounts(Arc::new(accounts.clone()));
     Ok((accounts, threads))
@@ -60,6 +71,8 @@ struct NodeHost {
     c2s: C2s,
     rooms: Sender,
     control: Control,
+    /// Weak, because the context holds the accounts.
+    api: Weak<api::Context>,
 }
 
 impl Host for NodeHost {
@@ -72,6 +85,24 @@ impl Host for NodeHost {
             Ok(stanza) => self.rooms.send(Event::Reply(stanza)),
             Err(error) => tracing::warn!(%error, "cannot send an account's response to a room"),
         }
+    }
+
+    fn forward(&self, stanza: Stanza) {
+        let session = stanza.head.from.as_ref().and_then(|from| SessionAddress::parse(from.as_str().as_bytes()));
+        // The session may have ended meanwhile. Its join must then be dropped, but not its last message.
+        self.rooms.send(match session {
+            Some(SessionAddress { connection, .. }) if stanza.head.kind() == Kind::Presence => {
+                Event::Stanza { connection, stanza }
+            }
+            _ => Event::Reply(stanza),
+        });
+    }
+
+    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async {
+            let Some(api) = self.api.upgrade() else { return false };
+            api.all_nodes_support_conversations().await
+        })
     }
 
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {
@@ -106,7 +137,7 @@ impl c2s::Accounts for Accounts {
     }
 
     fn request(&self, stanza: Stanza) {
-        self.receive(stanza);
+        Self::request(self, stanza);
     }
 
     fn undeliverable(&self, message: Stanza) {

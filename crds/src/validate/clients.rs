@@ -80,6 +80,7 @@ pub(super) fn service(
             GuestsSpec::Open => Guests::Open,
         },
         list_accounts: spec.list_accounts.unwrap_or(default.list_accounts),
+        conversations_disabled: spec.conversations == Some(false),
         browser_cache_disabled: spec.browser_cache == Some(false),
         limits: limits("spec.clients.limits", spec.limits.as_ref(), finding),
         domain: domain?,

@@ -31,7 +31,7 @@ pub(super) fn check(
     let spec = &object.spec;
     let host = resolve_service(object, context, finding);
     let (field, text) = localpart_field(object);
-    let local = localpart(field, text, finding);
+    let local = unreserved_localpart(field, text, finding);
     let settings = spec.config.clone().unwrap_or_default();
     let password = settings.password_secret_ref.as_ref().and_then(|reference| {
         context.secrets.resolve(namespace(&object.metadata), "spec.config.passwordSecretRef", reference, finding)
@@ -119,6 +119,16 @@ fn role(spec: RoleSpec) -> Role {
         RoleSpec::Participant => Role::Participant,
         RoleSpec::Visitor => Role::Visitor,
     }
+}
+
+fn unreserved_localpart(field: &str, text: &str, finding: &mut Findings) -> Option<String> {
+    let local = localpart(field, text, finding)?;
+    if warren_model::conversation::is_reserved(&local) {
+        let message = format!("{local} is reserved for a private conversation");
+        finding.refuse(field, Reason::InvalidObject, message, "choose another name");
+        return None;
+    }
+    Some(local)
 }
 
 /// Returns the path of the field that provides the localpart, and its value.

@@ -11,6 +11,7 @@ mod accounts;
 pub mod audit;
 mod backup;
 mod context;
+mod conversations;
 mod dispatch;
 mod members;
 mod readers;

@@ -28,7 +28,7 @@ pub trait Accounts: Send + Sync {
     /// Sends a session the last published items of the nodes to which it has just subscribed.
     fn subscribed(&self, session: &FullJid, nodes: &[&str]);
 
-    /// Responds to a session's IQ request for the bare JID in its `to`. The stanza must be acknowledged, but only
+    /// Handles a session's stanza for an account or a conversation. The stanza must be acknowledged, but only
     /// after the response, because that limits the number of pending requests.
     fn request(&self, stanza: Stanza);
 

@@ -12,6 +12,7 @@ use anyhow::{Context, bail};
 use clap::{Args, ValueEnum};
 use jid::BareJid;
 use warren_import::{Archive, Archiving, Defaults, Host, Room, RoomFiles};
+use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, RoomId, Row, ServiceConfig};
 use warren_terminal::Escaped;
 
@@ -187,6 +188,9 @@ impl Import {
     /// store failure.
     fn prepare(&mut self, files: &RoomFiles, address: &str) -> anyhow::Result<Result<(Room, Archive), String>> {
         let jid = match BareJid::new(address) {
+            Ok(jid) if is_conversation(&jid) => {
+                return Ok(Err("the address is reserved for a private conversation".into()));
+            }
             Ok(jid) => jid,
             Err(error) => return Ok(Err(self.note_unreadable(&anyhow::Error::new(error).context("invalid address")))),
         };

@@ -16,6 +16,7 @@ use anyhow::{Context, bail, ensure};
 use clap::Args;
 use jid::BareJid;
 use warren_admin_cli::address::{complete_room, is_local, parse_room_jid};
+use warren_model::conversation::is_conversation;
 use warren_model::{FmucKeyRow, LogKind, Retention, RoomConfig, RoomId, Row, Seq};
 use warren_room::stored_config;
 use warren_store::Reader;
@@ -111,6 +112,10 @@ pub fn run(args: &RestoreArgs, out: &mut impl Write) -> anyhow::Result<()> {
     let path = args.from.display();
     ensure!(!is_database(&args.from), "{path} is a backup of a whole store. {BACKUP_ADVICE}");
     let room = &room_address(args)?;
+    ensure!(
+        !is_conversation(room),
+        "{room} is reserved for a private conversation: restore the store's backup instead"
+    );
     let file = File::open(&args.from).with_context(|| format!("cannot open {path}"))?;
     let archive = Archive::read(input::records(file), room, args.source_room.as_ref())
         .with_context(|| format!("nothing was restored from {path}"))?;

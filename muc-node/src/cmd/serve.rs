@@ -287,7 +287,8 @@ async fn start_node(
         occupied_rooms = stored.occupied.len(),
         "the store is open"
     );
-    let threads = store::Store::start(opened.backend, opened.lane, &domain, health.clone())?;
+    let index = args.store.search_index()?;
+    let threads = store::Store::start(opened.backend, Some(index), opened.lane, &domain, health.clone())?;
     let mut requests = Vec::new();
     let node = Node::new(&domain, settings, stored, clock::now(), &mut requests);
     let mut driver = Driver::new(node, requests, threads, calls, health.clone(), metrics.clone())?;
@@ -295,7 +296,7 @@ async fn start_node(
     driver.set_cluster(cluster);
     health.set_client_listeners_down(service.clients.is_some());
     let c2s = C2s::start(&args.c2s, driver.hub(), health.clone(), metrics.clients())?;
-    let (accounts, account_threads) = crate::account_host::start(&args.store, &driver.hub(), &c2s, control.clone())?;
+    let (accounts, account_threads) = crate::account_host::start(&args.store, &driver.hub(), &c2s, &api.context())?;
     api.set_accounts(accounts.clone());
     api.set_running(&domain);
     let settings = driver.hub().settings();

@@ -26,7 +26,7 @@ fn config() -> DirectConfig {
 }
 
 /// Runs a command with [`PASSWORD`] on standard input. Returns its standard output, or fails with its standard error.
-async fn run(store: &str, line: &str) -> Result<String> {
+pub async fn run(store: &str, line: &str) -> Result<String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_muc-node"));
     command.args(line.split(' ')).args(["--store", store]);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
@@ -37,16 +37,16 @@ async fn run(store: &str, line: &str) -> Result<String> {
     Ok(String::from_utf8(output.stdout)?)
 }
 
-fn store_of(node: &DirectNode) -> String {
+pub fn store_of(node: &DirectNode) -> String {
     format!("sqlite:{}", node.store().display())
 }
 
-async fn expect_text(client: &mut DirectClient, text: &str) -> Result<Element> {
+pub async fn expect_text(client: &mut DirectClient, text: &str) -> Result<Element> {
     client.expect(text, |stanza| String::from(stanza).contains(text)).await
 }
 
 /// Sends initial presence with capabilities that ask for the notifications of the avatar and the bookmarks.
-async fn subscribe(client: &mut DirectClient) -> Result<()> {
+pub async fn subscribe(client: &mut DirectClient) -> Result<()> {
     client.send("<presence><c xmlns='http://jabber.org/protocol/caps' node='test' ver='1'/></presence>").await?;
     let request = expect_text(client, "test#1").await?;
     let id = request.attr("id").unwrap();

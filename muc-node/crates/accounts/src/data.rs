@@ -39,6 +39,8 @@ const MESSAGE_LIFETIME: Duration = Duration::from_hours(14 * 24);
 pub(super) enum Job {
     /// An IQ or a message for the account.
     Stanza(BareJid, Stanza),
+    /// A stanza of one of the account's sessions that concerns a private conversation.
+    Conversation(Stanza),
     Reload(BareJid),
     DeliverMessages(BareJid),
     Flush(oneshot::Sender<()>),
@@ -57,7 +59,7 @@ impl Queues {
     }
 
     /// Reserves a place in the account's queue. `None` if the queue is full.
-    fn reserve(&self, account: &BareJid) -> Option<mpsc::Permit<'_, Job>> {
+    pub fn reserve(&self, account: &BareJid) -> Option<mpsc::Permit<'_, Job>> {
         let index = usize::from(self.hasher.hash_one(account).to_le_bytes()[0]) % QUEUE_COUNT;
         self.senders[index].try_reserve().ok()
     }
@@ -100,6 +102,7 @@ pub(super) async fn serve(accounts: Accounts, mut queue: mpsc::Receiver<Job>) {
                 };
                 result.unwrap_or_else(|error| accounts.refuse(&stanza, &error));
             }
+            Job::Conversation(stanza) => accounts.handle_conversation_stanza(stanza).await,
             Job::Reload(account) => {
                 if let Err(error) = accounts.reload(&account, &accounts.0.readers).await {
                     accounts.online().disconnect(&account, &error.to_string(), &*accounts.0.host);
@@ -363,6 +366,10 @@ pub(super) fn max_data_bytes(name: &str, settings: &ClientSettings) -> usize {
 
 pub(super) fn store_changes(tx: &mut Transaction<'_>, name: &str, changes: Vec<Change>) -> Result<()> {
     for Change { collection, id, payload } in changes {
+        // The changes come from an earlier snapshot, and must not restore a membership that has ended since.
+        if collection == Collection::Conversation && tx.item(name, collection.name(), &id)?.is_none() {
+            continue;
+        }
         let collection = collection.name().to_owned();
         match payload {
             Some(payload) => tx.put_item(&ItemRow { account: name.to_owned(), collection, id, payload })?,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use data_encoding::BASE32_NOPAD;
 use jid::BareJid;
+use warren_model::conversation::is_conversation;
 use warren_model::{ClientsConfig, GUEST_PREFIX, Guests, UnixMs};
 use warren_os::clock;
 use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, Snapshot};
@@ -129,6 +130,9 @@ impl Accounts {
     ) -> Result<(GuestLink, Token)> {
         let settings = self.settings().await?;
         let invalid = |message: &str| Err(Error::Invalid(message.to_owned()));
+        if is_conversation(&room) {
+            return invalid("a private conversation admits no guests: name a room");
+        }
         if settings.clients.guests == Guests::Disabled {
             return invalid("the service does not admit guests: set spec.clients.guests to Invited");
         }

@@ -14,7 +14,7 @@ use warren_store::StoreError;
 use warren_store::accounts::{AccountStore, InboxRow, Snapshot};
 use warren_xmpp::{Stanza, ns};
 
-use super::{Accounts, Error};
+use super::{Accounts, Error, conversations};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -84,14 +84,14 @@ fn sweep_page(store: &mut AccountStore, after: &Position, erased: Option<&BareJi
     Ok(next)
 }
 
-/// Deletes the copies of a user's messages and invitations that wait for other users. Call it after the user has been
-/// erased from the rooms. Blocks.
+/// Deletes the copies of a user's messages and invitations that wait for other users, and the user's name from their
+/// conversations. Call it after the user has been erased from the rooms. Blocks.
 pub fn erase_waiting_copies(store: &mut AccountStore, user: &BareJid) -> Result<()> {
     let mut position = Position::default();
     while let Some(next) = sweep_page(store, &position, Some(user))? {
         position = next;
     }
-    Ok(())
+    store.write(|tx| conversations::forget_user(tx, user))
 }
 
 impl Accounts {
@@ -101,7 +101,8 @@ impl Accounts {
         while let Some(next) = self.sweep_page(position, Some(user.clone())).await? {
             position = next;
         }
-        Ok(())
+        let user = user.clone();
+        self.write(move |tx| Ok(conversations::forget_user(tx, &user)?)).await
     }
 
     async fn sweep_page(&self, after: Position, erased: Option<BareJid>) -> super::Result<Option<Position>> {

@@ -7,6 +7,7 @@
 //! SQL and password hashing run on worker threads (`pool`), and everything else on the `accounts` thread or in the
 //! caller's task. The event loop only receives the groups.
 
+mod conversations;
 mod credentials;
 mod data;
 mod directory;
@@ -48,6 +49,7 @@ use warren_os::entropy;
 use warren_store::StoreError;
 pub use warren_store::accounts::AccountKind;
 use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
+use warren_xmpp::Stanza;
 
 pub use self::credentials::AppPassword;
 pub use self::guests::GuestLink;
@@ -184,6 +186,10 @@ pub trait Host: Send + Sync {
     fn send_to_session(&self, stanza: Bytes);
     /// Sends the response to a stanza that came from a room.
     fn send_to_room(&self, stanza: Bytes);
+    /// Passes a session's stanza on to the room of a conversation, which acknowledges it.
+    fn forward(&self, stanza: Stanza);
+    /// Whether no node of the site runs a release without private conversations.
+    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool>;
     /// Ends the sessions on this node that logged in to `account` with `credential`.
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
     /// Passes the groups to this node's rooms.
@@ -218,6 +224,7 @@ struct Shared {
     logged_in: Notify,
     online: Mutex<Online>,
     queues: data::Queues,
+    conversation_limiters: conversations::Limiters,
     /// Starts the next poll at once.
     wake: Notify,
     progress: watch::Sender<sync::Progress>,
@@ -270,6 +277,7 @@ impl Accounts {
             logged_in: Notify::new(),
             online: Mutex::default(),
             queues,
+            conversation_limiters: conversations::Limiters::default(),
             wake: Notify::new(),
             progress: watch::Sender::default(),
         }));

@@ -52,8 +52,9 @@ impl Entry {
     fn set_data(&mut self, account: &BareJid, data: &AccountData, host: &dyn Host) {
         let summary = data.summary();
         if let Some(known) = self.summary.as_ref().filter(|known| **known != summary) {
-            for event in data.events_since(known, account) {
-                host.send_to_session(event.message.to(&Jid::from(account.clone())));
+            let events = data.events_since(known, account).into_iter().map(|event| event.message);
+            for stanza in events.chain(summary.blocklist_pushes(known)) {
+                host.send_to_session(stanza.to(&Jid::from(account.clone())));
             }
         }
         self.summary = Some(summary);

@@ -43,6 +43,14 @@ impl Host for Recorder {
         self.output.lock().unwrap().push(format!("room: {}", String::from_utf8_lossy(&stanza)));
     }
 
+    fn forward(&self, stanza: warren_xmpp::Stanza) {
+        self.send_to_room(stanza.to_bytes());
+    }
+
+    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
+    }
+
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {
         self.output.lock().unwrap().push(format!("disconnect {account} {credential}: {reason}"));
     }

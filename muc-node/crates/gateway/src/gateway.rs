@@ -237,6 +237,7 @@ impl Gateway {
         let Some(to) = recipient(stanza) else { return };
         let account = to.to_bare();
         let event = account::Event::parse(stanza, &account);
+        let invitation = event.as_ref().and_then(|_| account::invitation(stanza, &account));
         let shared = match &event {
             Some(event) => Outgoing::template(&event.message, &self.usage),
             None => Outgoing::stanza(stanza, &self.usage),
@@ -250,6 +251,12 @@ impl Gateway {
                 let queued = converted.map_or_else(|| Rc::clone(&shared), |it| Outgoing::stanza(&it, &self.usage));
                 self.writable.extend(session.push(queued));
                 is_delivered = true;
+            }
+            if is_addressed
+                && let Some(invitation) = &invitation
+                && session.presence.needs(invitation)
+            {
+                self.writable.extend(session.push(Outgoing::stanza(&invitation.stanza, &self.usage)));
             }
         }
         if !is_delivered {

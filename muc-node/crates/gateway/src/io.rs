@@ -50,6 +50,7 @@ pub enum Output {
     /// A session has ended.
     Ended(FullJid, EndReason),
     /// Respond to an IQ request for the data of the account in its `to`, with [`Gateway::send`](crate::Gateway::send).
+    /// The account service also takes a message for an account, and any stanza for a private conversation.
     AccountRequest(Stanza),
     /// Store a message for the account in its `to`, because no session has received it.
     Undelivered(Stanza),

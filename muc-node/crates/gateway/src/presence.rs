@@ -5,9 +5,9 @@
 
 use jid::BareJid;
 use warren_xmpp::{Content, El, IqType, Stanza, StanzaWriter, Template, ns};
-use xmpp_parsers::ns::CAPS;
+use xmpp_parsers::ns::{BOOKMARKS, BOOKMARKS2, CAPS};
 
-use crate::account::EVENT_NODES;
+use crate::account::{EVENT_NODES, Invitation};
 use crate::notification::NotificationFormat;
 
 #[derive(Default)]
@@ -34,6 +34,14 @@ impl PresenceState {
 
     pub fn is_subscribed(&self, node: &str) -> bool {
         self.subscriptions.contains(&node)
+    }
+
+    /// Whether the bookmark alone would not show the conversation. profanity reads its bookmarks only at login. Gajim
+    /// rejoins a room that its user has closed, but keeps it hidden until it restarts.
+    pub fn needs(&self, invitation: &Invitation) -> bool {
+        let follows_bookmarks = self.is_subscribed(BOOKMARKS) || self.is_subscribed(BOOKMARKS2);
+        let is_gajim = self.capabilities.as_ref().is_some_and(|node| node.starts_with("https://gajim.org#"));
+        !follows_bookmarks || is_gajim && invitation.was_joined
     }
 
     /// Handles an available presence. Returns a query for the session if its capabilities have changed.

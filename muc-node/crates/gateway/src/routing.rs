@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use jid::{BareJid, FullJid, Jid};
+use warren_model::conversation::is_conversation;
 use warren_xmpp::{
     ChildRef, Condition, Content, El, ErrorType, Head, IqType, Kind, MessageType, PresenceType, Stanza, StanzaType,
     StanzaWriter, error_reply, ns,
@@ -21,7 +22,7 @@ const SERVER_FEATURES: &[&str] = &[ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING];
 pub(crate) enum Route {
     /// The room service.
     Rooms(Stanza),
-    /// The data of an account.
+    /// The account service, which has the data of accounts and guards private conversations.
     Account(Stanza),
     /// The stanza is the session's own presence, available or unavailable.
     Presence(Stanza),
@@ -45,10 +46,7 @@ pub(crate) fn route(mut stanza: Stanza, jid: &FullJid, login: &Login, settings: 
         domain if domain == &*settings.domain => match stanza.head.kind() {
             Kind::Iq => local_iq(stanza, login, settings),
             Kind::Presence => local_presence(stanza),
-            Kind::Message => {
-                let text = "this server offers only group chat: send a private message inside a room instead";
-                refuse(&stanza.head, Condition::ServiceUnavailable, text)
-            }
+            Kind::Message => local_message(stanza),
         },
         _ => {
             let text = format!("accounts on this server can reach only the rooms at {}", settings.service);
@@ -68,8 +66,8 @@ pub(crate) fn find_defect(stanza: &Stanza) -> Option<&'static str> {
     }
 }
 
-/// Converts a direct invitation (XEP-0249) to a room of the service into a mediated one (XEP-0045 section 7.8.2). Users
-/// cannot message each other, but the room can deliver the invitation, and applies its own permissions.
+/// Converts a direct invitation (XEP-0249) to a room of the service into a mediated one (XEP-0045 section 7.8.2). The
+/// room then delivers the invitation, and applies its own permissions.
 fn to_mediated_invitation(message: &Stanza, settings: &Settings) -> Option<(Head, Content)> {
     let invitee = message.head.to.as_ref().filter(|to| to.domain().as_str() != &*settings.service)?;
     let direct = message.content.find("x", ns::CONFERENCE)?;
@@ -84,6 +82,9 @@ fn to_mediated_invitation(message: &Stanza, settings: &Settings) -> Option<(Head
 }
 
 fn to_rooms(stanza: Stanza, login: &Login) -> Route {
+    if stanza.head.to.as_ref().is_some_and(is_conversation) {
+        return Route::Account(stanza);
+    }
     let (Some(room), Some(to)) = (&login.room, &stanza.head.to) else { return Route::Rooms(stanza) };
     let is_service_query =
         |name, ns| to.node().is_none() && stanza.head.type_ == IqType::Get && stanza.content.has(name, ns);
@@ -93,6 +94,19 @@ fn to_rooms(stanza: Stanza, login: &Login) -> Route {
         result(&stanza.head, Some(disco_items(Some(room.clone().into()))))
     } else {
         refuse(&stanza.head, Condition::Forbidden, &format!("your invitation is only for the room {room}"))
+    }
+}
+
+/// A message with text for another account is posted in the two users' conversation.
+fn local_message(message: Stanza) -> Route {
+    let Stanza { head, content, .. } = &message;
+    let is_personal = head.type_ == MessageType::Chat || head.type_.is_normal_message();
+    if is_personal && content.has("body", ns::CLIENT) {
+        Route::Account(message)
+    } else if [ns::CHAT_STATES, ns::CHAT_MARKERS, ns::RECEIPTS].into_iter().any(|ns| content.has_ns(ns)) {
+        Route::Handled(None)
+    } else {
+        refuse(head, Condition::ServiceUnavailable, "users of this server can send each other only text messages")
     }
 }
 
@@ -117,7 +131,7 @@ fn local_iq(mut iq: Stanza, login: &Login, settings: &Settings) -> Route {
     let is_for_own_account = head.to.as_ref().is_none_or(|to| *to == login.account);
     if is_for_server || is_for_own_account {
         match (payload.name, payload.ns) {
-            // There are no one-to-one messages to copy (XEP-0280), and rooms write to each session themselves. Some
+            // There is nothing to copy (XEP-0280), because rooms and conversations write to each session. Some
             // clients enable carbons without service discovery, and display the error if that fails.
             ("ping", ns::PING) | ("session", LEGACY_SESSION) | ("enable" | "disable", ns::CARBONS) => {
                 return result(head, None);

@@ -7,6 +7,7 @@ pub mod backlog;
 pub mod ban;
 pub mod cluster;
 pub mod config;
+pub mod conversation;
 pub mod defaults;
 pub mod fault;
 pub mod gcra;
@@ -18,6 +19,7 @@ pub mod object;
 pub mod peer;
 pub mod query;
 pub mod rows;
+pub mod search;
 pub mod time;
 pub mod write;
 

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use warren_egress::{Consumed, Egress};
+use warren_model::conversation::is_conversation;
 use warren_model::{Now, Shard};
-use warren_room::{JoinRefusal, PeeringEvent, rejection};
-use warren_xmpp::{PresenceType, Stanza};
+use warren_room::{JoinRefusal, PeeringEvent, conversation, rejection};
+use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, error_reply};
 
 use crate::Request;
 use crate::admission::{MAX_FANOUT_BYTES, Refused};
@@ -79,6 +80,11 @@ fn dispatch(node: &mut Node, mut stanza: Stanza, source: Source, now: Now) -> Pr
         service::handle_stanza(node, stanza, now);
         return Progress::Done(None);
     };
+    // Only direct users have conversations. The room's own response would reveal whether it exists.
+    if is_conversation(&room) && !node.direct.is_from_direct_user(&stanza) {
+        let text = Some(conversation::NOT_A_MEMBER);
+        return Progress::Done(error_reply(&stanza.head, None, ErrorType::Auth, Condition::Forbidden, text));
+    }
     // The fan-out limit bounds the bytes that a room sends because of one stanza. It applies only to users, because
     // peer sites have their own limits.
     let peers = &node.config.site().peers;

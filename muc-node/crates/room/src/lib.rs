@@ -28,13 +28,17 @@ mod notice;
 pub mod payload;
 mod render;
 mod room;
+pub mod search;
 mod state;
 pub mod store_tools;
 pub mod tombstone;
 
 pub use feature::create::{authorize_creation, may_create_rooms, user_created_config};
 pub use feature::service_settings::undeclared_retention;
-pub use feature::{MAX_PRESENCE_BYTES, Moderation, conference_info, disco_node, moderation_notice, non_occupant_error};
+pub use feature::{
+    MAX_PRESENCE_BYTES, Moderation, conference_info, conversation, disco_node, is_transient_message, moderation_notice,
+    non_occupant_error,
+};
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
 pub use federation::{
     Gap, GapDirection, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, is_peer_join, received_bytes,

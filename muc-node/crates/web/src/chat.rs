@@ -71,6 +71,7 @@ pub(super) async fn credentials(
         "guest": account.kind == AccountKind::Guest,
         "invitedTo": account.room,
         "cache": !site.clients().browser_cache_disabled,
+        "conversations": site.services().accounts.may_start_conversations(&account.jid),
         "people": site.services().accounts.may_list_people(&account.jid),
     })))
 }

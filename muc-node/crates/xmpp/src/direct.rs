@@ -123,7 +123,8 @@ pub enum Event {
         /// The stanza.
         stanza: Stanza,
     },
-    /// The response to a stanza in a [`Delivery::Offline`], on behalf of the account.
+    /// A stanza on behalf of an account, which needs no session: the response to a stanza in a [`Delivery::Offline`], or
+    /// a message or IQ for a private conversation.
     Reply(Stanza),
     /// A session has ended. The node removes it from its rooms.
     Closed {

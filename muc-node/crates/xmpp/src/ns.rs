@@ -62,6 +62,8 @@ pub const STABLE_ID: &str = "http://jabber.org/protocol/muc#stable_id";
 pub const FMUC: &str = "http://isode.com/protocol/fmuc";
 /// Warren's extensions of XEP-0289 between Warren sites.
 pub const WARREN_FMUC: &str = "urn:warren:fmuc:0";
+/// Private conversations between direct users.
+pub const WARREN_CONVERSATIONS: &str = "urn:warren:conversations:0";
 /// The search for accounts to invite.
 pub const WARREN_PEOPLE: &str = "urn:warren:people:0";
 /// The sites that share a room, and their reachability.
@@ -131,6 +133,8 @@ pub const SERVER_INFO: &str = parsers::SERVER_INFO;
 pub const MAM: &str = parsers::MAM;
 /// The extended archive queries of XEP-0313 section 4.1.5.
 pub const MAM_EXTENDED: &str = "urn:xmpp:mam:2#extended";
+/// Full-text search in an archive (XEP-0431).
+pub const FULLTEXT: &str = "urn:xmpp:fulltext:0";
 /// Stanza forwarding (XEP-0297).
 pub const FORWARD: &str = parsers::FORWARD;
 /// Carbons (XEP-0280): the element `private`.

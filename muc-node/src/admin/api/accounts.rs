@@ -39,7 +39,7 @@ pub(super) async fn handle(context: &Context, request: AccountRequest, out: &Sin
             let accounts::Account { jid, kind, .. } = accounts.delete(&user).await?;
             let mut message = format!(
                 "Deleted the account {jid}. Rooms keep its messages and the affiliations that name it, which a new \
-                 account of that name would get: `erase` removes them."
+                 account of that name would get: `erase` removes them. Its private conversations have ended."
             );
             if kind == AccountKind::Oidc {
                 message.push_str(" The user's next login through the identity provider creates the account again.");

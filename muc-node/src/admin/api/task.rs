@@ -14,6 +14,7 @@ use warren_admin::{Error, ErrorKind};
 use warren_model::Shard;
 
 use super::Context;
+use super::conversations::SupportsConversations;
 use super::members::Member;
 use super::reads::LoadedRooms;
 use super::status::{LocalPeerings, LocalStatus};
@@ -41,6 +42,7 @@ async fn run_task(context: &Arc<Context>, name: &str, input: &[u8]) -> Result<Ve
         LocalPeerings::NAME => run_encoded::<LocalPeerings>(context, input).await,
         Execute::NAME => run_encoded::<Execute>(context, input).await,
         LoadedRooms::NAME => run_encoded::<LoadedRooms>(context, input).await,
+        SupportsConversations::NAME => run_encoded::<SupportsConversations>(context, input).await,
         _ => Err(Error::new(
             ErrorKind::Unsupported,
             format!("the node {} does not know the task {name}: finish the rolling upgrade", context.name()),

@@ -1,16 +1,17 @@
 //! One list of bookmarks in two formats: an item for each room (XEP-0402), and a single document (XEP-0048).
 //!
 //! The list also holds the bookmarks that rooms declare for their members. A user's change to such a bookmark is
-//! stored apart from the user's own bookmarks, so that it disappears when the user stops being a member.
+//! stored apart from the user's own bookmarks, so that it disappears when the user stops being a member. Private
+//! conversations appear in the same way.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use jid::BareJid;
 use warren_xmpp::form::is_true;
-use warren_xmpp::{ChildRef, Content, El};
+use warren_xmpp::{ChildRef, Content, El, ns};
 
-use super::{AccountData, Collection, Edit, Refusal};
+use super::{AccountData, Collection, Edit, Membership, Refusal, conversation};
 
 pub(super) const NATIVE: &str = "urn:xmpp:bookmarks:1";
 pub(super) const LEGACY: &str = "storage:bookmarks";
@@ -30,6 +31,18 @@ pub(super) struct Bookmark {
 impl Bookmark {
     fn declared(title: &str) -> Self {
         Self { name: Some(title.to_owned()).filter(|title| !title.is_empty()), autojoin: true, ..Self::default() }
+    }
+
+    /// The parts of a conversation's bookmark that the user can change.
+    fn preferences(&self) -> Self {
+        let extensions = Content::from_canonical(&self.extensions).unwrap_or_default();
+        let extensions = extensions.filter(|child| child.ns != ns::WARREN_CONVERSATIONS).bytes().clone();
+        Self { nick: self.nick.clone(), extensions, ..Self::default() }
+    }
+
+    fn of_conversation(membership: &Membership, preferences: Self) -> Self {
+        let extensions = [&membership.to_element().to_bytes()[..], &preferences.extensions].concat().into();
+        Self { name: Some(membership.title()), autojoin: true, extensions, ..preferences }
     }
 
     /// Reads a `<conference/>` element of either format.
@@ -72,9 +85,14 @@ pub(super) fn list(data: &AccountData) -> BTreeMap<BareJid, Bookmark> {
         };
         Some((room.clone(), bookmark))
     });
+    let conversations = conversation::listed(data).map(|(room, membership)| {
+        let preferences = data.get(Collection::DeclaredBookmark, room.as_str()).and_then(Bookmark::from_stored);
+        (room, Bookmark::of_conversation(&membership, preferences.unwrap_or_default()))
+    });
     let own = data.all(Collection::Bookmark);
     declared
         .chain(own.filter_map(|(room, payload)| Some((room.parse().ok()?, Bookmark::from_stored(payload)?))))
+        .chain(conversations)
         .collect()
 }
 
@@ -89,6 +107,17 @@ pub(super) fn publish(edit: &mut Edit<'_>, room: &BareJid, conference: &ChildRef
 
 fn put(edit: &mut Edit<'_>, room: &BareJid, bookmark: &Bookmark) -> Result<(), Refusal> {
     let (data, id) = (edit.data(), room.as_str());
+    if let Some(membership) = conversation::find(data, room) {
+        let preferences = bookmark.preferences();
+        if preferences == Bookmark::default() {
+            edit.delete(Collection::DeclaredBookmark, id);
+        } else {
+            edit.put(Collection::DeclaredBookmark, id, &preferences.to_native().to_bytes())?;
+        }
+        // Clients clear `autojoin` when the user leaves a room. The next message must bring the conversation back.
+        let membership = Membership { is_listed: bookmark.autojoin, ..membership };
+        return edit.put(Collection::Conversation, id, &membership.encode());
+    }
     match data.declared().get(room).filter(|_| data.get(Collection::Bookmark, id).is_none()) {
         Some(title) if *bookmark == Bookmark::declared(title) => {
             edit.delete(Collection::DeclaredBookmark, id);
@@ -101,7 +130,9 @@ fn put(edit: &mut Edit<'_>, room: &BareJid, bookmark: &Bookmark) -> Result<(), R
 
 pub(super) fn remove(edit: &mut Edit<'_>, room: &BareJid) -> Result<(), Refusal> {
     edit.delete(Collection::Bookmark, room.as_str());
-    if edit.data().declared().contains_key(room) {
+    if conversation::find(edit.data(), room).is_some() {
+        put(edit, room, &Bookmark::default())?;
+    } else if edit.data().declared().contains_key(room) {
         edit.put(Collection::DeclaredBookmark, room.as_str(), b"")?;
     }
     Ok(())

@@ -21,7 +21,7 @@ const DECLARED_OVERHEAD_BYTES: usize = 90;
 pub enum Collection {
     /// The user's own bookmarks, by room.
     Bookmark,
-    /// The user's changes to the bookmarks that rooms declare, by room. An empty payload hides the bookmark.
+    /// The user's changes to the bookmarks of declared rooms and conversations. An empty payload hides the former.
     DeclaredBookmark,
     /// The nickname (XEP-0172).
     Nick,
@@ -39,10 +39,15 @@ pub enum Collection {
     Private,
     /// The read positions (XEP-0490), by chat.
     Displayed,
+    /// The blocked addresses (XEP-0191).
+    Blocked,
+    /// The account's [`Membership`](super::Membership) in each private conversation, by room. Other users add to it, so
+    /// it counts towards no limit.
+    Conversation,
 }
 
 impl Collection {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 12] = [
         Self::Bookmark,
         Self::DeclaredBookmark,
         Self::Nick,
@@ -53,6 +58,8 @@ impl Collection {
         Self::Hidden,
         Self::Private,
         Self::Displayed,
+        Self::Blocked,
+        Self::Conversation,
     ];
 
     /// The collection's name in the store. It must never change.
@@ -68,6 +75,8 @@ impl Collection {
             Self::Hidden => "hidden",
             Self::Private => "private",
             Self::Displayed => "displayed",
+            Self::Blocked => "blocked",
+            Self::Conversation => "conversation",
         }
     }
 
@@ -79,10 +88,11 @@ impl Collection {
     /// The size limit of the whole collection. It keeps every reply below the limit for outgoing stanzas.
     fn max_bytes(self) -> usize {
         match self {
+            Self::Conversation => usize::MAX,
             Self::Displayed => 256 << 10,
             Self::AvatarData => 192 << 10,
             Self::Bookmark | Self::Private => 128 << 10,
-            Self::DeclaredBookmark => 64 << 10,
+            Self::DeclaredBookmark | Self::Blocked => 64 << 10,
             Self::Vcard | Self::Vcard4 => 16 << 10,
             Self::Nick | Self::AvatarMetadata | Self::Hidden => 4 << 10,
         }
@@ -138,7 +148,7 @@ impl AccountData {
 
     /// The size that counts towards the account's limit.
     pub fn bytes(&self) -> usize {
-        self.items.keys().map(|collection| self.bytes_of(*collection)).sum()
+        self.items.keys().filter(|kind| **kind != Collection::Conversation).map(|kind| self.bytes_of(*kind)).sum()
     }
 
     fn bytes_of(&self, collection: Collection) -> usize {

@@ -37,6 +37,7 @@ const ACCOUNT_FEATURES: &[&str] = &[
     "urn:xmpp:bookmarks-conversion:0",
     "urn:xmpp:pep-vcard-conversion:0",
     ns::VCARD,
+    ns::WARREN_CONVERSATIONS,
     ns::WARREN_PEOPLE,
 ];
 

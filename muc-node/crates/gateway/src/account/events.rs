@@ -8,7 +8,7 @@ use warren_xmpp::{El, MessageType, Stanza, StanzaWriter, Template};
 
 use super::pep::DISPLAYED;
 use super::profile::{self, CURRENT};
-use super::{AccountData, Collection, bookmarks};
+use super::{AccountData, Collection, blocking, bookmarks};
 use crate::outgoing::start_tag;
 
 const PUBSUB_EVENT: &str = "http://jabber.org/protocol/pubsub#event";
@@ -32,6 +32,7 @@ pub struct Summary {
     bookmarks: BTreeMap<BareJid, u64>,
     /// A hash of each read position with its chat.
     displayed: BTreeSet<u64>,
+    blocked: BTreeSet<String>,
     /// The id and the payload of each part in [`PROFILE`].
     profile: [Option<(String, Vec<u8>)>; 3],
     /// The hash of the avatar, if other users may see it.
@@ -68,6 +69,7 @@ impl AccountData {
         Summary {
             bookmarks: bookmarks::list(self).into_iter().map(|(room, bookmark)| (room, hash(&bookmark))).collect(),
             displayed: self.all(Collection::Displayed).map(|position| hash(&position)).collect(),
+            blocked: blocking::list(self),
             profile: PROFILE
                 .map(|(collection, ..)| self.all(collection).next().map(|(id, item)| (id.to_owned(), item.to_vec()))),
             avatar_hash: profile::avatar_info(self, false).map(|(hash, _)| hash),
@@ -105,6 +107,11 @@ impl AccountData {
 }
 
 impl Summary {
+    /// The blocklist pushes (XEP-0191) that bring the account's sessions from `known` up to date.
+    pub fn blocklist_pushes(&self, known: &Self) -> impl Iterator<Item = Template> {
+        blocking::pushes(&known.blocked, &self.blocked)
+    }
+
     /// The last published parts of the profile, which a session receives when it subscribes to them.
     pub fn last_published(&self, account: &BareJid) -> Vec<Event> {
         let parts = PROFILE.into_iter().zip(&self.profile);

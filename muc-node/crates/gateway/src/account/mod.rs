@@ -1,5 +1,5 @@
-//! The data that clients keep on their account: bookmarks, read positions, a profile and private XML. There is no
-//! contact list.
+//! The data that clients keep on their account: bookmarks, read positions, a blocklist, a profile and private XML.
+//! There is no contact list.
 //!
 //! The caller loads an [`AccountData`], passes it to [`handle`] with an IQ, stores the resulting [`Change`]s and sends
 //! the reply. Notifications do not come from requests. The caller keeps a [`Summary`] of what the account's sessions
@@ -7,7 +7,9 @@
 //! manifest has made.
 
 mod archive;
+mod blocking;
 mod bookmarks;
+mod conversation;
 mod data;
 mod disco;
 mod events;
@@ -23,6 +25,9 @@ use jid::Jid;
 use warren_xmpp::error::error_element;
 use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, Stanza, StanzaWriter, ns, result_reply};
 
+use self::blocking::BLOCKING;
+pub use self::conversation::Membership;
+pub(crate) use self::conversation::{Invitation, invitation};
 use self::data::Edit;
 pub use self::data::{AccountData, Change, Collection};
 pub use self::events::{EVENT_NODES, Event, Summary};
@@ -35,7 +40,7 @@ const PUBSUB_ERRORS: &str = "http://jabber.org/protocol/pubsub#errors";
 const PUBSUB_OWNER: &str = "http://jabber.org/protocol/pubsub#owner";
 
 /// The features that clients expect in the service discovery of the users' domain.
-pub const SERVER_FEATURES: &[&str] = &[ns::VCARD, PRIVATE, ROSTER, "msgoffline"];
+pub const SERVER_FEATURES: &[&str] = &[ns::VCARD, PRIVATE, ROSTER, BLOCKING, "msgoffline"];
 
 /// The part of the stored data that a request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,7 +60,7 @@ impl Needs {
     pub fn of(iq: &Stanza) -> Self {
         let Some(payload) = iq.content.iter().next() else { return Self::Nothing };
         match payload.ns {
-            ns::VCARD | ns::PUBSUB | PUBSUB_OWNER | PRIVATE if iq.head.type_ == IqType::Set => {
+            ns::VCARD | ns::PUBSUB | PUBSUB_OWNER | PRIVATE | BLOCKING if iq.head.type_ == IqType::Set => {
                 if is_from_owner(iq) {
                     Self::Write
                 } else {
@@ -66,7 +71,7 @@ impl Needs {
             ns::DISCO_ITEMS if is_from_owner(iq) => Self::Avatar,
             ns::DISCO_INFO if is_from_owner(iq) && payload.attr("node").is_some() => Self::Avatar,
             ns::PUBSUB if pep::requested_node(&payload).as_deref() == Some(profile::AVATAR_DATA) => Self::Avatar,
-            ns::PUBSUB | PUBSUB_OWNER | PRIVATE => Self::Items,
+            ns::PUBSUB | PUBSUB_OWNER | PRIVATE | BLOCKING => Self::Items,
             _ => Self::Nothing,
         }
     }
@@ -109,13 +114,15 @@ fn dispatch(edit: &mut Edit<'_>, iq: &Stanza) -> Response {
     match (payload.ns, is_set) {
         (ns::VCARD, false) => profile::vcard(edit.data(), is_owner),
         (ns::PUBSUB, false) => pep::get(edit.data(), &payload, is_owner),
-        (ns::VCARD | ns::PUBSUB | PUBSUB_OWNER | PRIVATE | ROSTER, _) if !is_owner => {
+        (ns::VCARD | ns::PUBSUB | PUBSUB_OWNER | PRIVATE | ROSTER | BLOCKING, _) if !is_owner => {
             Err(Refusal::new(ErrorType::Auth, Condition::Forbidden, "only the owner of the account may do this"))
         }
         (ns::VCARD, true) => profile::set_vcard(edit, &payload).map(|()| None),
         (ns::PUBSUB, true) => pep::set(edit, &payload),
         (PUBSUB_OWNER, _) => pep::manage(edit, &payload, is_set),
         (PRIVATE, _) => private_storage(edit, &payload, is_set),
+        (BLOCKING, false) => Ok(Some(blocking::get(edit.data()))),
+        (BLOCKING, true) => blocking::set(edit, &payload, account),
         (ROSTER, false) => Ok(Some(El::ns("query", ROSTER))),
         (ROSTER, true) => Err(Refusal::new(
             ErrorType::Cancel,

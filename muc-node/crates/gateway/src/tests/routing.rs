@@ -50,7 +50,7 @@ fn server_responds_to_requests_that_clients_send_after_login() {
 }
 
 #[test]
-fn one_to_one_stanzas_are_refused_and_errors_get_no_response() {
+fn one_to_one_stanzas_without_text_are_refused_and_errors_get_no_response() {
     let mut fixture = Fixture::new(settings());
     let (alice, hatter) = (fixture.connect("alice"), fixture.connect("hatter"));
     let to = &hatter.jid;

@@ -12,6 +12,7 @@ use crate::IpNetwork;
 
 /// `MucService.spec.clients`, with the defaults filled in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent field of the manifest")]
 pub struct ClientsConfig {
     /// The domain of the users who connect directly. It is one of the service's home domains.
     pub domain: Box<str>,
@@ -35,6 +36,9 @@ pub struct ClientsConfig {
     /// The web client stores no messages in the browser.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub browser_cache_disabled: bool,
+    /// Users can neither start private conversations nor write in them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub conversations_disabled: bool,
     /// Size, count and rate limits.
     pub limits: ClientLimits,
     /// The time that a connection has to authenticate and bind a resource.
@@ -61,6 +65,7 @@ impl ClientsConfig {
             guests: Guests::Disabled,
             list_accounts: false,
             browser_cache_disabled: false,
+            conversations_disabled: false,
             limits: ClientLimits::default(),
             login_timeout: Duration::from_secs(30),
             resume_timeout: Duration::from_mins(1),

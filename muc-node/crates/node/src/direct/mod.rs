@@ -101,7 +101,7 @@ impl DirectState {
         is_forged
     }
 
-    fn is_from_direct_user(&self, stanza: &Stanza) -> bool {
+    pub(crate) fn is_from_direct_user(&self, stanza: &Stanza) -> bool {
         self.is_enabled() && stanza.head.from.as_ref().is_some_and(|from| self.serves(from.domain().as_str()))
     }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jid::BareJid;
+use warren_model::conversation::is_conversation;
 use warren_xmpp::direct::split_stanzas;
 use warren_xmpp::{PresenceType, Stanza, ns};
 
@@ -26,7 +27,9 @@ impl Rooms {
         if self.is_in(&room) {
             return true;
         }
-        if self.0.len() >= max && self.0.values().filter(|it| **it != Membership::Out).count() >= max {
+        // Other users start conversations, so those must not use up the limit. The accounts admit only members to them.
+        let counted = self.0.iter().filter(|(room, it)| **it != Membership::Out && !is_conversation(room));
+        if self.0.len() >= max && !is_conversation(&room) && counted.count() >= max {
             return false;
         }
         self.0.insert(room, Membership::Joining);

@@ -16,9 +16,10 @@ use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_control::Registry;
 use warren_egress::Egress;
+use warren_model::conversation::is_conversation;
 use warren_model::query::RoomSummary;
 use warren_model::{Generation, Now, Query, RoomConfig};
-use warren_room::{Effect, Site, user_created_config};
+use warren_room::{Effect, Site, conversation, user_created_config};
 use warren_xmpp::adhoc::completed_response;
 use warren_xmpp::broadcast::{GroupChange, Output};
 use warren_xmpp::{Condition, ErrorType, Stanza, error_reply};
@@ -195,6 +196,11 @@ pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
 
 /// Decides whether a user may create a room, and passes the decision to the room host.
 pub(crate) fn authorize_creation(node: &mut Node, room: BareJid, by: BareJid, now: Now) {
+    if is_conversation(&room) {
+        let config = conversation::initial_config(&room, by.clone(), node.config.site(), now);
+        let new_room = node.entropy.new_room(&room, "", Generation(0), config);
+        return node.host.decide_creation(&room, &by, Ok(new_room), now);
+    }
     serve_or_queue(node, ListRequest::Create { room, by }, now);
 }
 

@@ -1,6 +1,6 @@
 //! The service's room list, which is used for disco#items, admin commands and the quotas on room creation. *Declared*
 //! rooms, which a FederatedRoom object configures, are listed from those objects. This module caches the rest: the
-//! user-created rooms, and which rooms are hidden.
+//! user-created rooms, and which rooms are hidden. It omits private conversations.
 //!
 //! A standalone node reads the list from the store once and then observes every change. A cluster member does not see
 //! changes to other nodes' rooms, so it rereads the list when a request finds it more than a second old.
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_control::Registry;
+use warren_model::conversation::is_conversation;
 use warren_model::query::RoomSummary;
 use warren_model::{Now, Query, RoomConfig, ServiceLimits, UnixMs};
 use warren_room::{EMPTY_ROOM_TTL, stored_config};
@@ -105,7 +106,9 @@ impl RoomList {
 
     /// Records a room's new configuration.
     pub(super) fn update(&mut self, room: &BareJid, config: &RoomConfig) {
-        self.set(room, ListEntry::from_config(config));
+        if !is_conversation(room) {
+            self.set(room, ListEntry::from_config(config));
+        }
     }
 
     /// Records a room's destruction.
@@ -173,6 +176,7 @@ impl RoomList {
         let next = page.last().filter(|_| page.len() == PAGE_SIZE).map(|room| room.jid.clone());
         let entries = page
             .into_iter()
+            .filter(|room| !is_conversation(&room.jid))
             .filter_map(|room| Some((room.jid, ListEntry::from_config(&stored_config(&room.config)?)?)));
         self.partial_result.extend(entries);
         if next.is_some() {

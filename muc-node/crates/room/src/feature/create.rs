@@ -5,10 +5,11 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, History, Now, OwnersConfig, RoomConfig, RoomCreation, UserCreated};
 use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
-use super::{Incoming, config, destroy, service_ban};
+use super::{Incoming, config, conversation, destroy, service_ban};
 use crate::federation::on_demand;
 use crate::io::Site;
 use crate::room::Room;
@@ -20,6 +21,10 @@ const LOCK_TIMEOUT: Duration = Duration::from_mins(10);
 /// Checks that a stanza to a missing room may create it. Returns the creator, or the error text for the sender.
 pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'static, str>> {
     let head = &stanza.head;
+    if head.to.as_ref().is_some_and(is_conversation) {
+        let [starter, _] = conversation::requested_members(stanza, site).ok_or(conversation::NOT_A_MEMBER)?;
+        return Ok(starter);
+    }
     let joins = head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC);
     let from = head.from.as_ref().filter(|_| joins && !stanza.content.has_ns(ns::FMUC));
     let (Some(from), Some(to)) = (from, head.to.as_ref().filter(|to| to.is_full())) else {

@@ -10,7 +10,7 @@ use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity};
 
 use super::settings::{ControlledBy, Kind, Setting, flag};
 use super::vcard::Vcard;
-use super::{ALL, Feature, Incoming, activity};
+use super::{ALL, Feature, Incoming, activity, conversation};
 use crate::federation::{FederationState, disclosure, shared};
 use crate::payload::Payload;
 use crate::room::Room;
@@ -135,7 +135,8 @@ pub fn conference_info<'a>(name: &str, features: impl IntoIterator<Item = &'a st
 fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, requester: &BareJid) -> El {
     let config = view.info.config();
     let one_of = |flag: bool, yes: &'static str, no: &'static str| if flag { yes } else { no };
-    let name = &*crate::display_name(view.info.jid(), &config.title);
+    let title = conversation::name_for(view, requester).unwrap_or(&config.title);
+    let name = &*crate::display_name(view.info.jid(), title);
     let own = ALL.iter().flat_map(|feature| feature.vars.iter().copied());
     let state = [
         one_of(config.owners.hidden, "muc_hidden", "muc_public"),
@@ -149,7 +150,8 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
         one_of(config.anonymity == Anonymity::NonAnonymous, "muc_nonanonymous", "muc_semianonymous"),
         one_of(config.password.is_some(), "muc_passwordprotected", "muc_unsecured"),
     ];
-    let archive = [ns::MAM, ns::MAM_EXTENDED, ns::WARREN_UNREAD].into_iter().filter(|_| !config.archive_disabled);
+    let archive = [ns::MAM, ns::MAM_EXTENDED, ns::FULLTEXT, ns::WARREN_UNREAD];
+    let archive = archive.into_iter().filter(|_| !config.archive_disabled);
     let shared = shared::shared_rooms_field(view.info, federation);
     let features = own.chain(state).chain(archive).chain(shared.is_some().then_some(ns::FMUC));
     let text = |var: &str, value: &str| field(var, FieldType::TextSingle, [value]);
@@ -165,8 +167,8 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
     let private = (super::private::SETTINGS[0].get)(config);
     fields.push(flag("muc#roomconfig_allowinvites", !config.members_only || config.owners.members_may_invite));
     fields.push(field("muc#roomconfig_allowpm", FieldType::ListSingle, [private]));
-    if !config.title.is_empty() {
-        fields.push(text("muc#roomconfig_roomname", &config.title));
+    if !title.is_empty() {
+        fields.push(text("muc#roomconfig_roomname", title));
     }
     if !vcard.hashes().is_empty() {
         fields.push(field("muc#roominfo_avatarhash", FieldType::TextMulti, vcard.hashes()));

@@ -8,11 +8,11 @@ mod admin;
 pub(crate) mod affiliation;
 pub(crate) mod affiliation_versions;
 pub(crate) mod archive;
-mod archive_query;
 mod bounce;
 pub(crate) mod change_notices;
 pub(crate) mod command;
 pub(crate) mod config;
+pub mod conversation;
 pub(crate) mod create;
 pub(crate) mod destroy;
 mod disco;
@@ -70,7 +70,7 @@ pub(crate) use message::sanitize_message;
 pub use moderate::{Moderation, moderation_notice};
 pub(crate) use private::NOT_ALLOWED as NO_PRIVATE_MESSAGES;
 pub(crate) use subject::is_subject as subject_only;
-pub(crate) use transient::is_transient_message;
+pub use transient::is_transient_message;
 
 /// The state that features keep between stanzas. Each field is used by the module that defines its type.
 #[derive(Debug, Default)]
@@ -180,6 +180,7 @@ pub(crate) struct Feature {
 pub(crate) const ALL: &[Feature] = &[
     bounce::FEATURE,
     service::FEATURE,
+    conversation::FEATURE,
     service_ban::FEATURE,
     subject::FEATURE,
     message::FEATURE,

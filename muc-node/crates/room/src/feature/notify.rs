@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::conversation::is_conversation;
 use warren_model::gcra::{Gcra, Keyed, Rate};
 use warren_model::{Affiliation, AffiliationRow, Notify, Now};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
@@ -154,7 +155,10 @@ fn find_mentioned_users(
 /// must also have registered a nick or have been an occupant. The room's creator can add any address to the list, so an
 /// entry alone is not consent.
 pub(super) fn accepts_notifications(info: &RoomInfo, row: &AffiliationRow) -> bool {
-    row.notify != Notify::Nothing && (info.is_declared() || row.nick.is_some() || row.last_nick.is_some())
+    // A conversation bookmarks itself instead. Its members' addresses may also have passed to new accounts.
+    !is_conversation(info.jid())
+        && row.notify != Notify::Nothing
+        && (info.is_declared() || row.nick.is_some() || row.last_nick.is_some())
 }
 
 /// The first [`MAX_TEXT_CHARS`] of a message's body. `None` if it has no text, or modifies an earlier message.

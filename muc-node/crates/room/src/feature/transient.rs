@@ -6,7 +6,7 @@ use warren_xmpp::{ChildRef, Content, Head, MessageType, StanzaWriter, ns};
 use crate::room::Room;
 
 /// Whether a message has only ephemeral content (XEP-0085, XEP-0184, XEP-0301, XEP-0333) or a no-store hint (XEP-0334).
-pub(crate) fn is_transient_message(content: &Content) -> bool {
+pub fn is_transient_message(content: &Content) -> bool {
     let is_ephemeral = |child: ChildRef<'_>| match child.ns {
         ns::CHAT_STATES | ns::CHAT_MARKERS | ns::RECEIPTS | ns::RTT | ns::HINTS | ns::SID | ns::CARBONS => true,
         ns::CLIENT => child.name == "thread",

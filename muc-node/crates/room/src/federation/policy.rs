@@ -2,6 +2,7 @@
 //! rooms are configured. Everything is denied by default.
 
 use jid::{BareJid, Jid};
+use warren_model::conversation::is_conversation;
 use warren_model::{FlavourHint, PeerRooms, PeerTimers, Uplink, Vouch};
 
 use crate::state::RoomInfo;
@@ -69,7 +70,7 @@ impl<'a> Policy<'a> {
             // User-created rooms are excluded, because no administrator chose to share them.
             PeerRooms::All => self.info.is_declared(),
         };
-        listed || admitted
+        (listed || admitted) && !is_conversation(self.info.jid())
     }
 
     /// Whether the peer may speak for `user`. The user's domain must be allowed by the peer's `vouch` setting, and must

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use jid::{BareJid, NodePart};
+use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, AffiliationRow, Row};
 
 use versions::Versions;
@@ -92,9 +93,9 @@ impl Affiliations {
         Trial { list: self, undo_log: Vec::new() }
     }
 
-    /// The effective affiliation of a user. A service administrator is an owner of every room.
+    /// The effective affiliation of a user. A service administrator is an owner of every room but conversations.
     pub(crate) fn effective(&self, user: &BareJid, info: &RoomInfo) -> Affiliation {
-        if info.site().staff.admins.contains(user) {
+        if info.site().staff.admins.contains(user) && !is_conversation(info.jid()) {
             return Affiliation::Owner;
         }
         self.listed_unless_banned(user, info)

@@ -146,6 +146,26 @@ impl<'a> Snapshot<'a> {
         self.select("account = ?1 AND collection <> ?2", [account.into(), except.unwrap_or_default().into()])
     }
 
+    /// Finds one item.
+    pub fn item(&mut self, account: &str, collection: &str, id: &str) -> Result<Option<ItemRow>> {
+        Ok(self
+            .select("account = ?1 AND collection = ?2 AND id = ?3", [account, collection, id].map(Into::into))?
+            .pop())
+    }
+
+    /// Lists an account's items in `collection` whose payload has the first line `head`.
+    pub fn items_headed(&mut self, account: &str, collection: &str, head: &str) -> Result<Vec<ItemRow>> {
+        let [low, high] = payloads_headed(head);
+        let condition = "account = ?1 AND collection = ?2 AND payload >= ?3 AND payload < ?4";
+        self.select(condition, [account.into(), collection.into(), low, high])
+    }
+
+    /// Like [`Self::items_headed`], for all accounts. It scans the table.
+    pub fn all_items_headed(&mut self, collection: &str, head: &str) -> Result<Vec<ItemRow>> {
+        let [low, high] = payloads_headed(head);
+        self.select("collection = ?1 AND payload >= ?2 AND payload < ?3", [collection.into(), low, high])
+    }
+
     /// Lists the messages that wait for an account, oldest first. The list may include expired ones.
     pub fn inbox(&mut self, account: &str) -> Result<Vec<InboxRow>> {
         self.select("account = ?1 ORDER BY id", [account.into()])
@@ -190,4 +210,9 @@ impl<'a> Snapshot<'a> {
         };
         Ok(self.query(Statement::new(sql, [user.value()]), read)?.into_iter().flatten().collect())
     }
+}
+
+/// The half-open range of the payloads whose first line is `head`.
+fn payloads_headed(head: &str) -> [Value<'static>; 2] {
+    [b'\n', b'\n' + 1].map(|end| Value::Bytes([head.as_bytes(), &[end]].concat().into()))
 }

@@ -38,6 +38,11 @@ impl Snapshot<'_> {
         Ok(self.count(Statement::new(sql, [address.value()]))? > 0)
     }
 
+    /// Whether a ban from all rooms names this user.
+    pub fn is_banned_from_service(&mut self, user: &BareJid) -> Result<bool> {
+        Ok(self.count(Statement::new("SELECT count(*) FROM service_ban WHERE jid = ?1", [user.value()]))? > 0)
+    }
+
     /// Reads a message from a room's log. `None` if retention has deleted it.
     pub fn log_entry(&mut self, room: RoomId, message: &ArchiveRef) -> Result<Option<LogRow>> {
         let Some(seq) = self.query(find(room, message), Columns::get::<Seq>)?.pop() else { return Ok(None) };

@@ -1,0 +1,76 @@
+//! The reasons for which a stanza does not reach a conversation, and their stanza errors.
+
+use bytes::Bytes;
+use warren_room::conversation::NOT_A_MEMBER;
+use warren_store::StoreError;
+use warren_xmpp::error::error_element;
+use warren_xmpp::{Condition, El, ErrorType, Head, StanzaType, StanzaWriter, error_reply};
+
+use crate::Error;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Refusal {
+    #[error("{NOT_A_MEMBER}")]
+    NotAMember,
+    #[error("guests cannot start private conversations: log in with an account")]
+    Guest,
+    #[error("you are banned from this service")]
+    Banned,
+    #[error("the administrator has switched private conversations off")]
+    SwitchedOff,
+    #[error("a private conversation needs the address of another user")]
+    NoRecipient,
+    #[error("this site has no such user: check the address")]
+    NoSuchUser,
+    #[error("this conversation has ended, because the other user was removed")]
+    Ended,
+    #[error("you have blocked this user: unblock them first")]
+    Blocking,
+    #[error("this user cannot receive your messages")]
+    Undeliverable,
+    #[error("a private conversation takes only messages that it may store, and no invitations")]
+    Unsupported,
+    #[error("all addresses for this conversation are in use: ask the administrator to destroy the earlier ones")]
+    NoAddress,
+    #[error("you have started too many conversations: try again in a minute")]
+    TooManyStarts,
+    #[error("too many requests for private conversations: try again in a moment")]
+    Busy,
+    #[error("a conversation cannot start while a part of the service is being upgraded or restarted: try again later")]
+    Upgrading,
+    #[error(transparent)]
+    Failed(#[from] Error),
+}
+
+impl From<StoreError> for Refusal {
+    fn from(error: StoreError) -> Self {
+        Self::Failed(error.into())
+    }
+}
+
+impl Refusal {
+    pub fn reply_to(&self, request: &Head) -> Option<Bytes> {
+        let (type_, condition) = match self {
+            Self::NotAMember | Self::Guest | Self::Banned => (ErrorType::Auth, Condition::Forbidden),
+            Self::SwitchedOff | Self::Unsupported | Self::NoAddress => (ErrorType::Cancel, Condition::NotAllowed),
+            Self::NoRecipient => (ErrorType::Modify, Condition::BadRequest),
+            Self::NoSuchUser => (ErrorType::Cancel, Condition::ItemNotFound),
+            Self::Ended => (ErrorType::Cancel, Condition::Gone { new_address: None }),
+            Self::Blocking => (ErrorType::Cancel, Condition::NotAcceptable),
+            Self::Undeliverable => (ErrorType::Cancel, Condition::ServiceUnavailable),
+            Self::TooManyStarts | Self::Busy | Self::Upgrading => (ErrorType::Wait, Condition::ResourceConstraint),
+            // As the response to a self-ping, this condition does not make a client leave the room (XEP-0410).
+            Self::Failed(_) => (ErrorType::Wait, Condition::RemoteServerTimeout),
+        };
+        let text = self.to_string();
+        if !matches!(self, Self::Blocking) {
+            return error_reply(request, None, type_, condition, Some(&text));
+        }
+        let detail = El::ns("blocked", "urn:xmpp:blocking:errors");
+        let reply = StanzaWriter::new(StanzaType::error(request.kind()))
+            .from(request.to.as_ref()?.as_str())
+            .id(request.id.as_deref())
+            .el(error_element(None, type_, condition, Some(&text)).child(detail));
+        Some(reply.finish().to(request.from.as_ref()?))
+    }
+}
