@@ -3,6 +3,7 @@
 //   node chat.mjs OPTIONS
 //
 // OPTIONS is the JSON of `Options` in chat/world.mjs. The tests share the sites and the browser, and run in turn.
+import "./chat/working-day.mjs";
 import "./chat/messages.mjs";
 import "./chat/rooms.mjs";
 import "./chat/unread.mjs";
@@ -13,7 +14,6 @@ import "./chat/user-text.mjs";
 import "./chat/screens.mjs";
 import "./chat/economy.mjs";
 import "./chat/outages.mjs";
-import "./chat/working-day.mjs";
 import { runTests } from "./chat/world.mjs";
 
 await runTests();

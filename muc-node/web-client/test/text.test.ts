@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCommand, splitName } from "../src/text/commands";
-import { findWord } from "../src/text/mentions";
+import { findWord, splitMentions } from "../src/text/mentions";
 import { parseStyling, type Styled } from "../src/text/styling";
 
 const outline = (node: Styled): string =>
@@ -45,4 +45,9 @@ test("actions, paths and indented text are not commands", () => {
 test("a command addresses the longest whole name", () => {
   assert.deepEqual(splitName("@al bo hi", ["Al", "Al Bo"]), { name: "Al Bo", rest: "hi" });
   assert.deepEqual(splitName("Alf hi", ["Al"]), { name: "Alf", rest: "hi" });
+});
+
+test("only referenced names are styled as mentions, and a malformed reference is ignored", () => {
+  const uris = ["xmpp:r@x/Al", "xmpp:r@x/Al%20(ops)", "xmpp:r@x/%", "xmpp:bo@x"];
+  assert.deepEqual(splitMentions("@al (ops), @Alf, @bo", uris), ["", "@al (ops)", ", @Alf, @bo"]);
 });

@@ -1,6 +1,6 @@
 // The account page, and the separation of accounts in one browser.
 import assert from "node:assert/strict";
-import { inspect } from "./screens.mjs";
+import { inspect } from "./inspect.mjs";
 import { PASSWORD, until } from "./site.mjs";
 import { addAccount, device, hq, regular, ship, tab, test } from "./world.mjs";
 

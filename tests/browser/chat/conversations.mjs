@@ -1,6 +1,6 @@
 // Stored private conversations, and private messages through a room.
 import assert from "node:assert/strict";
-import { inspect } from "./screens.mjs";
+import { inspect } from "./inspect.mjs";
 import { until } from "./site.mjs";
 import { bot, device, hq, regular, tab, test } from "./world.mjs";
 

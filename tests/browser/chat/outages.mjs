@@ -1,7 +1,7 @@
 // Failures of the link between the sites, of the node, and of the user's own connection.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { inspect } from "./screens.mjs";
+import { inspect } from "./inspect.mjs";
 import { LATE_AFTER_MS, until } from "./site.mjs";
 import { bot, device, hq, regular, ship, tab, test } from "./world.mjs";
 

@@ -1,6 +1,6 @@
 // Searching one room and all rooms.
 import assert from "node:assert/strict";
-import { inspect } from "./screens.mjs";
+import { inspect } from "./inspect.mjs";
 import { bot, device, test } from "./world.mjs";
 
 test("a search merges rooms, filters, highlights, and opens a result in its context", async () => {

@@ -1,6 +1,6 @@
 // A new user's day in a team on two sites. Its purpose is the screenshots, so only a thorough run includes it.
 import { setTimeout as sleep } from "node:timers/promises";
-import { inspect } from "./screens.mjs";
+import { inspect } from "./inspect.mjs";
 import { LATE_AFTER_MS, WEBHOOK_TOKEN } from "./site.mjs";
 import { addPerson, device, hq, options, ship, test } from "./world.mjs";
 
@@ -14,7 +14,7 @@ async function arrive(username, name, site = hq) {
 
 async function workingDay() {
   const maya = await arrive("maya", "Maya Lindqvist");
-  for (const room of ["alerts", "staff", "operations"]) await maya.join(hq.room(room));
+  for (const room of ["alerts", "team", "operations"]) await maya.join(hq.room(room));
   const priya = await arrive("priya", "Priya Nair");
   const tomas = await arrive("tomas", "Tomás Reyes", ship);
   await inspect(maya, "day-arrival");
@@ -47,7 +47,7 @@ async function workingDay() {
   await priya.page.keyboard.press("Enter");
   await priya.waitFor("h1", "Maya");
   await priya.write("Would you like to run this release yourself?");
-  await priya.join(hq.room("staff"));
+  await priya.join(hq.room("team"));
   await priya.write("Please welcome @Maya Lindqvist to the team!");
   await fetch(`${hq.url}/hooks/alerts/ci/${WEBHOOK_TOKEN}`, {
     method: "POST",

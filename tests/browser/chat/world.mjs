@@ -35,6 +35,7 @@ hq.configure(
     bridge: { title: "Bridge", description: "Headquarters and the ship", federation: { jidExposure: "Real" } },
     operations: { title: "Operations", description: "Daily work on both sites", federation: { jidExposure: "Real" } },
     alerts: { title: "Alerts", description: "Builds and monitoring", webhooks },
+    team: { title: "Team", description: "News and introductions" },
     staff: {
       title: "Staff",
       config: { membersOnly: true },

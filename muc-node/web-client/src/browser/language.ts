@@ -1,13 +1,14 @@
 // Loads the translation for the browser's language. English is part of the main script.
 import { translate } from "../text/catalogue";
+import { setLocale } from "../text/format";
 import type { Texts } from "../text/languages/en";
 
 /** The URL of each language's script. The build defines this constant. */
 declare const TRANSLATIONS: Record<string, string>;
 
-export const language =
-  navigator.languages.map((tag) => tag.replace(/-.*/, "")).find((code) => code === "en" || code in TRANSLATIONS) ??
-  "en";
+const languageOf = (tag: string) => tag.replace(/-.*/, "");
+const locale = navigator.languages.find((tag) => languageOf(tag) === "en" || languageOf(tag) in TRANSLATIONS) ?? "en";
+export const language = languageOf(locale);
 
 export async function loadTranslation() {
   const url = TRANSLATIONS[language];
@@ -15,6 +16,7 @@ export async function loadTranslation() {
   try {
     translate(((await import(url)) as { default: Texts }).default);
     document.documentElement.lang = language;
+    setLocale(locale);
   } catch (error) {
     console.warn("cannot load the translation", error);
   }

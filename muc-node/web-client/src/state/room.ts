@@ -311,7 +311,7 @@ export class Room {
   }
 
   send(draft: Draft) {
-    const mentions = [...this.occupancy.occupants.keys()].filter((nick) => findWord(draft.text, `@${nick}`) >= 0);
+    const mentions = this.names.filter((nick) => findWord(draft.text, `@${nick}`) >= 0);
     this.outbox.add({ ...draft, mentions });
     if (this.state === "ready") this.outbox.flush();
   }

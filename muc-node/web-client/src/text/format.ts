@@ -1,16 +1,31 @@
 // Formats times and failures for display.
 import { t } from "./catalogue";
 
-const timeFormat = new Intl.DateTimeFormat(undefined, { timeStyle: "short" });
-const dayFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "full" });
-const dateFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
-const momentFormat = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" });
+const formatsFor = (locale?: string) => ({
+  time: new Intl.DateTimeFormat(locale, { timeStyle: "short" }),
+  second: new Intl.DateTimeFormat(locale, { timeStyle: "medium" }),
+  day: new Intl.DateTimeFormat(locale, { dateStyle: "full" }),
+  date: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "short" }),
+  moment: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "medium" }),
+});
 
-export const formatTime = (at: number) => timeFormat.format(at);
-export const formatDay = (at: number) => dayFormat.format(at);
-export const formatDate = (at: number) => dateFormat.format(at);
-export const formatMoment = (at: number) => momentFormat.format(at);
+let formats = formatsFor();
+
+export function setLocale(locale: string) {
+  formats = formatsFor(locale);
+}
+
+export const formatTime = (at: number) => formats.time.format(at);
+export const formatDay = (at: number) => formats.day.format(at);
+export const formatDate = (at: number) => (isSameDay(at, Date.now()) ? formats.time : formats.date).format(at);
+export const formatMoment = (at: number) => formats.moment.format(at);
 export const isSameDay = (a: number, b: number) => new Date(a).toDateString() === new Date(b).toDateString();
+
+/** Formats `at` precisely enough to tell it from `later`. */
+export function formatEarlier(at: number, later: number) {
+  if (!isSameDay(at, later)) return formats.date.format(at);
+  return formatTime(at) === formatTime(later) ? formats.second.format(at) : formatTime(at);
+}
 
 /** Turns a text, an error or a stored failure into a sentence. */
 export function describe(problem: unknown) {

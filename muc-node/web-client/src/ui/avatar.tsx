@@ -3,6 +3,10 @@ import { useCallback } from "preact/hooks";
 import { fetchAvatar } from "../xmpp/discovery";
 import { useLoaded, useShell } from "./hooks";
 
+/** The range of hues omits yellow, which looks muddy when it is dark enough for white text. */
+const FIRST_HUE = 140;
+const HUES = 277;
+
 /** The key includes the address, because anyone can announce another person's hash. */
 const pictures = new Map<string, Promise<string | undefined>>();
 
@@ -20,7 +24,7 @@ function Picture({ jid, hash }: { jid: string; hash: string }) {
 }
 
 export function Avatar({ name, jid, hash }: { name: string; jid?: string; hash?: string }) {
-  const hue = [...name].reduce((sum, character) => ((sum + character.charCodeAt(0)) * 137) % 359, 0);
+  const hue = FIRST_HUE + [...name].reduce((sum, character) => ((sum + character.charCodeAt(0)) * 69) % HUES, 0);
   return (
     <span class="avatar" style={{ "--hue": hue }} data-initial={[...name][0]} aria-hidden="true">
       {jid && hash && <Picture jid={jid} hash={hash} />}

@@ -2,6 +2,7 @@
 
 const PATHS = {
   back: "M12 4l-6 6 6 6",
+  check: "M4 10l4 4 8-8",
   close: "M5 5l10 10M15 5L5 15",
   conversation: "M3 4h14v10H9l-4 3v-3H3z",
   down: "M10 4v12M5 11l5 5 5-5",

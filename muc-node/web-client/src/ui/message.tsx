@@ -4,7 +4,7 @@ import { href } from "../browser/route";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
-import { formatMoment, formatTime, isSameDay } from "../text/format";
+import { formatEarlier, formatMoment, formatTime, isSameDay } from "../text/format";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { EmojiPicker } from "./dialogs/emoji-picker";
@@ -33,7 +33,7 @@ export function MessageText({ message }: { message: Message }) {
   if (removal) return <p class="removed">{removal.moderated ? t.moderated(removal.reason) : t.deleted}</p>;
   return (
     <>
-      <StyledText text={text.startsWith("/me ") ? `* ${nick}${text.slice(3)}` : text} />
+      <StyledText text={text.startsWith("/me ") ? `* ${nick}${text.slice(3)}` : text} mentions={message.mentions} />
       {(message.versions.length > 1 || message.kind === "correction") && <small>{t.edited}</small>}
     </>
   );
@@ -150,7 +150,7 @@ export function RoomMessage({ room, message, original, grouped, linked, onIntent
         </a>
         {writtenAt && (
           <span class="late" title={formatMoment(writtenAt)}>
-            {t.late(isSameDay(at, writtenAt) ? formatTime(writtenAt) : formatMoment(writtenAt))}
+            {t.late(formatEarlier(writtenAt, at))}
           </span>
         )}
       </header>

@@ -2,16 +2,26 @@
 import { type ComponentChild, h } from "preact";
 import { useMemo } from "preact/hooks";
 import { splitMatches } from "../text/highlight";
+import { splitMentions } from "../text/mentions";
 import { parseSpans, parseStyling, type Styled } from "../text/styling";
 import { withoutOverrides } from "../xmpp/stanza";
 
-const highlight = (text: string, search: string) =>
-  splitMatches(text, search).map((part, index) => (index % 2 ? <mark key={index}>{part}</mark> : part));
+interface Emphasis {
+  /** The words of a search. */
+  search?: string;
+  /** The URIs of the people whom the text mentions. */
+  mentions?: string[];
+}
 
-function toNode(styled: Styled, search?: string): ComponentChild {
-  if (typeof styled === "string") return search ? highlight(styled, search) : styled;
+function emphasise(text: string, { search, mentions = [] }: Emphasis) {
+  const parts = search ? splitMatches(text, search) : splitMentions(text, mentions);
+  return parts.map((part, index) => (index % 2 ? h(search ? "mark" : "b", null, part) : part));
+}
+
+function toNode(styled: Styled, emphasis: Emphasis = {}): ComponentChild {
+  if (typeof styled === "string") return emphasise(styled, emphasis);
   // A search result is itself a link, and links cannot nest.
-  if (styled.tag === "a" && search) return highlight(styled.url, search);
+  if (styled.tag === "a" && emphasis.search) return emphasise(styled.url, emphasis);
   if (styled.tag === "a")
     return (
       <a href={styled.url} dir="ltr" target="_blank" rel="noopener noreferrer">
@@ -21,14 +31,16 @@ function toNode(styled: Styled, search?: string): ComponentChild {
   return h(
     styled.tag,
     { dir: styled.tag === "p" ? "auto" : undefined },
-    styled.children.map((child) => toNode(child, search)),
+    styled.children.map((child) => toNode(child, emphasis)),
   );
 }
 
-export function StyledText({ text, search }: { text: string; search?: string }) {
+export function StyledText({ text, search, mentions }: { text: string } & Emphasis) {
   return useMemo(
-    () => <div class="text">{parseStyling(withoutOverrides(text)).map((block) => toNode(block, search))}</div>,
-    [text, search],
+    () => (
+      <div class="text">{parseStyling(withoutOverrides(text)).map((block) => toNode(block, { search, mentions }))}</div>
+    ),
+    [text, search, mentions],
   );
 }
 

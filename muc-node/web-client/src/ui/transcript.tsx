@@ -5,8 +5,10 @@ import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { formatDay, formatTime, isSameDay } from "../text/format";
+import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
-import { arrowStep } from "./hooks";
+import { Invite } from "./dialogs/invite";
+import { arrowStep, useShell } from "./hooks";
 import { Icon } from "./icon";
 import { continues, RoomMessage } from "./message";
 import { jumpToLatest, useScrolling } from "./scrolling";
@@ -16,11 +18,27 @@ import { Unsent } from "./unsent";
 function Notice({ message: { kind, nick, text, notice, at } }: { message: Message }) {
   return (
     <p class="notice" data-type={notice}>
+      <Icon name={notice === "restored" ? "check" : "info"} />
       <span>
+        <time>{formatTime(at)}</time>
         <StyledLine text={kind === "topic" ? t.topicSet(nick, text) : text} />
       </span>
-      <time>{formatTime(at)}</time>
     </p>
+  );
+}
+
+function Welcome({ room }: { room: Room }) {
+  const { showDialog } = useShell();
+  const { partner, info } = room;
+  return (
+    <div class="edge welcome">
+      <Avatar name={room.name} />
+      <h2>{room.name}</h2>
+      <p>{partner ? t.conversationHint : t.beginning}</p>
+      {!partner && (room.isAdmin || info?.anyoneInvites) && (
+        <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>
+      )}
+    </div>
   );
 }
 
@@ -66,7 +84,11 @@ export function Transcript({
         onKeyDown={moveFocus}
         onScroll={(event) => scroller.onScroll(event.currentTarget)}
       >
-        <p class="edge">{atStart ? t.beginning : room.context.link.online ? t.loading : t.olderOffline}</p>
+        {atStart && messages.length + room.outbox.items.length === 0 ? (
+          <Welcome room={room} />
+        ) : (
+          <p class="edge">{atStart ? t.beginning : room.context.link.online ? t.loading : t.olderOffline}</p>
+        )}
         {messages.map((message, index) => {
           const previous = messages[index - 1];
           return (

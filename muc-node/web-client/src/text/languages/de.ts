@@ -176,7 +176,7 @@ export default {
   privateMessages: "Private Nachrichten",
   newConversation: "Neue Unterhaltung",
   conversationHint:
-    "Nur Sie beide können diese Unterhaltung öffnen. Ihr Standort speichert sie ohne Ende-zu-Ende-Verschlüsselung.",
+    "Kein anderer Benutzer kann diese Unterhaltung öffnen. Ihr Standort speichert sie, seine Betreiber könnten sie also lesen.",
   closeConversation: "Unterhaltung schließen",
   closeConversationHint:
     "Sie verschwindet bis zur nächsten Nachricht aus Ihrer Liste. Der Verlauf bleibt. Ungesendete Nachrichten werden verworfen.",
@@ -188,7 +188,8 @@ export default {
   unblock: "Blockierung aufheben",
   blockedPeople: "Blockierte Personen",
   youBlock: (person) => `Sie haben ${person} blockiert. Unter „Details“ können Sie das aufheben.`,
-  pickAccount: "Für eine gespeicherte Unterhaltung wählen Sie im nächsten Schritt das Konto der Person.",
+  pickAccount:
+    "Hat die Person ein Konto an Ihrem Standort, wählen Sie es im nächsten Schritt. Schreiben Sie sonst ohne Speicherung.",
   writeUnstored: "Ohne Speicherung schreiben",
   notStored: "Nicht gespeichert",
   writePrivately: "Privat schreiben",

@@ -164,8 +164,7 @@ const texts = {
 
   privateMessages: "Private messages",
   newConversation: "New conversation",
-  conversationHint:
-    "Only the two of you can open this conversation. Your site stores it, without end-to-end encryption.",
+  conversationHint: "No other user can open this conversation. Your site stores it, so its operators could read it.",
   closeConversation: "Close the conversation",
   closeConversationHint:
     "It leaves your list until one of you writes again. Its history stays. Unsent messages are discarded.",
@@ -176,7 +175,8 @@ const texts = {
   unblock: "Unblock",
   blockedPeople: "Blocked people",
   youBlock: (person: string) => `You have blocked ${person}. You can undo that under Details.`,
-  pickAccount: "For a stored conversation, you choose the person's account in the next step.",
+  pickAccount:
+    "If the person has an account on your site, choose it in the next step. Otherwise, write without storing.",
   writeUnstored: "Write without storing",
   notStored: "Not stored",
   writePrivately: "Write privately",

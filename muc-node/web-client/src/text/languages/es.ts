@@ -177,7 +177,7 @@ export default {
   privateMessages: "Mensajes privados",
   newConversation: "Nueva conversación",
   conversationHint:
-    "Solo tú y la otra persona tienen acceso a esta conversación. Tu sede la guarda sin cifrado de extremo a extremo.",
+    "Ningún otro usuario puede abrir esta conversación. Tu sede la guarda, así que sus operadores podrían leerla.",
   closeConversation: "Cerrar la conversación",
   closeConversationHint:
     "Sale de tu lista hasta el próximo mensaje. El historial se conserva. Los mensajes sin enviar se descartan.",
@@ -188,7 +188,7 @@ export default {
   unblock: "Desbloquear",
   blockedPeople: "Personas bloqueadas",
   youBlock: (person) => `Has bloqueado a ${person}. Puedes deshacerlo en Detalles.`,
-  pickAccount: "Para una conversación guardada, elegirás su cuenta en el siguiente paso.",
+  pickAccount: "Si tiene una cuenta en tu sede, elígela en el siguiente paso. Si no, escribe sin guardar.",
   writeUnstored: "Escribir sin guardar",
   notStored: "No se guarda",
   writePrivately: "Escribir en privado",

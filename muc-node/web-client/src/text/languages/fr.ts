@@ -176,7 +176,7 @@ export default {
   privateMessages: "Messages privés",
   newConversation: "Nouvelle conversation",
   conversationHint:
-    "Vous deux seulement pouvez ouvrir cette conversation. Votre site la conserve, sans chiffrement de bout en bout.",
+    "Aucun autre utilisateur ne peut ouvrir cette conversation. Votre site la conserve : ses exploitants pourraient donc la lire.",
   closeConversation: "Fermer la conversation",
   closeConversationHint:
     "Elle quitte votre liste jusqu’au prochain message. L’historique reste. Les messages non envoyés sont supprimés.",
@@ -187,7 +187,8 @@ export default {
   unblock: "Débloquer",
   blockedPeople: "Personnes bloquées",
   youBlock: (person) => `Vous avez bloqué ${person}. Vous pouvez annuler ce blocage dans Détails.`,
-  pickAccount: "Pour une conversation enregistrée, vous choisirez son compte à l’étape suivante.",
+  pickAccount:
+    "Si cette personne a un compte sur votre site, choisissez-le à l’étape suivante. Sinon, écrivez sans enregistrer.",
   writeUnstored: "Écrire sans enregistrer",
   notStored: "Non enregistré",
   writePrivately: "Écrire en privé",
