@@ -20,7 +20,8 @@ use warren_node::Input;
 use warren_node::host::Epochs;
 use warren_room::{ReadId, Site, stored_config, undeclared_retention};
 use warren_store::{
-    Backend, Limits, Ownership, Purger, Reader, Readers, RoomSummary, SubmitError, Submitter, Trimmer, Work, Writer,
+    Backend, Indexer, Limits, Ownership, Purger, Reader, Readers, RoomSummary, SearchIndex, SubmitError, Submitter,
+    Trimmer, Work, Writer,
 };
 
 use self::logged::Logged;
@@ -41,11 +42,12 @@ const PURGE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between two checks that the store is writable and has space, which matter while no room writes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The threads that access the store: they read, write, enforce retention and delete the data of destroyed rooms.
+/// The threads that access the store: they read, write, index, enforce retention and purge destroyed rooms.
 pub struct Store {
     lane: Lane,
     trimmer: Trimmer,
     purger: Purger,
+    indexer: Option<Indexer>,
     deletions: Arc<DeletionTotals>,
     /// The shards (groups of rooms) that this node owns. `trimmer` enforces retention only in those rooms.
     owned: Arc<Mutex<Epochs>>,
@@ -79,6 +81,7 @@ impl Store {
     /// If a thread cannot start or a connection cannot be opened.
     pub fn start(
         store: Box<dyn Backend>,
+        index: Option<SearchIndex>,
         lane: Lane,
         domain: &str,
         health: Arc<Health>,
@@ -139,12 +142,15 @@ impl Store {
         let owns_first_shard = move || epochs.lock().unwrap_or_else(PoisonError::into_inner).of(Shard(0)).is_some();
         let purger = Purger::start(purge_reader, submitter.clone(), PURGE_INTERVAL, owns_first_shard)
             .context("cannot start the thread that purges destroyed rooms")?;
+        let indexer = index.map(|index| Indexer::start(index, domain.to_owned())).transpose();
+        let indexer = indexer.context("cannot start the thread that updates the search index")?;
         let queued = VecDeque::new();
         Ok((
             Self {
                 lane,
                 trimmer,
                 purger,
+                indexer,
                 deletions,
                 owned,
                 site,
@@ -173,6 +179,9 @@ impl Store {
 
     /// Queues a write for the next [`Self::submit_queued`]. Writes keep their order.
     pub fn write(&mut self, work: Work) {
+        if let Some(indexer) = &self.indexer {
+            indexer.observe(&work);
+        }
         self.queued.push_back(work);
     }
 
@@ -247,6 +256,9 @@ impl Store {
     pub fn stop(self) {
         self.trimmer.stop();
         self.purger.stop();
+        if let Some(indexer) = self.indexer {
+            indexer.stop();
+        }
         let backend = self.writer.stop();
         self.readers.stop();
         // SQLite merges its write-ahead log when the last connection closes. The readers close concurrently, so each may
@@ -268,7 +280,8 @@ mod tests {
         for round in 0..300 {
             let mut sqlite = Sqlite::open(dir.path().join("rooms.db"), Options::default()).unwrap();
             let lane = sqlite.take_over(Incarnation(round), UnixMs(0)).unwrap().lane;
-            let (store, _results) = Store::start(Box::new(sqlite), lane, "rooms.example", Arc::default()).unwrap();
+            let (store, _results) =
+                Store::start(Box::new(sqlite), None, lane, "rooms.example", Arc::default()).unwrap();
             // A connection locks the database only after its first read.
             for read in 0..20 {
                 store.read(ReadId(read), Query::Occupied);
@@ -283,7 +296,7 @@ mod tests {
         let mut memory = Memory::new();
         let lane = memory.take_over(Incarnation(1), UnixMs(0)).unwrap().lane;
         let (mut store, mut results) =
-            Store::start(Box::new(memory.clone()), lane, "rooms.example", Arc::default()).unwrap();
+            Store::start(Box::new(memory.clone()), None, lane, "rooms.example", Arc::default()).unwrap();
         memory.take_over(Incarnation(2), UnixMs(0)).unwrap();
         let path = Path { local: "rooms.example".into(), remote: "example".into() };
         let mark = Work::Watermark { lane, path, batch: Batch(0) };

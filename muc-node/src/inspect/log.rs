@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use warren_admin::{Error, ErrorKind, Reply};
 use warren_model::{ArchiveRef, Query, QueryResult, RoomId, Seq, UnixMs};
 use warren_room::ids::Keys;
+use warren_room::search::SearchText;
 use warren_store::Reader;
 
 use super::entry::Entry;
@@ -20,12 +21,13 @@ pub struct RoomLog {
     keys: Keys,
     after: Seq,
     since: UnixMs,
+    text: Option<SearchText>,
     retention_note: Option<String>,
 }
 
 impl RoomLog {
     /// Opens the log at the first entry whose sequence number is above `after` and that is not older than `since`.
-    /// `url` names the store in errors.
+    /// With `text`, it yields only the matching messages. `url` names the store in errors.
     ///
     /// # Errors
     /// If the store cannot be read or the room does not exist.
@@ -35,6 +37,7 @@ impl RoomLog {
         room: &BareJid,
         after: Option<u64>,
         since: Option<Timestamp>,
+        text: Option<&str>,
     ) -> Result<Self, Error> {
         let rows = load_room(store, room).map_err(store_error)?.ok_or_else(|| no_such_room(room, url))?;
         let (id, low) = (rows.room.id, rows.room.low);
@@ -50,6 +53,7 @@ impl RoomLog {
             keys: Keys::of(&rows),
             after: after.max(Seq(first.0.saturating_sub(1))),
             since: since.unwrap_or_default(),
+            text: text.map(SearchText::parse).transpose().map_err(|why| Error::new(ErrorKind::Invalid, why))?,
             retention_note,
         })
     }
@@ -82,6 +86,7 @@ impl Listing for RoomLog {
         let Some(rows) = next_page(store, self.id, &mut self.after).map_err(store_error)? else { return Ok(None) };
         // If `since` is in the future, entries that are committed after `open` can still be older than it.
         let rows = rows.iter().filter(|row| row.at >= self.since);
+        let rows = rows.filter(|row| self.text.as_ref().is_none_or(|text| text.matches(row)));
         Ok(Some(rows.map(|row| record(&Entry::of(row, &self.keys))).collect()))
     }
 }

@@ -45,6 +45,11 @@ pub fn run(
     totals.ensure_user(user, &domain)?;
     if !dry_run {
         accounts::erase_waiting_copies(&mut url.accounts()?, user)?;
+        // The terms of deleted entries would otherwise wait for the next node.
+        let mut index = url.search_index()?;
+        for room in index.stale_rooms()? {
+            while index.advance(room)? {}
+        }
     }
     totals.add_account(erase_from_account(url, store.reader(), user, dry_run)?);
     let is_banned = store.reader().service_bans()?.get(user).is_some();

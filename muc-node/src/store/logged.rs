@@ -61,6 +61,7 @@ fn describe(query: &Query) -> String {
         Query::Room { jid, .. } => format!("load {jid}"),
         // Omit the message ids in the query, which a client controls.
         Query::Find { room, .. } => format!("archive lookup in room {room}"),
+        Query::Search(lookup) => format!("search in room {}", lookup.room),
         other => format!("{other:?}"),
     }
 }

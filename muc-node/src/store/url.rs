@@ -10,8 +10,9 @@ use anyhow::{Context, bail};
 use clap::builder::{TypedValueParser, ValueParserFactory};
 use clap::error::ErrorKind;
 use clap::{Arg, Command};
+use warren_room::search::terms_of;
 use warren_store::accounts::AccountStore;
-use warren_store::{Options, Postgres, PostgresOptions, PostgresReader, Reader, SqliteReader, StoreError};
+use warren_store::{Options, Postgres, PostgresOptions, PostgresReader, Reader, SearchIndex, SqliteReader, StoreError};
 
 /// How long a node that vanishes during an account transaction blocks those of the other nodes. It is below their
 /// statement timeout.
@@ -136,6 +137,19 @@ impl StoreUrl {
                 dsn,
                 PostgresOptions { idle_timeout: ACCOUNT_IDLE_TIMEOUT, ..PostgresOptions::default() },
             ),
+        }
+    }
+
+    /// Returns a connection to the store's search index, which connects on first use.
+    ///
+    /// # Errors
+    /// If the connection string is invalid.
+    pub fn search_index(&self) -> Result<SearchIndex, StoreError> {
+        match self {
+            Self::Sqlite { path, max_pages } => {
+                Ok(SearchIndex::sqlite(path, Options { max_pages: *max_pages, ..Options::default() }, terms_of))
+            }
+            Self::Postgres(dsn) => SearchIndex::postgres(dsn, PostgresOptions::default(), terms_of),
         }
     }
 

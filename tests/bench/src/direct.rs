@@ -7,6 +7,7 @@ mod capacity;
 mod everyday;
 mod irc;
 mod load;
+mod search;
 mod server;
 
 use std::time::Duration;
@@ -20,6 +21,13 @@ use server::{Product, Server};
 /// The names that select these benchmarks on the command line. The first selects all of them.
 pub const NAMES: [&str; 6] =
     ["direct", "direct-everyday", "direct-cpu", "direct-latency", "direct-memory", "direct-isolation"];
+/// The names of the search benchmarks. The first selects all of them.
+pub const SEARCH_NAMES: [&str; 4] = ["search", "search-sqlite", "search-postgres", "search-indexing"];
+
+const INDEXING_CASES: [(&str, Layout); 2] = [
+    ("deliveries per CPU-second, 1 x 300, with : without indexing", Layout { rooms: 1, size: 300 }),
+    ("deliveries per CPU-second, 30 x 20, with : without indexing", Layout { rooms: 30, size: 20 }),
+];
 
 /// The throughput cases: a label, the rooms, and the required multiple of the better XMPP server's throughput.
 const THROUGHPUT_CASES: [(&str, Layout, f64); 2] = [
@@ -31,6 +39,7 @@ const THROUGHPUT_TIME: Duration = Duration::from_secs(5);
 
 pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
     let [_, everyday, cpu, latency, memory, isolation] = NAMES.map(|name| wanted(name) || wanted(NAMES[0]));
+    let [_, sqlite, postgres, indexing] = SEARCH_NAMES.map(|name| wanted(name) || wanted(SEARCH_NAMES[0]));
     capacity::raise_open_file_limit()?;
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let mut bounds = Vec::new();
@@ -51,6 +60,17 @@ pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
         }
         if isolation {
             bounds.extend(capacity::isolation().await?);
+        }
+        if sqlite {
+            bounds.push(search::latency_on_sqlite().await?);
+        }
+        if postgres {
+            bounds.push(search::latency_on_postgres().await?);
+        }
+        if indexing {
+            for (label, layout) in INDEXING_CASES {
+                bounds.push(search::indexing(label, layout).await?);
+            }
         }
         Ok(bounds)
     })

@@ -89,6 +89,7 @@ fn measure() -> Result<Vec<Bound>> {
     let mut known =
         vec!["codec", "room", "splice", "node", "hidden-joins", "cluster", "streams", "host", "crowd", "large-crowd"];
     known.extend(direct::NAMES);
+    known.extend(direct::SEARCH_NAMES);
     known.extend(link::names());
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
         bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments", known.join(", "));

@@ -74,6 +74,13 @@ impl CpuSnapshot {
         Ok(Self(threads))
     }
 
+    /// Omits the running threads that have this name.
+    pub fn without_thread(mut self, name: &str) -> Self {
+        self.0
+            .retain(|thread, _| !std::fs::read_to_string(thread.join("comm")).is_ok_and(|found| found.trim() == name));
+        self
+    }
+
     /// Returns the CPU time used between this snapshot and `later`. Threads are compared one by one, because the sum
     /// over all threads would decrease whenever a thread exits.
     pub fn until(&self, later: &Self) -> Duration {

@@ -36,6 +36,8 @@ alice receives
       <field var='end'/>
       <field var='before-id'/>
       <field var='after-id'/>
+      <field var='{urn:xmpp:fulltext:0}fulltext'/>
+      <field var='withtext'/>
       <field type='list-multi' var='ids'>
         <validate xmlns='http://jabber.org/protocol/xdata-validate' datatype='xs:string'><open/></validate></field>
     </x></query></iq>

@@ -75,6 +75,7 @@ pub(crate) async fn complete(service: &dyn Service, mut request: Request) -> Res
         }
         Request::Occupants { room }
         | Request::Log { room, .. }
+        | Request::Search { room, .. }
         | Request::Destroy { room, .. }
         | Request::Accounts(AccountRequest::CreateGuestLink { room, .. }) => (Some(room), None),
         Request::Bans { room } | Request::Announce { room, .. } => (room.as_mut(), None),

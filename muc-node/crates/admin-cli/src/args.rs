@@ -122,6 +122,9 @@ pub struct LogArgs {
     /// Print only the entries of the last 10m, 2h or 7d, or those since a time such as 2027-01-15T08:00Z
     #[arg(long, value_name = "TIME", value_parser = |text: &str| parse_since(text, Timestamp::now()))]
     pub since: Option<Timestamp>,
+    /// Print only the messages that have all of these words, ignoring case and accents
+    #[arg(long, value_name = "TEXT")]
+    pub search: Option<String>,
     /// Keep printing new entries until interrupted
     #[arg(long, short)]
     pub follow: bool,

@@ -14,7 +14,11 @@ use crate::console::Console;
 
 pub async fn run(args: &LogArgs, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
     let after = Some(args.after).filter(|after| *after > 0);
-    let request = Request::Log { room: args.room.clone(), after, since: args.since, follow: args.follow };
+    let LogArgs { room, since, follow, search, .. } = args.clone();
+    let request = match search {
+        Some(text) => Request::Search { room, text, after, since, follow },
+        None => Request::Log { room, after, since, follow },
+    };
     let mut position = args.after;
     let result = for_each_record(Call::start(service, request), console, |record, console| {
         if args.is_json() && !args.follow {

@@ -35,6 +35,19 @@ pub enum Request {
         /// Keeps the call open and yields new entries as they are committed.
         follow: bool,
     },
+    /// Like `Log`, for the messages that match a text. As a field of `Log`, earlier releases would ignore the text.
+    Search {
+        /// The room's address.
+        room: BareJid,
+        /// The words to find.
+        text: String,
+        /// Skips the entries up to and including this position.
+        after: Option<u64>,
+        /// Skips the entries that were logged before this time.
+        since: Option<Timestamp>,
+        /// Keeps the call open and yields new matches as they are committed.
+        follow: bool,
+    },
     /// Reads the stored data of a user or a room, one `Record` for each line of the export format.
     Export {
         /// The address of the user or the room.
@@ -128,7 +141,7 @@ impl Request {
             Self::Peers => "peers",
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
-            Self::Log { .. } => "log",
+            Self::Log { .. } | Self::Search { .. } => "log",
             Self::Export { .. } => "export",
             Self::Bans { .. } => "bans",
             Self::Kick { .. } => "kick",
@@ -147,9 +160,12 @@ impl Request {
     pub fn access(&self) -> Access {
         match self {
             Self::Status | Self::Domains | Self::Peers | Self::Rooms => Access::Inspect,
-            Self::Occupants { .. } | Self::Log { .. } | Self::Export { .. } | Self::Bans { .. } | Self::Backup => {
-                Access::ReadPersonalData
-            }
+            Self::Occupants { .. }
+            | Self::Log { .. }
+            | Self::Search { .. }
+            | Self::Export { .. }
+            | Self::Bans { .. }
+            | Self::Backup => Access::ReadPersonalData,
             Self::Kick { .. }
             | Self::Ban { .. }
             | Self::Unban { .. }

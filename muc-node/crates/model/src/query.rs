@@ -10,6 +10,7 @@ use crate::config::Retention;
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
 use crate::object::{Object, ObjectSummary};
 use crate::rows::{LogRow, PeeringRow, RoomRows, Tombstone};
+use crate::search::{Candidates, Lookup};
 use crate::time::UnixMs;
 
 /// When [`Query::Room`] loads a room's join history, it searches only this many of the newest log positions for
@@ -99,6 +100,8 @@ pub enum Query {
         /// Maximum number of rows.
         max: usize,
     },
+    /// The messages that may match a search. Returns [`QueryResult::Candidates`].
+    Search(Lookup),
     /// The sizes of log rows, for enforcing retention. The current subject is omitted, because it is never deleted.
     /// Returns [`QueryResult::RowSizes`].
     RowSizes {
@@ -158,6 +161,8 @@ pub enum QueryResult {
     },
     /// Log rows of one room.
     Log(Vec<LogRow>),
+    /// The messages that a search has to check.
+    Candidates(Candidates),
     /// Log rows for a federated room.
     PeerPage {
         /// The rows.

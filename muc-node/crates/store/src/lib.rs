@@ -59,6 +59,7 @@ mod postgres;
 mod purger;
 mod queue;
 mod reader;
+mod search;
 mod sql;
 mod sqlite;
 mod trimmer;
@@ -82,6 +83,7 @@ pub use postgres::{CertificateVerifier, Postgres, PostgresCluster, PostgresOptio
 pub use purger::Purger;
 pub use queue::{LaneQueue, Limits, Step};
 pub use reader::{ReadRequest, Readers};
+pub use search::{Indexer, SearchIndex, TermsOf};
 
 pub use sql::destroy::{DESTROYED_DOMAIN, PURGE_ROWS};
 pub use sqlite::{FileUsage, Options, Sqlite, SqliteReader};

@@ -24,7 +24,7 @@ impl Audit {
         let audit = Self { caller, request, result: "interrupted", detail: None };
         // The line is normally written when the call ends. `log --follow` can run for days, so its start is logged too,
         // in case the node crashes before the end.
-        if matches!(audit.request, Request::Log { follow: true, .. }) {
+        if matches!(audit.request, Request::Log { follow: true, .. } | Request::Search { follow: true, .. }) {
             audit.write("started");
         }
         audit
@@ -119,7 +119,9 @@ impl<'a> Arguments<'a> {
             | Request::Rooms
             | Request::Backup
             | Request::Reload => none,
-            Request::Occupants { room } | Request::Log { room, .. } => Self { room: Some(room), ..none },
+            Request::Occupants { room } | Request::Log { room, .. } | Request::Search { room, .. } => {
+                Self { room: Some(room), ..none }
+            }
             Request::Export { jid } => Self { jid: Some(jid), ..none },
             Request::Bans { room } => Self { room: room.as_ref(), ..none },
             Request::Kick { room, user, reason } | Request::Ban { room, user, reason } => {

@@ -81,7 +81,12 @@ impl Handlers {
             Request::Reload => actions::reload(context, out).await,
             Request::Peers => status::peers(context, out).await,
             Request::Rooms => self.room_listings.list(context, out).await,
-            Request::Log { room, after, since, follow } => reads::log(context, room, after, since, follow, out).await,
+            Request::Log { room, after, since, follow } => {
+                reads::log(context, room, after, since, None, follow, out).await
+            }
+            Request::Search { room, text, after, since, follow } => {
+                reads::log(context, room, after, since, Some(text), follow, out).await
+            }
             Request::Export { jid } => reads::export(context, jid, out).await,
             Request::Backup => self.backups.run(context, out).await,
             Request::Accounts(request) => accounts::handle(context, request, out).await,

@@ -124,11 +124,13 @@ pub(super) async fn log(
     room: BareJid,
     after: Option<u64>,
     since: Option<Timestamp>,
+    text: Option<String>,
     follow: bool,
     out: &Sink,
 ) -> Result<(), Error> {
     let url = context.store().clone();
-    let log = context.readers().run(move |store| RoomLog::open(store, &url, &room, after, since)).await??;
+    let log =
+        context.readers().run(move |store| RoomLog::open(store, &url, &room, after, since, text.as_deref())).await??;
     let log = Cursor::new(log);
     if follow { follow_log(context, &log, out).await } else { log.send_remaining(context, out).await }
 }

@@ -53,7 +53,11 @@ fn execute(url: &StoreUrl, request: Request, emit: &mut dyn FnMut(Reply) -> anyh
         }
         Request::Log { room, after, since, follow: false } => {
             let mut store = url.reader()?;
-            inspect::for_each(RoomLog::open(&mut *store, url, &room, after, since)?, &mut *store, emit)
+            inspect::for_each(RoomLog::open(&mut *store, url, &room, after, since, None)?, &mut *store, emit)
+        }
+        Request::Search { room, text, after, since, follow: false } => {
+            let mut store = url.reader()?;
+            inspect::for_each(RoomLog::open(&mut *store, url, &room, after, since, Some(&text))?, &mut *store, emit)
         }
         Request::Export { jid } => {
             let mut store = url.reader()?;

@@ -151,6 +151,7 @@ spec:
   domain: {room_domain:?}
   homeDomains: [{domain:?}]
   roomCreation: Anybody
+  archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
   clients:
     domain: {domain:?}
     publicUrl: {url}

@@ -75,6 +75,8 @@ pub struct Users {
     arrivals: Arc<Arrivals>,
     receivers: JoinSet<()>,
     sent: u32,
+    /// Returns the text of the message with this number.
+    pub text: fn(u64) -> String,
 }
 
 impl Users {
@@ -88,6 +90,7 @@ impl Users {
             arrivals: Arc::new(Arrivals { epoch: Instant::now(), delays: Mutex::default(), changed: Notify::new() }),
             receivers: JoinSet::new(),
             sent: 0,
+            text: |_| "The tide turns at half past six tonight. ".to_owned(),
         };
         // A new room is locked until its first user has configured it, so each room's first user joins in advance.
         for group in [0..layout.rooms, layout.rooms..layout.users()] {
@@ -139,10 +142,15 @@ impl Users {
         Ok(Steady { median: delays[delays.len() / 2], p99: delays[delays.len() * 99 / 100], load })
     }
 
+    /// The number of deliveries so far.
+    pub fn deliveries(&self) -> u32 {
+        self.sent * self.product.recipients(self.layout.size)
+    }
+
     /// Sends a message of about 50 bytes from the next user.
     async fn send(&mut self) -> Result<()> {
         let (user, stamp) = (self.sent % self.layout.users(), self.arrivals.epoch.elapsed().as_micros());
-        let text = format!("The tide turns at half past six tonight. {}{stamp:0STAMP_DIGITS$}", char::from(MARKER));
+        let text = format!("{}{}{stamp:0STAMP_DIGITS$}", (self.text)(self.sent.into()), char::from(MARKER));
         let writer = &mut self.writers[usize::try_from(user)?];
         writer.write_all(self.product.message(user % self.layout.rooms, self.sent, &text).as_bytes()).await?;
         self.sent += 1;

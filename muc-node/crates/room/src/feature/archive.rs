@@ -4,30 +4,29 @@
 //! only one query at a time. The room also limits the bytes per second that it sends to one user in large responses
 //! (*long replies*). A user's next query waits while that rate limit is exceeded.
 
+mod query;
+mod render;
+mod running;
+mod search;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{Affiliation, ArchiveRef, LogRow, Query, QueryResult, Role, Seq, UnixMs};
+use warren_model::{Affiliation, QueryResult};
 use warren_xmpp::form::is_true;
-use warren_xmpp::{
-    Condition, El, ErrorType, Head, IqType, MessageType, Stanza, StanzaType, StanzaWriter, Template, ns,
-};
-use xmpp_parsers::mam::Fin;
-use xmpp_parsers::rsm::{First, SetResult};
+use warren_xmpp::{Condition, El, ErrorType, Head, IqType, Stanza, StanzaType, ns};
 
-use super::archive_query::{ArchiveQuery, Page, Requester, filter_form};
+use self::query::{ArchiveQuery, Requester, filter_form};
+pub(super) use self::render::render_forwarded;
+use self::running::RunningQuery;
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
 use super::unread::UnreadCount;
 use super::{Feature, Incoming};
 use crate::federation::FederationState;
 use crate::io::ReadId;
-use crate::notice;
-use crate::payload::{Message, Payload};
-use crate::render::{DELAY_THRESHOLD, Item, StanzaChunks, delay};
 use crate::room::{Parts, Room};
-use crate::state::{DecodedRow, Outbox, RoomInfo, RoomView};
+use crate::state::{Outbox, RoomView};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
@@ -45,14 +44,6 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
     },
 }];
 
-/// The number of messages per read when a query filters by author or counts its matches.
-const SCAN_BATCH_ROWS: usize = 256;
-/// The maximum number of messages that a query with an author filter scans. The client's query for the next page
-/// continues where the scan stopped.
-const MAX_SCANNED_ROWS: usize = 10_000;
-/// The maximum number of messages that one query scans to count its matches. Beyond this, the result omits the count
-/// (XEP-0059 section 2.2).
-const MAX_COUNTED_ROWS: usize = 50_000;
 const MAX_QUEUED_PER_USER: usize = 20;
 const MAX_QUERY_BYTES: usize = 16 << 10;
 const MAX_RUNNING_PER_ROOM: usize = 16;
@@ -124,78 +115,14 @@ impl Archive {
         let full = view
             .info
             .sees_real_jids(sender.map_or_else(|| view.info.initial_role(affiliation), |occupant| occupant.role));
-        let (page, marks) = match stanza.content.find("query", ns::MAM) {
-            None => (None, vec![ArchiveRef::Since(UnixMs(0)), ArchiveRef::Since(UnixMs(u64::MAX))]),
-            Some(query) => {
-                match ArchiveQuery::parse(&query, view.info.jid(), &Requester { jid: from, sees_real_jids: full }) {
-                    Ok(ArchiveQuery { start, end, ids, page }) => {
-                        let range = [ArchiveRef::Since(start), ArchiveRef::Since(end)];
-                        let ids = ids.iter().map(|id| federation.lookup_key(id, view.info));
-                        (Some(page), range.into_iter().chain(ids).collect())
-                    }
-                    Err((kind, condition, text)) => return outbox.refuse(head, kind, condition, text),
-                }
+        let requester = Requester { jid: from, sees_real_jids: full };
+        let query = stanza.content.find("query", ns::MAM);
+        match query.map(|query| ArchiveQuery::parse(&query, view.info.jid(), &requester)).transpose() {
+            Ok(query) => {
+                let (request, read) = RunningQuery::start(head.clone(), query, &requester, view, federation);
+                self.running.insert(outbox.query_store(read), request);
             }
-        };
-        let read = outbox.query_store(Query::Find { room: view.info.id(), refs: marks });
-        let request = RunningQuery {
-            head: head.clone(),
-            show_real_jids: full,
-            page,
-            scans: VecDeque::new(),
-            found: Vec::new(),
-            bytes: 0,
-            truncated: false,
-            scanned_rows: 0,
-            matches: 0,
-            stopped_at: None,
-        };
-        self.running.insert(read, request);
-    }
-
-    /// Continues a query with the result of its latest store read. Returns true if the room has now sent the IQ
-    /// response.
-    fn advance(
-        &mut self,
-        mut request: RunningQuery,
-        answer: &mut QueryResult,
-        view: RoomView<'_>,
-        outbox: &mut Outbox,
-    ) -> bool {
-        match answer {
-            QueryResult::Positions(found) => {
-                let Some(found) = found.iter().copied().collect::<Option<Vec<_>>>() else {
-                    let text = "the query refers to a message that is not in the archive";
-                    outbox.refuse(&request.head, ErrorType::Cancel, Condition::ItemNotFound, text);
-                    return true;
-                };
-                request.scans = plan_scans(request.page.as_ref(), &found);
-            }
-            QueryResult::Log(rows) => request.collect(std::mem::take(rows), view.info),
-            _ => {}
-        }
-        self.read_next(request, view, outbox)
-    }
-
-    /// Starts the query's next store read and returns false. If nothing remains to be read, sends the results and
-    /// returns true.
-    fn read_next(&mut self, mut request: RunningQuery, view: RoomView<'_>, outbox: &mut Outbox) -> bool {
-        request.scans.retain(|scan| scan.max > 0 && scan.after.next() < scan.before);
-        match request.scans.front() {
-            Some(scan) if !request.truncated && request.stopped_at.is_none() => {
-                let reads_in_batches =
-                    request.page.as_ref().is_some_and(|page| page.author.is_some() || page.index.is_some());
-                let Scan { after, before, backwards: back, max } = *scan;
-                let max = if reads_in_batches { SCAN_BATCH_ROWS } else { max };
-                let read =
-                    outbox.query_store(Query::Messages { room: view.info.id(), after, before, backwards: back, max });
-                self.running.insert(read, request);
-                false
-            }
-            _ => {
-                request.send_results(view, outbox);
-                true
-            }
+            Err((kind, condition, text)) => outbox.refuse(head, kind, condition, text),
         }
     }
 
@@ -223,142 +150,6 @@ impl Archive {
         self.due = self.compute_deadline(outbox);
         None
     }
-}
-
-/// The state of a running query.
-#[derive(Debug)]
-struct RunningQuery {
-    head: Head,
-    /// Whether the requester may see real JIDs.
-    show_real_jids: bool,
-    /// `None` for a metadata request, which needs only the first and the last message.
-    page: Option<Page>,
-    /// The ranges that remain to be scanned, in order.
-    scans: VecDeque<Scan>,
-    found: Vec<LogRow>,
-    bytes: usize,
-    /// Whether the query stopped early, because the page reached its size limit in bytes or the scan exceeded
-    /// [`MAX_COUNTED_ROWS`].
-    truncated: bool,
-    scanned_rows: usize,
-    /// The number of messages that have matched so far, if the query counts them.
-    matches: usize,
-    /// The stanza id of the last scanned message, if the scan stopped at [`MAX_SCANNED_ROWS`]. The client's next page
-    /// continues from this id.
-    stopped_at: Option<Box<str>>,
-}
-
-impl RunningQuery {
-    /// Adds the matching messages in `rows` to the results. `rows` is what the store returned for the first range in
-    /// `scans`. That range then shrinks to its unread part.
-    fn collect(&mut self, mut rows: Vec<LogRow>, info: &RoomInfo) {
-        let Some(scan) = self.scans.front_mut() else { return };
-        let author = self.page.as_ref().and_then(|page| page.author.as_ref());
-        if scan.backwards {
-            rows.reverse();
-            scan.before = rows.last().map_or(Seq(scan.before.0.saturating_sub(MAX_SCAN_POSITIONS)), |row| row.seq);
-        } else {
-            scan.after = rows.last().map_or(Seq(scan.after.0.saturating_add(MAX_SCAN_POSITIONS)), |row| row.seq);
-        }
-        self.scanned_rows += rows.len();
-        let last = rows.last().map(|row| info.id_of(row));
-        let matching = rows.into_iter().filter(|row| author.is_none_or(|author| author.wrote(row)));
-        if let Some(Page { index: Some(index), max, .. }) = self.page {
-            for row in matching {
-                // The page consists of consecutive matches, starting at `index`. Earlier and later matches are only
-                // counted.
-                let is_next = self.matches == index.saturating_add(self.found.len());
-                let fits = self.found.is_empty() || self.bytes + row.payload.len() <= info.max_history_bytes();
-                self.matches += 1;
-                if is_next && fits && self.found.len() < max {
-                    self.bytes += row.payload.len();
-                    self.found.push(row);
-                }
-            }
-            self.truncated = self.scanned_rows > MAX_COUNTED_ROWS;
-            return;
-        }
-        for row in matching.take(scan.max) {
-            self.bytes += row.payload.len();
-            self.truncated = self.bytes > info.max_history_bytes() && !self.found.is_empty();
-            if self.truncated {
-                return;
-            }
-            scan.max -= 1;
-            self.found.push(row);
-        }
-        if author.is_some() && scan.max > 0 && self.scanned_rows >= MAX_SCANNED_ROWS {
-            self.stopped_at = last;
-        }
-    }
-
-    /// Sends the messages that were found, followed by the result of the IQ.
-    fn send_results(mut self, view: RoomView<'_>, outbox: &mut Outbox) {
-        let Some(to) = self.head.from.clone() else { return };
-        let Some(page) = self.page.take() else {
-            let end = |name, row: &LogRow| {
-                El::new(name).attr("id", view.info.id_of(row)).attr("timestamp", row.at.to_string())
-            };
-            let first = self.found.first().map(|row| end("start", row));
-            let ends = first.into_iter().chain(self.found.last().map(|row| end("end", row)));
-            return outbox.send_result(&self.head, Some(El::ns("metadata", ns::MAM).children(ends)));
-        };
-        if page.index.is_some() && self.truncated && page.max > 0 && self.found.is_empty() {
-            let text = "this index is too far into the archive: page with before or after instead";
-            return outbox.refuse(&self.head, ErrorType::Cancel, Condition::FeatureNotImplemented, text);
-        }
-        let has_more = match page.index {
-            Some(index) => self.matches > index.saturating_add(self.found.len()),
-            None => self.found.len() > page.max,
-        };
-        self.found.truncate(page.max);
-        self.found.sort_unstable_by_key(|row| row.seq);
-        let complete = !has_more && !self.truncated && self.stopped_at.is_none();
-        let is_whole_result = complete && page.bounds == (0, 0);
-        let id = |row: Option<&LogRow>| row.map(|row| String::from(view.info.id_of(row)));
-        let (mut first, mut last) = (id(self.found.first()), id(self.found.last()));
-        if !has_more && let Some(stopped) = self.stopped_at {
-            // The scan reached its row limit before the page was full. Report the last scanned message as the page
-            // boundary, so that the next page continues from there.
-            let end = if page.backwards { &mut first } else { &mut last };
-            *end = Some(stopped.into());
-        }
-        let (index, count) = match page.index {
-            Some(index) => (Some(index), (!self.truncated).then_some(self.matches)),
-            None => (is_whole_result.then_some(0), is_whole_result.then_some(self.found.len())),
-        };
-        let set = SetResult { first: first.map(|item| First { index, item }), last, count };
-        let mut chunks = StanzaChunks::for_recipient(&to);
-        if page.flip {
-            self.found.reverse();
-        }
-        for logged in self.found.into_iter().filter_map(DecodedRow::decode) {
-            if let Payload::Message(message) = &logged.payload {
-                chunks.push(&render_archive_result(
-                    view,
-                    &logged,
-                    message,
-                    page.queryid.as_deref(),
-                    self.show_real_jids,
-                ));
-            }
-        }
-        let chunks = chunks.finish();
-        outbox.charge_reply(&to, chunks.iter().map(bytes::Bytes::len).sum());
-        for part in chunks {
-            outbox.send(&to, part);
-        }
-        outbox.send_result(&self.head, Some(El::typed(Fin { complete, set })));
-    }
-}
-
-/// A scan for up to `max` messages between two log positions, both exclusive.
-#[derive(Clone, Copy, Debug)]
-struct Scan {
-    after: Seq,
-    before: Seq,
-    backwards: bool,
-    max: usize,
 }
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
@@ -455,62 +246,22 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -
         }
         return true;
     }
-    let Some(request) = room.features.archive.running.remove(&read) else { return false };
-    let reader = request.page.as_ref().and(request.head.from.clone());
+    let Some(mut request) = room.features.archive.running.remove(&read) else { return false };
     let Parts { view, features, outbox, .. } = room.split();
-    let is_finished = features.archive.advance(request, answer, view, outbox);
-    if is_finished {
-        if let Some(reader) = reader {
-            room.federation().disclose_to(&reader);
+    let reader = request.reader().cloned();
+    match request.advance(answer, view) {
+        Ok(Some(query)) => {
+            features.archive.running.insert(outbox.query_store(query), request);
+            return true;
         }
-        start_queued_queries(room);
+        Ok(None) => request.send_results(view, outbox),
+        Err((kind, condition, text)) => outbox.refuse(&request.head, kind, condition, text),
     }
+    if let Some(reader) = reader.filter(|reader| may_read(room.view(), reader).is_ok()) {
+        room.federation().disclose_to(&reader);
+    }
+    start_queued_queries(room);
     true
-}
-
-/// Renders one archive result. `full` adds the author's real JID (XEP-0313 5.1.2).
-fn render_archive_result(
-    view: RoomView<'_>,
-    logged: &DecodedRow,
-    message: &Message,
-    queryid: Option<&str>,
-    full: bool,
-) -> Template {
-    let id = view.info.id_of(&logged.row);
-    let result = El::ns("result", ns::MAM)
-        .attr_opt("queryid", queryid)
-        .attr("id", &id)
-        .child(render_forwarded(view, &id, logged, message, full));
-    StanzaWriter::new(MessageType::Unspecified).from(view.info.jid().as_str()).el(result).finish()
-}
-
-/// Wraps a logged message in `<forwarded/>` (XEP-0297). `full` adds the author's real JID.
-pub(super) fn render_forwarded(view: RoomView<'_>, id: &str, logged: &DecodedRow, message: &Message, full: bool) -> El {
-    let row = &logged.row;
-    let nick = notice::sender_nick(view.info, logged);
-    let from = nick.map_or_else(|| view.info.jid().to_string(), |nick| view.info.occupant_jid(nick));
-    let mut stanza = El::ns("message", ns::CLIENT)
-        .attr("from", from)
-        .attr("type", "groupchat")
-        .attr_opt("id", message.id.as_deref())
-        .attr_opt("xml:lang", message.lang.as_deref());
-    if row.at.since(row.sent_at) > DELAY_THRESHOLD {
-        stanza = stanza.child(delay(view.info.jid().as_str(), row.sent_at));
-    }
-    stanza = stanza
-        .raw(message.retracted.as_ref().unwrap_or(&message.content))
-        .child(El::ns("stanza-id", ns::SID).attr("by", view.info.jid().as_str()).attr("id", id));
-    let occupant_id = view.occupants.id_of_author(logged, view.info);
-    if !occupant_id.is_empty() {
-        stanza = stanza.child(El::ns("occupant-id", ns::OCCUPANT_ID).attr("id", occupant_id));
-    }
-    if let Some(jid) = row.jid.as_ref().filter(|_| full) {
-        let role = view.occupants.by_jid(jid).map_or(Role::None, |occupant| occupant.role);
-        let item = Item { affiliation: view.affiliation(&jid.to_bare()), role, jid: Some(jid), ..Item::default() };
-        stanza = stanza.child(El::ns("x", ns::MUC_USER).child(item.to_element(true)));
-    }
-    let received = El::ns("delay", ns::DELAY).attr("stamp", row.at.to_string());
-    El::ns("forwarded", ns::FORWARD).child(received).child(stanza)
 }
 
 /// Starts the queued queries that may now run. Each is handled like a newly arrived stanza, because its sender's rights
@@ -523,29 +274,4 @@ pub(crate) fn start_queued_queries(room: &mut Room) {
 
 fn sender_of(stanza: &Stanza) -> Option<&Jid> {
     stanza.head.from.as_ref()
-}
-
-/// Determines the ranges of the room log that a query must scan. `positions` holds the log positions of the query's
-/// start time and end time, followed by those of the message ids in [`ArchiveQuery::ids`].
-fn plan_scans(page: Option<&Page>, positions: &[Seq]) -> VecDeque<Scan> {
-    let [start, end, ids @ ..] = positions else { return VecDeque::new() };
-    let mut all = Scan { after: Seq(start.0.saturating_sub(1)), before: *end, backwards: false, max: 1 };
-    let Some(page) = page else { return [all, Scan { backwards: true, ..all }].into() };
-    let (lower_bounds, ids) = ids.split_at(page.bounds.0);
-    let (upper_bounds, selected) = ids.split_at(page.bounds.1);
-    all.after = lower_bounds.iter().copied().fold(all.after, Seq::max);
-    all.before = upper_bounds.iter().copied().fold(all.before, Seq::min);
-    if selected.is_empty() {
-        return [Scan { backwards: page.backwards, max: page.max + 1, ..all }].into();
-    }
-    let mut selected: Vec<Seq> = selected.iter().copied().filter(|seq| all.after < *seq && *seq < all.before).collect();
-    selected.sort_unstable();
-    selected.dedup();
-    if page.backwards {
-        selected.reverse();
-    }
-    if page.index.is_none() {
-        selected.truncate(page.max + 1);
-    }
-    selected.into_iter().map(|seq| Scan { after: Seq(seq.0 - 1), before: seq.next(), ..all }).collect()
 }

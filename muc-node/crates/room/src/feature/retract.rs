@@ -133,7 +133,7 @@ enum Search {
 }
 
 /// The id of the message that `content` retracts. Older clients use the format of XEP-0424 version 0.3.
-pub(super) fn target(content: &Content) -> Option<Box<str>> {
+pub(crate) fn target(content: &Content) -> Option<Box<str>> {
     let legacy = || content.find("apply-to", ns::FASTEN).filter(|apply| apply.children().has("retract", ns::RETRACT_0));
     Some(content.find("retract", ns::RETRACT).or_else(legacy)?.attr("id")?.into())
 }

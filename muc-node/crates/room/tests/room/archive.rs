@@ -12,6 +12,7 @@ use crate::harness::{Effects, RoomHarness, incoming, peer, site};
 
 mod queries;
 mod retraction;
+mod search;
 
 const ROOM: &str = "rabbithole@rooms.wonderland.lit";
 const ALICE: &str = "alice@wonderland.lit/rabbit";

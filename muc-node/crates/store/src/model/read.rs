@@ -4,11 +4,13 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_model::search::{Candidates, Lookup};
 use warren_model::{
     Batch, Body, Lane, LogKind, LogRow, Object, RoomConfig, RoomId, RoomRow, RoomRows, Routed, Seq, Undelivered,
 };
 
 use super::{Model, address};
+use crate::search::lookup::MAX_ROWS;
 use crate::types::{ROW_OVERHEAD_BYTES, scan_range};
 use crate::{
     ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
@@ -47,6 +49,7 @@ impl Model {
             Query::Messages { room, after, before, backwards: back, max } => {
                 QueryResult::Log(self.messages(*room, (*after, *before), *back, *max))
             }
+            Query::Search(lookup) => QueryResult::Candidates(self.candidates(lookup)),
             Query::RowSizes { room, after, max } => QueryResult::RowSizes(self.row_sizes(*room, *after, *max)),
             Query::OldKeys { room, keep, max } => QueryResult::Position(self.old_keys(*room, *keep, *max)),
             Query::Backlog => QueryResult::Backlog(Box::new(self.backlog())),
@@ -145,6 +148,19 @@ impl Model {
             return rows;
         }
         archived.take(max).take_while(within_limit).map(|row| (**row).clone()).collect()
+    }
+
+    /// The model has no search index, so every message is a candidate.
+    fn candidates(&self, lookup: &Lookup) -> Candidates {
+        let Some(room) = self.rooms.get(&lookup.room) else { return Candidates::default() };
+        let rows = room.log.range(room.row.low..).map(|(_, row)| &**row);
+        let rows = rows.filter(|row| row.kind == LogKind::Message && lookup.after < row.seq && row.seq < lookup.before);
+        let rows: Vec<_> = if lookup.backwards {
+            rows.rev().take(MAX_ROWS).cloned().collect()
+        } else {
+            rows.take(MAX_ROWS).cloned().collect()
+        };
+        Candidates { resume: rows.get(MAX_ROWS - 1).map(|row| row.seq), rows }
     }
 
     /// Infallible version of [`Reader::row_sizes`].

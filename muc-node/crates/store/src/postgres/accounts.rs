@@ -115,7 +115,7 @@ impl PostgresAccounts {
         Ok(Self { connection: Connection::new(target, true), session: None })
     }
 
-    fn begin(&mut self, calls: &[Call<'_>]) -> Result<(), StoreError> {
+    pub(super) fn begin(&mut self, calls: &[Call<'_>]) -> Result<(), StoreError> {
         let mut attempt = || {
             let mut session = self.connection.take()?;
             session.run(self.connection.timeout(), |wire| async move {

@@ -34,6 +34,7 @@ mod owners;
 mod read;
 mod rows;
 mod schema;
+pub(crate) mod search;
 mod session;
 mod write;
 

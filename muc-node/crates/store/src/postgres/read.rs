@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::columns::columns;
 use super::session::{Call, Connection, PgError, Session};
 use super::write::execute_all;
+use crate::search::Dialect;
 use crate::sql::{self, Columns, Database, Shim, Shimmed, Statement};
 use crate::{Query, QueryResult};
 
@@ -35,6 +36,7 @@ impl Database for QuerySession {
     const SNAPSHOT: &str = SNAPSHOT;
     const DECLARED_ROOM: &str = DECLARED_ROOM;
     const DECLARED_RETENTION: &str = "body::json #>> '{Room,config,retention}'";
+    const SEARCH: &Dialect = super::search::DIALECT;
 
     fn select(&mut self, statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, PgError> {
         let calls: Vec<Call<'_>> = statements.into_iter().map(Call::from).collect();

@@ -61,6 +61,7 @@ const STEPS: &[Step] = &[
     Step::new("record the messages that peers have missed", PEER_GAPS).with_shims(&[crate::sql::backlog::SHIM]),
     Step::new("record the rejections by the login provider", ACCOUNT_REJECTIONS),
     Step::new("tie guest links and waiting messages to rooms", super::accounts::REFERENCES),
+    Step::new("add the search index", super::search::TABLES),
 ];
 
 fn latest_schema() -> u32 {

@@ -18,6 +18,8 @@ use std::borrow::Cow;
 pub use shim::{Shim, Shimmed};
 pub use value::{Columns, Corrupt, Field, Value, int};
 
+use crate::search::Dialect;
+
 /// An SQL statement that both databases accept, with parameters `?1`, `?2`, …. Prepared statements are cached by their
 /// text, so the text must not contain data.
 pub struct Statement<'a> {
@@ -42,6 +44,7 @@ pub trait Database {
     const DECLARED_ROOM: &str;
     /// The SQL expression that extracts the retention limits, as JSON, from a `FederatedRoom` in the `object` table.
     const DECLARED_RETENTION: &str;
+    const SEARCH: &Dialect;
 
     /// Runs the statements in one round trip and returns the rows of each.
     fn select(&mut self, statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, Self::Error>;

@@ -55,6 +55,7 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
             messages(*room, scan_range(*after, *before, *back), *back, *max),
             LogRow::read,
         )?),
+        Query::Search(lookup) => QueryResult::Candidates(crate::search::lookup::run(db, lookup)?),
         Query::RowSizes { room, after, max } => {
             QueryResult::RowSizes(select_all(db, row_sizes(*room, *after, *max), row_size)?)
         }
@@ -74,7 +75,7 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
     })
 }
 
-fn plain(sql: &'static str) -> Statement<'static> {
+pub fn plain(sql: &'static str) -> Statement<'static> {
     Statement::new(sql, [])
 }
 
@@ -82,7 +83,7 @@ fn select<D: Database, const N: usize>(db: &mut D, all: [Statement<'_>; N]) -> R
     Ok(db.select(all.into())?.try_into().map_err(|_| Corrupt("a statement returned no result".to_owned()))?)
 }
 
-fn select_all<D: Database, T>(
+pub fn select_all<D: Database, T>(
     db: &mut D,
     statement: Statement<'_>,
     read: impl Fn(&mut Columns) -> Result<T, Corrupt>,
@@ -91,14 +92,14 @@ fn select_all<D: Database, T>(
     Ok(decode_all(rows, read)?)
 }
 
-fn decode_all<T>(
+pub fn decode_all<T>(
     rows: impl IntoIterator<Item = Columns>,
     read: impl Fn(&mut Columns) -> Result<T, Corrupt>,
 ) -> Result<Vec<T>, Corrupt> {
     rows.into_iter().map(|mut row| read(&mut row)).collect()
 }
 
-fn decode_first<T>(
+pub fn decode_first<T>(
     mut rows: Vec<Columns>,
     read: impl Fn(&mut Columns) -> Result<T, Corrupt>,
 ) -> Result<Option<T>, Corrupt> {

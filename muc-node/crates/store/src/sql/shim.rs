@@ -5,6 +5,7 @@
 //! read-only role cannot create them.
 
 use super::{Columns, Database, Statement};
+use crate::search::Dialect;
 
 /// Stands in for a table or column that the store lacks.
 #[derive(Clone, Copy, Debug)]
@@ -48,6 +49,7 @@ impl<D: Database> Database for Shimmed<'_, D> {
     const SNAPSHOT: &'static str = D::SNAPSHOT;
     const DECLARED_ROOM: &'static str = D::DECLARED_ROOM;
     const DECLARED_RETENTION: &'static str = D::DECLARED_RETENTION;
+    const SEARCH: &'static Dialect = D::SEARCH;
 
     fn select(&mut self, mut statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, D::Error> {
         // Apply the newest shim first. Its subquery may refer to another missing table or column, which an older shim

@@ -8,6 +8,7 @@ mod accounts;
 mod lock;
 mod read;
 mod schema;
+pub(crate) mod search;
 mod write;
 
 use std::path::{Path as FilePath, PathBuf};

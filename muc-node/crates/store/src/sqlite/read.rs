@@ -3,6 +3,7 @@
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Row, ToSql, params_from_iter};
 
+use crate::search::Dialect;
 use crate::sql::{self, Columns, Database, Shim, Shimmed, Statement, Value};
 use crate::{Query, QueryResult, StoreError};
 
@@ -21,6 +22,7 @@ impl Database for Connection {
     const SNAPSHOT: &str = "BEGIN";
     const DECLARED_ROOM: &str = "json_extract(body, '$.Room.jid')";
     const DECLARED_RETENTION: &str = "json_extract(body, '$.Room.config.retention')";
+    const SEARCH: &Dialect = super::search::DIALECT;
 
     fn select(&mut self, statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, StoreError> {
         let rows = |Statement { sql, params }| {

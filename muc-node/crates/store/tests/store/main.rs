@@ -10,6 +10,7 @@ mod faulty_nodes;
 mod long_archive;
 mod lost_commits;
 mod queue;
+mod search;
 mod sqlite;
 mod trimmer;
 mod writer;
@@ -21,4 +22,5 @@ mod system {
     mod postgres_connect;
     mod postgres_faults;
     mod postgres_vanished;
+    mod search;
 }

@@ -10,12 +10,17 @@ use warren_xmpp::{ChildRef, Condition, El, ErrorType, ns, rsm};
 use xmpp_parsers::data_forms_validate::{Datatype, Method, Validate};
 use xmpp_parsers::rsm::SetQuery;
 
+use crate::search::SearchText;
 use crate::state::Refusal;
 
 /// The number of messages in a page if the query does not specify one.
 const DEFAULT_PAGE_SIZE: usize = 50;
 /// The maximum number of messages in a page, and of message ids in one query.
 const MAX_PAGE_SIZE: usize = 100;
+/// The search field of XEP-0431.
+const FULLTEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
+/// The name that ejabberd uses for the search field.
+const WITHTEXT_FIELD: &str = "withtext";
 
 /// A validated archive query.
 #[derive(Debug)]
@@ -26,6 +31,7 @@ pub(super) struct ArchiveQuery {
     /// The message ids that the query names, in three groups: the lower bounds (`after`), the upper bounds (`before`),
     /// and the individually requested messages. [`Page::bounds`] gives the sizes of the first two groups.
     pub ids: Vec<String>,
+    pub text: Option<SearchText>,
     pub page: Page,
 }
 
@@ -73,7 +79,8 @@ pub(super) struct Requester<'a> {
 pub(super) fn filter_form() -> El {
     let open = Validate { datatype: Some(Datatype::String), method: Some(Method::Open), list_range: None };
     let ids = Field { validate: Some(open), ..Field::new("ids", FieldType::ListMulti) };
-    let text_fields = ["start", "end", "before-id", "after-id"].map(|var| El::new("field").attr("var", var));
+    let text_fields = ["start", "end", "before-id", "after-id", FULLTEXT_FIELD, WITHTEXT_FIELD]
+        .map(|var| El::new("field").attr("var", var));
     El::typed(form(ns::MAM, [Field::new("with", FieldType::JidSingle)])).children(text_fields).child(El::typed(ids))
 }
 
@@ -83,6 +90,7 @@ impl ArchiveQuery {
             typed::parse_archive_query(query).map_err(|_| bad_request("the query is malformed"))?;
         let (mut start, mut end, mut by) = (UnixMs(0), UnixMs(u64::MAX), None);
         let (mut lower, mut upper, mut selected) = (Vec::new(), Vec::new(), Vec::new());
+        let mut words = Vec::new();
         for Field { var, mut values, .. } in query.form.into_iter().flat_map(|form| form.fields) {
             values.retain(|value| !value.trim().is_empty());
             let Some(first) = values.first() else { continue };
@@ -96,8 +104,9 @@ impl ArchiveQuery {
                 "after-id" => lower.extend(values),
                 "before-id" => upper.extend(values),
                 "ids" => selected.extend(values),
+                FULLTEXT_FIELD | WITHTEXT_FIELD => words.extend(values),
                 _ => {
-                    let text = "unsupported filter: use with, start, end, before-id, after-id or ids";
+                    let text = "unsupported filter: use with, start, end, before-id, after-id, ids or withtext";
                     return Err((ErrorType::Cancel, Condition::FeatureNotImplemented, text));
                 }
             }
@@ -126,7 +135,8 @@ impl ArchiveQuery {
             author: by,
             bounds: (lower.len(), upper.len()),
         };
-        Ok(Self { start, end, ids: [lower, upper, selected].concat(), page })
+        let text = (!words.is_empty()).then(|| SearchText::parse(&words.join(" "))).transpose().map_err(bad_request)?;
+        Ok(Self { start, end, ids: [lower, upper, selected].concat(), text, page })
     }
 }
 

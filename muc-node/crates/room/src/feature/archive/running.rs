@@ -1,0 +1,304 @@
+//! Collects one page of an archive query, in as many store reads as it takes.
+
+use std::collections::VecDeque;
+
+use jid::Jid;
+use warren_model::query::MAX_SCAN_POSITIONS;
+use warren_model::{ArchiveRef, LogRow, Query, QueryResult, Seq, UnixMs};
+use warren_xmpp::{Condition, El, ErrorType, Head, ns};
+use xmpp_parsers::mam::Fin;
+use xmpp_parsers::rsm::{First, SetResult};
+
+use super::may_read;
+use super::query::{ArchiveQuery, Author, Page, Requester};
+use super::render::render_archive_result;
+use super::search::Search;
+use crate::federation::FederationState;
+use crate::payload::Payload;
+use crate::render::StanzaChunks;
+use crate::state::{DecodedRow, Outbox, Refusal, RoomInfo, RoomView};
+
+/// The number of messages per read when a query filters by author or counts its matches.
+const SCAN_BATCH_ROWS: usize = 256;
+/// The maximum number of messages that a query with a filter scans. The client's query for the next page
+/// continues where the scan stopped.
+pub(super) const MAX_SCANNED_ROWS: usize = 10_000;
+/// The maximum number of messages that one query scans to count its matches. Beyond this, the result omits the count
+/// (XEP-0059 section 2.2).
+const MAX_COUNTED_ROWS: usize = 50_000;
+
+/// The state of a running query.
+#[derive(Debug)]
+pub(super) struct RunningQuery {
+    pub head: Head,
+    /// Whether the requester may see real JIDs.
+    show_real_jids: bool,
+    /// `None` for a metadata request, which needs only the first and the last message.
+    page: Option<Page>,
+    search: Option<Search>,
+    /// The ranges that remain to be scanned, in order.
+    scans: VecDeque<Scan>,
+    found: Vec<LogRow>,
+    bytes: usize,
+    /// Whether the query stopped early, because the page reached its size limit in bytes or the scan exceeded
+    /// [`MAX_COUNTED_ROWS`].
+    truncated: bool,
+    scanned_rows: usize,
+    /// The number of messages that have matched so far, if the query counts them.
+    matches: usize,
+    /// The stanza id of the last scanned message, if the scan stopped at [`MAX_SCANNED_ROWS`]. The client's next page
+    /// continues from this id.
+    stopped_at: Option<Box<str>>,
+}
+
+impl RunningQuery {
+    /// Returns the state and the first store read of `query`, which is `None` for a metadata request.
+    pub(super) fn start(
+        head: Head,
+        query: Option<ArchiveQuery>,
+        requester: &Requester<'_>,
+        view: RoomView<'_>,
+        federation: &FederationState,
+    ) -> (Self, Query) {
+        let mut request = Self {
+            head,
+            show_real_jids: requester.sees_real_jids,
+            page: None,
+            search: None,
+            scans: VecDeque::new(),
+            found: Vec::new(),
+            bytes: 0,
+            truncated: false,
+            scanned_rows: 0,
+            matches: 0,
+            stopped_at: None,
+        };
+        let whole_archive = [UnixMs(0), UnixMs(u64::MAX)].map(ArchiveRef::Since);
+        let mut refs = whole_archive.to_vec();
+        if let Some(ArchiveQuery { start, end, ids, text, page }) = query {
+            refs = [start, end].map(ArchiveRef::Since).into();
+            refs.extend(ids.iter().map(|id| federation.lookup_key(id, view.info)));
+            request.page = Some(page);
+            request.search = text.map(Search::new);
+        }
+        // A lookup skips expired entries by itself. That saves a read in each of the rooms that a user searches.
+        if request.search.is_some() && refs == whole_archive {
+            request.scans = plan_scans(request.page.as_ref(), &[Seq(0), view.log.head().next()]);
+        }
+        let read = request.next_read(view).unwrap_or(Query::Find { room: view.info.id(), refs });
+        (request, read)
+    }
+
+    /// The requester, if the query returns messages.
+    pub(super) fn reader(&self) -> Option<&Jid> {
+        self.page.as_ref().and(self.head.from.as_ref())
+    }
+
+    /// Handles the result of the latest store read. Returns the next read, or `None` if the page is finished.
+    pub(super) fn advance(&mut self, answer: &mut QueryResult, view: RoomView<'_>) -> Result<Option<Query>, Refusal> {
+        if let (Some(_), Some(reader)) = (&self.search, &self.head.from) {
+            // A search can take many reads, and the user may have lost access meanwhile.
+            may_read(view, reader).map_err(|reason| (ErrorType::Auth, Condition::Forbidden, reason))?;
+        }
+        let author = self.page.as_ref().and_then(|page| page.author.as_ref());
+        let batch = match (answer, self.scans.front(), &mut self.search) {
+            (QueryResult::Positions(found), ..) => {
+                let Some(found) = found.iter().copied().collect::<Option<Vec<_>>>() else {
+                    let text = "the query refers to a message that is not in the archive";
+                    return Err((ErrorType::Cancel, Condition::ItemNotFound, text));
+                };
+                self.scans = plan_scans(self.page.as_ref(), &found);
+                None
+            }
+            (QueryResult::Log(rows), Some(scan), None) => {
+                Some(Batch::from_log(std::mem::take(rows), *scan, author, view.info))
+            }
+            (QueryResult::Candidates(candidates), Some(scan), Some(search)) => {
+                search.advance(candidates, *scan, author, view)
+            }
+            _ => None,
+        };
+        if let Some(batch) = batch {
+            self.collect(batch, view.info);
+        }
+        Ok(self.next_read(view))
+    }
+
+    fn next_read(&mut self, view: RoomView<'_>) -> Option<Query> {
+        if self.truncated || self.stopped_at.is_some() {
+            return None;
+        }
+        self.scans.retain(|scan| scan.max > 0 && scan.after.next() < scan.before);
+        let scan = *self.scans.front()?;
+        let author = self.page.as_ref().and_then(|page| page.author.as_ref());
+        if let Some(search) = &self.search {
+            return Some(search.query(scan, author, view));
+        }
+        let is_counting = self.page.as_ref().is_some_and(|page| page.index.is_some());
+        let Scan { after, before, backwards, max } = scan;
+        let max = if author.is_some() || is_counting { SCAN_BATCH_ROWS } else { max };
+        Some(Query::Messages { room: view.info.id(), after, before, backwards, max })
+    }
+
+    /// Adds a batch from the first range in `scans` to the results. That range then shrinks to its unread part.
+    fn collect(&mut self, batch: Batch, info: &RoomInfo) {
+        let Some(scan) = self.scans.front_mut() else { return };
+        if scan.backwards {
+            scan.before = batch.reached;
+        } else {
+            scan.after = batch.reached;
+        }
+        self.scanned_rows += batch.scanned_rows;
+        let matching = batch.matches.into_iter();
+        if let Some(Page { index: Some(index), max, .. }) = self.page {
+            for row in matching {
+                // The page consists of consecutive matches, starting at `index`. Earlier and later matches are only
+                // counted.
+                let is_next = self.matches == index.saturating_add(self.found.len());
+                let fits = self.found.is_empty() || self.bytes + row.payload.len() <= info.max_history_bytes();
+                self.matches += 1;
+                if is_next && fits && self.found.len() < max {
+                    self.bytes += row.payload.len();
+                    self.found.push(row);
+                }
+            }
+            self.truncated = self.scanned_rows > MAX_COUNTED_ROWS;
+            return;
+        }
+        for row in matching.take(scan.max) {
+            self.bytes += row.payload.len();
+            self.truncated = self.bytes > info.max_history_bytes() && !self.found.is_empty();
+            if self.truncated {
+                return;
+            }
+            scan.max -= 1;
+            self.found.push(row);
+        }
+        if scan.max > 0 && self.scanned_rows >= MAX_SCANNED_ROWS {
+            self.stopped_at = batch.last_id;
+        }
+    }
+
+    /// Sends the messages that were found, followed by the result of the IQ.
+    pub(super) fn send_results(mut self, view: RoomView<'_>, outbox: &mut Outbox) {
+        let Some(to) = self.head.from.clone() else { return };
+        let Some(page) = self.page.take() else {
+            let end = |name, row: &LogRow| {
+                El::new(name).attr("id", view.info.id_of(row)).attr("timestamp", row.at.to_string())
+            };
+            let first = self.found.first().map(|row| end("start", row));
+            let ends = first.into_iter().chain(self.found.last().map(|row| end("end", row)));
+            return outbox.send_result(&self.head, Some(El::ns("metadata", ns::MAM).children(ends)));
+        };
+        if page.index.is_some() && self.truncated && page.max > 0 && self.found.is_empty() {
+            let text = "this index is too far into the archive: page with before or after instead";
+            return outbox.refuse(&self.head, ErrorType::Cancel, Condition::FeatureNotImplemented, text);
+        }
+        let has_more = match page.index {
+            Some(index) => self.matches > index.saturating_add(self.found.len()),
+            None => self.found.len() > page.max,
+        };
+        self.found.truncate(page.max);
+        self.found.sort_unstable_by_key(|row| row.seq);
+        let complete = !has_more && !self.truncated && self.stopped_at.is_none();
+        let is_whole_result = complete && page.bounds == (0, 0);
+        let id = |row: Option<&LogRow>| row.map(|row| String::from(view.info.id_of(row)));
+        let (mut first, mut last) = (id(self.found.first()), id(self.found.last()));
+        if !has_more && let Some(stopped) = self.stopped_at {
+            // The scan reached its row limit before the page was full. Report the last scanned message as the page
+            // boundary, so that the next page continues from there.
+            let end = if page.backwards { &mut first } else { &mut last };
+            *end = Some(stopped.into());
+        }
+        let (index, count) = match page.index {
+            Some(index) => (Some(index), (!self.truncated).then_some(self.matches)),
+            None => (is_whole_result.then_some(0), is_whole_result.then_some(self.found.len())),
+        };
+        let set = SetResult { first: first.map(|item| First { index, item }), last, count };
+        let mut chunks = StanzaChunks::for_recipient(&to);
+        if page.flip {
+            self.found.reverse();
+        }
+        for logged in self.found.into_iter().filter_map(DecodedRow::decode) {
+            if let Payload::Message(message) = &logged.payload {
+                chunks.push(&render_archive_result(
+                    view,
+                    &logged,
+                    message,
+                    page.queryid.as_deref(),
+                    self.show_real_jids,
+                ));
+            }
+        }
+        let chunks = chunks.finish();
+        outbox.charge_reply(&to, chunks.iter().map(bytes::Bytes::len).sum());
+        for part in chunks {
+            outbox.send(&to, part);
+        }
+        outbox.send_result(&self.head, Some(El::typed(Fin { complete, set })));
+    }
+}
+
+/// A scan for up to `max` messages between two log positions, both exclusive.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Scan {
+    pub after: Seq,
+    pub before: Seq,
+    pub backwards: bool,
+    pub max: usize,
+}
+
+/// The outcome of reading a part of a [`Scan`].
+#[derive(Debug)]
+pub(super) struct Batch {
+    /// The messages that pass the query's filters, in the direction of the scan.
+    pub matches: Vec<LogRow>,
+    /// The position from which the scan continues, exclusively.
+    pub reached: Seq,
+    pub scanned_rows: usize,
+    /// The stanza id of the last scanned message.
+    pub last_id: Option<Box<str>>,
+}
+
+impl Batch {
+    /// Filters the result of a [`Query::Messages`].
+    fn from_log(mut rows: Vec<LogRow>, scan: Scan, author: Option<&Author>, info: &RoomInfo) -> Self {
+        let limit = if scan.backwards {
+            rows.reverse();
+            scan.before.0.saturating_sub(MAX_SCAN_POSITIONS)
+        } else {
+            scan.after.0.saturating_add(MAX_SCAN_POSITIONS)
+        };
+        Self {
+            reached: rows.last().map_or(Seq(limit), |row| row.seq),
+            scanned_rows: rows.len(),
+            last_id: rows.last().map(|row| info.id_of(row)),
+            matches: rows.into_iter().filter(|row| author.is_none_or(|author| author.wrote(row))).collect(),
+        }
+    }
+}
+
+/// Determines the ranges of the room log that a query must scan. `positions` holds the log positions of the query's
+/// start time and end time, followed by those of the message ids in [`ArchiveQuery::ids`].
+fn plan_scans(page: Option<&Page>, positions: &[Seq]) -> VecDeque<Scan> {
+    let [start, end, ids @ ..] = positions else { return VecDeque::new() };
+    let mut all = Scan { after: Seq(start.0.saturating_sub(1)), before: *end, backwards: false, max: 1 };
+    let Some(page) = page else { return [all, Scan { backwards: true, ..all }].into() };
+    let (lower_bounds, ids) = ids.split_at(page.bounds.0);
+    let (upper_bounds, selected) = ids.split_at(page.bounds.1);
+    all.after = lower_bounds.iter().copied().fold(all.after, Seq::max);
+    all.before = upper_bounds.iter().copied().fold(all.before, Seq::min);
+    if selected.is_empty() {
+        return [Scan { backwards: page.backwards, max: page.max + 1, ..all }].into();
+    }
+    let mut selected: Vec<Seq> = selected.iter().copied().filter(|seq| all.after < *seq && *seq < all.before).collect();
+    selected.sort_unstable();
+    selected.dedup();
+    if page.backwards {
+        selected.reverse();
+    }
+    if page.index.is_none() {
+        selected.truncate(page.max + 1);
+    }
+    selected.into_iter().map(|seq| Scan { after: Seq(seq.0 - 1), before: seq.next(), ..all }).collect()
+}

@@ -1,0 +1,126 @@
+//! Decides which messages match a search, and by which terms the store's index finds them.
+
+mod words;
+
+use jid::Jid;
+use warren_model::search::Term;
+use warren_model::{LogKind, LogRow};
+use warren_xmpp::{Content, ns};
+
+use self::words::Words;
+use crate::feature::retract;
+use crate::payload::Payload;
+
+const MAX_QUERY_WORDS: usize = 64;
+
+/// The text of a search. A message matches if it has every whitespace-separated part. The words within one part, such
+/// as `db-01`, must be adjacent.
+#[derive(Debug)]
+pub struct SearchText(Vec<Words>);
+
+impl SearchText {
+    /// # Errors
+    /// A sentence for the user, if the text has no word or too many.
+    pub fn parse(text: &str) -> Result<Self, &'static str> {
+        let parts: Vec<_> =
+            text.split_whitespace().map(Words::of).filter(|part| part.iter().next().is_some()).collect();
+        match parts.iter().flat_map(Words::iter).count() {
+            0 => Err("the search text has no word: use at least one letter or digit"),
+            1..=MAX_QUERY_WORDS => Ok(Self(parts)),
+            _ => Err("the search text is too long: use at most 64 words"),
+        }
+    }
+
+    /// Whether the log entry is a message with this text. Later corrections are not considered.
+    pub fn matches(&self, row: &LogRow) -> bool {
+        Document::of(row).is_some_and(|document| {
+            let words = document.words();
+            self.0.iter().all(|part| words.contains(part))
+        })
+    }
+
+    pub(crate) fn terms(&self) -> impl Iterator<Item = Term> {
+        self.0.iter().flat_map(Words::iter).map(|word| Term::of(&[word]))
+    }
+}
+
+/// The terms under which the store indexes a log entry.
+pub fn terms_of(row: &LogRow) -> Vec<Term> {
+    let Some(document) = Document::of(row) else { return Vec::new() };
+    let mut terms = Vec::with_capacity(32);
+    terms.extend(document.words().iter().map(|word| Term::of(&[word])));
+    terms.push(nick_term(&row.nick));
+    terms.extend(row.jid.as_ref().map(user_term));
+    terms.extend(document.corrects().map(|name| name.term()));
+    // Sorted terms do not reveal the order of the words.
+    terms.sort_unstable();
+    terms.dedup();
+    terms
+}
+
+pub(crate) fn nick_term(nick: &str) -> Term {
+    Term::of(&["nick:", nick])
+}
+
+pub(crate) fn user_term(user: &Jid) -> Term {
+    Term::of(&["user:", bare(user)])
+}
+
+fn bare(jid: &Jid) -> &str {
+    jid.as_str().split('/').next().unwrap_or_default()
+}
+
+/// How a correction (XEP-0308) refers to a message. Clients choose the id, so it counts only for the same author.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct MessageName {
+    author: String,
+    id: String,
+}
+
+impl MessageName {
+    /// The term that the message's corrections have.
+    pub(crate) fn term(&self) -> Term {
+        Term::of(&["corrects:", &self.author, "/", &self.id])
+    }
+}
+
+/// A message that a search can find. That excludes notices, removed messages, and the fallback text of reactions and
+/// retractions.
+pub(crate) struct Document<'a> {
+    row: &'a LogRow,
+    id: Option<Box<str>>,
+    content: Content,
+}
+
+impl<'a> Document<'a> {
+    pub(crate) fn of(row: &'a LogRow) -> Option<Self> {
+        let Payload::Message(message) = Payload::decode(&row.payload)? else { return None };
+        if row.kind != LogKind::Message || row.nick.is_empty() || message.retracted.is_some() {
+            return None;
+        }
+        let content = Content::from_canonical(&message.content)?;
+        let is_text = !content.has_ns(ns::REACTIONS) && retract::target(&content).is_none();
+        is_text.then_some(Self { row, id: message.id, content })
+    }
+
+    fn words(&self) -> Words {
+        let bodies = self.content.iter().filter(|child| child.is("body", ns::CLIENT)).map(|body| body.text());
+        Words::of(&bodies.reduce(|all, body| all + " " + &body).unwrap_or_default())
+    }
+
+    /// The message that this one corrects.
+    pub(crate) fn corrects(&self) -> Option<MessageName> {
+        Some(self.name(&self.content.find("replace", ns::CORRECT)?.attr("id")?))
+    }
+
+    /// The names by which a later correction supersedes this message.
+    pub(crate) fn names(&self) -> Vec<MessageName> {
+        let origin = self.content.find("origin-id", ns::SID).and_then(|origin| Some(self.name(&origin.attr("id")?)));
+        [self.id.as_deref().map(|id| self.name(id)), origin, self.corrects()].into_iter().flatten().collect()
+    }
+
+    fn name(&self, id: &str) -> MessageName {
+        let author = self.row.jid.as_ref().map_or(&*self.row.nick, bare);
+        MessageName { author: author.to_owned(), id: id.to_owned() }
+    }
+}

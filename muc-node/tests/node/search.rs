@@ -1,0 +1,109 @@
+//! Search through a running node, with its index.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use rusqlite::Connection;
+use warren_model::search::Term;
+use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, ROOM};
+
+use crate::common::{TIMEOUT, run};
+
+pub fn config() -> DirectConfig {
+    DirectConfig::default().service("limits: {messagesPerSecond: 1000, stanzasPerSecond: 1000}")
+}
+
+/// Fills the first block of the index. Returns Alice's client.
+pub async fn talk(node: &DirectNode) -> Result<DirectClient> {
+    let mut hatter = node.login("hatter").await?;
+    hatter.join(ROOM, "Hatter").await?;
+    hatter.send_groupchat(ROOM, "treacle tea").await?;
+    hatter.expect_body("treacle tea").await?;
+    let mut alice = node.login("alice").await?;
+    alice.join(ROOM, "Alice").await?;
+    let correction = "<body>green tea</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>";
+    for (id, children) in [("m1", "<body>black tea</body>"), ("m2", correction)] {
+        alice.send(&format!("<message type='groupchat' id='{id}' to='{ROOM}'>{children}</message>")).await?;
+    }
+    for n in 0..70 {
+        alice.send_groupchat(ROOM, &format!("cup {n}")).await?;
+    }
+    alice.expect_body("cup 69").await?;
+    Ok(alice)
+}
+
+/// The bodies of the results. `with` may be empty.
+pub async fn search(client: &mut DirectClient, text: &str, with: &str) -> Result<Vec<String>> {
+    let field = |var, value| format!("<field var='{var}'><value>{value}</value></field>");
+    let form = format!("<x xmlns='jabber:x:data' type='submit'>{}{}</x>", field("withtext", text), field("with", with));
+    let response = client.iq("set", Some(ROOM), &format!("<query xmlns='urn:xmpp:mam:2'>{form}</query>")).await?;
+    ensure!(response.attr("type") == Some("result"), "{}", String::from(&response));
+    let body = |stanza| {
+        let child = |parent: minidom::Element, name| parent.children().find(|child| child.name() == name).cloned();
+        Some(["result", "forwarded", "message", "body"].into_iter().try_fold(stanza, child)?.text())
+    };
+    Ok(client.collect(Duration::ZERO).await?.into_iter().filter_map(body).collect())
+}
+
+pub async fn wait_for_index(is_ready: impl Fn() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !is_ready() {
+        assert!(Instant::now() < deadline, "the room was not indexed");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+/// Whether the raw postings in a store have a word.
+fn is_indexed(store: &Path, word: &str) -> bool {
+    let db = Connection::open(store).unwrap();
+    let mut select = db.prepare("SELECT postings FROM search_block WHERE postings IS NOT NULL").unwrap();
+    let postings: Vec<u8> =
+        select.query_map([], |row| row.get::<_, Vec<u8>>(0)).unwrap().flat_map(Result::unwrap).collect();
+    postings.as_chunks().0.iter().any(|posting| u32::from_le_bytes(*posting) & !63 == Term::of(&[word]).0 << 6)
+}
+
+async fn command(store: &Path, line: &str) -> String {
+    let url = format!("sqlite:{}", store.display());
+    let output = run(&line.split(' ').chain(["--store", &url]).collect::<Vec<_>>(), store.parent().unwrap()).await;
+    assert_eq!(output.code, 0, "{line}: {}", output.err);
+    output.out
+}
+
+#[tokio::test]
+async fn search_finds_new_and_restored_messages_and_forgets_an_erased_user() -> Result<()> {
+    let mut node = config().start().await?;
+    let store = node.store();
+    let mut alice = talk(&node).await?;
+    assert_eq!(search(&mut alice, "69", "").await?, ["cup 69"]);
+    wait_for_index(|| is_indexed(&store, "treacle")).await;
+    assert_eq!(search(&mut alice, "TEA", "").await?, ["treacle tea", "green tea"]);
+    assert_eq!(search(&mut alice, "tea", &format!("{ROOM}/Hatter")).await?, ["treacle tea"]);
+    assert_eq!(search(&mut alice, "tea", "alice@wonderland.lit").await?, ["green tea"]);
+    let found = command(&store, "log rabbithole --search Treacle").await;
+    assert!(found.lines().count() == 1 && found.contains("Hatter: treacle tea"), "{found}");
+
+    let earlier = store.with_file_name("earlier.db");
+    command(&store, "backup earlier.db").await;
+    assert!(is_indexed(&earlier, "treacle"));
+    assert_eq!(command(&earlier, "log rabbithole --search Treacle").await, found);
+    // No node runs on the backup, so this covers both kinds of erasure.
+    for store in [&store, &earlier] {
+        command(store, "erase hatter@wonderland.lit --yes").await;
+        for word in ["treacle", "nick:Hatter", "user:hatter@wonderland.lit"] {
+            assert!(!is_indexed(store, word), "{word}");
+        }
+    }
+    assert_eq!(search(&mut alice, "tea", "").await?, ["green tea"]);
+    command(&store, "backup later.db").await;
+    assert!(!String::from_utf8_lossy(&std::fs::read(store.with_file_name("later.db"))?).contains("treacle"));
+
+    std::fs::write(store.with_file_name("room.json"), command(&store, "export rabbithole").await)?;
+    node.stop().await?;
+    std::fs::remove_file(&store)?;
+    command(&store, "restore rabbithole@rooms.wonderland.lit room.json").await;
+    node.start_again().await?;
+    wait_for_index(|| is_indexed(&store, "green")).await;
+    assert_eq!(search(&mut node.login("alice").await?, "tea", "").await?, ["green tea"]);
+    Ok(())
+}
