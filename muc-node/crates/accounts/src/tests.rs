@@ -43,7 +43,7 @@ impl Host for Recorder {
         self.output.lock().unwrap().push(format!("room: {}", String::from_utf8_lossy(&stanza)));
     }
 
-    fn forward(&self, stanza: warren_xmpp::Stanza) {
+    fn forward(&self, stanza: Stanza) {
         self.send_to_room(stanza.to_bytes());
     }
 
