@@ -210,7 +210,7 @@ fn unsupported_requests_get_their_standard_errors() {
         ("set", "<query xmlns='jabber:iq:roster'><item jid='b@example.org'/></query>".to_owned(), "<not-allowed"),
         ("set", publish(omemo, "current", "<list xmlns='urn:example'/>", "open"), "<feature-not-implemented"),
         ("get", pubsub(&format!("<items node='{omemo}'/>")), "<item-not-found"),
-        ("get", "<blocklist xmlns='urn:xmpp:blocking'/>".to_owned(), "<service-unavailable"),
+        ("get", "<blocklist xmlns='urn:xmpp:blocking'/>".to_owned(), "<blocklist"),
         ("set", bookmark("tea@rooms.example.org/nick", "", ""), "<bad-request"),
         ("set", publish(profile::NICK, "a", "<other xmlns='urn:example'/>", "open"), "<invalid-payload"),
         ("set", "<vCard xmlns='vcard-temp'><PHOTO><BINVAL>?</BINVAL></PHOTO></vCard>".to_owned(), "Base64"),
