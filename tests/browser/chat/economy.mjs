@@ -94,6 +94,8 @@ test("scrolling through a long archive shows every message in order, and keeps t
       nodes: document.querySelectorAll("*").length,
     }));
     assert.ok(shown.includes(String(oldest - 1)), "no message is skipped");
+    // The Rust test ends a script that is silent for minutes.
+    if (oldest % 5000 < 100) console.log(`scrolled back to message ${oldest}`);
     oldest = Number(shown[0]);
     assert.deepEqual(shown, numbered(shown.length, oldest));
     maxNodes = Math.max(maxNodes, nodes);
