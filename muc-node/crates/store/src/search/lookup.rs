@@ -86,7 +86,6 @@ fn matching_blocks(dialect: &Dialect, lookup: &Lookup, max: usize) -> Statement<
     };
     let order = order(lookup);
     // `MATERIALIZED` stops the planner from walking through the room's blocks instead of using the inverted index.
-    // SQLite would prepare the statement again for each use if its limit were a bare parameter.
     let sql = format!(
         "WITH hits AS MATERIALIZED ({hits}) \
          SELECT block, (SELECT postings FROM search_block WHERE room = ?1 AND block = chosen.block) FROM ( \

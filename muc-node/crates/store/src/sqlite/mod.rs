@@ -15,6 +15,7 @@ use std::path::{Path as FilePath, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 use warren_model::{Batch, Lane, Path, UnixMs};
 
@@ -95,6 +96,8 @@ impl Connector {
     fn reader(&self) -> Result<SqliteReader, StoreError> {
         let conn = self.connect()?;
         conn.pragma_update(None, "query_only", true)?;
+        // SQLite would otherwise prepare a cached statement again whenever a parameter might change its plan.
+        conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         Ok(SqliteReader { conn, shims: Vec::new(), _connector: Some(self.clone()) })
     }
 }
