@@ -116,6 +116,8 @@ fn rare_races_with_direct_users_pass() {
         (1_798_379_016, "the next owner resends the response to a join"),
         (1_798_410_384, "a stanza ends the one-way incident of an unused path"),
         (1_798_410_435, "a node holds a client for 8 s after its takeover"),
+        (1_798_500_711, "a replica reloads its pending messages after the clock has jumped forward"),
+        (1_798_501_629, "a late message arrives just after the clock was set back"),
         (1_798_501_707, "two short mesh outages leave output unacknowledged for 20 s"),
     ] {
         let violations = run_plan(Plan::new(seed).with_direct_users(), None, false).violations;

@@ -235,6 +235,7 @@ impl Room {
             change_notices::flush(self);
             self.federation().update_health(first_effect);
             self.federation().announce_outages();
+            self.federation().record_oldest_pending();
         }
         self.outbox.count_sent_since(first_effect, &self.occupants);
         self.outbox.finish(effects);

@@ -262,7 +262,9 @@ impl Federation<'_> {
             |room: &&BareJid| trackers.get(*room).is_some_and(|tracker| tracker.episode().via.as_ref() == Some(peer));
         let remote = message.origin.as_ref().filter(is_reported).unwrap_or(peer);
         if let Some(tracker) = trackers.get_mut(remote) {
-            tracker.record_message(logged.row.sent_at, content.has("delay", ns::DELAY), timing, self.now);
+            // Readers compare the entry's own timestamps, and those stay ahead of a clock that was set back.
+            let arrival = Now { wall: logged.row.at, ..self.now };
+            tracker.record_message(logged.row.sent_at, content.has("delay", ns::DELAY), timing, arrival);
         }
     }
 }

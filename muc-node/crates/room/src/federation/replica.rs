@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row};
+use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
 use super::peering::{Event, Peering};
@@ -51,6 +51,8 @@ pub(super) struct ReplicaQueue {
     /// The id of the store query that reloads the pending messages after the room is loaded, or `None` once it has
     /// finished. New messages are not sent to the primary until then.
     recovery_read: Option<ReadId>,
+    /// The position of the oldest pending message, as last written to the store.
+    recorded_oldest: Option<Seq>,
     /// The id of the last message sent to the primary since this room last joined it. The next message names it as its
     /// predecessor.
     last_sent_id: Option<Box<str>>,

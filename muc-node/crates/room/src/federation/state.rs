@@ -47,6 +47,7 @@ impl FederationState {
         let peerings = peerings.into_iter().map(|row| (row.peer.clone(), Peering::from_row(row, now))).collect();
         let mut state = Self {
             peerings,
+            replica: ReplicaQueue::restore(records),
             outages: Outages::restore(records, now),
             remote_bans: RemoteBans::restore(records),
             held: HeldMessages::restore(records),

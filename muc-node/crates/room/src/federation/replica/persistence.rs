@@ -2,18 +2,28 @@
 //! entries in the room log, so that they survive a restart.
 
 use jid::Jid;
+use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use warren_model::{ArchiveRef, LogKind, LogRow, Now, Query, QueryResult, Row, Seq, UnixMs};
+use warren_model::{ArchiveRef, LogKind, LogRow, Now, Query, QueryResult, RecordRow, Row, Seq, UnixMs};
 use warren_xmpp::{Content, Head, MessageType, Stanza};
 
 use super::{MAX_TIMED_OUT_MESSAGES, PendingMessage, ReplicaQueue, replica_timeouts};
 use crate::feature::{repeats, subject_only};
 use crate::federation::Federation;
+use crate::federation::records::Record;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
 use crate::state::{Entry, Outbox};
 
 const PAGE_ROWS: usize = 256;
+
+/// The log position of the oldest pending message. The record exists only while a message is pending.
+#[derive(Serialize, Deserialize)]
+struct OldestPending(u64);
+
+impl Record for OldestPending {
+    const KIND: &str = "pending";
+}
 
 impl Federation<'_> {
     /// Writes a pending message to the room log, in an entry that clients never see. A message is pending until the
@@ -29,9 +39,26 @@ impl Federation<'_> {
         self.room.append(entry).row.clone()
     }
 
+    /// Stores the position from which the next load of the room must search. Called after each input.
+    pub(crate) fn record_oldest_pending(&mut self) {
+        let queue = &mut self.room.federation.replica;
+        let unrecovered = queue.recovery_read.and(queue.recorded_oldest);
+        let positions = queue.pending.iter().filter_map(|message| Some(message.row.as_ref()?.seq));
+        let oldest = positions.chain(unrecovered).min();
+        if oldest == queue.recorded_oldest {
+            return;
+        }
+        queue.recorded_oldest = oldest;
+        match oldest {
+            Some(seq) => OldestPending(seq.0).save(self.room.info.jid(), &mut self.room.outbox),
+            None => OldestPending::delete(self.room.info.jid(), &mut self.room.outbox),
+        }
+    }
+
     /// Called after the room was loaded. Starts to reload the stored messages that the primary room has not confirmed.
-    /// It searches only the end of the log, because a message that is much older than the last entry has already timed
-    /// out.
+    ///
+    /// The search starts at [`OldestPending`], and always covers the most recent entries. Those hold the messages that
+    /// have just timed out, and the pending messages of a release that wrote no such record.
     pub(in crate::federation) fn recover_pending_messages(&mut self) {
         if self.room.info.is_replica() {
             let timeout = u64::try_from(replica_timeouts(&self.room.info).1.as_millis()).unwrap_or(u64::MAX);
@@ -49,7 +76,10 @@ impl Federation<'_> {
             return false;
         }
         let after = match answer {
-            QueryResult::Positions(found) => found.first().copied().flatten().map(|seq| Seq(seq.0.saturating_sub(1))),
+            QueryResult::Positions(found) => {
+                let starts = found.iter().copied().chain([self.room.federation.replica.recorded_oldest]);
+                starts.flatten().min().map(|seq| Seq(seq.0.saturating_sub(1)))
+            }
             QueryResult::Log(rows) => {
                 let last = rows.last().map(|row| row.seq);
                 for row in std::mem::take(rows) {
@@ -111,7 +141,7 @@ impl Federation<'_> {
             pending.row = Some(row);
             return self.room.federation.replica.timed_out.push_back(pending);
         }
-        // Store the message again at the end of the log, because the next load of the room searches only the newest
+        // Store the message again at the end of the log, because a node of release e68484c4 searches only the newest
         // entries.
         clear_pending_row(&mut self.room.outbox, Some(row));
         pending.row = Some(self.persist_pending_message(&pending));
@@ -120,6 +150,11 @@ impl Federation<'_> {
 }
 
 impl ReplicaQueue {
+    pub(in crate::federation) fn restore(records: &[RecordRow]) -> Self {
+        let recorded_oldest = OldestPending::restore(records).map(|(_, oldest)| Seq(oldest.0)).next();
+        Self { recorded_oldest, ..Self::default() }
+    }
+
     /// Records that the primary room did not confirm a message in time. The message stays in the store, because the
     /// primary may have received it. Another site may then relay it back to this room, even after a restart, and this
     /// room publishes the stored copy.
