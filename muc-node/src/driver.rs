@@ -190,7 +190,7 @@ impl Driver {
     pub(crate) async fn run_while(
         &mut self,
         timeout: Duration,
-        condition: impl Fn(&Self) -> bool,
+        mut condition: impl FnMut(&Self) -> bool,
     ) -> Result<(), Fatal> {
         let until = clock::boot() + timeout;
         self.turn()?;

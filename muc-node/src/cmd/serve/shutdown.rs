@@ -47,19 +47,50 @@ impl Signals {
     }
 }
 
+/// Runs the steps that depend on the store. Their timeouts add up to more than a pod's grace period, so the node stops
+/// waiting once the store has committed nothing for [`DRAIN_TIMEOUT`].
+#[derive(Debug, Default)]
+struct StoreProgress {
+    uncommitted_bytes: usize,
+    stalled_since: Option<Duration>,
+}
+
+impl StoreProgress {
+    async fn wait_while(
+        &mut self,
+        driver: &mut Driver,
+        timeout: Duration,
+        condition: impl Fn(&Driver) -> bool,
+    ) -> Result<(), Fatal> {
+        driver.run_while(timeout, |driver| self.stalled_for(driver) < DRAIN_TIMEOUT && condition(driver)).await
+    }
+
+    fn stalled_for(&mut self, driver: &Driver) -> Duration {
+        let bytes = driver.node().uncommitted_bytes();
+        let previous = std::mem::replace(&mut self.uncommitted_bytes, bytes);
+        if bytes == 0 || bytes < previous {
+            self.stalled_since = None;
+            return Duration::ZERO;
+        }
+        let now = clock::boot();
+        now.saturating_sub(*self.stalled_since.get_or_insert(now))
+    }
+}
+
 /// Shuts the node down gracefully.
 ///
 /// # Errors
 /// If the store fails or is taken over meanwhile.
 pub async fn shut_down(driver: &mut Driver) -> Result<(), Fatal> {
+    let mut store = StoreProgress::default();
     driver.disconnect_clients().await?;
     driver.set_reading_paused(true);
     let is_idle = |driver: &Driver| driver.is_durable() && driver.is_flushed();
-    driver.run_while(DRAIN_TIMEOUT, |driver| !is_idle(driver) || driver.node().deferred_bytes() > 0).await?;
+    store.wait_while(driver, DRAIN_TIMEOUT, |driver| !is_idle(driver) || driver.node().deferred_bytes() > 0).await?;
     // Handle or refuse the stanzas that are still delayed, for example by a rate limit, while the link can still carry
     // the responses.
     driver.flush_deferred()?;
-    driver.run_while(DRAIN_TIMEOUT, |driver| !is_idle(driver)).await?;
+    store.wait_while(driver, DRAIN_TIMEOUT, |driver| !is_idle(driver)).await?;
     // The next node that hosts these rooms resends all output whose delivery is unconfirmed. To avoid such duplicates,
     // ping the remote domains: a response confirms everything sent before the ping. Resume reading to receive the
     // responses.
@@ -70,7 +101,7 @@ pub async fn shut_down(driver: &mut Driver) -> Result<(), Fatal> {
     }
     driver.set_reading_paused(true);
     driver.flush_deferred()?;
-    driver.run_while(DRAIN_TIMEOUT, |driver| !is_idle(driver)).await?;
+    store.wait_while(driver, DRAIN_TIMEOUT, |driver| !is_idle(driver)).await?;
     driver.close_link();
     // S2S streams close only after all stanzas read from them are handled, including those that a rate limit delays.
     driver.flush_deferred()?;
@@ -80,13 +111,13 @@ pub async fn shut_down(driver: &mut Driver) -> Result<(), Fatal> {
     if driver.cluster().is_some() {
         // Commit all input before another node connects to the XMPP server. Otherwise that node could commit newer
         // stanzas ahead of the ones that this node has read.
-        driver.run_while(SETTLE_TIMEOUT, |driver| !driver.is_durable()).await?;
+        store.wait_while(driver, SETTLE_TIMEOUT, |driver| !driver.is_durable()).await?;
         // Hand this node's shards (groups of rooms) over to other nodes. The stanzas that are still pending are
         // forwarded to the new owners, which acknowledge them.
         driver.drain()?;
-        driver.run_while(SETTLE_TIMEOUT, |driver| !driver.is_handed_over()).await?;
+        store.wait_while(driver, SETTLE_TIMEOUT, |driver| !driver.is_handed_over()).await?;
     }
-    driver.run_while(SETTLE_TIMEOUT, |driver| !driver.is_durable()).await?;
+    store.wait_while(driver, SETTLE_TIMEOUT, |driver| !driver.is_durable()).await?;
     let uncommitted = driver.node().uncommitted_bytes();
     if uncommitted > 0 {
         tracing::warn!(bytes = uncommitted, "stopping with uncommitted input; none of it was delivered");

@@ -1,4 +1,4 @@
-//! Tests a node that starts before its PostgreSQL server.
+//! Tests a node that starts before its PostgreSQL server, or stops after it.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use tokio::task::spawn_blocking;
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{Node, SECRET, Site, get};
+use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, get, groupchat};
 
 fn serve(store: &str, more: &[&str]) -> Node {
     let args = ["serve", "--store", store, "--admin", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--mesh-plaintext"];
@@ -51,4 +51,27 @@ async fn node_waits_for_its_database_but_exits_if_it_is_rejected() {
     assert!(!get(patient.admin().await, "/ready").await.1.contains("store"));
     assert_eq!(misconfigured.wait_for_exit().await.code(), Some(1));
     assert!(misconfigured.log().contains("database \"nowhere\" does not exist"), "{}", misconfigured.log());
+}
+
+#[tokio::test]
+async fn node_without_its_database_stops_within_the_grace_period_of_a_pod() {
+    let start = || {
+        let postgres = Server::start(Durability::Memory).unwrap();
+        let url = postgres.database_url().unwrap();
+        (postgres, url)
+    };
+    let (postgres, url) = spawn_blocking(start).await.unwrap();
+    let acceptor = Acceptor::bind(SECRET).await.unwrap();
+    let site = Site::for_acceptor(&acceptor);
+    let mut node = serve(&url, &["--manifests", &site.manifests().display().to_string()]);
+    let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+    link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
+
+    let _postgres = spawn_blocking(move || postgres.kill().map(|()| postgres)).await.unwrap().unwrap();
+    link.send(groupchat(ALICE, ROOM, "m1", "never stored")).await.unwrap();
+    node.wait_for_log("store write failed").await;
+    drop((link, acceptor));
+    node.signal("TERM");
+    assert!(node.wait_for_exit().await.success(), "{}", node.log());
+    assert!(node.log().contains("stopping with uncommitted input"), "{}", node.log());
 }

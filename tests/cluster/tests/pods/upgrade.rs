@@ -118,7 +118,7 @@ fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
 
         eventually("every pod runs this build", async || check_build(&system, &chat, &old_pods).await).await?;
         chat.helm(&["test", "chat", "--timeout=50s"]).await?;
-        chat.remove("chat").await?;
+        chat.remove_site("chat").await?;
         system.uninstall().await?;
         within(30, chat.delete()).await?;
         within(30, system.delete()).await?;

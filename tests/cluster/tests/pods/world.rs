@@ -152,6 +152,20 @@ impl World {
         within(30, async { self.helm(&["uninstall", release, "--wait", "--timeout=30s"]).await.map(drop) }).await
     }
 
+    /// Uninstalls a site. Its nodes lose their database at once, and must still exit before their grace period ends.
+    pub async fn remove_site(&self, release: &str) -> Result<()> {
+        self.remove(release).await?;
+        within(25, async {
+            while !self.kubectl(&["get", "pods", "--field-selector=status.phase=Running", "-o=name"]).await?.is_empty()
+            {
+                tokio::time::sleep(Duration::from_millis(500)).await;
+            }
+            Ok(())
+        })
+        .await
+        .context("pods are still running after the uninstallation")
+    }
+
     /// Starts `kubectl port-forward`, and returns the process and its local address. Dropping the process stops the
     /// forwarding.
     pub async fn forward(&self, to: &str, port: &str) -> Result<(Child, SocketAddr)> {
