@@ -67,9 +67,9 @@ test-web-client: ## Run the web client's unit tests (needs npm)
 	@./tests/browser/install muc-node/web-client
 	cd muc-node/web-client && npm test
 
-test-system: deps browser cluster-tools $(if $(ONLY),,test-web-client) ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name)
+test-system: deps browser cluster-tools $(if $(ONLY),,test-web-client) ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name, ALL=1 adds the nightly ones)
 	$(BUILD)
-	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)' $(ONLY)
+	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)' $(if $(ALL)$(ONLY),--ignore-default-filter) $(ONLY)
 
 test-upgrade: deps ## Test a rolling upgrade from RELEASE (e68484c4 or 18bf57b) and federation with it; builds that commit first
 	$(BUILD)
@@ -92,6 +92,8 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	$(OUT)/warren-sim --keep-going --seeds 5000 --from $$(date +%s)000
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --reconfigure
 	for link in slow hf; do $(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link $$link || exit 1; done
+	SEEDS=300 $(TEST) --test trees
+	PROPTEST_CASES=1000 $(TEST) --test lease
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
 	MINUTES=$(MINUTES) $(TEST) --test faults -- --nocapture three_sites::
 	BACKLOG=100000 $(TEST) --test faults -- --nocapture --test-threads=1 backlog::

@@ -15,15 +15,17 @@ env:
   CONDA_EXE: /usr/share/miniconda/bin/conda
   # At night, a test or scenario that passes only on a retry fails the job.
   NEXTEST_FLAKY_RESULT: ${{ github.event_name == 'schedule' && 'fail' || 'pass' }}
+  # At night, `make test-system` includes its longest tests.
+  ALL: ${{ github.event_name == 'schedule' && '1' || '' }}
 
 jobs:
   run:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
       - run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
-      - run: sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE,NEXTEST_FLAKY_RESULT bash .ci/run
+      - run: sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE,NEXTEST_FLAKY_RESULT,ALL bash .ci/run
 
   advisories:
     runs-on: ubuntu-24.04

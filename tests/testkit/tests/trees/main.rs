@@ -344,7 +344,7 @@ fn backlog_beyond_the_unacknowledged_limit_is_delivered_once() {
 fn run_seeds(replicas: Option<OutagePolicy>, always_join: bool) {
     let env_number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse::<u64>().ok());
     let first = env_number("SEED");
-    let count = env_number("SEEDS").unwrap_or(if first.is_some() { 1 } else { 30 });
+    let count = env_number("SEEDS").unwrap_or(if first.is_some() { 1 } else { 10 });
     let seeds = (0..count).map(|n| first.unwrap_or_default() + n);
     let failures: Vec<_> = seeds
         .filter_map(|seed| run_seed(seed, replicas, always_join).err())
