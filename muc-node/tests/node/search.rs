@@ -33,11 +33,18 @@ pub async fn talk(node: &DirectNode) -> Result<DirectClient> {
     Ok(alice)
 }
 
-/// The bodies of the results. `with` may be empty.
+/// The bodies of the results, which must be the same from both ends of the archive. `with` may be empty.
 pub async fn search(client: &mut DirectClient, text: &str, with: &str) -> Result<Vec<String>> {
+    let oldest = page(client, text, with, "").await?;
+    let newest = page(client, text, with, "<set xmlns='http://jabber.org/protocol/rsm'><before/></set>").await?;
+    ensure!(oldest == newest, "{oldest:?} and {newest:?}");
+    Ok(newest)
+}
+
+async fn page(client: &mut DirectClient, text: &str, with: &str, set: &str) -> Result<Vec<String>> {
     let field = |var, value| format!("<field var='{var}'><value>{value}</value></field>");
     let form = format!("<x xmlns='jabber:x:data' type='submit'>{}{}</x>", field("withtext", text), field("with", with));
-    let response = client.iq("set", Some(ROOM), &format!("<query xmlns='urn:xmpp:mam:2'>{form}</query>")).await?;
+    let response = client.iq("set", Some(ROOM), &format!("<query xmlns='urn:xmpp:mam:2'>{form}{set}</query>")).await?;
     ensure!(response.attr("type") == Some("result"), "{}", String::from(&response));
     let body = |stanza| {
         let child = |parent: minidom::Element, name| parent.children().find(|child| child.name() == name).cloned();
@@ -105,5 +112,17 @@ async fn search_finds_new_and_restored_messages_and_forgets_an_erased_user() -> 
     node.start_again().await?;
     wait_for_index(|| is_indexed(&store, "green")).await;
     assert_eq!(search(&mut node.login("alice").await?, "tea", "").await?, ["green tea"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn unindexed_correction_supersedes_an_indexed_message() -> Result<()> {
+    let node = config().start().await?;
+    let mut alice = talk(&node).await?;
+    wait_for_index(|| is_indexed(&node.store(), "green")).await;
+    let correction = "<body>coffee</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>";
+    alice.send(&format!("<message type='groupchat' id='m3' to='{ROOM}'>{correction}</message>")).await?;
+    alice.expect_body("coffee").await?;
+    assert_eq!(search(&mut alice, "tea", "").await?, ["treacle tea"]);
     Ok(())
 }

@@ -59,4 +59,6 @@ pub struct Candidates {
     pub rows: Vec<LogRow>,
     /// The last examined position, unless the lookup has reached the end of its range.
     pub resume: Option<Seq>,
+    /// The index ends before this position. From here on, `rows` has every examined message, whatever its terms.
+    pub unindexed_from: Seq,
 }

@@ -160,7 +160,7 @@ impl Model {
         } else {
             rows.take(MAX_ROWS).cloned().collect()
         };
-        Candidates { resume: rows.get(MAX_ROWS - 1).map(|row| row.seq), rows }
+        Candidates { resume: rows.get(MAX_ROWS - 1).map(|row| row.seq), rows, unindexed_from: Seq(0) }
     }
 
     /// Infallible version of [`Reader::row_sizes`].

@@ -11,7 +11,7 @@ use crate::sql::{Database, Statement, Value};
 /// The limits of one lookup. The room checks the candidates on the event loop.
 pub const MAX_ROWS: usize = 256;
 const MAX_BYTES: usize = 256 << 10;
-const MIN_BLOCKS: usize = 4;
+const MIN_BLOCKS: usize = 2;
 const MAX_BLOCKS: usize = 64;
 
 /// A block's number and its postings.
@@ -61,8 +61,9 @@ pub fn run<D: Database>(db: &mut D, lookup: &Lookup) -> Result<Candidates, D::Er
             }
         }
     }
+    let unindexed_from = Seq(block::first(first_unindexed));
     if positions.is_empty() {
-        return Ok(Candidates { rows: Vec::new(), resume });
+        return Ok(Candidates { rows: Vec::new(), resume, unindexed_from });
     }
     let mut rows = select_all(db, short_messages(D::SEARCH, lookup, &positions), LogRow::read)?;
     if rows.iter().any(|row| row.payload.is_empty()) {
@@ -71,7 +72,7 @@ pub fn run<D: Database>(db: &mut D, lookup: &Lookup) -> Result<Candidates, D::Er
             resume = rows.last().map(|row| row.seq);
         }
     }
-    Ok(Candidates { rows, resume })
+    Ok(Candidates { rows, resume, unindexed_from })
 }
 
 fn order(lookup: &Lookup) -> &'static str {

@@ -28,8 +28,9 @@ pub(super) struct Search {
 #[derive(Debug)]
 struct Unchecked {
     matches: Vec<(LogRow, Vec<MessageName>)>,
-    /// The corrections up to this position have been applied.
+    /// The corrections between these two positions, both exclusive, have not been applied yet.
     after: Seq,
+    before: Seq,
     batch: Batch,
 }
 
@@ -41,13 +42,13 @@ impl Search {
     /// The next store read.
     pub(super) fn query(&self, scan: Scan, author: Option<&Author>, view: RoomView<'_>) -> Query {
         let room = view.info.id();
-        if let Some(Unchecked { matches, after, .. }) = &self.unchecked {
+        if let Some(Unchecked { matches, after, before, .. }) = &self.unchecked {
             return Query::Search(Lookup {
                 room,
                 terms: matches.iter().flat_map(|(_, names)| names).map(MessageName::term).collect(),
                 mode: Match::Any,
                 after: *after,
-                before: view.log.head().next(),
+                before: *before,
                 backwards: false,
                 wanted: CORRECTIONS_PER_LOOKUP,
             });
@@ -68,14 +69,19 @@ impl Search {
     ) -> Option<Batch> {
         let mut unchecked = match self.unchecked.take() {
             Some(mut unchecked) => {
-                unchecked.apply_corrections(candidates, view.log.head());
+                unchecked.apply_corrections(candidates);
+                unchecked.batch.scanned_rows += scanned_rows(candidates);
+                unchecked.after = candidates.resume.unwrap_or(unchecked.before);
                 unchecked
             }
             None => self.select(candidates, scan, author, view),
         };
         let may_be_corrected = unchecked.matches.iter().any(|(_, names)| !names.is_empty());
         // The limit is reached only while much of the archive is not indexed.
-        if may_be_corrected && unchecked.after < view.log.head() && unchecked.batch.scanned_rows < MAX_SCANNED_ROWS {
+        if may_be_corrected
+            && unchecked.after.next() < unchecked.before
+            && unchecked.batch.scanned_rows < MAX_SCANNED_ROWS
+        {
             self.unchecked = Some(unchecked);
             return None;
         }
@@ -107,12 +113,19 @@ impl Search {
         }
         let last_id = last.map(|row| view.info.id_of(row));
         let batch = Batch { matches: Vec::new(), reached, scanned_rows: scanned_rows(candidates), last_id };
-        Unchecked { after: matches.iter().map(|(row, _)| row.seq).min().unwrap_or_default(), matches, batch }
+        let after = matches.iter().map(|(row, _)| row.seq).min().unwrap_or_default();
+        let mut unchecked = Unchecked { matches, after, before: view.log.head().next(), batch };
+        // A lookup from the end of the log has already returned the corrections that are not indexed.
+        if scan.backwards && scan.before >= unchecked.before {
+            unchecked.apply_corrections(candidates);
+            unchecked.before = candidates.unindexed_from;
+        }
+        unchecked
     }
 }
 
 impl Unchecked {
-    fn apply_corrections(&mut self, candidates: &Candidates, head: Seq) {
+    fn apply_corrections(&mut self, candidates: &Candidates) {
         // Few messages are corrections, so check for the namespace before decoding.
         let correction = memchr::memmem::Finder::new(warren_xmpp::ns::CORRECT);
         for later in candidates.rows.iter().filter(|row| correction.find(&row.payload).is_some()) {
@@ -120,8 +133,6 @@ impl Unchecked {
                 self.matches.retain(|(row, names)| row.seq >= later.seq || !names.contains(&corrected));
             }
         }
-        self.batch.scanned_rows += scanned_rows(candidates);
-        self.after = candidates.resume.unwrap_or(head);
     }
 }
 
