@@ -1,6 +1,7 @@
 //! Message retraction by authors (XEP-0424). The `moderate` feature also uses this module, to look up a message and to
 //! replace it with a tombstone.
 
+mod corrections;
 mod scan;
 
 use std::collections::BTreeMap;
@@ -10,6 +11,7 @@ use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, LogRow, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
 use warren_xmpp::{Condition, Content, El, ErrorType, ns};
 
+use self::corrections::Corrections;
 use super::moderate::{self, Request};
 use crate::federation::FederationState;
 use crate::io::ReadId;
@@ -21,7 +23,8 @@ use crate::store_tools::imported_occupant_id;
 
 /// The limit on a room's concurrent store lookups of messages to retract.
 const MAX_CONCURRENT_SEARCHES: usize = 100;
-/// The number of messages, starting at the retracted one, that are scanned for its corrections.
+/// The number of messages, starting at the retracted one, that are scanned for its corrections. The search index
+/// finds the later ones.
 const CORRECTION_SCAN_ROWS: usize = 100;
 
 /// How far back a newly loaded room searches its log for unfinished retractions, counted from its newest message. A
@@ -126,6 +129,8 @@ enum Search {
     ClientId(Seq),
     /// Reads the message at a position, and the following ones, which may include its corrections.
     Message(Seq, LookupPurpose),
+    /// Looks up the later corrections of that message.
+    Corrections(Corrections),
     /// Scans the log after this position for retractions whose target messages have not been replaced yet.
     Unapplied(Seq),
     /// Finds the log position of the first message within [`RECOVERY_WINDOW_MS`] of the newest one.
@@ -202,6 +207,7 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -
     let rows = if let QueryResult::Log(rows) = answer { std::mem::take(rows) } else { Vec::new() };
     let first = rows.first().map(|row| row.seq);
     let last = rows.last().map(|row| row.seq);
+    let names = corrections::names_of(rows.first());
     let rows: Vec<_> = rows.into_iter().filter_map(DecodedRow::decode).collect();
     match search {
         Search::Position(purpose) => {
@@ -224,7 +230,11 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -
             // The message may have been deleted after the previous read found its position. The first row is then a
             // different message.
             let exists = rows.first().is_some_and(|first| first.row.seq == position);
-            on_message_lookup(room, purpose, if exists { &rows } else { &[] });
+            Corrections::collect(room, purpose, names, if exists { rows } else { Vec::new() });
+        }
+        Search::Corrections(corrections) => {
+            let found = if let QueryResult::Candidates(found) = answer { Some(std::mem::take(found)) } else { None };
+            corrections.on_page(room, found.unwrap_or_default());
         }
         Search::RecoveryStart => {
             if let QueryResult::Positions(found) = answer
@@ -261,6 +271,7 @@ pub(super) fn repeat_lookups(room: &mut Room) {
     for (read, search) in std::mem::take(&mut room.features.retractions.running) {
         match search {
             Search::Message(seq, purpose) => read_message(room, seq, purpose),
+            Search::Corrections(corrections) => corrections.repeat(room),
             other => drop(room.features.retractions.running.insert(read, other)),
         }
     }

@@ -114,6 +114,22 @@ fn room_with_old_secret() -> RoomHarness {
 }
 
 #[test]
+fn removal_covers_a_correction_that_is_far_from_the_message_and_from_the_end() {
+    for by_moderator in [false, true] {
+        let mut harness = room_with_old_secret();
+        let id = harness.logged_ids()[0].clone();
+        let replace = format!("<replace xmlns='{}' id='sent'/>", ns::CORRECT);
+        harness.send_message(HATTER, &format!("<body>edited secret</body>{replace}"));
+        harness.send_message(ALICE, &format!("<body>another author</body>{replace}"));
+        for _ in 0..5 {
+            harness.send_message(ALICE, "<body>x</body>");
+        }
+        harness.handle(if by_moderator { moderation(ALICE, &id) } else { retraction(HATTER, &id) });
+        assert!(!harness.log_contains("secret") && harness.log_contains("another author"));
+    }
+}
+
+#[test]
 fn only_the_author_can_retract_an_old_message_by_a_client_id() {
     let legacy =
         format!("<apply-to xmlns='{}' id='origin'><retract xmlns='{}'/></apply-to>", ns::FASTEN, ns::RETRACT_0);
