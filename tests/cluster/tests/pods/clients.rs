@@ -21,6 +21,7 @@ use crate::{
 
 /// The values that select direct clients, as in the quick start.
 const DIRECT: &str = "clients.enabled=true,server.enabled=false";
+const RETENTION: &str = "service.archive.maxAge=365d,service.archive.maxMessages=0,service.archive.maxBytes=1Gi";
 const LOCAL_DATABASE: &str = "database.image=localhost/postgres:1,storage.size=1Gi";
 const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
 
@@ -28,11 +29,16 @@ const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
 fn quick_start_needs_no_xmpp_server() {
     world::scenario(async |cluster| {
-        ensure!(INSTALL_DOC.contains(&format!("helm install chat charts/warren-site --set {DIRECT}\n")));
+        ensure!(
+            INSTALL_DOC
+                .contains(&format!("helm install chat charts/warren-site --set {DIRECT} \\\n  --set {RETENTION} "))
+        );
         let (system, chat) = (World::new(cluster, "operator").await?, World::new(cluster, "direct").await?);
         system.install().await?;
         let begin = Instant::now();
-        let notes = chat.helm(&["install", "chat", SITE_CHART, "--set", DIRECT, "--set", LOCAL_DATABASE]).await?;
+        let notes = chat
+            .helm(&["install", "chat", SITE_CHART, "--set", DIRECT, "--set", RETENTION, "--set", LOCAL_DATABASE])
+            .await?;
         let commands = world::commands(&notes);
         let [ready, accounts, forward] = &commands[..] else { bail!("expected three commands in the notes: {notes}") };
         chat.shell(ready).await?;

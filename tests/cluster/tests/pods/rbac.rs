@@ -30,6 +30,7 @@ fn operator_uses_every_granted_permission() {
         let objects = [
             ("MucService", "other", service),
             ("FederationPeer", "denmark", json!({"domain": "talk.denmark.lit", "vouch": {"any": true}})),
+            ("FederationPeer", "spare", json!({"domain": "talk.norway.lit", "vouch": {"any": true}})),
             ("FederatedRoom", "cellar", json!({"serviceRef": {"name": "chat"}})),
         ];
         for (kind, name, spec) in objects {
@@ -69,8 +70,9 @@ fn operator_uses_every_granted_permission() {
         let gone = |text: &str| !text.lines().any(|line| line.ends_with("/other"));
         wait_for_output(&chat, &["get", "deployment,pdb,networkpolicy,service", "-o", "name"], gone).await?;
         // Deletion with `--cascade=orphan` needs the garbage collector, which discovers new CRDs only every 30 s.
-        // Delete one room first, to wait until it has discovered Warren's CRDs.
-        chat.kubectl(&["delete", "froom/cellar", "--cascade=orphan", "--timeout=55s"]).await?;
+        // If an earlier test has deleted the CRDs, its watch of each kind also backs off separately. Delete a spare
+        // object of each kind first, to wait until it watches all of them.
+        chat.shell("kubectl delete froom/cellar fpeer/spare mucs/other --cascade=orphan --timeout=100s").await?;
         // Exercise the `get` permission on each kind. Before the operator removes a deleted object from the pods, it
         // confirms the deletion with a `get`, because its cache may be stale.
         chat.kubectl(&["wait", "froom/lobby", "--for=condition=Programmed", "--timeout=55s"]).await?;
