@@ -439,8 +439,8 @@ impl Node {
                 inbound::deliver(self, route, now);
             }
             Frame::Handled(numbers, None) => self.router.handle_acks(&numbers),
-            Frame::Handled(numbers, reply) => {
-                if let Some(finished) = numbers.first().and_then(|n| self.router.handle_ack(*n, reply)) {
+            Frame::Handled(numbers, Some(reply)) => {
+                if let Some(finished) = numbers.first().and_then(|n| self.router.handle_refusal(from, *n, reply)) {
                     delivery::finish(self, finished);
                 }
             }

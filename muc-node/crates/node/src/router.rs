@@ -127,8 +127,17 @@ impl Router {
         }
     }
 
+    /// Handles the error with which the node `owner` has refused a forwarded stanza. Ignores a former owner, because the
+    /// stanza goes to the next one, which may store it.
+    pub(crate) fn handle_refusal(&mut self, owner: Incarnation, n: u64, reply: Bytes) -> Option<Finished> {
+        if self.retained.stanzas.get(&n)?.owner != Some(owner) {
+            return None;
+        }
+        self.handle_ack(n, Some(reply))
+    }
+
     /// Drops the copy of one forwarded stanza. Returns `None` for a repeated acknowledgement.
-    pub(crate) fn handle_ack(&mut self, n: u64, reply: Option<Bytes>) -> Option<Finished> {
+    fn handle_ack(&mut self, n: u64, reply: Option<Bytes>) -> Option<Finished> {
         self.unsent.remove(&n);
         Some(Finished { ack: self.retained.remove(n)?.stanza.ack.share(), reply })
     }
@@ -221,7 +230,7 @@ impl Router {
         requests: &mut Vec<Request>,
     ) -> Option<Finished> {
         if source == cluster.me() {
-            return self.handle_ack(n, Some(reply));
+            return self.handle_refusal(source, n, reply);
         }
         let refusals = self.refusals.entry(source).or_default();
         refusals.insert(n, reply.clone());
