@@ -120,6 +120,7 @@ fn rare_races_with_direct_users_pass() {
         (1_798_501_629, "a late message arrives just after the clock was set back"),
         (1_798_501_707, "two short mesh outages leave output unacknowledged for 20 s"),
         (1_798_700_225, "a former owner refuses a message that the next owner stores"),
+        (1_798_802_110, "a delayed self-presence reaches a client whose joins were all lost"),
     ] {
         let violations = run_plan(Plan::new(seed).with_direct_users(), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");

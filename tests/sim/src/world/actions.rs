@@ -45,6 +45,7 @@ impl World {
             ping: None,
             pings: 0,
             wants_to_join: false,
+            is_join_unread: false,
             last_leave_at: 0,
             may_leave: false,
             up: Channel::default(),
@@ -74,6 +75,7 @@ impl World {
             JoinState::Joining(since) if self.now > since + 15 * SEC => self.join_room(client),
             JoinState::Out if self.faults_enabled && self.rng.percent(60) => self.join_room(client),
             JoinState::Joining(_) | JoinState::Out => {}
+            JoinState::In if !self.faults_enabled && self.clients[client].has_mistaken_join() => self.join_room(client),
             JoinState::In if !self.faults_enabled => self.send_self_ping(client),
             JoinState::In if self.plan.users[self.clients[client].user].is_owner && self.rng.percent(25) => {
                 self.moderate(client);
@@ -101,6 +103,7 @@ impl World {
         session.rejoin_view = None;
         session.renaming = None;
         session.wants_to_join = true;
+        session.is_join_unread = true;
         let stanza = join(&session.jid, &session.room, &session.nick);
         self.send(client, stanza);
     }

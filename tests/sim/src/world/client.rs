@@ -48,11 +48,21 @@ pub(crate) struct Client {
     pub pings: u64,
     /// The client's last request was a join rather than a leave.
     pub wants_to_join: bool,
+    /// No node has read a join since the client last cleared its occupant list.
+    pub is_join_unread: bool,
     /// When the client last sent a leave.
     pub last_leave_at: Micros,
     pub may_leave: bool,
     pub up: Channel,
     pub down: Channel,
+}
+
+impl Client {
+    /// Whether the client took a self-presence that was delayed on its way for the response to a join that was lost. The
+    /// room cannot know that. The client notices it, because no subject follows (XEP-0045 7.2.15).
+    pub fn has_mistaken_join(&self) -> bool {
+        self.is_join_unread && self.in_join_sequence
+    }
 }
 
 impl World {
