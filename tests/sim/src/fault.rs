@@ -1,6 +1,6 @@
 //! The faults of the environment, the processing steps at which they occur, and their scheduling.
 
-use crate::names::{Micros, NODES, SITES};
+use crate::names::{Micros, NODES};
 use crate::rng::Rng;
 
 /// A fault of the environment.
@@ -126,7 +126,14 @@ pub struct ScheduledFault {
 /// The combinations of fault and step are dealt like cards. A shuffled deck contains each combination once, each seed
 /// takes the next `count` cards, and a new deck follows when one is used up. Over many seeds every combination is
 /// therefore equally frequent, while the faults within one seed are unrelated.
-pub fn schedule_faults(seed: u64, count: usize, rng: &mut Rng, begin: Micros, end: Micros) -> Vec<ScheduledFault> {
+pub fn schedule_faults(
+    seed: u64,
+    count: usize,
+    sites: usize,
+    rng: &mut Rng,
+    begin: Micros,
+    end: Micros,
+) -> Vec<ScheduledFault> {
     (0..count)
         .map(|n| {
             let card = seed.wrapping_mul(count as u64).wrapping_add(n as u64);
@@ -135,7 +142,7 @@ pub fn schedule_faults(seed: u64, count: usize, rng: &mut Rng, begin: Micros, en
             Rng::new(deck ^ 0x00de_ca5e).shuffle(&mut combinations);
             let combination = combinations[usize::try_from(position).unwrap_or_default()];
             let (fault, step) = (Fault::ALL[combination / Step::ALL.len()], Step::ALL[combination % Step::ALL.len()]);
-            let site = rng.index(SITES);
+            let site = rng.index(sites);
             let site = if fault.needs_several_nodes() || step == Step::Move { 0 } else { site };
             ScheduledFault {
                 fault,
@@ -226,7 +233,7 @@ mod tests {
     fn every_combination_is_scheduled_equally_often() {
         let mut counts = FaultCounts::default();
         for seed in 0..114 {
-            for scheduled in schedule_faults(seed, 10, &mut Rng::new(seed), 0, 10) {
+            for scheduled in schedule_faults(seed, 10, 2, &mut Rng::new(seed), 0, 10) {
                 counts.record(scheduled.fault, scheduled.step);
             }
         }

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use warren_model::{OutagePolicy, PeerTimers};
 
-use crate::names::{Domain, Micros, SITES};
+use crate::names::{Domain, MAX_SITES, Micros};
+use crate::tree::Tree;
 use direct::{DirectHistory, DirectToken};
 
 /// The serial number of a message that a client sent. The message has `m<token>` as its id and its text.
@@ -33,7 +34,7 @@ pub struct SentMessage {
     /// The client session that sent the message, as an index into [`History::sessions`].
     pub session: usize,
     /// The last position in each site's room log when the message was sent.
-    pub heads: [u64; SITES],
+    pub heads: [u64; MAX_SITES],
     /// The site whose room it was sent to.
     pub site: usize,
     /// When it was sent.
@@ -141,7 +142,7 @@ pub struct PrivateReceipt {
     /// The sender's nick, as shown to the client.
     pub nick: String,
     /// The last position in each site's room log at the time of receipt.
-    pub heads: [u64; SITES],
+    pub heads: [u64; MAX_SITES],
 }
 
 /// A room owner's command to ban, unban or kick another user.
@@ -284,6 +285,15 @@ impl Default for FinalSite {
 }
 
 impl History {
+    /// The site to which the author sent a logged message or subject.
+    pub fn origin(&self, entry: &Entry) -> Option<usize> {
+        match entry.kind {
+            EntryKind::Message(token) | EntryKind::Subject(token) => Some(self.sent.get(token)?.site),
+            EntryKind::Direct(token) => Some(self.direct.users.get(self.direct.messages.get(token)?.user)?.site),
+            _ => None,
+        }
+    }
+
     /// Whether the room on `site` is a replica, which takes its message order from the room on the other site.
     pub fn is_replica(&self, site: usize) -> bool {
         site == 1 && self.replica.is_some()
@@ -293,10 +303,12 @@ impl History {
 /// The record of a whole run.
 #[derive(Clone, Debug, Default)]
 pub struct History {
+    /// The sites and their peerings.
+    pub tree: Tree,
     /// If set, the room on site 1 is a replica that follows the message order of the room on site 0. The policy decides
     /// whether the replica accepts messages while it cannot reach site 0.
     pub replica: Option<OutagePolicy>,
-    /// The timers of the sites for each other.
+    /// The timers of sites 0 and 1 for each other. All other peerings have the default timers.
     pub peer_timers: PeerTimers,
     /// The messages that clients sent, indexed by token.
     pub sent: Vec<SentMessage>,
@@ -315,8 +327,8 @@ pub struct History {
     pub admin_requests: Vec<AdminRequest>,
     /// The users who connect directly to a node. The other fields do not list them or their messages.
     pub direct: DirectHistory,
-    /// The final state of each site.
-    pub sites: [FinalSite; SITES],
+    /// The final state of each site. Sites that are not in the tree keep the default.
+    pub sites: [FinalSite; MAX_SITES],
     /// When the run ended.
     pub end: Micros,
     /// Errors that the simulator detected during the run. The checker reports each of them as a violation.

@@ -1,15 +1,16 @@
-//! Deterministic simulation of two Warren sites, with fault injection and a history checker.
+//! Deterministic simulation of two to six Warren sites, with fault injection and a history checker.
 //!
-//! Site 0 has three nodes, which share one store and have direct connections to each other (the mesh). Site 1 has a
-//! single node. They federate over XML streams, or with [`run_with_link`] over the compact link. Users reach them
+//! Site 0 has three nodes, which share one store and have direct connections to each other (the mesh). Each other site has
+//! a single node. They federate over XML streams, and sites 0 and 1 optionally over the compact link. Users reach them
 //! through XMPP servers, and with [`plan::Plan::with_direct_users`] also through the nodes' own gateways.
 //!
-//! [`run`] derives a plan from a seed: the users, the behaviour of the three XMPP servers, and which fault occurs at
+//! [`run`] derives a plan from a seed: the users, the behaviour of the XMPP servers, and which fault occurs at
 //! which processing step. It executes the plan in virtual time, using the production node code and an in-memory store
 //! that can stall, fail and lose responses. It then ends all faults, lets the system settle, and passes the recorded
 //! history to [`check`](mod@check). A seed always produces the same run.
 //!
 //! - `plan`: the parameters derived from a seed
+//! - `tree`: which site joins which
 //! - `fault`: the faults of the environment, and the steps at which they occur
 //! - `user_action`: the actions of users and of the malicious peer
 //! - `fault_injection`: deliberate bugs in the product, which the checker must detect
@@ -28,6 +29,7 @@ mod rng;
 mod run;
 mod stanza;
 pub mod trace;
+pub mod tree;
 pub mod user_action;
 mod world;
 

@@ -52,7 +52,7 @@ impl Link {
     }
 }
 
-/// Simulates two Warren sites with injected faults, and checks the resulting history.
+/// Simulates Warren sites with injected faults, and checks the resulting history.
 #[derive(Parser)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct Args {
@@ -65,7 +65,10 @@ struct Args {
     /// Run only this seed, and print its trace.
     #[arg(long)]
     seed: Option<u64>,
-    /// Profile of the link between the sites.
+    /// Run a tree of three to six sites instead of two sites.
+    #[arg(long)]
+    tree: bool,
+    /// Profile of the link between sites 0 and 1.
     #[arg(long, value_enum, default_value_t = Link::Normal)]
     link: Link,
     /// Add users who connect directly to the nodes.
@@ -93,7 +96,8 @@ struct Args {
 
 impl Args {
     fn plan(&self, seed: u64) -> Plan {
-        let plan = Plan { reconfigures: self.reconfigure, ..Plan::new(seed).with_link(self.link.profile()) };
+        let plan = if self.tree { Plan::with_tree(seed) } else { Plan::new(seed) };
+        let plan = Plan { reconfigures: self.reconfigure, ..plan.with_link(self.link.profile()) };
         if self.direct { plan.with_direct_users() } else { plan }
     }
 }
@@ -213,8 +217,9 @@ fn report_failure(outcome: &Outcome, args: &Args, injection: Option<FaultInjecti
     }
     let injection = injection.map_or_else(String::new, |injection| format!(" --breakage {}", injection.name()));
     let reconfigure = if args.reconfigure { " --reconfigure" } else { "" };
+    let tree = if args.tree { " --tree" } else { "" };
     let options =
-        format!("{}{}{reconfigure}{injection}", args.link.option(), if args.direct { " --direct" } else { "" });
+        format!("{tree}{}{}{reconfigure}{injection}", args.link.option(), if args.direct { " --direct" } else { "" });
     println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{options}", outcome.seed);
 }
 

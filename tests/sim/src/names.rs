@@ -1,15 +1,32 @@
-//! The simulated topology and its addresses: three XMPP servers, two of which have a Warren site with one room.
+//! The addresses of the simulated XMPP servers and sites. All servers but one have a Warren site with one room.
 
 use std::fmt;
+use std::sync::LazyLock;
 
 use jid::{BareJid, Jid};
 
-/// Number of Warren sites. Site `n` serves the users of XMPP server `n`.
-pub const SITES: usize = 2;
+/// The largest number of Warren sites. Site `n` serves the users of XMPP server `n`.
+pub const MAX_SITES: usize = 6;
 /// Number of nodes of each site.
-pub const NODES: [usize; SITES] = [3, 1];
-/// Number of XMPP servers. The third has no Warren site.
-pub const SERVERS: usize = 3;
+pub const NODES: [usize; MAX_SITES] = [3, 1, 1, 1, 1, 1];
+/// The XMPP server that has no Warren site.
+pub const OUTSIDE_SERVER: usize = MAX_SITES;
+/// The largest number of XMPP servers.
+pub const SERVERS: usize = MAX_SITES + 1;
+
+/// The user domain and the room domain of each server.
+const DOMAINS: [[&str; 2]; SERVERS] = [
+    ["wonderland.lit", "rooms.wonderland.lit"],
+    ["denmark.lit", "talk.denmark.lit"],
+    ["verona.lit", "rooms.verona.lit"],
+    ["scotland.lit", "rooms.scotland.lit"],
+    ["illyria.lit", "rooms.illyria.lit"],
+    ["milan.lit", "rooms.milan.lit"],
+    ["looking.glass", "rooms.looking.glass"],
+];
+/// The localpart of each site's room. A site can subscribe only to a room of the same name.
+pub const ROOM_NAMES: [&str; MAX_SITES] =
+    ["rabbithole", "elsinore", "rabbithole", "rabbithole", "rabbithole", "rabbithole"];
 
 /// Microseconds of virtual time.
 pub type Micros = u64;
@@ -44,79 +61,78 @@ impl fmt::Display for Location {
     }
 }
 
-/// The simulated XMPP domains.
+/// A simulated XMPP domain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Domain {
-    /// Users of site 0.
-    Wonderland,
-    /// Rooms of site 0.
-    Rooms,
-    /// Users of site 1.
-    Denmark,
-    /// Rooms of site 1.
-    Talk,
-    /// Users of the third server.
-    Glass,
-    /// Rooms of the malicious peer, on the third server.
-    Mirror,
+pub struct Domain {
+    server: usize,
+    is_component: bool,
 }
 
 impl Domain {
-    /// All variants.
-    pub const ALL: [Self; 6] = [Self::Wonderland, Self::Rooms, Self::Denmark, Self::Talk, Self::Glass, Self::Mirror];
+    /// The users of the server that has no site.
+    pub const GLASS: Self = Self::users(OUTSIDE_SERVER);
+    /// The rooms of the malicious peer.
+    pub const MIRROR: Self = Self::rooms(OUTSIDE_SERVER);
 
     /// Returns the domain name.
     pub fn name(self) -> &'static str {
-        match self {
-            Self::Wonderland => "wonderland.lit",
-            Self::Rooms => "rooms.wonderland.lit",
-            Self::Denmark => "denmark.lit",
-            Self::Talk => "talk.denmark.lit",
-            Self::Glass => "looking.glass",
-            Self::Mirror => "rooms.looking.glass",
-        }
+        DOMAINS[self.server][usize::from(self.is_component)]
+    }
+
+    /// Returns the simulated domain that has this name.
+    pub fn named(name: &str) -> Option<Self> {
+        (0..SERVERS).flat_map(Self::hosted_by).find(|domain| domain.name() == name)
     }
 
     /// Returns the domain of `jid`, if it is one of the simulated domains.
     pub fn of(jid: &Jid) -> Option<Self> {
-        let name = jid.domain().as_str();
-        Self::ALL.into_iter().find(|domain| domain.name() == name)
+        Self::named(jid.domain().as_str())
+    }
+
+    /// Returns both domains of a server.
+    pub fn hosted_by(server: usize) -> [Self; 2] {
+        [Self::users(server), Self::rooms(server)]
     }
 
     /// Returns the index of the server that hosts this domain.
     pub fn server(self) -> usize {
-        match self {
-            Self::Wonderland | Self::Rooms => 0,
-            Self::Denmark | Self::Talk => 1,
-            Self::Glass | Self::Mirror => 2,
-        }
+        self.server
     }
 
     /// Whether this is the domain of a room service.
     pub fn is_component(self) -> bool {
-        matches!(self, Self::Rooms | Self::Talk | Self::Mirror)
+        self.is_component
     }
 
     /// Returns the user domain of a server.
-    pub fn users(server: usize) -> Self {
-        [Self::Wonderland, Self::Denmark, Self::Glass][server]
+    pub const fn users(server: usize) -> Self {
+        Self { server, is_component: false }
     }
 
-    /// Returns the room domain of a site.
-    pub fn rooms(site: usize) -> Self {
-        [Self::Rooms, Self::Talk][site]
+    /// Returns the room domain of a server.
+    pub const fn rooms(server: usize) -> Self {
+        Self { server, is_component: true }
     }
 }
 
 /// Returns the domain of the users who connect directly to a site's nodes. No XMPP server hosts it.
 pub fn direct_domain(site: usize) -> &'static str {
-    ["people.wonderland.lit", "people.denmark.lit"][site]
+    [
+        "people.wonderland.lit",
+        "people.denmark.lit",
+        "people.verona.lit",
+        "people.scotland.lit",
+        "people.illyria.lit",
+        "people.milan.lit",
+    ][site]
 }
 
 /// Returns the address of a site's room.
 pub fn room(site: usize) -> BareJid {
-    let text = ["rabbithole@rooms.wonderland.lit", "elsinore@talk.denmark.lit"][site];
-    bare(text)
+    static ROOMS: LazyLock<[BareJid; MAX_SITES]> = LazyLock::new(|| {
+        std::array::from_fn(|site| bare(&format!("{}@{}", ROOM_NAMES[site], Domain::rooms(site).name())))
+    });
+    ROOMS[site].clone()
 }
 
 /// Parses a bare JID, and panics if it is invalid.
@@ -146,8 +162,7 @@ pub fn homoglyph(letter: char) -> Option<char> {
     pairs.into_iter().find(|(latin, _)| *latin == letter).map(|(_, cyrillic)| cyrillic)
 }
 
-/// Whether the other site accepts stanzas that a user from the domain `user` sends to the room on `site`. It rejects
-/// them if that domain is its own user domain, because a peer may not speak for a site's own users.
-pub fn is_federated(user: Domain, site: usize) -> bool {
-    user != Domain::users(1 - site)
+/// Whether these are the two sites that may federate over the compact link.
+pub fn is_compact_route(a: usize, b: usize) -> bool {
+    matches!((a, b), (0, 1) | (1, 0))
 }

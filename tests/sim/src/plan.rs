@@ -5,8 +5,9 @@ use std::time::Duration;
 use warren_model::{ClientsConfig, LinkProfile, OutagePolicy};
 
 use crate::fault::{ScheduledFault, Step, schedule_faults};
-use crate::names::{Domain, MS, Micros, SEC, SERVERS, SITES, direct_domain};
+use crate::names::{Domain, MAX_SITES, MS, Micros, SEC, SERVERS, direct_domain};
 use crate::rng::Rng;
+use crate::tree::Tree;
 
 /// The XMPP server implementation whose failure behaviour is modelled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +59,8 @@ pub const RECONNECT_GRACE: Micros = 60 * SEC;
 pub struct Plan {
     /// The seed.
     pub seed: u64,
+    /// The sites and their peerings.
+    pub tree: Tree,
     /// The users.
     pub users: Vec<UserPlan>,
     /// The implementation of each XMPP server.
@@ -89,11 +92,11 @@ pub struct Plan {
     /// If set, the room on site 1 is a replica that follows the message order of the room on site 0. The policy decides
     /// whether the replica accepts messages while it cannot reach site 0.
     pub replica: Option<OutagePolicy>,
-    /// The room on site 1 joins the room on site 0 (XEP-0289) even while it has no occupants of its own.
+    /// Each room joins its upstream room (XEP-0289) even while it has no occupants of its own.
     pub always_join: bool,
-    /// The site that accepts only one stanza per second from the other site.
+    /// The site that accepts only one stanza per second from each peer.
     pub rate_limiting_site: Option<usize>,
-    /// If set, both sites run in S2S mode and federate over the compact link.
+    /// If set, all sites run in S2S mode, and sites 0 and 1 federate over the compact link.
     pub compact: Option<CompactPlan>,
     /// The users who connect directly. Without any, the sites accept no direct clients.
     pub direct_users: Vec<DirectUserPlan>,
@@ -121,75 +124,33 @@ pub struct CompactPlan {
 pub const FAULTS_PER_SEED: usize = 12;
 
 impl Plan {
-    /// Derives the plan from `seed`.
+    /// Derives a plan for two sites from `seed`.
     pub fn new(seed: u64) -> Self {
+        Self::for_tree(seed, Tree::default())
+    }
+
+    /// Derives a plan for a tree of three to six sites from `seed`.
+    pub fn with_tree(seed: u64) -> Self {
+        Self::for_tree(seed, Tree::random(&mut Rng::new(seed ^ 0x7_4ee5)))
+    }
+
+    fn for_tree(seed: u64, tree: Tree) -> Self {
+        let sites = tree.sites().len();
         let mut rng = Rng::new(seed ^ 0x5eed_0000_0000);
-        let flavour = |rng: &mut Rng| if rng.percent(50) { Flavour::Prosody } else { Flavour::Ejabberd };
         let (begin, end) = (8 * SEC, 8 * SEC + rng.range(45, 80) * SEC);
-        let mut users = Vec::new();
-        for site in 0..SITES {
-            for n in 0..rng.range(1, 2) {
-                let name = [["alice", "hatter"], ["hamlet", "ophelia"]][site][usize::try_from(n).unwrap_or_default()];
-                users.push(UserPlan {
-                    name: name.into(),
-                    domain: Domain::users(site),
-                    site,
-                    always_rejoins: n == 0,
-                    is_owner: n == 0,
-                    misbehaves: false,
-                });
-            }
-        }
-        // Users who reach their room over S2S: one from the third server, and perhaps one from the other site's server.
-        users.push(UserPlan {
-            name: "cat".into(),
-            domain: Domain::Glass,
-            site: rng.index(SITES),
-            always_rejoins: false,
-            is_owner: false,
-            misbehaves: false,
-        });
-        if rng.percent(60) {
-            let site = rng.index(SITES);
-            let name = ["yorick", "dormouse"][site].into();
-            users.push(UserPlan {
-                name,
-                domain: Domain::users(1 - site),
-                site,
-                always_rejoins: rng.percent(50),
-                is_owner: false,
-                misbehaves: false,
-            });
-        }
-        if rng.percent(30) {
-            users.push(UserPlan {
-                name: "duchess".into(),
-                domain: Domain::Glass,
-                site: rng.index(SITES),
-                always_rejoins: true,
-                is_owner: false,
-                misbehaves: false,
-            });
-        }
-        if rng.percent(60) {
-            let domain = Domain::users(rng.index(SERVERS));
-            let site = rng.index(SITES);
-            users.push(UserPlan {
-                name: "mallory".into(),
-                domain,
-                site,
-                always_rejoins: false,
-                is_owner: false,
-                misbehaves: true,
-            });
-        }
-        let faults = schedule_faults(seed, FAULTS_PER_SEED, &mut rng, begin, end - 5 * SEC);
+        let users = random_users(&tree, &mut rng);
+        let faults = schedule_faults(seed, FAULTS_PER_SEED, sites, &mut rng, begin, end - 5 * SEC);
         let moves = faults.iter().any(|armed| armed.step == Step::Move);
-        let tail = rng.percent(25).then(|| (rng.index(SITES), rng.range(begin + 10 * SEC, end - 15 * SEC)));
+        let tail = rng.percent(25).then(|| (rng.index(sites), rng.range(begin + 10 * SEC, end - 15 * SEC)));
+        let mut flavours = [Flavour::Prosody; SERVERS];
+        for server in tree.servers() {
+            flavours[server] = if rng.percent(50) { Flavour::Prosody } else { Flavour::Ejabberd };
+        }
         Self {
             seed,
+            tree,
             users,
-            flavours: [flavour(&mut rng), flavour(&mut rng), flavour(&mut rng)],
+            flavours,
             resend: rng.percent(30),
             latency: [MS, 20 * MS, 150 * MS][rng.index(3)],
             action_interval: rng.range(1500, 4000) * MS,
@@ -198,9 +159,9 @@ impl Plan {
             rolling_update: (moves || rng.percent(40)).then(|| rng.range(begin, begin + 25 * SEC)),
             faults,
             tail_loss: tail,
-            forgery_target: rng.percent(40).then(|| rng.index(SITES)),
+            forgery_target: rng.percent(40).then(|| rng.index(sites)),
             late_move_percent: [20, 50, 80][rng.index(3)],
-            rate_limiting_site: rng.percent(25).then(|| rng.index(SITES)),
+            rate_limiting_site: rng.percent(25).then(|| rng.index(sites)),
             s2s_mode: rng.percent(60),
             replica: None,
             always_join: Rng::new(seed ^ 0xa1_3a75).percent(40),
@@ -262,13 +223,55 @@ impl Plan {
         self.faults_end + self.compact.map_or(0, |compact| compact.settle_time)
     }
 
-    /// Decides whether the room on site 1 is a replica. If the malicious peer targets site 1, the room is never a
-    /// replica. A replica accepts joins only from other replicas, so the malicious peer's room could not join it.
+    /// Decides whether the room on site 1 is a replica. A replica accepts joins only from other replicas, so the room is
+    /// none if another site or the malicious peer joins it.
     fn with_replica(mut self) -> Self {
         let modes =
             [Some(OutagePolicy::Refuse), Some(OutagePolicy::Refuse), Some(OutagePolicy::Continue), None, None, None];
-        self.replica =
-            modes[Rng::new(self.seed ^ 0x5e9_11ca).index(modes.len())].filter(|_| self.forgery_target != Some(1));
+        if self.forgery_target != Some(1) && self.tree.peers(1) == [0] {
+            self.replica = modes[Rng::new(self.seed ^ 0x5e9_11ca).index(modes.len())];
+        }
         self
     }
+}
+
+fn random_users(tree: &Tree, rng: &mut Rng) -> Vec<UserPlan> {
+    const RESIDENTS: [&[&str]; MAX_SITES] =
+        [&["alice", "hatter"], &["hamlet", "ophelia"], &["juliet", "romeo"], &["macbeth"], &["viola"], &["prospero"]];
+    const VISITORS: [&str; MAX_SITES] = ["yorick", "dormouse", "banquo", "feste", "ariel", "knave"];
+    let user = |name: &str, domain, site| UserPlan {
+        name: name.into(),
+        domain,
+        site,
+        always_rejoins: false,
+        is_owner: false,
+        misbehaves: false,
+    };
+    let sites = tree.sites().len();
+    let mut users = Vec::new();
+    for site in tree.sites() {
+        for (n, name) in (0..rng.range(1, 2)).zip(RESIDENTS[site]) {
+            users.push(UserPlan {
+                always_rejoins: n == 0,
+                is_owner: n == 0 && !tree.subscribes(site),
+                ..user(name, Domain::users(site), site)
+            });
+        }
+    }
+    // Users who reach their room over S2S: one from the outside server, and perhaps one from another site's server.
+    users.push(user("cat", Domain::GLASS, rng.index(sites)));
+    if rng.percent(60) {
+        let site = rng.index(sites);
+        let visitor = user(VISITORS[site], Domain::users((site + 1) % sites), site);
+        users.push(UserPlan { always_rejoins: rng.percent(50), ..visitor });
+    }
+    if rng.percent(30) {
+        users.push(UserPlan { always_rejoins: true, ..user("duchess", Domain::GLASS, rng.index(sites)) });
+    }
+    if rng.percent(60) {
+        let domains: Vec<_> = tree.servers().map(Domain::users).collect();
+        let domain = domains[rng.index(domains.len())];
+        users.push(UserPlan { misbehaves: true, ..user("mallory", domain, rng.index(sites)) });
+    }
+    users
 }

@@ -43,6 +43,14 @@ fn seeds_pass_with_direct_users() {
 }
 
 #[test]
+fn seeds_pass_on_trees() {
+    for seed in 0..16 {
+        let violations = run_plan(Plan::with_tree(seed), None, false).violations;
+        assert!(violations.is_empty(), "seed {seed} with --tree: {violations:?}");
+    }
+}
+
+#[test]
 fn seeds_pass_over_a_slow_compact_link() {
     assert_compact_seeds_pass(0..30, LinkProfile::Slow);
 }

@@ -29,7 +29,7 @@ fn direct_entries(log: &[Entry]) -> impl Iterator<Item = (DirectToken, &Entry)> 
 }
 
 /// Checks that every message is acknowledged in the end, and that it is then stored or refused. A stored message is in
-/// both sites' logs, and only once if it has an `origin-id`.
+/// every site's log, and only once if it has an `origin-id`.
 fn check_messages(history: &History, findings: &mut Findings) {
     let mut ids: BTreeMap<(usize, DirectToken), Vec<&str>> = BTreeMap::new();
     for (site, state) in history.sites.iter().enumerate() {
@@ -40,7 +40,6 @@ fn check_messages(history: &History, findings: &mut Findings) {
     for (token, message) in history.direct.messages.iter().enumerate() {
         let user = &history.direct.users[message.user];
         let stored = ids.remove(&(user.site, token)).unwrap_or_default();
-        let replicated = ids.remove(&(1 - user.site, token)).unwrap_or_default();
         let details = || format!("d{token} of {}: {message:?}, stored {} times", user.account, stored.len());
         if stored.is_empty() && !message.refused {
             let rule = if message.acknowledged { "acknowledged message lost" } else { "message never handled" };
@@ -53,7 +52,7 @@ fn check_messages(history: &History, findings: &mut Findings) {
         } else if stored.len() + usize::from(message.refused) > message.copies {
             findings.add("direct message both refused and logged", details());
         }
-        if stored != replicated {
+        if history.tree.others(user.site).any(|other| ids.remove(&(other, token)).unwrap_or_default() != stored) {
             findings.add("direct message not replicated once", details());
         }
     }

@@ -1,4 +1,4 @@
-//! Checks that each message reaches the other site exactly once and in order.
+//! Checks that each message reaches every other site exactly once and in order.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,6 @@ use warren_model::OutagePolicy;
 
 use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History};
-use crate::names::{SITES, is_federated};
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
     // A site whose database failover lost its newest log entries may have lost messages that it had already
@@ -14,8 +13,10 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
     if history.sites.iter().any(|site| site.tail_lost) {
         return;
     }
-    for site in 0..SITES {
-        check_replication(history, site, findings);
+    for site in history.tree.sites() {
+        for other in history.tree.others(site) {
+            check_replication(history, site, other, findings);
+        }
     }
     if history.replica == Some(OutagePolicy::Refuse) {
         check_total_order(history, findings);
@@ -36,22 +37,24 @@ fn check_total_order(history: &History, findings: &mut Findings) {
     }
 }
 
-/// Returns the messages that users sent to the room on `site` and that must also reach the other site. Each item is the
+/// Returns the messages that users sent to the room on `site` and that must also reach `other`. Each item is the
 /// message's serial number (token) and its log entry.
-fn federated_messages(history: &History, site: usize) -> impl Iterator<Item = (usize, &Entry)> {
+fn federated_messages(history: &History, site: usize, other: usize) -> impl Iterator<Item = (usize, &Entry)> {
     history.sites[site].log.iter().filter(|entry| !entry.remote).filter_map(move |entry| {
         let EntryKind::Message(token) = entry.kind else { return None };
         let message = history.sent.get(token)?;
-        is_federated(history.sessions.get(message.session)?.domain, site).then_some((token, entry))
+        history.tree.relays(history.sessions.get(message.session)?.domain, site, other).then_some((token, entry))
     })
 }
 
-/// Checks that the other site's log contains each message from `federated_messages` exactly once, and in order. That
-/// log must contain no other messages from remote sites.
-fn check_replication(history: &History, site: usize, findings: &mut Findings) {
-    let (origin, destination) = (site_name(site), site_name(1 - site));
+/// Checks that the log of `other` contains each message from `federated_messages` exactly once, and in order. That
+/// log must contain no other messages from `site`.
+fn check_replication(history: &History, site: usize, other: usize, findings: &mut Findings) {
+    let (origin, destination) = (site_name(site), site_name(other));
     let mut copies: BTreeMap<&str, Vec<&Entry>> = BTreeMap::new();
-    let remote = history.sites[1 - site].log.iter().filter(|entry| entry.remote);
+    // No site expects an entry of unknown origin, or one that has come back to its origin, so those are reported too.
+    let is_from_site = |entry: &Entry| history.origin(entry).is_none_or(|origin| origin == site || origin == other);
+    let remote = history.sites[other].log.iter().filter(|entry| entry.remote && is_from_site(entry));
     for entry in remote.filter(|entry| matches!(entry.kind, EntryKind::Message(_) | EntryKind::Unknown)) {
         copies.entry(&entry.id).or_default().push(entry);
     }
@@ -60,7 +63,7 @@ fn check_replication(history: &History, site: usize, findings: &mut Findings) {
     // configured to log them by itself during an outage, and order is then not guaranteed: after a crash, messages that
     // were in flight to the primary can be logged after newer ones.
     let in_order = !history.is_replica(site) || history.replica == Some(OutagePolicy::Refuse);
-    for (token, entry) in federated_messages(history, site) {
+    for (token, entry) in federated_messages(history, site, other) {
         match copies.remove(&*entry.id).as_deref() {
             None | Some([]) => {
                 findings.add(

@@ -6,10 +6,10 @@ use warren_model::OutagePolicy;
 
 use super::{Findings, by_token, site_name};
 use crate::history::{Entry, EntryKind, History, MessageKind, SentMessage, Token};
-use crate::names::{NODES, SITES};
+use crate::names::NODES;
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
-    for site in 0..SITES {
+    for site in history.tree.sites() {
         check_provenance(history, site, findings);
         check_outcomes(history, site, findings);
         check_sender_order(history, site, findings);

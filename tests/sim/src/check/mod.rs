@@ -20,6 +20,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::history::{Entry, EntryKind, History, Token};
+use crate::names::Domain;
 
 /// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,9 +74,9 @@ pub fn check(history: &History) -> Findings {
     findings
 }
 
-/// Returns the name of a site's room, for use in violation texts.
+/// Returns the name of a site, for use in violation texts.
 fn site_name(site: usize) -> &'static str {
-    ["rabbithole", "elsinore"][site]
+    Domain::users(site).name()
 }
 
 /// Groups a room log's messages and subject changes by [`Token`], the serial number of the message that a client sent.

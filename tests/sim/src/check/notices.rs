@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use warren_model::UnixMs;
+use warren_model::{PeerTimers, UnixMs};
 
 use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History, Notice};
-use crate::names::{SITES, room};
+use crate::names::{is_compact_route, room};
 
 /// A room may log this many notices about one site within [`FLOOD_WINDOW_MS`] (docs/limits.md).
 const MAX_NOTICES_PER_WINDOW: usize = 5;
@@ -14,9 +14,11 @@ const FLOOD_WINDOW_MS: u64 = 600_000;
 /// A message must be announced if its delay exceeds the peer's `ackTimeout`, which is the room's threshold, by this much.
 const LATE_MARGIN_MS: u64 = 5000;
 
+type NoticesByRoom<'a> = BTreeMap<&'a str, Vec<(&'a Entry, &'a Notice)>>;
+
 pub(super) fn check(history: &History, findings: &mut Findings) {
-    for site in 0..SITES {
-        let mut by_peer: BTreeMap<&str, Vec<(&Entry, &Notice)>> = BTreeMap::new();
+    for site in history.tree.sites() {
+        let mut by_peer: NoticesByRoom<'_> = BTreeMap::new();
         for entry in &history.sites[site].log {
             let EntryKind::Notice(notice) = &entry.kind else { continue };
             if entry.remote || !entry.jid.is_empty() {
@@ -28,8 +30,9 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
         for notices in by_peer.values() {
             check_sequence(history, site, notices, findings);
         }
-        let about_other_site = by_peer.remove(room(1 - site).as_str()).unwrap_or_default();
-        check_completeness(history, site, &about_other_site, findings);
+        for peer in history.tree.peers(site) {
+            check_completeness(history, site, peer, &by_peer, findings);
+        }
     }
 }
 
@@ -60,30 +63,40 @@ fn check_sequence(history: &History, site: usize, notices: &[(&Entry, &Notice)],
     }
 }
 
-/// Checks the notices about the other site, which is reachable at the end of the run.
-fn check_completeness(history: &History, site: usize, notices: &[(&Entry, &Notice)], findings: &mut Findings) {
+/// Checks the notices about `peer` and the sites behind it, which are all reachable at the end of the run.
+fn check_completeness(
+    history: &History,
+    site: usize,
+    peer: usize,
+    by_room: &NoticesByRoom<'_>,
+    findings: &mut Findings,
+) {
     let log = &history.sites[site].log;
-    let last = notices.last();
-    if let Some((entry, _)) = last.filter(|(_, notice)| notice.type_ == "unreachable") {
+    let is_behind_peer = |other: usize| history.tree.route(site, other).first() == Some(&peer);
+    let branch = history.tree.sites().filter(|other| is_behind_peer(*other));
+    let notices: Vec<_> = branch.filter_map(|other| by_room.get(room(other).as_str())).collect();
+    let last = || notices.iter().filter_map(|notices| notices.last());
+    for (entry, _) in last().filter(|(_, notice)| notice.type_ == "unreachable") {
         findings.add("outage never announced as over", format!("row {} of {}", entry.seq, site_name(site)));
     }
     let is_message = |entry: &Entry| matches!(entry.kind, EntryKind::Message(_) | EntryKind::Direct(_));
-    let remote_messages = || log.iter().filter(|entry| entry.remote && is_message(entry));
+    let is_from_peer = |entry: &Entry| entry.remote && history.origin(entry).is_none_or(is_behind_peer);
+    let remote_messages = || log.iter().filter(|entry| is_message(entry) && is_from_peer(entry));
     // The other site also relays the messages of the malicious peer.
     let forged = log.iter().filter(|entry| entry.kind == EntryKind::ForgedMessage).count();
-    let reported: usize = notices.iter().map(|(_, notice)| notice.late).sum();
+    let reported: usize = notices.iter().copied().flatten().map(|(_, notice)| notice.late).sum();
     if reported > remote_messages().count() + forged {
         findings.add("too many late messages reported", format!("{reported} in {}", site_name(site)));
     }
     // The warning of an unstable connection covers the late messages after it. Their summary follows ten minutes later,
     // which is after the end of the run.
-    if last.is_some_and(|(_, notice)| notice.type_ == "unstable") {
+    if last().any(|(_, notice)| notice.type_ == "unstable") {
         return;
     }
-    let announced = last.map_or(0, |(entry, _)| entry.seq);
+    let announced = last().map(|(entry, _)| entry.seq).max().unwrap_or(0);
     // A downstream room receives the messages from before its users joined as history.
-    let since = if site == 0 { 0 } else { occupied_since(log) };
-    let threshold = history.peer_timers.ack_timeout;
+    let since = if history.tree.upstream(site) == Some(peer) { occupied_since(log) } else { 0 };
+    let threshold = if is_compact_route(site, peer) { history.peer_timers } else { PeerTimers::default() }.ack_timeout;
     let is_late =
         |entry: &&Entry| entry.sent_at > since && entry.at > UnixMs(entry.sent_at).plus(threshold).0 + LATE_MARGIN_MS;
     if let Some(entry) = remote_messages().filter(is_late).find(|entry| entry.seq > announced) {

@@ -1,14 +1,14 @@
-//! Checks that the clients and both sites agree on who is in the room. No occupant may remain after its client has gone
+//! Checks that the clients and all sites agree on who is in the room. No occupant may remain after its client has gone
 //! (a "ghost"), and no connected client may be removed without cause.
 
 use std::collections::BTreeSet;
 
 use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History, Occupant};
-use crate::names::{Domain, SITES, full, is_federated, is_malicious_peer_user};
+use crate::names::{Domain, full, is_malicious_peer_user};
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
-    for site in 0..SITES {
+    for site in history.tree.sites() {
         if let Err(reason) = &history.sites[site].quiescent {
             findings.add("site not quiescent", format!("{}: {reason}", site_name(site)));
         }
@@ -63,32 +63,29 @@ fn local_occupants(history: &History, site: usize) -> impl Iterator<Item = &Occu
     history.sites[site].roster.iter().filter(|occupant| occupant.local)
 }
 
-/// Checks that the remote occupants on `site` are exactly the occupants who joined on the other site. They are matched
+/// Checks that the remote occupants on `site` are exactly the occupants who joined on the other sites. They are matched
 /// by JID, because an occupant's nick can differ between the sites.
 fn check_remote_occupants(history: &History, site: usize, findings: &mut Findings) {
-    let peered = local_occupants(history, 1).next().is_some();
-    let expected: BTreeSet<&str> = local_occupants(history, 1 - site)
-        .filter(|occupant| {
-            peered && Domain::of(&full(&occupant.jid)).is_none_or(|domain| is_federated(domain, 1 - site))
-        })
-        .map(|occupant| &*occupant.jid)
-        .collect();
-    // When several sessions share a nick, their site announces only one of them to its peer.
-    let shown: BTreeSet<&str> = history.sites[site]
-        .roster
-        .iter()
-        .filter(|occupant| !occupant.local && !is_malicious_peer_user(&occupant.jid))
-        .map(|occupant| &*occupant.jid)
-        .collect();
-    let nick_of =
-        |jid: &str| local_occupants(history, 1 - site).find(|occupant| occupant.jid == jid).map(|p| p.nick.clone());
-    let nicks: BTreeSet<Option<String>> = shown.iter().map(|jid| nick_of(jid)).collect();
-    for jid in expected.difference(&shown) {
-        if !nicks.contains(&nick_of(jid)) {
-            findings.add("missing remote occupant", format!("{jid} is not shown in {}", site_name(site)));
+    let roster = history.sites[site].roster.iter();
+    let remote = roster.filter(|occupant| !occupant.local && !is_malicious_peer_user(&occupant.jid));
+    let shown: BTreeSet<&str> = remote.map(|occupant| &*occupant.jid).collect();
+    let mut ghosts = shown.clone();
+    for other in history.tree.others(site) {
+        let is_relayed = |occupant: &&Occupant| {
+            Domain::of(&full(&occupant.jid)).is_none_or(|domain| history.tree.relays(domain, other, site))
+        };
+        for occupant in local_occupants(history, other).filter(is_relayed) {
+            ghosts.remove(&*occupant.jid);
+            // When several sessions share a nick, their site announces only one of them to its peer.
+            let mut sessions = local_occupants(history, other).filter(|session| session.nick == occupant.nick);
+            // Every occupant writes at the end of the run, so a site with summarised presence lists them all too.
+            if !sessions.any(|session| shown.contains(&*session.jid)) {
+                findings
+                    .add("missing remote occupant", format!("{} is not shown in {}", occupant.jid, site_name(site)));
+            }
         }
     }
-    for jid in shown.difference(&expected) {
+    for jid in ghosts {
         findings.add("ghost remote occupant", format!("{jid} is shown in {}", site_name(site)));
     }
 }

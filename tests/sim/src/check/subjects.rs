@@ -2,16 +2,22 @@
 
 use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History, MessageKind};
-use crate::names::{SITES, is_federated};
 use crate::stanza::parse_token;
 use crate::world::START_UNIX_MS;
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
-    for site in 0..SITES {
+    for site in history.tree.sites() {
         check_client_subjects(history, site, findings);
         check_timestamps(history, site, findings);
+        if let Some(upstream) = history.tree.upstream(site) {
+            check_convergence(history, [upstream, site], findings);
+        }
     }
-    let subjects = [0, 1].map(|site| last_subject(&history.sites[site].log));
+}
+
+/// Checks that two peers end with the same subject.
+fn check_convergence(history: &History, sites: [usize; 2], findings: &mut Findings) {
+    let subjects = sites.map(|site| last_subject(&history.sites[site].log));
     let [upstream, downstream] = &subjects;
     // Of two subject changes, the one with the later timestamp wins. The sites therefore converge only if their clocks
     // agree and neither has lost log entries in a database failover.
@@ -19,10 +25,14 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
     // A site rejects stanzas that the other site relays on behalf of the first site's own users. If such a user set the
     // subject on the other site, the two subjects may therefore differ.
     let known = subjects.iter().flatten().filter_map(|text| history.sent.get(parse_token(text)?));
-    let shared = known.into_iter().all(|message| is_federated(history.sessions[message.session].domain, message.site));
+    let shared = known.into_iter().all(|message| {
+        sites.iter().all(|site| history.tree.relays(history.sessions[message.session].domain, message.site, *site))
+    });
     if upstream != downstream && !may_diverge && shared {
-        findings
-            .add("subjects diverged", format!("{upstream:?} in {}, {downstream:?} in {}", site_name(0), site_name(1)));
+        findings.add(
+            "subjects diverged",
+            format!("{upstream:?} in {}, {downstream:?} in {}", site_name(sites[0]), site_name(sites[1])),
+        );
     }
 }
 

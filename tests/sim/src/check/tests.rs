@@ -66,7 +66,7 @@ fn valid_history() -> History {
     };
     history.sent = vec![message(1), message(2)];
     history.sessions =
-        vec![session(ALICE, Domain::Wonderland, 0, "alice"), session(HAMLET, Domain::Denmark, 1, "hamlet")];
+        vec![session(ALICE, Domain::users(0), 0, "alice"), session(HAMLET, Domain::users(1), 1, "hamlet")];
     history.sites[0].log = vec![
         entry(1, "a", EntryKind::Join, ALICE, false),
         entry(2, "b", EntryKind::Join, HAMLET, true),
@@ -284,8 +284,8 @@ fn detects_ban_violations() {
 /// Adds m2, a private message from Alice to Hamlet.
 fn add_private_message(history: &mut History) {
     let kind = MessageKind::Private("hamlet".into());
-    history.sent.push(SentMessage { kind, session: 0, site: 0, heads: [4, 4], ..SentMessage::default() });
-    history.private_receipts.push(PrivateReceipt { session: 1, token: 2, nick: "alice".into(), heads: [4, 4] });
+    history.sent.push(SentMessage { kind, session: 0, site: 0, heads: [4; _], ..SentMessage::default() });
+    history.private_receipts.push(PrivateReceipt { session: 1, token: 2, nick: "alice".into(), heads: [4; _] });
 }
 
 #[test]

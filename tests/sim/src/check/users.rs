@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::visits::{Visit, Visits, bare};
 use super::{Findings, site_name};
 use crate::history::{AdminCommand, AdminRequest, Entry, EntryKind, History, MessageKind};
-use crate::names::{SITES, homoglyph, is_malicious_peer_user};
+use crate::names::{homoglyph, is_malicious_peer_user};
 
 /// How far a peer's clock may be ahead (docs/limits.md).
 const MAX_PEER_CLOCK_SKEW_MS: u64 = 120_000;
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
-    let visits: [Visits<'_>; SITES] = [0, 1].map(|site| Visits::from_log(&history.sites[site].log));
+    let visits: Vec<_> = history.tree.sites().map(|site| Visits::from_log(&history.sites[site].log)).collect();
     for (site, visits) in visits.iter().enumerate() {
         check_roster(history, site, visits, findings);
         check_authors(history, site, visits, findings);
@@ -44,8 +44,6 @@ fn has_nick_from_lost_tail(lost_tail: &[Entry], entry: &Entry) -> bool {
 /// Checks that each message is logged with its sender's JID, the sender's nick in that room, and its original
 /// timestamp.
 fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: &mut Findings) {
-    let other_log: BTreeMap<&str, &Entry> =
-        history.sites[1 - site].log.iter().map(|entry| (&*entry.id, entry)).collect();
     for entry in &history.sites[site].log {
         let (EntryKind::Message(token) | EntryKind::Subject(token)) = entry.kind else { continue };
         let Some(message) = history.sent.get(token) else { continue };
@@ -61,9 +59,14 @@ fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: 
                 .add("wrong author", format!("{} was sent by {author}, but is logged from {}", location(), entry.jid));
         }
         let nick = visits.nick_at(&entry.jid, entry.seq);
-        // `origin` is the same message's entry in the log of the site to which the author sent it. It is ignored if
+        // `origin` is the same message's entry in the log of the site from which it arrived. It is ignored if
         // that site's room is a replica, because the primary room replaces the timestamps of a replica's messages.
-        let origin = other_log.get(&*entry.id).filter(|_| entry.remote && !history.is_replica(1 - site));
+        let origin = match history.tree.route(site, message.site).first() {
+            Some(&peer) if !history.is_replica(peer) => {
+                history.sites[peer].log.iter().find(|other| other.id == entry.id)
+            }
+            _ => None,
+        };
         let nick_matches = match (nick, origin) {
             (Some(nick), _) => entry.nick == nick || has_nick_from_lost_tail(&history.sites[site].lost_tail, entry),
             // The author has left this room. The logged nick must be the author's nick on the originating site,
@@ -132,7 +135,7 @@ fn check_forged_stanzas(history: &History, site: usize, visits: &Visits<'_>, fin
     }
 }
 
-/// Checks that an occupant who joined on `site` is kicked or banned only at the request of a room owner on either site.
+/// Checks that an occupant who joined on `site` is kicked or banned only at the request of a room owner on any site.
 fn check_removals(history: &History, site: usize, findings: &mut Findings) {
     let removed = |entry: &&Entry| entry.kind == EntryKind::Removed;
     for entry in history.sites[site].log.iter().filter(removed).filter(|entry| !entry.remote) {
@@ -144,7 +147,8 @@ fn check_removals(history: &History, site: usize, findings: &mut Findings) {
             };
             request.site == site && is_target && request.head_at_request < entry.seq
         });
-        let elsewhere = history.sites[1 - site].log.iter().chain(&history.sites[1 - site].lost_tail).filter(removed);
+        let peers = history.tree.peers(site).into_iter().map(|peer| &history.sites[peer]);
+        let elsewhere = peers.flat_map(|peer| peer.log.iter().chain(&peer.lost_tail)).filter(removed);
         if !requested && !elsewhere.into_iter().any(|other| other.remote && other.jid == entry.jid) {
             findings
                 .add("removal without a request", format!("{}, row {} of {}", entry.jid, entry.seq, site_name(site)));
@@ -206,7 +210,7 @@ fn check_bans(history: &History, site: usize, visits: &Visits<'_>, findings: &mu
 }
 
 /// Checks that a private message reaches only its recipient, under its sender's nick, and at most once.
-fn check_private_messages(history: &History, visits: &[Visits<'_>; SITES], findings: &mut Findings) {
+fn check_private_messages(history: &History, visits: &[Visits<'_>], findings: &mut Findings) {
     let mut seen = BTreeSet::new();
     for receipt in &history.private_receipts {
         let (recipient, token) = (&history.sessions[receipt.session], receipt.token);

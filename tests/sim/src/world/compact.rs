@@ -16,11 +16,13 @@ use super::link::format_stanza;
 use super::queue::{ChannelId, Event, Pid};
 use super::{Envelope, World};
 use crate::fault::{CutCounts, Step};
-use crate::names::{Domain, Location, MS, Micros, SEC, SITES};
+use crate::names::{Domain, Location, MS, Micros, SEC};
 use crate::plan::CompactPlan;
 use crate::rng::Rng;
 use connection::Connection;
 
+/// The link connects the first two sites.
+const ENDS: usize = 2;
 /// The time step in which the link moves bytes.
 const POLL_INTERVAL: Micros = 100 * MS;
 /// How often a node learns of the link's progress.
@@ -101,7 +103,7 @@ fn peer_of(at: Location) -> &'static str {
 impl World {
     /// The domain that the node at `at` reaches over the compact link, if the run has one.
     pub(super) fn compact_peer(&self, at: Location) -> Option<&'static str> {
-        self.compact.as_ref().map(|_| peer_of(at))
+        (self.compact.is_some() && at.site < ENDS).then(|| peer_of(at))
     }
 
     /// Advances the link by one time step, and schedules the next step.
@@ -112,7 +114,7 @@ impl World {
             Some(_) => self.cut_compact_link(),
             None => self.attempt_connection(),
         }
-        for at in (0..SITES).flat_map(Location::all_of) {
+        for at in (0..ENDS).flat_map(Location::all_of) {
             if let Some(pid) = self.process(at).map(|process| process.pid).filter(|_| self.paused_until(at).is_none()) {
                 self.inform(pid);
                 self.take_peer_output(pid);
@@ -171,7 +173,7 @@ impl World {
 
     fn move_bytes(&mut self) {
         let now = self.now;
-        for site in 0..SITES {
+        for site in 0..ENDS {
             let route = *self.routes.between(site, 1 - site);
             let Some(CompactLink { plan, connection: Some(connection), .. }) = &mut self.compact else { return };
             if now >= plan.cuts_end {

@@ -11,7 +11,7 @@ use warren_store::{FaultyStore, Incarnation, Model, Work};
 
 use super::World;
 use crate::fault_injection::FaultInjection;
-use crate::names::{Domain, Location, bare, room};
+use crate::names::{Domain, Location, ROOM_NAMES, bare, is_compact_route, room};
 
 fn object(kind: ObjectKind, name: &str, body: Body) -> Work {
     let object = Object {
@@ -27,7 +27,6 @@ fn object(kind: ObjectKind, name: &str, body: Body) -> Work {
 impl World {
     /// Writes a site's configuration objects to its store, as an earlier process would have done.
     pub(super) fn declare(&mut self, site: usize) {
-        let peer = Domain::rooms(1 - site);
         let streams =
             S2sConfig { require_tls: true, external: true, dialback: true, blocked: [].into(), denied_networks: None };
         let component = ComponentConfig { host: String::new(), port: 0, secret: String::new() };
@@ -51,40 +50,18 @@ impl World {
             maintenance_until: None,
             clients,
         };
-        // One stanza per second is low enough that a few active users exceed it.
-        let rate_limit = (self.plan.rate_limiting_site == Some(site)).then_some(1);
-        let peer = PeerConfig {
-            domain: peer.name().into(),
-            vouch: Vouch::Any,
-            rooms: PeerRooms::All,
-            flavour: FlavourHint::Warren,
-            shares_archive: self.plan.always_join,
-            limits: PeerLimits { stanzas_per_second: rate_limit, ..PeerLimits::default() },
-            ..PeerConfig::default()
-        };
-        let malicious_peer = PeerConfig {
-            domain: Domain::Mirror.name().into(),
-            vouch: Vouch::Domains(["tweedle.lit".into()].into()),
-            flavour: FlavourHint::Auto,
-            ..peer.clone()
-        };
-        let peer = match self.plan.compact.map(|compact| compact.profile) {
-            None | Some(LinkProfile::Normal) => peer,
-            Some(LinkProfile::Slow) => PeerConfig { slow: true, timers: PeerTimers::SLOW, ..peer },
-            Some(LinkProfile::Hf) => PeerConfig { slow: true, hf: true, timers: PeerTimers::HF, ..peer },
-        };
-        self.history.peer_timers = peer.timers;
-        let uplink = (site == 1).then(|| Uplink {
-            replica: self.plan.replica,
+        self.history.peer_timers = self.peer_config(0, 1).timers;
+        let uplink = self.plan.tree.upstream(site).map(|upstream| Uplink {
+            replica: if site == 1 { self.plan.replica } else { None },
             always: self.plan.always_join,
-            ..Uplink::to(room(0))
+            ..Uplink::to(room(upstream))
         });
         let owners = self.plan.users.iter().filter(|user| user.is_owner && user.site == site);
         let owners = owners.map(|user| (bare(&format!("{}@{}", user.name, user.domain.name())), Affiliation::Owner));
         let mut config = RoomConfig {
             history: History { max_messages: 500, max_age: None },
             affiliations: owners.collect(),
-            participants_may_set_subject: site == 0,
+            participants_may_set_subject: site != 1,
             federation: Some(FederationConfig { uplink, ..FederationConfig::default() }),
             ..RoomConfig::default()
         };
@@ -93,12 +70,24 @@ impl World {
             config.archive_disabled = false;
             config.anonymity = Anonymity::NonAnonymous;
         }
-        let mut objects = vec![
-            object(ObjectKind::MucService, "service", Body::Service(service)),
-            object(ObjectKind::FederationPeer, "peer", Body::Peer(peer)),
-            object(ObjectKind::FederatedRoom, "room", Body::Room { jid: room(site), config, destroy_on_delete: false }),
-        ];
+        let mut objects = vec![object(ObjectKind::MucService, "service", Body::Service(service))];
+        if !self.plan.tree.subscribes(site) {
+            let body = Body::Room { jid: room(site), config, destroy_on_delete: false };
+            objects.push(object(ObjectKind::FederatedRoom, "room", body));
+        }
+        for peer in self.plan.tree.peers(site) {
+            objects.push(object(
+                ObjectKind::FederationPeer,
+                &format!("peer{peer}"),
+                Body::Peer(self.peer_config(site, peer)),
+            ));
+        }
         if self.plan.forgery_target == Some(site) {
+            let malicious_peer = PeerConfig {
+                vouch: Vouch::Domains(["tweedle.lit".into()].into()),
+                flavour: FlavourHint::Auto,
+                ..self.peer_config(site, Domain::MIRROR.server())
+            };
             objects.push(object(ObjectKind::FederationPeer, "liar", Body::Peer(malicious_peer)));
         }
         let mut model = Model::new();
@@ -108,5 +97,31 @@ impl World {
         }
         model.inject_faults(FaultInjection::store(self.injection));
         self.sites[site].store = FaultyStore::new(model);
+    }
+
+    /// The FederationPeer that `site` has for `peer`.
+    fn peer_config(&self, site: usize, peer: usize) -> PeerConfig {
+        // One stanza per second is low enough that a few active users exceed it.
+        let rate_limit = (self.plan.rate_limiting_site == Some(site)).then_some(1);
+        let tree = &self.plan.tree;
+        let is_upstream = tree.upstream(site) == Some(peer);
+        let config = PeerConfig {
+            domain: Domain::rooms(peer).name().into(),
+            vouch: Vouch::Any,
+            rooms: PeerRooms::Only([ROOM_NAMES[site].into()].into()),
+            subscribe: is_upstream && tree.subscribes(site),
+            offers_rooms: !is_upstream && tree.subscribes(peer),
+            presence_summary: is_upstream && tree.summarises(peer, site),
+            flavour: FlavourHint::Warren,
+            shares_archive: self.plan.always_join,
+            limits: PeerLimits { stanzas_per_second: rate_limit, ..PeerLimits::default() },
+            ..PeerConfig::default()
+        };
+        match self.plan.compact.map(|compact| compact.profile) {
+            _ if !is_compact_route(site, peer) => config,
+            None | Some(LinkProfile::Normal) => config,
+            Some(LinkProfile::Slow) => PeerConfig { slow: true, timers: PeerTimers::SLOW, ..config },
+            Some(LinkProfile::Hf) => PeerConfig { slow: true, hf: true, timers: PeerTimers::HF, ..config },
+        }
     }
 }

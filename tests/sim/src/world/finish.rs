@@ -18,7 +18,7 @@ use super::queue::Event;
 use super::site::Process;
 use crate::history::direct::parse_direct_token;
 use crate::history::{Entry, EntryKind, FinalSession, MessageKind, Occupant};
-use crate::names::{Location, Micros, SEC, SITES, room};
+use crate::names::{Location, Micros, SEC, room};
 use crate::stanza::{message_token, parse_notice, subject_text};
 
 /// The longest time that a node may take to either log or refuse a received message, even if its store is slow or
@@ -47,7 +47,7 @@ impl World {
         self.trace.line(self.now, || "faults END".to_owned());
         self.faults_enabled = false;
         self.heal_routes();
-        for site in 0..SITES {
+        for site in self.plan.tree.sites() {
             self.sites[site].mesh_routes.clear();
             for at in Location::all_of(site) {
                 let slot = self.slot(at);
@@ -93,7 +93,7 @@ impl World {
         let end = self.now;
         self.history.end = end;
         self.history.replica = self.plan.replica;
-        for site in 0..SITES {
+        for site in self.plan.tree.sites() {
             self.history.sites[site].log = read_log(self.sites[site].store.durable(), site);
             self.history.sites[site].banned = read_bans(self.sites[site].store.durable(), site);
             self.history.sites[site].quiescent = self.check_quiescent(site);

@@ -4,7 +4,7 @@ use super::World;
 use super::queue::Event;
 use super::store::CommitFault;
 use crate::fault::{Fault, Step};
-use crate::names::{Location, MS, Micros, SEC, SERVERS};
+use crate::names::{Location, MS, Micros, OUTSIDE_SERVER, SEC};
 
 impl World {
     /// Reports that a process has reached `step`, which may trigger a fault. Returns whether the process is still
@@ -139,14 +139,16 @@ impl World {
     }
 
     fn inject_s2s_fault(&mut self, site: usize, fault: Fault) {
-        let others = [[1, 2], [0, 2]][site];
-        let other = others[usize::from(self.rng.percent(50))];
+        let peers = self.plan.tree.peers(site);
+        let other = match peers[..] {
+            [peer] => [peer, OUTSIDE_SERVER][usize::from(self.rng.percent(50))],
+            _ => peers.get(self.rng.index(peers.len() + 1)).copied().unwrap_or(OUTSIDE_SERVER),
+        };
         let directions = match self.rng.below(10) {
             0..6 => vec![(site, other), (other, site)],
             6..8 => vec![(site, other)],
             _ => vec![(other, site)],
         };
-        debug_assert!(other < SERVERS);
         self.mark_route_disturbed(site, other);
         let now = self.now;
         let duration = self.rng.range(500, 45_000) * MS;

@@ -1,4 +1,4 @@
-//! A malicious peer: a third room service that one site has allow-listed. It sends XEP-0289 stanzas that impersonate
+//! A malicious peer: a room service that one site has allow-listed. It sends XEP-0289 stanzas that impersonate
 //! users, take their nicks, reuse ids and carry false timestamps.
 
 use jid::Jid;
@@ -27,7 +27,7 @@ impl World {
         for _ in 0..if flood { 20 } else { 1 } {
             let stanza = self.random_forgery(site);
             self.trace.line(self.now, || format!("FORGED {}", super::link::format_stanza(&stanza)));
-            self.route(Domain::Mirror.server(), Envelope::new(stanza));
+            self.route(Domain::MIRROR.server(), Envelope::new(stanza));
         }
     }
 
@@ -68,7 +68,7 @@ impl World {
             5 => "subject",
             _ => "body",
         };
-        let by = if self.rng.percent(50) { bare(MALICIOUS_ROOM) } else { room(1 - site) };
+        let by = if self.rng.percent(50) { bare(MALICIOUS_ROOM) } else { room((site + 1) % self.sites.len()) };
         ForgedStanza { number: self.forged_stanzas, user, nick, id, by, stamp, owner, kind }.to_stanza(&room(site))
     }
 
@@ -82,7 +82,7 @@ impl World {
     pub(super) fn arrive_at_malicious_peer(&mut self, stanza: &Stanza) {
         let request = stanza.head.type_ == IqType::Get;
         if let Some(answer) = pong(stanza).filter(|_| request) {
-            self.route(Domain::Mirror.server(), Envelope::new(answer));
+            self.route(Domain::MIRROR.server(), Envelope::new(answer));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The simulated world: two sites, three XMPP servers and their clients, driven by one event queue in virtual time and
+//! The simulated world: the sites, the XMPP servers and their clients, driven by one event queue in virtual time and
 //! one random number generator.
 
 mod actions;
@@ -36,7 +36,7 @@ use warren_xmpp::Stanza;
 use crate::fault::{CutCounts, FaultCounts, ScheduledFault};
 use crate::fault_injection::FaultInjection;
 use crate::history::{History, Token};
-use crate::names::{Domain, Location, MS, Micros, SEC, SITES};
+use crate::names::{Domain, Location, MS, Micros, SEC};
 use crate::plan::Plan;
 use crate::rng::Rng;
 use crate::trace::Trace;
@@ -80,7 +80,7 @@ pub struct World {
     now: Micros,
     rng: Rng,
     queue: Queue,
-    sites: [Site; SITES],
+    sites: Vec<Site>,
     routes: Routes,
     streams: BTreeMap<StreamId, Stream>,
     compact: Option<CompactLink>,
@@ -121,14 +121,14 @@ impl World {
             now: 0,
             rng,
             queue: Queue::default(),
-            sites: [Site::new(0), Site::new(1)],
+            sites: plan.tree.sites().map(Site::new).collect(),
             routes: Routes::default(),
             streams: BTreeMap::new(),
             compact: plan.compact.map(|compact| CompactLink::new(compact, plan.seed)),
             ledgers: BTreeMap::new(),
             clients: Vec::new(),
             direct: DirectWorld::new(&plan),
-            history: History::default(),
+            history: History { tree: plan.tree.clone(), ..History::default() },
             arrivals: 0,
             forged_stanzas: 0,
             scheduled_faults,
@@ -178,7 +178,8 @@ impl World {
     }
 
     fn set_up(&mut self) {
-        for site in 0..SITES {
+        self.trace.line(0, || format!("{:?}", self.plan));
+        for site in self.plan.tree.sites() {
             self.declare(site);
             for at in Location::all_of(site) {
                 // Stagger the starts, so that any node can be the first.
@@ -280,7 +281,7 @@ impl World {
     /// Records that a fault affected delivery from `site` to the users of `domain`, or to all users if `domain` is
     /// `None`. The checker then tolerates duplicates and reordering for those users.
     fn mark_disturbed(&mut self, site: usize, domain: Option<Domain>) {
-        for users in [Domain::Wonderland, Domain::Denmark, Domain::Glass] {
+        for users in self.plan.tree.servers().map(Domain::users) {
             if domain.is_none_or(|domain| domain == users) {
                 self.disturbed.insert((site, users));
             }

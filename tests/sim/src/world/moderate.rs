@@ -6,7 +6,7 @@ use warren_xmpp::{IqType, Stanza};
 use super::World;
 use super::client::JoinState;
 use crate::history::{AdminCommand, AdminRequest};
-use crate::names::{SITES, room};
+use crate::names::{MAX_SITES, room};
 use crate::stanza::admin_request;
 use crate::user_action::UserAction;
 
@@ -76,10 +76,10 @@ impl World {
     }
 
     /// Returns the position of the last committed entry in each site's room log.
-    pub(super) fn log_heads(&self) -> [u64; SITES] {
+    pub(super) fn log_heads(&self) -> [u64; MAX_SITES] {
         let no_rows = LoadLimits { messages: 0, bytes: 0, keys: 0 };
         let head =
-            |site: usize| self.sites[site].store.durable().load_room(&room(site), no_rows).map_or(0, |r| r.room.head.0);
-        [head(0), head(1)]
+            |site: usize| Some(self.sites.get(site)?.store.durable().load_room(&room(site), no_rows)?.room.head.0);
+        std::array::from_fn(|site| head(site).unwrap_or(0))
     }
 }

@@ -113,7 +113,9 @@ impl World {
         {
             ledger.new_stream();
         }
-        if let Some(link) = &mut self.compact {
+        if self.compact_peer(at).is_some()
+            && let Some(link) = &mut self.compact
+        {
             link.observe(at, &input);
         }
         let now = self.clock(at);

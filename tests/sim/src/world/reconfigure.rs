@@ -11,7 +11,7 @@ use warren_room::Site;
 
 use super::World;
 use super::queue::Event;
-use crate::names::{Location, MS, Micros, SITES, room};
+use crate::names::{Location, MS, Micros, room};
 
 /// The chance, in percent, that a load or a move of the room coincides with a change.
 const CHANGE_PERCENT: u64 = 50;
@@ -47,7 +47,7 @@ impl World {
 
     /// Records an error for each node or room whose configuration differs from the stored one.
     pub(super) fn check_configuration(&mut self) {
-        for site in 0..SITES {
+        for site in self.plan.tree.sites() {
             let objects = self.stored_objects(site);
             for process in self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref()) {
                 let hosted = process.node.room(&room(site));

@@ -8,7 +8,7 @@ use warren_xmpp::{Condition, ErrorType, IqType, StanzaType};
 
 use super::queue::{Channel, ChannelId, Event};
 use super::{Envelope, World};
-use crate::names::{Domain, Location, MS, Micros, SEC, SERVERS, SITES};
+use crate::names::{Domain, Location, MS, Micros, OUTSIDE_SERVER, SEC, SERVERS, is_compact_route};
 use crate::plan::Flavour;
 use crate::stanza::{bounce, is_groupchat, message_token, parse_token};
 
@@ -211,7 +211,7 @@ impl World {
 
     /// Resets the streams from one server to another.
     pub(super) fn reset_streams(&mut self, from: usize, to: usize, resend: bool) {
-        if from < SITES && to < SITES {
+        if is_compact_route(from, to) {
             self.cut_compact_link();
         }
         let on_route = |id: &&StreamId| id.from.server() == from && id.to.server() == to;
@@ -351,7 +351,7 @@ impl World {
     /// to the users of `b`, and from the site on `b` to the users of `a`.
     pub(super) fn mark_route_disturbed(&mut self, a: usize, b: usize) {
         for (site, users) in [(a, b), (b, a)] {
-            if site < SITES {
+            if site != OUTSIDE_SERVER {
                 self.mark_disturbed(site, Some(Domain::users(users)));
             }
         }

@@ -17,7 +17,7 @@ impl World {
 
     /// Whether `domain` belongs to a site in S2S mode, so that its streams end at nodes instead of an XMPP server.
     pub(super) fn is_s2s_mode_domain(&self, domain: Domain) -> bool {
-        domain.is_component() && domain != Domain::Mirror && self.uses_s2s(domain.server())
+        domain.is_component() && domain != Domain::MIRROR && self.uses_s2s(domain.server())
     }
 
     /// Returns the key under which a node's output is recorded in `ledgers`. In S2S mode, each node has its own record.
@@ -50,7 +50,7 @@ impl World {
             return;
         }
         let rooms = Domain::rooms(at.site);
-        for domain in Domain::ALL.into_iter().filter(|domain| *domain != rooms) {
+        for domain in self.plan.tree.servers().flat_map(Domain::hosted_by).filter(|domain| *domain != rooms) {
             if self.sites[at.site].incoming_streams.get(&domain) == Some(&at.node) {
                 self.sites[at.site].incoming_streams.remove(&domain);
                 self.feed_node(at, Input::IncomingLost(domain.name().into(), clean));
@@ -76,7 +76,7 @@ impl World {
 
     /// Returns the record of the stanzas that a node has written to `remote`.
     pub(super) fn ledger(&mut self, at: Location, remote: &str) -> Option<&mut Ledger> {
-        let domain = Domain::ALL.into_iter().find(|domain| domain.name() == remote)?;
+        let domain = Domain::named(remote)?;
         self.ledgers.get_mut(&(at, domain))
     }
 

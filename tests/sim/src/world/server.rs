@@ -13,7 +13,7 @@ impl World {
         let Some(domain) = envelope.stanza.head.to.as_ref().and_then(Domain::of) else { return };
         if domain.server() != server {
             self.send_over_s2s(envelope);
-        } else if domain == Domain::Mirror {
+        } else if domain == Domain::MIRROR {
             self.arrive_at_malicious_peer(&envelope.stanza);
         } else if domain.is_component() {
             self.route_to_service(server, envelope);

@@ -8,14 +8,15 @@ use warren_compact::{Codec, Event, HelloOptions};
 use warren_node::LinkReport;
 use warren_xmpp::{Limits, Stanza};
 
-use crate::names::{Domain, Micros, SITES};
+use super::ENDS;
+use crate::names::{Domain, Micros};
 use crate::world::queue::Pid;
 
 /// A connection. Its arrays are indexed by site.
 pub(super) struct Connection {
-    holders: [Pid; SITES],
-    codecs: [Codec; SITES],
-    directions: [Direction; SITES],
+    holders: [Pid; ENDS],
+    codecs: [Codec; ENDS],
+    directions: [Direction; ENDS],
     /// The number of bytes that may still arrive, in both directions together, before the connection is cut.
     lifetime_bytes: Option<u64>,
     /// Whether bytes have arrived since [`Connection::reset_progress`].
@@ -35,8 +36,8 @@ struct Direction {
 }
 
 impl Connection {
-    pub fn new(holders: [Pid; SITES], lifetime_bytes: Option<u64>) -> Self {
-        let mut directions: [Direction; SITES] = Default::default();
+    pub fn new(holders: [Pid; ENDS], lifetime_bytes: Option<u64>) -> Self {
+        let mut directions: [Direction; ENDS] = Default::default();
         let codecs = [0, 1].map(|site| {
             let mut codec = Codec::new(Domain::rooms(site).name(), Limits::default());
             codec.encode_hello(Domain::rooms(1 - site).name(), HelloOptions::default(), &mut directions[site].unsent);
@@ -47,7 +48,7 @@ impl Connection {
     }
 
     /// The processes at the two ends.
-    pub fn holders(&self) -> [Pid; SITES] {
+    pub fn holders(&self) -> [Pid; ENDS] {
         self.holders
     }
 
