@@ -1,4 +1,4 @@
--- A temporary Prosody for docs/two-sites.md. It stands in for the XMPP servers of both sites, listens only on loopback,
+-- A temporary Prosody for docs/two-sites-prosody.md. It stands in for the XMPP servers of both sites, listens only on loopback,
 -- and keeps its files in the current directory. It has no TLS, so do not use this file for a real server.
 data_path = "."
 certificates = "."

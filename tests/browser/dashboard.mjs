@@ -116,6 +116,27 @@ const steps = {
 
   recovered: healthy,
 
+  // Turns the real status during the outage into that of 100 sites, of which the last 20 are offline.
+  async fleet() {
+    const original = await page.evaluateHandle(() => fetch);
+    await page.evaluate((realFetch) => {
+      globalThis.fetch = async (resource, options) => {
+        const response = await realFetch(resource, options);
+        if (resource !== "api/status") return response;
+        const [{ status }] = await response.json();
+        const domains = Array.from({ length: 100 }, (_, n) => `rooms.ship${n}.fleet.example`);
+        status.peers = domains.map((domain, n) => ({ ...status.peers[0], domain, state: n < 80 ? "Joined" : "Unreachable" }));
+        status.problems = domains.slice(80).map((subject) => ({ ...status.problems[0], subject }));
+        return Response.json([{ status }]);
+      };
+    }, original);
+    await shows("#sites", "20 Unreachable", "80 Joined");
+    await shows("#peers tbody tr:first-child", "ship80", "Unreachable");
+    assert.equal((await page.$$("#problems li")).length, 1);
+    await screenshot("fleet");
+    await page.evaluate((realFetch) => void (globalThis.fetch = realFetch), original);
+  },
+
   async "service-lost"() {
     await shows("#lost", "No connection to the service", "The page shows the state at");
     await shows("#verdict", "Unknown");

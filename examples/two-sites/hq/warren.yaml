@@ -1,4 +1,4 @@
-# The upstream site of docs/two-sites.md. It allows the ship to join its room.
+# The upstream site of docs/two-sites-prosody.md. It allows the ship to join its room.
 apiVersion: warren.chat/v1alpha1
 kind: MucService
 metadata: {name: chat}

@@ -1,4 +1,4 @@
-# The downstream site of docs/two-sites.md. Its room joins the room at headquarters.
+# The downstream site of docs/two-sites-prosody.md. Its room joins the room at headquarters.
 apiVersion: warren.chat/v1alpha1
 kind: MucService
 metadata: {name: chat}

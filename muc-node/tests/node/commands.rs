@@ -3,6 +3,7 @@
 mod admin;
 mod direct_users;
 pub mod erase;
+mod init;
 pub mod restore;
 
 use std::fmt::Write as _;

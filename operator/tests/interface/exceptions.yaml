@@ -118,3 +118,8 @@
   reason: The new default accepts more. The old one refused large alert groups, which Alertmanager does not retry.
   changes:
   - 'MucService.v1alpha1.spec.clients.limits.webhookBodyBytes: default 262144 -> 4194304'
+
+- releases: [83d0614, 18bf57b, e68484c4]
+  reason: An entry of vouch.domains may be a suffix. The new pattern matches everything that the old one did.
+  changes:
+  - '*: pattern ^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$ -> ^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$'

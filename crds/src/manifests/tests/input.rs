@@ -178,3 +178,13 @@ fn presence_broadcast_reaches_the_room_configuration() {
         "did you mean \"Visitor\"",
     );
 }
+
+#[test]
+fn vouch_accepts_a_wildcard_only_as_the_whole_first_label() {
+    let vouch = |entry: &str| read(Site::default().text().replace("[example.net]", &format!("['{entry}']")));
+    assert!(vouch("*.example.org").is_ok(), "a suffix may include the site's own domains");
+    for entry in ["*", "*example.net", "ship*.example.net", "a.*.net", "*.*.net"] {
+        assert_single_diagnostic(&vouch(entry), Severity::Error, "spec.vouch.domains[0]", "whole first label");
+    }
+    assert!(!vouch("*.").is_ok());
+}

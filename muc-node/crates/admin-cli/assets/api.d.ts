@@ -48,6 +48,7 @@ export interface PeerSummary extends Traffic {
   domain: string;
   peerings: number;
   joined: number;
+  link?: { authentication?: string };
 }
 
 export interface Peering extends Traffic {
@@ -59,7 +60,7 @@ export interface Peering extends Traffic {
 export interface Room {
   room: string;
   title: string;
-  origin: "Declared" | "UserCreated" | "Undeclared" | "Unknown";
+  origin: "Declared" | "UserCreated" | "Undeclared" | "Copy" | "Unknown";
   node: string | null;
   localOccupants: number;
   remoteOccupants: number;

@@ -1,9 +1,31 @@
 // Renders the summary at the top of the page, and the problems with their remedies.
 
-/** @import { NodeStatus, Problem, Status } from "./api.js" */
+/** @import { NodeStatus, PeerSummary, Problem, Status } from "./api.js" */
 /** @import { Level } from "./dom.js" */
 import { badge, byId, html, icon, update } from "./dom.js";
-import { counted, number, time } from "./format.js";
+import { PEERING_LEVELS, counted, number, rank, time } from "./format.js";
+
+/** @typedef {{ peer: PeerSummary, level: Level, state: string }} RankedPeer */
+
+/** With more peer sites than this, a table replaces their picture, and similar problems are combined. */
+export const MAX_DRAWN_PEERS = 10;
+const MAX_SIMILAR_PROBLEMS = 3;
+
+/**
+ * The peers, the worst first. Within one level, outages come last, because they are routine in a fleet.
+ * @param {Status} status
+ * @returns {RankedPeer[]}
+ */
+export function rankedPeers(status) {
+  const peers = status.peers.map((peer) => {
+    const isUntested = peer.state === "Idle" && peer.bytesReceived === 0 && !peer.link?.authentication;
+    const level = levelOf(status, peer.domain, isUntested ? "warning" : PEERING_LEVELS[peer.state]);
+    return { peer, level, state: isUntested ? "Untested" : peer.state };
+  });
+  // The lag of a healthy peer changes all the time, and must not move its row.
+  peers.sort((a, b) => (b.level === "ok" ? 0 : b.peer.lagMillis) - (a.level === "ok" ? 0 : a.peer.lagMillis));
+  return peers.sort((a, b) => rank(a.level) - rank(b.level) || Number(a.state === "Unreachable") - Number(b.state === "Unreachable"));
+}
 
 /**
  * The level of the worst problem of `subject`, or `otherwise` if it has no problem.
@@ -59,10 +81,15 @@ export function renderHealth(status) {
   ]);
 
   byId("problems-section").hidden = problems.length === 0;
-  update(
-    byId("problems"),
-    problems.map((problem) => problemItem(problem, nodes.length > 1)),
-  );
+  const items = problems.flatMap((problem) => {
+    const similar = problems.filter((it) => it.reason === problem.reason && it.severity === problem.severity && it.remedy === problem.remedy);
+    if (peers.length <= MAX_DRAWN_PEERS || similar.length <= MAX_SIMILAR_PROBLEMS) return problemItem(problem, nodes.length > 1);
+    if (problem !== similar[0]) return [];
+    const examples = similar.slice(0, MAX_SIMILAR_PROBLEMS).map(({ subject }) => subject);
+    const subject = `${examples.join(", ")} and ${number(similar.length - examples.length)} more`;
+    return problemItem({ ...problem, subject, message: `For example: ${problem.message}`, since: null }, false);
+  });
+  update(byId("problems"), items);
 }
 
 /**

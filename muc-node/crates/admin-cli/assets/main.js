@@ -3,9 +3,9 @@
 /** @import { Reply } from "./api.js" */
 import { byId, html, icon, update } from "./dom.js";
 import { time } from "./format.js";
-import { renderHealth, renderVerdict } from "./health.js";
+import { rankedPeers, renderHealth, renderVerdict } from "./health.js";
 import { renderSites } from "./sites.js";
-import { nodes, peerings, rooms } from "./tables.js";
+import { nodes, peerings, peers, rooms } from "./tables.js";
 
 /**
  * @typedef {object} Timing
@@ -72,6 +72,7 @@ function showStatus(replies) {
   if (!status) throw new Error("The service sent no status.");
   renderHealth(status);
   renderSites(status);
+  peers.setRows(rankedPeers(status));
   nodes.setRows(status.nodes.map((node) => ({ status, node })));
   lastUpdate = new Date();
   document.body.dataset.connection = "live";

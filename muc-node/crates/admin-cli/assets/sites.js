@@ -1,10 +1,11 @@
 // Draws this site with its nodes in the middle, the users' XMPP servers on the left and the peer sites on the right.
 
-/** @import { PeerSummary, Status } from "./api.js" */
+/** @import { Status } from "./api.js" */
 /** @import { Level } from "./dom.js" */
-import { byId, icon, svg, update } from "./dom.js";
-import { PEERING_LEVELS, bytes, counted, duration, number, rank } from "./format.js";
-import { levelOf, nodeState } from "./health.js";
+/** @import { RankedPeer } from "./health.js" */
+import { badge, byId, html, icon, svg, update } from "./dom.js";
+import { bytes, counted, duration, number, rank } from "./format.js";
+import { MAX_DRAWN_PEERS, levelOf, nodeState, rankedPeers } from "./health.js";
 
 /** @typedef {{ x: number, width: number }} Column */
 /** @typedef {{ x: number, y: number }} Point */
@@ -18,32 +19,50 @@ const CARD_HEIGHT = 76;
 const PEER_PITCH = 92;
 const SITE_HEADER_HEIGHT = 60;
 const SITE_ROW_HEIGHT = 26;
-/** The tables list the nodes and the peers that the picture omits. The worst ones are always drawn. */
+/** The table lists the nodes that the picture omits. The worst ones are always drawn. */
 const MAX_NODES = 6;
-const MAX_PEERS = 8;
 
 /** @param {Status} status */
 export function renderSites(status) {
-  const peers = status.peers
-    .map((peer) => ({ peer, level: levelOf(status, peer.domain, PEERING_LEVELS[peer.state]) }))
-    .sort((a, b) => rank(a.level) - rank(b.level));
-  const drawn = peers.slice(0, MAX_PEERS);
+  const peers = rankedPeers(status);
+  const isFleet = peers.length > MAX_DRAWN_PEERS;
+  byId("peers").hidden = !isFleet;
+  update(byId("sites"), [isFleet ? tally(peers) : picture(status, peers)]);
+}
+
+/**
+ * Counts the peers by state, and shows one icon for each.
+ * @param {RankedPeer[]} peers
+ * @returns {HTMLElement}
+ */
+function tally(peers) {
+  const counts = peers.flatMap((first) => {
+    const similar = peers.filter(({ level, state }) => level === first.level && state === first.state);
+    return first === similar[0] ? badge(first.level, `${number(similar.length)} ${first.state}`) : [];
+  });
+  const icons = peers.map(({ peer, level, state }) => html("span", { title: `${peer.domain}: ${state}` }, icon(level)));
+  return html("div", { class: "tally" }, html("p", {}, ...counts), html("div", { "aria-hidden": "true" }, ...icons));
+}
+
+/**
+ * @param {Status} status
+ * @param {RankedPeer[]} peers
+ * @returns {SVGElement}
+ */
+function picture(status, peers) {
   const rows = siteRows(status);
   const siteHeight = SITE_HEADER_HEIGHT + rows.length * SITE_ROW_HEIGHT + 12;
-  const height = Math.max(siteHeight, drawn.length * PEER_PITCH) + 2 * MARGIN;
+  const height = Math.max(siteHeight, peers.length * PEER_PITCH) + 2 * MARGIN;
   const middle = height / 2;
 
   const parts = [...servers(status, middle), site(status, rows, middle - siteHeight / 2, siteHeight)];
-  drawn.forEach(({ peer, level }, index) => {
-    parts.push(peerSite(peer, level, middle, middle + (index - (drawn.length - 1) / 2) * PEER_PITCH));
+  peers.forEach((peer, index) => {
+    parts.push(peerSite(peer, middle, middle + (index - (peers.length - 1) / 2) * PEER_PITCH));
   });
   if (peers.length === 0) parts.push(text("note", PEERS.x, middle + 4, "No peer sites are configured"));
-  if (peers.length > drawn.length) {
-    parts.push(text("note", PEERS.x + 14, height - 6, `and ${counted(peers.length - drawn.length, "more peer")}`));
-  }
-  const description = peers.map(({ peer }) => `${peer.domain} is ${peer.state}, backlog ${peer.backlog}`).join("; ");
+  const description = peers.map(({ peer, state }) => `${peer.domain} is ${state}, backlog ${peer.backlog}`).join("; ");
   const attributes = { viewBox: `0 0 ${WIDTH} ${height}`, role: "img", "aria-label": description || "No peer sites" };
-  update(byId("sites"), [svg("svg", attributes, ...parts)]);
+  return svg("svg", attributes, ...parts);
 }
 
 /**
@@ -114,13 +133,12 @@ function servers(status, middle) {
 }
 
 /**
- * @param {PeerSummary} peer
- * @param {Level} level
+ * @param {RankedPeer} ranked
  * @param {number} middle The vertical position of this site.
  * @param {number} y The vertical position of the peer.
  * @returns {SVGElement}
  */
-function peerSite(peer, level, middle, y) {
+function peerSite({ peer, level, state }, middle, y) {
   const labelX = PEERS.x - (y === middle ? (PEERS.x - SITE.x - SITE.width) / 2 : 96);
   const backlog = peer.backlog > 0 ? `Backlog ${number(peer.backlog)}, lag ${duration(peer.lagMillis)}` : "No backlog";
   const lines = [
@@ -131,7 +149,7 @@ function peerSite(peer, level, middle, y) {
     "g",
     { class: "peer" },
     svg("title", {}, [peer.domain, peer.reason].filter(Boolean).join(": ")),
-    link({ x: SITE.x + SITE.width, y: middle }, { x: PEERS.x, y }, labelX, level, peer.state),
+    link({ x: SITE.x + SITE.width, y: middle }, { x: PEERS.x, y }, labelX, level, state),
     text("note centre", labelX, y + 32, backlog),
     card(PEERS, y - CARD_HEIGHT / 2, CARD_HEIGHT, peer.domain, lines),
   );

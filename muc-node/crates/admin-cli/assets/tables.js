@@ -1,13 +1,20 @@
-// The tables of nodes, peerings and rooms. Only one page of rows is in the document, so a table can hold very many.
+// The tables of nodes, peer sites, peerings and rooms. Only one page of rows is in the document, so a table can hold very many.
 
 /** @import { NodeStatus, Peering, Room, Status } from "./api.js" */
 /** @import { Child } from "./dom.js" */
+/** @import { RankedPeer } from "./health.js" */
 import { badge, byId, html, update } from "./dom.js";
 import { PEERING_LEVELS, bytes, duration, number, rank, time } from "./format.js";
 import { nodeState } from "./health.js";
 
 const PAGE_SIZE = 15;
-const ORIGINS = { Declared: "Declared", UserCreated: "User-created", Undeclared: "Undeclared", Unknown: "Unknown" };
+const ORIGINS = {
+  Declared: "Declared",
+  UserCreated: "User-created",
+  Undeclared: "Undeclared",
+  Copy: "Copy",
+  Unknown: "Unknown",
+};
 
 /**
  * @template T
@@ -177,6 +184,16 @@ export const nodes = new Table("nodes", "Nodes", 0, [
   nodeCount("Shards", "shards"),
   nodeCount("Rooms in memory", "rooms"),
   nodeCount("Sessions", "sessions"),
+]);
+
+/** @type {Table<RankedPeer>} */
+export const peers = new Table("peers", "Peer sites", 1, [
+  { title: "Site", value: ({ peer }) => peer.domain },
+  { title: "State", value: ({ level, state }) => `${rank(level)} ${state}`, cell: ({ level, state }) => badge(level, state) },
+  { title: "Rooms joined", value: ({ peer }) => peer.joined, cell: ({ peer }) => `${peer.joined} of ${peer.peerings}`, numeric: true },
+  { title: "Backlog", value: ({ peer }) => peer.backlog, numeric: true },
+  { title: "Lag", value: ({ peer }) => peer.lagMillis, cell: ({ peer }) => duration(peer.lagMillis), numeric: true },
+  { title: "Cause", value: ({ peer }) => peer.reason },
 ]);
 
 /** @type {Table<Peering>} */

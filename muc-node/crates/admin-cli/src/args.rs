@@ -17,9 +17,9 @@ pub enum Command {
     ///
     /// Checks the nodes, the store, the connections, the certificates and the peers. Exits with 1 if users are
     /// affected or the service cannot be reached. Warnings alone do not change the exit code.
-    Status(Output),
+    Status(OverviewArgs),
     /// List the peerings with their state, backlog and traffic
-    Peers(Output),
+    Peers(OverviewArgs),
     /// List all rooms and who created them
     Rooms(Output),
     /// List the occupants of a room
@@ -63,6 +63,17 @@ pub enum Command {
     ///
     /// Prints the page's address, which contains an access token, and runs until it is interrupted.
     Dashboard(DashboardArgs),
+}
+
+/// The arguments of `status` and `peers`.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct OverviewArgs {
+    /// List everything. Without this flag, the text output summarises a service with more than 10 peer sites
+    #[arg(long)]
+    pub all: bool,
+    /// The output format.
+    #[command(flatten)]
+    pub output: Output,
 }
 
 /// The `--output` flag.

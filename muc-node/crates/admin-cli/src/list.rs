@@ -5,18 +5,31 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use warren_admin::{Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service};
+use warren_admin::{Authentication, Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service};
 
 use crate::address::shown;
-use crate::args::{BansArgs, OccupantsArgs, Output};
+use crate::args::{BansArgs, OccupantsArgs, Output, OverviewArgs};
 use crate::call::{Call, variant};
 use crate::console::Console;
+use crate::fleet;
+use crate::status::state_name;
 use crate::table::Table;
 use crate::units::{Age, BitRate, Bytes};
 
-pub async fn peers(output: Output, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
-    let peerings = Call::start(service, Request::Peers).all(console, variant!(Peering)).await?;
+pub async fn peers(
+    OverviewArgs { all, output }: OverviewArgs,
+    service: &dyn Service,
+    console: &mut Console,
+) -> anyhow::Result<()> {
+    let mut peerings = Call::start(service, Request::Peers).all(console, variant!(Peering)).await?;
     let now = Timestamp::now();
+    if !output.is_json() {
+        peerings.sort_by_key(fleet::urgency);
+        if !all && fleet::is_large(&peerings) {
+            fleet::print_sites(&peerings, now, console)?;
+            return print_authentication(all, service, console).await;
+        }
+    }
     let header = ["ROOM", "PEER", "DIRECTION", "STATE", "SINCE", "BACKLOG", "LAG", "SENT", "RECEIVED", "REASON"];
     let row = |peering: &Peering| {
         [
@@ -33,7 +46,37 @@ pub async fn peers(output: Output, service: &dyn Service, console: &mut Console)
         ]
     };
     print(&peerings, header, row, "no room has a peering at present", output, console)?;
-    if output.is_json() { Ok(()) } else { print_constrained_links(&peerings, console) }
+    if output.is_json() {
+        return Ok(());
+    }
+    print_constrained_links(&peerings, console)?;
+    print_authentication(all, service, console).await
+}
+
+/// Shows how each declared peer has authenticated, including the peers without a peering. Many peers are only counted.
+async fn print_authentication(all: bool, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
+    let status = Call::start(service, Request::Status).all(console, variant!(Status)).await?;
+    let peers = status.iter().flat_map(|status| &status.peers);
+    // In component mode, only the XMPP server knows the method.
+    let peers: Vec<_> = peers.filter(|peer| peer.link.is_some() || peer.is_untested()).collect();
+    if peers.is_empty() {
+        return Ok(());
+    }
+    let is_summary = !all && peers.len() > fleet::MAX_LISTED_SITES;
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for peer in peers {
+        let method = peer.link.and_then(|link| link.authentication);
+        groups.entry((method, state_name(peer))).or_default().push(peer.domain.clone());
+    }
+    let mut table = Table::new(["SITE", "STATE", "AUTHENTICATION"]);
+    for ((method, state), sites) in groups {
+        let sites = if is_summary && sites.len() > 1 { vec![format!("({} sites)", sites.len())] } else { sites };
+        for site in sites {
+            table.push([site, state.clone(), or_dash(method.map(Authentication::name))]);
+        }
+    }
+    console.line("")?;
+    table.lines().try_for_each(|line| console.line(line))
 }
 
 /// Prints a second table if any of the peerings uses a constrained link.
@@ -66,6 +109,7 @@ pub async fn rooms(output: Output, service: &dyn Service, console: &mut Console)
             RoomOrigin::Declared => "declared",
             RoomOrigin::UserCreated => "user-created",
             RoomOrigin::Undeclared => "undeclared",
+            RoomOrigin::Copy => "copy",
             RoomOrigin::Unknown => "unknown",
         };
         [

@@ -1,5 +1,6 @@
 //! `status`: presents the health of a service as a list of checks, followed by its problems and their remedies.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::process::ExitCode;
@@ -7,24 +8,28 @@ use std::process::ExitCode;
 use jiff::Timestamp;
 use warren_admin::{NodeStatus, PeerSummary, PeeringState, Problem, Request, Service, Severity, Status};
 
-use crate::args::Output;
+use crate::args::OverviewArgs;
 use crate::build::version_text;
 use crate::call::{Call, variant};
 use crate::console::{Console, Mark};
+use crate::fleet::MAX_LISTED_SITES;
 use crate::units::{Age, Bytes, counted};
 
 /// If more connections of one kind are up, the report shows only their number.
 const MAX_LISTED_CONNECTIONS: usize = 4;
+/// A summary shows this many problems of one kind.
+const MAX_SIMILAR_PROBLEMS: usize = 3;
 
 /// The result of a check, and its description.
 type Check = (Mark, String);
 
-pub async fn run(output: Output, service: &dyn Service, console: &mut Console) -> anyhow::Result<ExitCode> {
+pub async fn run(args: OverviewArgs, service: &dyn Service, console: &mut Console) -> anyhow::Result<ExitCode> {
     let status = Call::start(service, Request::Status).one(console, variant!(Status)).await?;
-    if output.is_json() {
+    if args.output.is_json() {
         console.json(&status)?;
     } else {
-        Report { status: &status, now: Timestamp::now() }.print(console)?;
+        let is_summary = !args.all && status.peers.len() > MAX_LISTED_SITES;
+        Report { status: &status, now: Timestamp::now(), is_summary }.print(console)?;
     }
     Ok(if status.users_affected() { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
@@ -32,17 +37,19 @@ pub async fn run(output: Output, service: &dyn Service, console: &mut Console) -
 struct Report<'a> {
     status: &'a Status,
     now: Timestamp,
+    /// Whether similar peers, connections and problems are counted instead of listed.
+    is_summary: bool,
 }
 
 impl Report<'_> {
     fn print(&self, console: &mut Console) -> anyhow::Result<()> {
-        let Status { domain, nodes, peers, problems } = self.status;
+        let Status { domain, nodes, problems, .. } = self.status;
         let sections = [
             ("Nodes", nodes.iter().map(|node| self.node(node)).collect()),
             ("Store", self.stores()),
             ("Connections", self.connections()),
             ("Certificates", self.certificates()),
-            ("Peers", peers.iter().map(|peer| self.peer(peer)).collect()),
+            ("Peers", self.peers()),
         ];
         for (title, checks) in sections.into_iter().filter(|(_, checks)| !checks.is_empty()) {
             console.line(title)?;
@@ -54,8 +61,9 @@ impl Report<'_> {
         if !problems.is_empty() {
             console.line("Problems")?;
         }
-        for problem in problems {
-            self.print_problem(problem, console)?;
+        self.print_problems(console)?;
+        if self.is_summary {
+            console.line("This is a summary. --all lists every peer and problem.")?;
         }
 
         let service = if domain.is_empty() { "The service" } else { domain };
@@ -66,6 +74,31 @@ impl Report<'_> {
             (0, _) => format!("{service} works, with {warnings}."),
             _ => format!("{service} is degraded, and users are affected: {}, {warnings}.", counted(errors, "error")),
         })
+    }
+
+    fn print_problems(&self, console: &mut Console) -> anyhow::Result<()> {
+        let mut groups: Vec<Vec<&Problem>> = Vec::new();
+        for problem in &self.status.problems {
+            match groups.iter_mut().find(|group| self.is_summary && is_similar(group[0], problem)) {
+                Some(group) => group.push(problem),
+                None => groups.push(vec![problem]),
+            }
+        }
+        for group in groups {
+            if group.len() <= MAX_SIMILAR_PROBLEMS {
+                group.iter().try_for_each(|problem| self.print_problem(problem, console))?;
+                continue;
+            }
+            let Problem { reason, severity, remedy, .. } = group[0];
+            console.check(mark(*severity), format_args!("{reason} ({} times)", group.len()))?;
+            for Problem { subject, message, .. } in &group[..MAX_SIMILAR_PROBLEMS] {
+                console.line(format_args!("    {subject}: {message}"))?;
+            }
+            console.line(format_args!("    and {} more", group.len() - MAX_SIMILAR_PROBLEMS))?;
+            console.line(format_args!("    remedy: {remedy}"))?;
+            console.line("")?;
+        }
+        Ok(())
     }
 
     fn print_problem(&self, problem: &Problem, console: &mut Console) -> anyhow::Result<()> {
@@ -151,6 +184,10 @@ impl Report<'_> {
                 checks.push((Mark::Ok, format!("{} {kind} connections are up", group.len())));
                 continue;
             }
+            if self.is_summary && group.len() > MAX_LISTED_CONNECTIONS {
+                checks.push((Mark::Warning, format!("{} {kind} connections are down", group.len())));
+                continue;
+            }
             for ((_, _, remote, detail), nodes) in group {
                 let mark = self.grade(up, |problem| !up && [kind, remote].contains(&problem.subject.as_str()));
                 let state = if up { "up" } else { "down" };
@@ -178,15 +215,54 @@ impl Report<'_> {
         checks
     }
 
+    /// Lists the peers, the worst first. A summary names only the worst, and counts the others by state.
+    fn peers(&self) -> Vec<Check> {
+        let mut peers: Vec<_> = self.status.peers.iter().map(|peer| (self.peer(peer), peer)).collect();
+        peers.sort_by_key(|((mark, _), peer)| {
+            Reverse((*mark, peer.state, (*mark != Mark::Ok).then_some(peer.lag_millis)))
+        });
+        let mut checks = Vec::new();
+        let mut counts = Vec::new();
+        for group in peers.chunk_by(|(a, first), (b, second)| a.0 == b.0 && state_name(first) == state_name(second)) {
+            let ((mark, _), peer) = &group[0];
+            let listed = match mark {
+                _ if !self.is_summary => group.len(),
+                Mark::Ok => 0,
+                _ => group.len().min(MAX_LISTED_SITES - checks.len()),
+            };
+            checks.extend(group[..listed].iter().map(|(check, _)| check.clone()));
+            if listed < group.len() {
+                let noun = if listed > 0 { "more peer" } else { "peer" };
+                counts.push((*mark, format!("{}: {}", state_name(peer), counted(group.len() - listed, noun))));
+            }
+        }
+        checks.extend(counts);
+        checks
+    }
+
     fn peer(&self, peer: &PeerSummary) -> Check {
         let PeerSummary { domain, state, joined, peerings, backlog, .. } = peer;
+        if peer.is_untested() {
+            let text = format!("{domain} is Untested: it has not connected yet; `peer check {domain}` tests it");
+            return (self.grade(false, |problem| problem.subject == *domain), text);
+        }
         let mut text = format!("{domain} is {state:?}, with {joined} of {} joined", counted(*peerings, "peering"));
         if *backlog > 0 {
             let _ = write!(text, ", backlog {backlog}, lag {}", Age::from_millis(peer.lag_millis));
         }
+        // The problems repeat the cause, which is the same for most outages.
+        let cause = if self.is_summary && *state == PeeringState::Unreachable { "" } else { &peer.reason };
         let works = matches!(state, PeeringState::Idle | PeeringState::Joined);
-        (self.grade(works, |problem| problem.subject == *domain), with_cause(text, &peer.reason))
+        (self.grade(works, |problem| problem.subject == *domain), with_cause(text, cause))
     }
+}
+
+pub fn state_name(peer: &PeerSummary) -> String {
+    if peer.is_untested() { "Untested".to_owned() } else { format!("{:?}", peer.state) }
+}
+
+fn is_similar(a: &Problem, b: &Problem) -> bool {
+    a.severity == b.severity && a.reason == b.reason && a.remedy == b.remedy
 }
 
 fn mark(severity: Severity) -> Mark {
@@ -227,8 +303,11 @@ mod tests {
     fn render(status: Value) -> String {
         let output = Buffer::default();
         let mut console = Console::new("warren", io::empty(), output.clone(), io::sink(), Terminals::default());
-        let report =
-            Report { status: &serde_json::from_value(status).unwrap(), now: "2027-01-15T08:00Z".parse().unwrap() };
+        let report = Report {
+            status: &serde_json::from_value(status).unwrap(),
+            now: "2027-01-15T08:00Z".parse().unwrap(),
+            is_summary: false,
+        };
         report.print(&mut console).unwrap();
         output.text()
     }

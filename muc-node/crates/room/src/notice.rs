@@ -16,6 +16,9 @@ use crate::payload::{Message, Payload};
 use crate::room::Room;
 use crate::state::{DecodedRow, Entry, Outbox, RoomInfo};
 
+/// The maximum number of sites that a list names. The others are only counted.
+const MAX_NAMED_SITES: usize = 5;
+
 /// The subject of a notice. Clients receive it as the `type` attribute of `<notice/>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NoticeKind {
@@ -31,6 +34,8 @@ pub(crate) enum NoticeKind {
     Late,
     /// The federation with a site has ended during an announced outage.
     Closed,
+    /// The combined outages and late messages of a room with many sites.
+    Sites,
     /// Messages are missing, because another site deleted them before it could send them.
     Gap,
     /// Another site has not shown the recipient's messages, or has shown them after all.
@@ -52,6 +57,7 @@ impl NoticeKind {
             Self::Restored => "restored",
             Self::Late => "late",
             Self::Closed => "closed",
+            Self::Sites => "sites",
             Self::Gap => "gap",
             Self::Unheard => "unheard",
             Self::Blocked => "blocked",
@@ -62,10 +68,10 @@ impl NoticeKind {
 }
 
 /// Appends a notice about the room `peer` to the room log, and broadcasts it.
-pub(crate) fn post(room: &mut Room, kind: NoticeKind, peer: &BareJid, text: &str) {
+pub(crate) fn post<'a>(room: &mut Room, kind: NoticeKind, peer: impl Into<Option<&'a BareJid>>, text: &str) {
     let message = Message {
         id: Some(room.log.generate_message_id(&room.info)),
-        content: ByteBuf::from(content(kind, Some(peer), text).bytes().to_vec()),
+        content: ByteBuf::from(content(kind, peer.into(), text).bytes().to_vec()),
         ..Message::default()
     };
     let logged = room.append(Entry::new(LogKind::Message, Payload::Message(message.clone())));
@@ -117,6 +123,16 @@ fn nick(info: &RoomInfo) -> &str {
 pub(crate) fn is_reserved_nick(info: &RoomInfo, candidate: &str) -> bool {
     let reserved = skeletons(nick(info));
     skeletons(candidate).iter().any(|skeleton| reserved.contains(skeleton))
+}
+
+/// Formats a list of sites, such as "a, b, c, d, e and 7 more". Returns `None` if there are none.
+pub(crate) fn site_list<'a>(sites: impl Iterator<Item = &'a str>) -> Option<String> {
+    let sites: Vec<_> = sites.collect();
+    match sites.len() {
+        0 => None,
+        1..=MAX_NAMED_SITES => Some(sites.join(", ")),
+        count => Some(format!("{} and {} more", sites[..MAX_NAMED_SITES].join(", "), count - MAX_NAMED_SITES)),
+    }
 }
 
 /// Formats a number of messages, such as "1 message".

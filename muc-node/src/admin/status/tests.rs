@@ -3,7 +3,7 @@
 use jid::BareJid;
 use warren_admin::{PeeringState, Severity};
 use warren_egress::OutageKind;
-use warren_model::{Direction, PeerConfig, PeeringStatus};
+use warren_model::{Direction, PeerConfig, PeeringStatus, Vouch};
 use warren_room::{JoinRefusal, Loss, PeeringHealth, PeeringReason, Site};
 
 use super::domains::{Domains, Outage};
@@ -104,7 +104,9 @@ fn peer_status(
     authentication_error: Option<&str>,
 ) -> (PeeringState, Vec<Problem>) {
     let config = PeerConfig { domain: PEER.into(), ..PeerConfig::default() };
-    let site = Site { home_domains: ["wonderland.lit".into()].into(), ..Site::default() };
+    let other_ship = PeerConfig { vouch: Vouch::Domains(["verona.lit".into()].into()), ..PeerConfig::default() };
+    let peers = [("rooms.verona.lit".into(), other_ship)].into();
+    let site = Site { home_domains: ["wonderland.lit".into()].into(), peers, ..Site::default() };
     let [room, peer] =
         ["rabbithole@rooms.wonderland.lit", "elsinore@talk.denmark.lit"].map(|it| BareJid::new(it).unwrap());
     let mut tally = Tally::new(&config);
@@ -144,6 +146,8 @@ fn each_cause_of_a_peering_has_its_problem_and_severity() {
         (Rejected, R::Refused(JoinRefusal::UserNotAdmitted), Some(("JoinRefused", Warning))),
         (Rejected, R::NotVouchedHere("denmark.lit".into()), Some(("UsersNotVouched", Error))),
         (Joined, R::NotVouchedByPeer("wonderland.lit".into()), Some(("UsersNotVouched", Error))),
+        (Joined, R::NotVouchedByPeer("verona.lit".into()), Some(("UsersNotVouched", Error))),
+        (Joined, R::NotVouchedByPeer("guest.lit".into()), Some(("UsersNotVouched", Warning))),
         (Joined, R::NotVouchedHere("guest.lit".into()), Some(("UsersNotVouched", Warning))),
     ] {
         let (_, problems) = peer_status(&[(Joined, R::Healthy), (state, reason.clone())], None, None);

@@ -19,8 +19,9 @@ fn invalid_commands(page: &Page) -> Vec<String> {
     let inline_make = page.code_spans().filter(|span| span.starts_with("make "));
     let mut problems = Vec::new();
     for script in blocks.map(|block| block.text.as_str()).chain(inline_make) {
-        let store_is_set = script.contains("WARREN_STORE=") || script.contains("kubectl exec");
+        let mut store_is_set = script.contains("WARREN_STORE=") || script.contains("kubectl exec");
         for command in script.replace("\\\n", " ").lines().flat_map(split_commands) {
+            store_is_set |= command == [".", "warren/env"];
             if let Err(error) = check(&command, store_is_set) {
                 problems.push(format!("{}: {error}", command.join(" ")));
             }

@@ -1,4 +1,6 @@
-//! Runs the commands of `docs/two-sites.md` with a real Prosody, and compares their output with the page.
+//! Runs the commands of `docs/two-sites-prosody.md` with a real Prosody, and compares their output with the page.
+
+mod two_machines;
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -80,7 +82,7 @@ async fn two_sites_walk_through_prints_the_documented_output() {
         fs::write(copy, with_free_ports(&fs::read_to_string(repository().join(file)).unwrap())).unwrap();
     }
 
-    let page = Page::read("docs/two-sites.md");
+    let page = Page::read("docs/two-sites-prosody.md");
     let steps = steps(&page);
     let (build, steps) = steps.split_first().unwrap();
     assert!(build.commands.contains("cargo build"), "only the build step may be skipped:\n{}", build.commands);

@@ -38,6 +38,7 @@ async fn dashboard_follows_an_outage_and_the_recovery() -> Result<()> {
         alice.send(&format!("<message type='groupchat' to='{}'><body>{body}</body></message>", node.room())).await?;
     }
     browser.expect("outage").await?;
+    browser.expect("fleet").await?;
     world.proxies().heal();
     browser.expect("recovered").await?;
     hamlet.expect("the backlog", TIMEOUT, |stanza| body_of(stanza).as_deref() == Some("three")).await?;

@@ -133,3 +133,16 @@ fn largest_incompressible_stanza_fits_a_frame() {
     let text: String = noise(1, 500 * 1024).into_iter().map(|byte| char::from(b'?' + byte % 64)).collect();
     Pair::new().send(0, &message(&format!("<body>{}</body>", text.replace(']', " "))));
 }
+
+#[test]
+fn report_of_20_unreachable_sites_costs_little_more_than_their_names() {
+    let names = "aurora borealis corona dauntless endeavour fortitude galatea hermes invincible juno kestrel leander \
+                 minerva nautilus orion pegasus quest resolute sirius triton";
+    let rooms: Vec<_> = names.split(' ').map(|name| format!("bridge@rooms.{name}.fleet.example")).collect();
+    let mut pair = Pair::new();
+    let [_, size] = [&rooms[1..], &rooms[..]].map(|rooms| {
+        let report = format!("<unreachable xmlns='urn:warren:fmuc:0'>{}</unreachable>", rooms.join(" "));
+        pair.send(0, &format!("<presence from='bridge@{A}' to='bridge@{B}'><fmuc {FMUC}>{report}</fmuc></presence>"))
+    });
+    assert!(size <= 200, "the report has {size} bytes");
+}

@@ -7,6 +7,7 @@
 //! last one that it has received, so a message in the response to its join would hide the whole archive.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
@@ -26,8 +27,9 @@ const SEPARATOR: &str = " — ";
 const PREFIX: &str = "This room is shared with ";
 const SUFFIX: &str = ". Each site that takes part, directly or through another, receives your messages and learns \
                       your address (JID).";
-/// The maximum number of sites that the statement names. The others are only counted.
-const MAX_NAMED_SITES: usize = 20;
+/// New sites are announced once none has been added for this long, because their FederationPeers arrive one by one.
+const QUIET_PERIOD: Duration = Duration::from_secs(5);
+const MAX_ANNOUNCEMENT_DELAY: Duration = Duration::from_mins(1);
 /// The maximum number of clients that are remembered as informed. The oldest one is forgotten, and informed again.
 const MAX_INFORMED_CLIENTS: usize = 1000;
 
@@ -36,6 +38,16 @@ const MAX_INFORMED_CLIENTS: usize = 1000;
 pub(super) struct Disclosure {
     sites: BTreeSet<Box<str>>,
     informed: Informed,
+    growth: Option<Growth>,
+}
+
+/// Additions of sites that have not been announced yet. The times are monotonic.
+#[derive(Debug)]
+struct Growth {
+    /// The sites before the first addition.
+    known: BTreeSet<Box<str>>,
+    first_at: Duration,
+    last_at: Duration,
 }
 
 /// The clients that have received the statement. They are stored, because a client that received it at every join would
@@ -74,15 +86,21 @@ impl Informed {
 impl Disclosure {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         let informed = Informed::restore(rows).next().map(|(_, informed)| informed);
-        Self { sites: BTreeSet::new(), informed: informed.unwrap_or_default() }
+        Self { informed: informed.unwrap_or_default(), ..Self::default() }
     }
 
     fn statement(&self) -> Option<String> {
-        let named: Vec<&str> = self.sites.iter().take(MAX_NAMED_SITES).map(AsRef::as_ref).collect();
-        let others = self.sites.len() - named.len();
-        let others = if others > 0 { format!(" and {others} more") } else { String::new() };
-        (!named.is_empty()).then(|| format!("{PREFIX}{}{others}{SUFFIX}", named.join(", ")))
+        statement(self.sites.iter().map(AsRef::as_ref))
     }
+
+    /// When the added sites must be announced.
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.growth.as_ref().map(|growth| (growth.last_at + QUIET_PERIOD).min(growth.first_at + MAX_ANNOUNCEMENT_DELAY))
+    }
+}
+
+fn statement<'a>(sites: impl Iterator<Item = &'a str>) -> Option<String> {
+    notice::site_list(sites).map(|sites| format!("{PREFIX}{sites}{SUFFIX}"))
 }
 
 impl Federation<'_> {
@@ -92,12 +110,22 @@ impl Federation<'_> {
         let sites: BTreeSet<Box<str>> = Policy::of(&self.room.info).permitted_sites().map(Box::from).collect();
         let disclosure = &mut self.room.federation.disclosure;
         let has_grown = !sites.is_subset(&disclosure.sites);
-        disclosure.sites = sites;
-        if announce
-            && has_grown
-            && self.room.occupants.any_local()
-            && let Some(statement) = disclosure.statement()
-        {
+        let known = std::mem::replace(&mut disclosure.sites, sites);
+        if announce && has_grown && self.room.occupants.any_local() {
+            let now = self.now.mono;
+            disclosure.growth.get_or_insert(Growth { known, first_at: now, last_at: now }).last_at = now;
+        }
+    }
+
+    /// Sends the statement to all occupants if that is due. It names the added sites first.
+    pub(crate) fn announce_added_sites(&mut self) {
+        let disclosure = &mut self.room.federation.disclosure;
+        if disclosure.deadline().is_none_or(|due| due > self.now.mono) {
+            return;
+        }
+        let Some(Growth { known, .. }) = disclosure.growth.take() else { return };
+        let sites = disclosure.sites.difference(&known).chain(disclosure.sites.intersection(&known));
+        if let Some(statement) = statement(sites.map(AsRef::as_ref)) {
             self.room.broadcast(None, notice::transient(&self.room.info, NoticeKind::Shared, None, &statement));
         }
     }

@@ -1,5 +1,6 @@
 //! Reports the health of a room's peerings to the node, for its status, its metrics and its log.
 
+use std::ops::RangeBounds;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
@@ -75,7 +76,16 @@ impl Federation<'_> {
                 peering.health_mut().count_sent(bytes);
             }
         }
-        for (peer, peering) in room.federation.peerings_mut() {
+        self.update_health_in(..);
+    }
+
+    pub(super) fn update_health_of(&mut self, peer: &BareJid) {
+        self.update_health_in(peer..=peer);
+    }
+
+    fn update_health_in(&mut self, peers: impl RangeBounds<BareJid>) {
+        let room = &mut *self.room;
+        for (peer, peering) in room.federation.peerings_in_mut(peers) {
             let surroundings = Surroundings {
                 peer,
                 policy: Policy::of(&room.info),
@@ -96,7 +106,20 @@ impl Federation<'_> {
         if self.policy().lacks_vouch(peer, user)
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.health_mut().refused_here().insert(user);
+            peering.health_mut().refused_here().insert(user, Some(peer));
+        }
+    }
+
+    /// Remembers that `peer` has refused a user whom this room relays from another site.
+    pub(super) fn record_refused_relay(&mut self, peer: &BareJid, user: &Jid) {
+        // While a tree changes, a site can be offered its own users, whom it rightly refuses.
+        let is_peers_own =
+            peer.domain().as_str().split_once('.').is_some_and(|(_, parent)| parent == user.domain().as_str());
+        if !is_peers_own
+            && let Some((via, _)) = self.topology().route_via_other_peer(peer, user)
+            && let Some(peering) = self.room.federation.peering_mut(peer).filter(|peering| peering.is_warren())
+        {
+            peering.health_mut().refused_by_peer().insert(user, Some(&via));
         }
     }
 

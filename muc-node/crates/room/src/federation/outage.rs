@@ -2,15 +2,17 @@
 //!
 //! - `tracker`: when a notice is due
 //! - `text`: the wording
+//! - `digest`: one notice for many sites
 //! - `reports`: outages elsewhere in a tree of rooms
 //! - `sites`: the current state of each site, for clients
 
+mod digest;
 mod reports;
 mod sites;
 mod text;
 mod tracker;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
@@ -18,7 +20,8 @@ use warren_model::{Direction, LogKind, Now, PeeringState, PeeringStatus, RecordR
 use warren_xmpp::form::is_true;
 use warren_xmpp::{Content, ns};
 
-use reports::Reports;
+use digest::{Change, Digest};
+use reports::{Pace, Reports};
 use tracker::{Announcement, Connection, Episode, Fault, Timing, Tracker};
 
 use super::peering::Peering;
@@ -33,6 +36,13 @@ use crate::state::DecodedRow;
 
 pub(super) use reports::MAX_REPORTED_ROOMS;
 pub(crate) use sites::site_states;
+
+/// A room that tracks more remote rooms than this combines its notices and its reports.
+const MAX_SEPARATE_SITES: usize = 6;
+/// How long such a room waits for further changes, because sites often fail or return together.
+const GATHER_PERIOD: Duration = Duration::from_secs(15);
+/// How often a hub reviews its sites. A review after each input would make its cost quadratic in their number.
+const HUB_REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) const SETTINGS: &[Setting] = &[Setting {
     var: "{urn:warren:fmuc:0}outage-notices",
@@ -56,6 +66,11 @@ pub(super) struct Outages {
     trackers: BTreeMap<BareJid, Tracker>,
     /// Keyed by the peer. An entry lasts until the peering is lost.
     sessions: BTreeMap<BareJid, Session>,
+    digest: Digest,
+    /// The earliest time of the next review.
+    paused_until: Duration,
+    /// The latest time of the next review.
+    deadline: Option<Duration>,
 }
 
 /// The state that is reset whenever a peering synchronises.
@@ -69,17 +84,30 @@ struct Session {
 impl Outages {
     pub(super) fn restore(rows: &[RecordRow], now: Now) -> Self {
         let trackers = Episode::restore(rows).map(|(room, episode)| (room, Tracker::new(episode, now))).collect();
-        Self { trackers, sessions: BTreeMap::new() }
+        Self { trackers, digest: Digest::restore(rows), ..Self::default() }
     }
 
-    pub(super) fn deadline(&self, now: Now) -> Option<Duration> {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.deadline
+    }
+
+    fn has_many_sites(&self) -> bool {
+        self.trackers.len() > MAX_SEPARATE_SITES
+    }
+
+    fn earliest_timer(&self, now: Now) -> Option<Duration> {
         let reports = self.sessions.values().filter_map(|session| session.reports.deadline(now.mono));
-        self.trackers.values().filter_map(Tracker::deadline).chain(reports).min()
+        self.trackers.values().filter_map(Tracker::deadline).chain(reports).chain(self.digest.deadline()).min()
     }
 
     /// Called when this room accepts the join of a downstream peer. Only a Warren peer sends `<synced/>`.
     pub(super) fn on_peer_join(&mut self, peer: &BareJid, is_warren: bool) {
+        self.paused_until = Duration::ZERO;
         self.sessions.insert(peer.clone(), Session { awaits_synced: is_warren, ..Session::default() });
+    }
+
+    pub(super) fn awaits_synced(&self, peer: &BareJid) -> bool {
+        self.sessions.get(peer).is_some_and(|session| session.awaits_synced)
     }
 
     /// Called when a downstream peer has sent all its missed messages.
@@ -89,12 +117,16 @@ impl Outages {
         }
     }
 
-    /// The unreachable rooms that `peer` does not know about by itself.
-    fn report_for(&self, peer: &BareJid) -> Vec<BareJid> {
-        let is_news = |(room, tracker): &(&BareJid, &Tracker)| {
-            tracker.episode().unreachable && *room != peer && tracker.episode().via.as_ref() != Some(peer)
-        };
-        self.trackers.iter().filter(is_news).map(|(room, _)| room.clone()).take(MAX_REPORTED_ROOMS).collect()
+    /// Starts to track `rooms`, which this room reaches through `peer`, up to the limit for one peer.
+    fn track_behind<'a>(&mut self, peer: &BareJid, rooms: impl IntoIterator<Item = &'a BareJid>, now: Now) {
+        let mut tracked = self.trackers.values().filter(|tracker| tracker.episode().via.as_ref() == Some(peer)).count();
+        for room in rooms {
+            if tracked < MAX_REPORTED_ROOMS && !self.trackers.contains_key(room) {
+                let episode = Episode { via: Some(peer.clone()), ..Episode::default() };
+                self.trackers.insert(room.clone(), Tracker::new(episode, now));
+                tracked += 1;
+            }
+        }
     }
 }
 
@@ -102,14 +134,29 @@ impl Federation<'_> {
     /// Posts the notices that are due, and reports outages to the peers. Called after each input, once the health of
     /// the peerings is up to date.
     pub(crate) fn announce_outages(&mut self) {
-        if !self.room.federation.has_peers() && self.room.federation.outages.trackers.is_empty() {
+        let outages = &self.room.federation.outages;
+        if !self.room.federation.has_peers() && outages.trackers.is_empty() && outages.digest.is_empty() {
+            return;
+        }
+        if self.now.mono < outages.paused_until {
+            self.room.federation.outages.deadline = Some(outages.paused_until);
             return;
         }
         let mut outages = std::mem::take(&mut self.room.federation.outages);
         self.track_peers(&mut outages);
-        let Outages { trackers, sessions } = &mut outages;
-        trackers.retain(|remote, tracker| self.advance_tracker(remote, tracker, sessions));
+        // A separate notice must not overtake older news in the digest.
+        let combines = outages.has_many_sites() || !outages.digest.is_empty();
+        let Outages { trackers, sessions, digest, .. } = &mut outages;
+        trackers.retain(|remote, tracker| {
+            self.advance_tracker(remote, tracker, sessions, combines.then_some(&mut *digest))
+        });
+        digest.flush(self.room, self.now);
         self.send_reports(&mut outages);
+        outages.deadline = outages.earliest_timer(self.now);
+        // Only a review ends the session of an uplink, so a room that has one cannot skip any.
+        if outages.has_many_sites() && self.room.federation.uplinks().next().is_none() {
+            outages.paused_until = self.now.mono + HUB_REVIEW_INTERVAL;
+        }
         self.room.federation.outages = outages;
     }
 
@@ -146,12 +193,13 @@ impl Federation<'_> {
         remote: &BareJid,
         tracker: &mut Tracker,
         sessions: &BTreeMap<BareJid, Session>,
+        digest: Option<&mut Digest>,
     ) -> bool {
         let peer = tracker.episode().via.as_ref().unwrap_or(remote);
         let Some(peering) = self.room.federation.peering(peer) else {
             let Episode { opening, late, .. } = *tracker.episode();
             if opening.is_some() || late.is_some() {
-                self.post_outage_notice(remote, tracker.episode(), None);
+                self.post_outage_notice(remote, tracker.episode(), None, digest);
             }
             Episode::delete(remote, &mut self.room.outbox);
             return false;
@@ -178,7 +226,7 @@ impl Federation<'_> {
         }
         let has_audience = self.room.occupants.any_local() && self.room.info.config().announces_outages();
         if let Some(announcement) = tracker.advance(connection, has_audience, timing, self.now) {
-            self.post_outage_notice(remote, tracker.episode(), Some(announcement));
+            self.post_outage_notice(remote, tracker.episode(), Some(announcement), digest);
         }
         if is_reported && tracker.is_dormant(timing, self.now) {
             Episode::delete(remote, &mut self.room.outbox);
@@ -191,7 +239,13 @@ impl Federation<'_> {
     }
 
     /// Posts `announcement`, or else the notice that this room no longer federates with `remote`.
-    fn post_outage_notice(&mut self, remote: &BareJid, episode: &Episode, announcement: Option<Announcement>) {
+    fn post_outage_notice(
+        &mut self,
+        remote: &BareJid,
+        episode: &Episode,
+        announcement: Option<Announcement>,
+        digest: Option<&mut Digest>,
+    ) {
         if !self.room.info.config().announces_outages() {
             return;
         }
@@ -206,6 +260,14 @@ impl Federation<'_> {
             maintenance_until: peering.map(|peering| peering.row().away_until).filter(|until| *until > self.now.wall),
             now: self.now.wall,
         };
+        // The loss of the upstream room cuts users off from all sites, and a possible loss of messages needs its warning.
+        let is_routine = !context.is_lossy && !self.topology().is_uplink_or_candidate(remote);
+        if is_routine && let Some(digest) = digest {
+            return match announcement {
+                Some(announcement) => digest.add(remote, announcement),
+                None => digest.record(context.via.unwrap_or(remote), Change::Closed, episode.late),
+            };
+        }
         let (kind, text) = match announcement {
             Some(announcement) => context.describe(announcement),
             None => context.describe_closure(episode.late),
@@ -214,15 +276,22 @@ impl Federation<'_> {
     }
 
     fn send_reports(&mut self, outages: &mut Outages) {
+        let unreachable = outages.trackers.iter().filter(|(_, tracker)| tracker.episode().unreachable);
+        let mut unreachable: Vec<_> =
+            unreachable.map(|(room, tracker)| (room, tracker.episode().via.as_ref())).collect();
+        // This room's own peers come first, so that one peer's long report cannot displace them.
+        unreachable.sort_by_key(|(_, via)| via.is_some());
         let mut due = Vec::new();
         let is_connected = |peering: &Peering| peering.is_warren() && peering.state() == PeeringState::Up;
         for (peer, _) in self.room.federation.peerings().filter(|(_, peering)| is_connected(peering)) {
-            let rooms = outages.report_for(peer);
-            if !rooms.is_empty() && !outages.sessions.contains_key(peer) {
-                outages.sessions.insert(peer.clone(), Session::default());
-            }
-            let report =
-                outages.sessions.get_mut(peer).and_then(|session| session.reports.update(rooms, self.now.mono));
+            let is_news = |(room, via): &&(&BareJid, Option<&BareJid>)| *room != peer && *via != Some(peer);
+            let rooms = reports::truncate(unreachable.iter().filter(is_news).map(|(room, _)| *room));
+            let pace = match (outages.has_many_sites(), self.room.info.has_slow_link(peer)) {
+                (false, _) => Pace::Immediate,
+                (true, false) => Pace::Batched,
+                (true, true) => Pace::WithRepetition,
+            };
+            let report = outages.sessions.entry(peer.clone()).or_default().reports.update(&rooms, pace, self.now.mono);
             due.extend(report.map(|rooms| (peer.clone(), wire::room_list_element("unreachable", rooms))));
         }
         for (peer, report) in due {
@@ -238,16 +307,9 @@ impl Federation<'_> {
             return;
         }
         let is_credible = |room: &&BareJid| !federation.is_peer(room) && policy.may_relay_ids_of(peer, room);
-        let rooms: Vec<_> = rooms.iter().filter(is_credible).cloned().collect();
-        let Outages { trackers, sessions } = &mut federation.outages;
-        for room in &rooms {
-            let tracked = trackers.values().filter(|tracker| tracker.episode().via.as_ref() == Some(peer)).count();
-            if tracked < MAX_REPORTED_ROOMS && !trackers.contains_key(room) {
-                trackers
-                    .insert(room.clone(), Tracker::new(Episode { via: Some(peer.clone()), ..Episode::default() }, now));
-            }
-        }
-        sessions.entry(peer.clone()).or_default().reports.receive(rooms, now.mono);
+        let rooms: BTreeSet<_> = rooms.iter().filter(is_credible).cloned().collect();
+        federation.outages.track_behind(peer, &rooms, now);
+        federation.outages.sessions.entry(peer.clone()).or_default().reports.receive(rooms, now.mono);
     }
 
     /// Counts a message from `peer` if it is late and has a body. Reactions and the like do not mislead a reader.
@@ -257,6 +319,16 @@ impl Federation<'_> {
             return;
         }
         let timing = Timing::of(self.policy().peer_timers(peer));
+        // Reports about many sites omit short outages. Their late messages must not be blamed on the relaying peer.
+        let outages = &self.room.federation.outages;
+        if outages.has_many_sites()
+            && outages
+                .trackers
+                .get(peer)
+                .is_some_and(|it| it.is_delayed_elsewhere(logged.row.sent_at, timing, self.now))
+        {
+            self.room.federation.outages.track_behind(peer, &message.origin, self.now);
+        }
         let trackers = &mut self.room.federation.outages.trackers;
         let is_reported =
             |room: &&BareJid| trackers.get(*room).is_some_and(|tracker| tracker.episode().via.as_ref() == Some(peer));
@@ -265,6 +337,9 @@ impl Federation<'_> {
             // Readers compare the entry's own timestamps, and those stay ahead of a clock that was set back.
             let arrival = Now { wall: logged.row.at, ..self.now };
             tracker.record_message(logged.row.sent_at, content.has("delay", ns::DELAY), timing, arrival);
+            if let Some(episode) = tracker.take_unsaved() {
+                episode.save(remote, &mut self.room.outbox);
+            }
         }
     }
 }

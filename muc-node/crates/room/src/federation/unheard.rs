@@ -100,7 +100,9 @@ impl Federation<'_> {
     }
 
     fn send_unheard(&mut self, peer: &BareJid, report: &Unheard) {
-        if self.room.federation.is_warren(peer) && self.room.federation.unheard.admit(report, self.now.mono) {
+        // The peer shows one notice, however many sites refuse the user.
+        let key = Unheard { by: peer.clone(), ..report.clone() };
+        if self.room.federation.is_warren(peer) && self.room.federation.unheard.admit(&key, self.now.mono) {
             self.send_control(peer, wire::control_element().child(report.to_element()));
         }
     }
@@ -110,8 +112,10 @@ impl Federation<'_> {
         if !self.room.federation.is_peer(peer) {
             return;
         }
-        // A peer may name only itself, or a room whose messages it may relay.
-        let by = if self.policy().may_relay_ids_of(peer, &report.by) { &report.by } else { peer };
+        // A downstream peer may name only itself, or a room whose messages it may relay. An upstream peer may name any
+        // room, because two sites behind a hub usually lack each other in `vouch` at the same time.
+        let is_credible = self.room.federation.has_uplink_to(peer) || self.policy().may_relay_ids_of(peer, &report.by);
+        let by = if is_credible { &report.by } else { peer };
         let report = Unheard { by: by.clone(), ..report.clone() };
         if let Some(occupant) = self.room.occupants.by_jid(&report.user) {
             // Limit the notices for each peer, because a peer can invent rooms.

@@ -4,22 +4,52 @@
 //! A report lists all unreachable rooms, and replaces the previous one. It is not sequenced and can be lost, so the
 //! sender repeats it, and the receiver lets it expire.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jid::BareJid;
 
+use super::GATHER_PERIOD;
+
 /// The maximum number of unreachable rooms that are tracked for one peer.
-pub(in crate::federation) const MAX_REPORTED_ROOMS: usize = 8;
+pub(in crate::federation) const MAX_REPORTED_ROOMS: usize = 256;
+/// Keeps a report below the smallest stanza limit that RFC 6120 allows.
+const MAX_REPORT_BYTES: usize = 8 << 10;
+const BATCH_INTERVAL: Duration = Duration::from_mins(1);
 const REPEAT_INTERVAL: Duration = Duration::from_mins(10);
 /// A report outlives the loss of two repetitions.
 const REPORT_TTL: Duration = Duration::from_mins(35);
+
+/// How soon a peer is told about a change.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Pace {
+    Immediate,
+    /// The list of a room with many sites changes all the time.
+    Batched,
+    /// On a slow link, changes cost no more than the repetitions.
+    WithRepetition,
+}
+
+/// Takes as many rooms as one report can hold.
+pub(super) fn truncate<'a>(rooms: impl Iterator<Item = &'a BareJid>) -> Vec<&'a BareJid> {
+    let mut bytes = 0;
+    let fits = |room: &&BareJid| {
+        bytes += room.as_str().len() + 1;
+        bytes <= MAX_REPORT_BYTES
+    };
+    rooms.take(MAX_REPORTED_ROOMS).take_while(fits).collect()
+}
 
 /// The reports exchanged with one peer since the peering last synchronised.
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     sent: Vec<BareJid>,
-    sent_at: Duration,
-    received: Vec<BareJid>,
+    sent_at: Option<Duration>,
+    /// False until the first update. A sync clears the peer's list, so the first report must not wait.
+    is_started: bool,
+    /// When a change that the peer lacks must be sent.
+    change_due: Option<Duration>,
+    received: BTreeSet<BareJid>,
     received_at: Duration,
 }
 
@@ -29,23 +59,40 @@ impl Reports {
         now < self.received_at + REPORT_TTL && self.received.contains(room)
     }
 
-    pub(super) fn receive(&mut self, rooms: Vec<BareJid>, now: Duration) {
+    pub(super) fn receive(&mut self, rooms: BTreeSet<BareJid>, now: Duration) {
         (self.received, self.received_at) = (rooms, now);
     }
 
     /// Records the current list of unreachable rooms. Returns the list if it must be sent to the peer.
-    pub(super) fn update(&mut self, rooms: Vec<BareJid>, now: Duration) -> Option<&[BareJid]> {
-        if rooms == self.sent && (rooms.is_empty() || now < self.sent_at + REPEAT_INTERVAL) {
+    pub(super) fn update(&mut self, rooms: &[&BareJid], pace: Pace, now: Duration) -> Option<&[BareJid]> {
+        let is_started = std::mem::replace(&mut self.is_started, true);
+        if self.sent.iter().eq(rooms.iter().copied()) {
+            self.change_due = None;
+        } else if self.change_due.is_none() {
+            let after = |interval| self.sent_at.map_or(now, |at| at + interval).max(now + GATHER_PERIOD);
+            self.change_due = Some(match pace {
+                Pace::Batched if is_started => after(BATCH_INTERVAL),
+                Pace::WithRepetition if is_started => after(REPEAT_INTERVAL),
+                _ => now,
+            });
+        }
+        if self.send_deadline()? > now {
             return None;
         }
-        (self.sent, self.sent_at) = (rooms, now);
+        self.sent = rooms.iter().copied().cloned().collect();
+        self.sent_at = Some(now);
+        self.change_due = None;
         Some(&self.sent)
     }
 
-    /// When the sent report must be repeated, or the received one expires.
+    fn send_deadline(&self) -> Option<Duration> {
+        let repeat = if self.sent.is_empty() { None } else { self.sent_at.map(|at| at + REPEAT_INTERVAL) };
+        repeat.into_iter().chain(self.change_due).min()
+    }
+
+    /// When a report must be sent, or the received one expires.
     pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
-        let repeat = (!self.sent.is_empty()).then(|| self.sent_at + REPEAT_INTERVAL);
         let expiry = (!self.received.is_empty()).then(|| self.received_at + REPORT_TTL);
-        repeat.into_iter().chain(expiry).filter(|at| *at > now).min()
+        self.send_deadline().into_iter().chain(expiry).filter(|at| *at > now).min()
     }
 }

@@ -7,6 +7,7 @@
 use jid::BareJid;
 use warren_model::{OutagePolicy, UnixMs};
 
+use super::digest::{Change, News};
 use super::tracker::{Announcement, Fault, LateMessages, Opening};
 use crate::notice::{self, NoticeKind};
 
@@ -65,7 +66,7 @@ impl Context<'_> {
 
     /// The notice for an episode that cannot end normally, because this room no longer federates with the remote room.
     pub(super) fn describe_closure(&self, late: Option<LateMessages>) -> (NoticeKind, String) {
-        let (site, late) = (self.via.unwrap_or(self.remote).domain(), late.map(|late| self.late_messages(late)));
+        let (site, late) = (self.via.unwrap_or(self.remote).domain(), late.map(|late| late_messages(late, self.now)));
         (NoticeKind::Closed, format!("This room no longer connects to {site}.{}", late.unwrap_or_default()))
     }
 
@@ -90,21 +91,37 @@ impl Context<'_> {
 
     /// The sentences that follow the headline of a closing notice, each with a leading space.
     fn summary(&self, late: Option<LateMessages>) -> String {
-        let late = late.map(|late| self.late_messages(late));
+        let late = late.map(|late| late_messages(late, self.now));
         if self.is_lossy {
             format!("{} Some messages may have been lost.", late.unwrap_or_default())
         } else {
             late.unwrap_or_else(|| " No messages arrived late.".to_owned())
         }
     }
+}
 
-    fn late_messages(&self, LateMessages { count, first, last }: LateMessages) -> String {
-        let (messages, period) = (notice::count_messages(count), notice::period(first, last, self.now));
-        let caution = if count == 1 {
-            "It may appear above, but nobody here had seen it at that time."
-        } else {
-            "They may appear above, but nobody here had seen them at that time."
-        };
-        format!(" {messages} written {period} arrived late. {caution}")
-    }
+/// The notice that combines the news about many sites, the worst first.
+pub(super) fn digest(news: &News, now: UnixMs) -> String {
+    let parts = [
+        (Change::Unreachable, "Now unreachable", " Messages to and from there wait until the connection is restored."),
+        (Change::Unstable, "Unstable or slow", ""),
+        (Change::Closed, "No longer connected", ""),
+        (Change::Restored, "Reachable again", ""),
+        (Change::Late, "Briefly interrupted or slow", ""),
+    ];
+    let sentence = |(change, label, consequence): (Change, &str, &str)| {
+        let sites = news.sites.iter().filter(|(_, latest)| **latest == change).map(|(site, _)| &**site);
+        Some(format!("{label}: {}.{consequence}", notice::site_list(sites)?))
+    };
+    let sentences: Vec<_> = parts.into_iter().filter_map(sentence).collect();
+    sentences.join(" ") + &news.late.map(|late| late_messages(late, now)).unwrap_or_default()
+}
+
+fn late_messages(LateMessages { count, first, last }: LateMessages, now: UnixMs) -> String {
+    let caution = if count == 1 {
+        "It may appear above, but nobody here had seen it at that time."
+    } else {
+        "They may appear above, but nobody here had seen them at that time."
+    };
+    format!(" {} written {} arrived late. {caution}", notice::count_messages(count), notice::period(first, last, now))
 }

@@ -69,6 +69,12 @@ pub(super) struct LateMessages {
     pub last: UnixMs,
 }
 
+impl LateMessages {
+    pub(super) fn merge(self, other: Self) -> Self {
+        Self { count: self.count + other.count, first: self.first.min(other.first), last: self.last.max(other.last) }
+    }
+}
+
 /// A notice to post.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Announcement {
@@ -149,6 +155,13 @@ impl Tracker {
     pub(super) fn is_dormant(&self, timing: Timing, now: Now) -> bool {
         let Episode { unreachable, opening, late, .. } = &self.episode;
         !unreachable && opening.is_none() && late.is_none() && !self.ended_recently(timing, now)
+    }
+
+    /// Whether a message is late although this connection has been working, so that it was delayed further away.
+    pub(super) fn is_delayed_elsewhere(&self, sent_at: UnixMs, timing: Timing, now: Now) -> bool {
+        let Episode { unreachable, needed_since, .. } = self.episode;
+        let is_late = now.wall.since(sent_at) > timing.late_after && needed_since.is_none_or(|since| sent_at >= since);
+        is_late && !unreachable && self.down_since.is_none()
     }
 
     /// Records that this room needs the messages of an upstream room from `since` onwards, unless it already does.

@@ -68,7 +68,7 @@ impl Health {
         &mut self.refused_here
     }
 
-    /// The local users whom the peer refuses.
+    /// The local and relayed users whom the peer refuses.
     pub(in crate::federation) fn refused_by_peer(&mut self) -> &mut Unvouched {
         &mut self.refused_by_peer
     }
@@ -115,7 +115,7 @@ impl Health {
         let timeout = repeat_timeout(room.policy.peer_timers(room.peer));
         self.refused_here.expire(timeout, room.now.mono);
         self.refused_by_peer.expire(timeout, room.now.mono);
-        self.refused_by_peer.remove_if(|user| room.occupants.by_jid(user).is_none());
+        self.refused_by_peer.retain_present(room.occupants);
     }
 
     /// If either room refuses users because of its `vouch` setting, returns the reason to report. The flag is true if
@@ -126,7 +126,7 @@ impl Health {
         }
         let domain = self.refused_by_peer.first_domain()?;
         let mut domains = room.occupants.local().map(|occupant| occupant.sessions[0].jid.domain().as_str());
-        let is_total = domains.all(|domain| self.refused_by_peer.has_user_of(domain));
+        let is_total = room.occupants.any_local() && domains.all(|domain| self.refused_by_peer.has_user_of(domain));
         Some((PeeringReason::NotVouchedByPeer(domain.clone()), is_total))
     }
 }

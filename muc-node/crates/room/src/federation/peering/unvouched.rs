@@ -4,7 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jid::Jid;
+use jid::{BareJid, Jid};
+
+use crate::state::Occupants;
 
 /// The maximum number of refused users to remember. One is enough to report the problem. The others keep it reported
 /// after that user has left.
@@ -21,6 +23,8 @@ pub(in crate::federation) struct Unvouched(Vec<RefusedUser>);
 struct RefusedUser {
     user: Jid,
     domain: Arc<str>,
+    /// The peer through which the user has joined, unless the user is local.
+    via: Option<BareJid>,
     /// When the rooms started to exchange their occupants again. The record expires unless the user is refused again,
     /// which resets this to `None`.
     unconfirmed_since: Option<Duration>,
@@ -28,14 +32,16 @@ struct RefusedUser {
 
 impl Unvouched {
     /// Records or confirms the refusal of `user`.
-    pub(in crate::federation) fn insert(&mut self, user: &Jid) {
+    pub(in crate::federation) fn insert(&mut self, user: &Jid, via: Option<&BareJid>) {
         let limit = if self.has_user_of(user.domain().as_str()) { MAX_USERS } else { MAX_SAMPLE_SIZE };
         if let Some(known) = self.0.iter_mut().find(|known| known.user == *user) {
             known.unconfirmed_since = None;
+            known.via = via.cloned();
         } else if self.0.len() < limit {
             self.0.push(RefusedUser {
                 user: user.clone(),
                 domain: user.domain().as_str().into(),
+                via: via.cloned(),
                 unconfirmed_since: None,
             });
         }
@@ -46,6 +52,14 @@ impl Unvouched {
         let before = self.0.len();
         self.0.retain(|known| !predicate(&known.user));
         self.0.len() < before
+    }
+
+    /// Forgets the users who have left the room.
+    pub(super) fn retain_present(&mut self, occupants: &Occupants) {
+        self.0.retain(|known| match &known.via {
+            Some(peer) => occupants.by_peer_jid(peer, &known.user).is_some(),
+            None => occupants.by_jid(&known.user).is_some(),
+        });
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -87,7 +101,7 @@ mod tests {
     fn one_domain_cannot_fill_the_bounded_sample() {
         let mut sample = Unvouched::default();
         let addresses = (0..100).map(|n| format!("u{n}@crowd.lit")).chain((0..100).map(|n| format!("u@d{n}.lit")));
-        addresses.for_each(|address| sample.insert(&Jid::new(&address).unwrap()));
+        addresses.for_each(|address| sample.insert(&Jid::new(&address).unwrap(), None));
         assert!(sample.has_user_of("d0.lit"));
         assert_eq!(sample.0.len(), MAX_SAMPLE_SIZE);
     }

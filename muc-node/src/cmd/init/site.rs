@@ -1,0 +1,155 @@
+//! The manifests and the certificate of a new site.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use clap::Args;
+use data_encoding::HEXLOWER;
+use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
+use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, date_time_ymd};
+use sha2::{Digest, Sha256};
+
+use crate::control::apply::InvalidManifests;
+
+/// Apple's systems refuse a server certificate that is valid for more than 825 days.
+const CERTIFICATE_DAYS: i64 = 820;
+
+#[derive(Debug, Args)]
+pub(super) struct Site {
+    /// The domain of the site's users, such as ship.fleet.example. It needs no DNS record, and cannot be changed later.
+    /// The rooms are at rooms.DOMAIN
+    #[arg(value_parser = parse_domain)]
+    pub domain: String,
+    /// The host name or IP address at which browsers reach this machine. Default: the domain
+    #[arg(long, value_name = "HOST", value_parser = parse_host)]
+    address: Option<String>,
+    /// The port of the web client
+    #[arg(long, value_name = "PORT", default_value_t = 5281, value_parser = clap::value_parser!(u16).range(1..))]
+    https_port: u16,
+    /// Rooms to create, separated by commas. A site that joins a hub gets the hub's rooms instead
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_room)]
+    rooms: Vec<String>,
+}
+
+/// A self-signed certificate and its key, in PEM format.
+pub(super) struct Certificate {
+    pub pem: String,
+    pub key: String,
+    pub fingerprint: String,
+}
+
+impl Site {
+    fn host(&self) -> &str {
+        self.address.as_deref().unwrap_or(&self.domain)
+    }
+
+    pub fn url(&self) -> String {
+        let host = if self.host().contains(':') { format!("[{}]", self.host()) } else { self.host().to_owned() };
+        if self.https_port == 443 { format!("https://{host}") } else { format!("https://{host}:{}", self.https_port) }
+    }
+
+    /// The HTTPS listener. It is a wildcard address, because the public one may belong to a NAT gateway.
+    pub fn listener(&self) -> SocketAddr {
+        if self.host().parse::<Ipv4Addr>().is_ok() {
+            (Ipv4Addr::UNSPECIFIED, self.https_port).into()
+        } else {
+            (Ipv6Addr::UNSPECIFIED, self.https_port).into()
+        }
+    }
+
+    /// Returns manifests that have passed validation.
+    pub fn manifests(&self) -> Result<String, InvalidManifests> {
+        let domain = &self.domain;
+        let url = self.url();
+        let mut text = format!(
+            r#"# After an edit, run: muc-node reload
+apiVersion: warren.chat/v1alpha1
+kind: MucService
+metadata: {{name: chat}}
+spec:
+  domain: rooms.{domain}
+  homeDomains: ["{domain}"]
+  # Each room keeps a year of messages.
+  archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
+  # Other sites connect to port 5269.
+  transport:
+    s2s: {{}}
+  clients:
+    domain: "{domain}"
+    # Browsers must use exactly this address.
+    publicUrl: "{url}"
+    # Users pick the people to invite from a list.
+    listAccounts: true
+"#
+        );
+        for room in self.rooms.iter().collect::<BTreeSet<_>>() {
+            let _ = write!(
+                text,
+                r#"---
+apiVersion: warren.chat/v1alpha1
+kind: FederatedRoom
+metadata: {{name: "{room}"}}
+spec:
+  serviceRef: {{name: chat}}
+  # The sites that you invite to this room learn its users' addresses.
+  federation: {{jidExposure: Real}}
+"#
+            );
+        }
+        let files = [(super::MANIFESTS.into(), text.clone().into_bytes())];
+        warren_crds::manifests::parse(&files).into_objects().map_err(InvalidManifests)?;
+        Ok(text)
+    }
+
+    /// Creates the certificate for XMPP clients, which expect the domain, and for browsers, which expect the host.
+    pub fn certificate(&self) -> Result<Certificate, rcgen::Error> {
+        let in_days = |days: i64| {
+            let date = TimeZone::UTC.to_datetime(Timestamp::now() + SignedDuration::from_hours(24 * days));
+            date_time_ymd(date.year().into(), date.month().unsigned_abs(), date.day().unsigned_abs())
+        };
+        let mut names = vec![self.domain.clone(), self.host().to_owned()];
+        names.dedup();
+        let mut params = CertificateParams::new(names)?;
+        params.distinguished_name.push(DnType::CommonName, self.domain.as_str());
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+        params.not_before = in_days(-1);
+        params.not_after = in_days(CERTIFICATE_DAYS);
+        let key = KeyPair::generate()?;
+        let certificate = params.self_signed(&key)?;
+        let fingerprint = HEXLOWER.encode(&Sha256::digest(certificate.der()));
+        Ok(Certificate { pem: certificate.pem(), key: key.serialize_pem(), fingerprint })
+    }
+}
+
+/// Whether `text` is a DNS name in lower case, which is also the rule for the name of a resource.
+fn is_dns_name(text: &str) -> bool {
+    text.split('.').all(|label| {
+        (1..=63).contains(&label.len())
+            && label.trim_matches('-') == label
+            && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+    })
+}
+
+fn parse_domain(text: &str) -> Result<String, &'static str> {
+    if text.parse::<IpAddr>().is_ok() {
+        return Err("write a name such as ship.fleet.example, and pass the IP address with --address");
+    }
+    let name = text.to_ascii_lowercase();
+    is_dns_name(&name).then_some(name).ok_or("write a domain such as ship.fleet.example, in ASCII")
+}
+
+fn parse_host(text: &str) -> Result<String, &'static str> {
+    match text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(address) if address.is_unspecified() => Err("write the address that users type into their browsers"),
+        Ok(address) => Ok(address.to_string()),
+        Err(_) => {
+            parse_domain(text).map_err(|_| "write a host name or an IP address alone; --https-port sets the port")
+        }
+    }
+}
+
+fn parse_room(text: &str) -> Result<String, &'static str> {
+    is_dns_name(text).then(|| text.to_owned()).ok_or("write a name of lower-case letters, digits and hyphens")
+}

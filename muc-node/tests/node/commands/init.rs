@@ -1,0 +1,39 @@
+//! Tests of `init`. `docs/system/two_machines.rs` serves what it writes.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use crate::common::run;
+
+#[tokio::test]
+async fn init_writes_valid_private_files_and_never_replaces_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let args = ["init", "Ship.example", "--address", "2001:db8::1", "--rooms", "ops,no,42,ops"];
+    let output = run(&args, dir.path()).await;
+    assert!(output.code == 0 && output.out.contains("https://[2001:db8::1]:5281"), "{}{}", output.out, output.err);
+    let check = run(&["check", "warren"], dir.path()).await;
+    assert_eq!(check.out, "warren: valid: rooms.ship.example, 3 rooms, 0 peers, 0 warnings\n");
+
+    let key = dir.path().join("warren/clients.key");
+    assert_eq!(fs::metadata(&key).unwrap().permissions().mode() & 0o077, 0);
+    let before = fs::read(&key).unwrap();
+    let again = run(&args, dir.path()).await;
+    assert!(again.code == 1 && again.err.contains("is not empty"), "{}", again.err);
+    assert_eq!(fs::read(&key).unwrap(), before);
+}
+
+#[tokio::test]
+async fn init_explains_bad_input_and_writes_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    for (args, remedy) in [
+        (&["init", "192.0.2.1"][..], "--address"),
+        (&["init", "bob@ship.example"], "write a domain"),
+        (&["init", "ship.example", "--address", "ship:443"], "--https-port"),
+        (&["init", "ship.example", "--rooms", "Tea Party"], "lower-case"),
+        (&["init", "ship.example", "--dir", "bob's"], "--dir"),
+    ] {
+        let output = run(args, dir.path()).await;
+        assert!(output.code != 0 && output.err.contains(remedy), "{args:?}: {}", output.err);
+    }
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+}
