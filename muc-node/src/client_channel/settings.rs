@@ -22,12 +22,16 @@ impl Publisher {
         self.settings.send_if_modified(|published| {
             let Some((service, clients)) = service else { return published.take().is_some() };
             let is_current = published.as_ref().is_some_and(|published| {
-                published.service == *service && published.rooms.iter().eq(registry.client_rooms())
+                published.service == *service
+                    && published.rooms.iter().eq(registry.client_rooms())
+                    && published.peers.len() == registry.peers().count()
+                    && registry.peers().all(|peer| published.peers.get(&peer.domain) == Some(peer))
             });
             if !is_current {
                 let rooms = registry.client_rooms().map(|(jid, room)| (jid.clone(), room.clone()));
                 let (service, clients) = (service.clone(), clients.clone());
-                *published = Some(Arc::new(ClientSettings { service, clients, rooms: rooms.collect() }));
+                let peers = registry.peers().map(|peer| (peer.domain.clone(), peer.clone())).collect();
+                *published = Some(Arc::new(ClientSettings { service, clients, rooms: rooms.collect(), peers }));
             }
             !is_current
         });

@@ -1,14 +1,16 @@
 //! Erases a user directly in the store, while no node is running. Also determines what an erasure would change, which
 //! is safe beside a running node. The rules are in [`warren_room::erasure`].
 
+use std::collections::BTreeMap;
+
 use anyhow::ensure;
 use jid::BareJid;
-use warren_admin::{Erased, Outcome, Reply};
+use warren_admin::{Erased, Outcome, Reply, SiteErasure};
 use warren_model::{RoomId, RoomRow, RoomRows, Row, Seq};
-use warren_room::erasure::{Erasure, Report};
+use warren_room::erasure::{Erasure, Report, SiteState, request_rows, stored_site_states};
 use warren_room::store_tools::config_to_store;
 use warren_room::stored_config;
-use warren_store::{DESTROYED_DOMAIN, Reader};
+use warren_store::{DESTROYED_DOMAIN, Reader, StoreError};
 
 use super::StoreUrl;
 use super::offline::{Offline, Target};
@@ -32,8 +34,12 @@ pub fn run(
         if dry_run { Target::ReadOnly(url.reader()?) } else { Target::Exclusive(Offline::open(url, false)?) };
     let domain = domain(store.reader())?;
     let mut totals = Totals::default();
+    let user_site = UserSite::of(store.reader(), user)?;
     for room in all_rooms(store.reader(), &domain)? {
-        let Some(mut found) = erase_from_room(&mut store, &room, user)? else { continue };
+        let Some(mut found) = erase_from_room(&mut store, &room, user, user_site)? else { continue };
+        if found.needs_request && !dry_run {
+            found.sites = site_progress(store.reader(), &room, user)?;
+        }
         if found.sessions > 0 {
             found.report.notes.push(Erasure::STILL_PRESENT.to_owned());
         }
@@ -86,11 +92,51 @@ pub struct Findings {
     pub sessions: usize,
     /// The rooms that this one is federated with.
     pub peers: Vec<BareJid>,
+    /// Whether the erasure sends a new request to those rooms.
+    pub needs_request: bool,
+    pub sites: BTreeMap<String, SiteErasure>,
+}
+
+/// Only a user's own site asks other sites to erase that user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UserSite {
+    This,
+    Other,
+}
+
+impl UserSite {
+    pub fn of(reader: &mut dyn Reader, user: &BareJid) -> Result<Self, StoreError> {
+        let is_home = service(reader)?.is_some_and(|service| service.home_domains.contains(user.domain().as_str()));
+        Ok(if is_home && user.node().is_some() { Self::This } else { Self::Other })
+    }
+}
+
+/// Reads how far the other sites of a room are with the last erasure of `user`.
+pub fn site_progress(
+    reader: &mut dyn Reader,
+    room: &BareJid,
+    user: &BareJid,
+) -> Result<BTreeMap<String, SiteErasure>, StoreError> {
+    Ok(load_room(reader, room)?.map(|rows| stored_progress(&rows, user)).unwrap_or_default())
+}
+
+fn stored_progress(rows: &RoomRows, user: &BareJid) -> BTreeMap<String, SiteErasure> {
+    let convert = |state| match state {
+        SiteState::Failed => SiteErasure::Failed,
+        SiteState::Pending => SiteErasure::Pending,
+        SiteState::Confirmed => SiteErasure::Confirmed,
+    };
+    stored_site_states(rows, user).into_iter().map(|(site, state)| (site.into(), convert(state))).collect()
 }
 
 /// Determines what an erasure would change in a room. Returns `None` if the room does not exist.
-pub fn survey(reader: &mut dyn Reader, room: &BareJid, user: &BareJid) -> anyhow::Result<Option<Findings>> {
-    erase_from_room(&mut DryRun(reader), room, user)
+pub fn survey(
+    reader: &mut dyn Reader,
+    room: &BareJid,
+    user: &BareJid,
+    user_site: UserSite,
+) -> anyhow::Result<Option<Findings>> {
+    erase_from_room(&mut DryRun(reader), room, user, user_site)
 }
 
 /// The sums over the rooms of one erasure.
@@ -115,14 +161,15 @@ impl Totals {
     pub fn add(&mut self, room: BareJid, found: Findings) -> Option<Erased> {
         let Report { messages, other_entries, notes } = found.report;
         let entries = messages + other_entries;
-        if entries == 0 && notes.is_empty() {
+        let has_data = entries > 0 || !notes.is_empty();
+        if !has_data && found.sites.is_empty() {
             return None;
         }
-        self.rooms += 1;
+        self.rooms += u64::from(has_data);
         self.entries += entries;
         self.changed |= found.has_changes;
         let peers = if entries > 0 { found.peers } else { Vec::new() };
-        Some(Erased { room, messages, other_entries, notes, peers })
+        Some(Erased { room, messages, other_entries, notes, peers, sites: found.sites })
     }
 
     /// Detects a mistaken argument: fails if no room had data about `user` and the JID is not that of a single user.
@@ -191,10 +238,14 @@ impl Access for DryRun<'_> {
     }
 }
 
-fn erase_from_room(store: &mut impl Access, jid: &BareJid, user: &BareJid) -> anyhow::Result<Option<Findings>> {
-    let Some(RoomRows { room, affiliations, occupants, peerings, .. }) = load_room(store.reader(), jid)? else {
-        return Ok(None);
-    };
+fn erase_from_room(
+    store: &mut impl Access,
+    jid: &BareJid,
+    user: &BareJid,
+    user_site: UserSite,
+) -> anyhow::Result<Option<Findings>> {
+    let Some(rows) = load_room(store.reader(), jid)? else { return Ok(None) };
+    let RoomRows { room, affiliations, occupants, peerings, .. } = &rows;
     let (id, now) = (room.id, clock::wall());
     let mut config = stored_config(&room.config).unwrap_or_default();
     let mut erasure = Erasure::new(user.clone());
@@ -213,18 +264,28 @@ fn erase_from_room(store: &mut impl Access, jid: &BareJid, user: &BareJid) -> an
 
     let mut changes = Vec::new();
     if erasure.redact_config(&mut config) {
-        changes.push(Row::Room(RoomRow { config: config_to_store(&config), ..room }));
+        changes.push(Row::Room(RoomRow { config: config_to_store(&config), ..room.clone() }));
     }
-    if erasure.review_affiliation(&affiliations) {
+    if erasure.review_affiliation(affiliations) {
         changes.push(Row::AffiliationGone(user.clone()));
     }
     let has_changes = erasure.has_entries() || !changes.is_empty();
+    let request = if user_site == UserSite::This { request_rows(&rows, user, has_changes, now) } else { Vec::new() };
+    let needs_request = !request.is_empty();
+    // An earlier confirmation does not cover newer entries.
+    let mut sites = if has_changes { BTreeMap::new() } else { stored_progress(&rows, user) };
+    if needs_request && sites.is_empty() {
+        sites.extend(peerings.iter().map(|peering| (peering.peer.domain().to_string(), SiteErasure::Planned)));
+    }
+    changes.extend(request);
     store.write(id, jid, changes)?;
     Ok(Some(Findings {
         report: erasure.into_report(),
         has_changes,
         sessions: occupants.iter().filter(|row| row.jid.to_bare() == *user).count(),
-        peers: peerings.into_iter().map(|peering| peering.peer).collect(),
+        peers: peerings.iter().map(|peering| peering.peer.clone()).collect(),
+        needs_request,
+        sites,
     }))
 }
 

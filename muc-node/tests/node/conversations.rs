@@ -1,5 +1,7 @@
 //! Tests private conversations from end to end.
 
+mod sites;
+
 use anyhow::{Context, Result, ensure};
 use minidom::Element;
 use warren_testkit::direct::{DOMAIN, DirectClient, DirectConfig, DirectNode, ROOM, SERVICE};

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { inspect } from "./inspect.mjs";
 import { until } from "./site.mjs";
-import { bot, device, hq, regular, tab, test } from "./world.mjs";
+import { bot, device, hq, regular, ship, tab, test } from "./world.mjs";
 
 test("a private message to a user who has just closed the tab waits in the room list, and can be found", async () => {
   const alice = await regular("alice");
@@ -69,6 +69,26 @@ test("a conversation starts from the switcher or the room list, and a block stop
   await alice.press(".pending button", "Send again");
   await dave.waitForMessage("Half price");
   assert.deepEqual(await dave.texts("article .text"), ["Buy my old bicycle", "Half price"]);
+});
+
+test("a conversation with a user of another site says where it is stored", async () => {
+  const alice = await regular("alice");
+  const sven = await device("sven", ship);
+  await alice.press(".sidebar button", "New conversation");
+  await alice.fill("dialog input", `sven@${ship.domain}`);
+  await alice.waitFor("[aria-selected=true]", "sven@");
+  await inspect(alice, "remote-address");
+  await alice.page.keyboard.press("Enter");
+  await alice.waitFor(".welcome", "every site between them");
+  await alice.write("Your leave is approved");
+  await sven.press(".sidebar .unread", `alice@${hq.domain}`);
+  await sven.waitForMessage("approved");
+  await sven.waitFor(".facts", "every site on the route");
+  await sven.write("See you in port");
+  await alice.waitForMessage("in port");
+  await inspect(alice, "remote-conversation");
+  await alice.choose("Close the conversation");
+  await alice.submitDialog();
 });
 
 test("private messages to a guest are marked as not stored, and never go to the next holder of the name", async () => {

@@ -89,6 +89,8 @@ export class Site {
         domain: `rooms.${peer.domain}`,
         flavour: "Warren",
         sharesArchive: true,
+        sharesUserRooms: true,
+        presence: "Summary",
         vouch: { domains: [peer.domain] },
         rooms: { localparts: ["bridge", "operations"] },
         endpoints: [{ host: "127.0.0.1", port: peer.ports.link }],

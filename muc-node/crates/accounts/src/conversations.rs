@@ -3,6 +3,7 @@
 
 mod members;
 mod refusal;
+mod remote;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -20,6 +21,7 @@ use warren_xmpp::{IqType, Kind, MessageType, PresenceType, Stanza, ns, result_re
 pub(super) use self::members::forget_user;
 use self::members::{Access, Intent, Target};
 use self::refusal::Refusal;
+pub(super) use self::remote::{Inquiry, blocks_non_user};
 use super::data::Job;
 use super::{Accounts, name_of};
 

@@ -17,8 +17,9 @@ use warren_model::gcra::{Keyed, Rate};
 use warren_model::{Affiliation, ClientSettings, GUEST_PREFIX};
 use warren_os::clock;
 use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapshot, Transaction};
-use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply};
+use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply, result_reply};
 
+use super::conversations::{Inquiry, blocks_non_user};
 use super::credentials::is_valid;
 use super::online::Loaded;
 use super::pool::Pool;
@@ -151,7 +152,8 @@ impl Accounts {
         let (Some(from), Some(account)) = (&stanza.head.from, stanza.head.to.as_ref().map(Jid::to_bare)) else {
             return;
         };
-        if stanza.head.kind() == Kind::Iq {
+        // A room has only one inquiry outstanding, so those need no rate limit.
+        if stanza.head.kind() == Kind::Iq && Inquiry::parse(&stanza).is_none() {
             let needs = Needs::of(&stanza);
             let is_search = people::request(&stanza).is_some();
             if needs == Needs::Nothing && !is_search {
@@ -213,6 +215,11 @@ impl Accounts {
             self.respond(iq, self.list_people(account, iq, text).await?);
             return Ok(());
         }
+        if let Some(inquiry) = Inquiry::parse(iq) {
+            let verdict = self.answer_inquiry(inquiry).await?;
+            self.respond(iq, result_reply(&iq.head, Some(verdict.to_element())));
+            return Ok(());
+        }
         let transient = self.online().transient_data(account).cloned();
         if let Some(mut data) = transient {
             let outcome = account::handle(&data, iq, MAX_ANONYMOUS_DATA_BYTES);
@@ -229,6 +236,11 @@ impl Accounts {
             None => Ok(AccountData::default()),
         });
         let account::Outcome { reply, changes } = account::handle(&data.await?, iq, limit);
+        if blocks_non_user(&changes, &*self.current_settings()?) {
+            let text = "blocking applies to private conversations: name a user of this site or of a connected one";
+            self.respond(iq, error_reply(&iq.head, None, ErrorType::Modify, Condition::BadRequest, Some(text)));
+            return Ok(());
+        }
         if !changes.is_empty() {
             self.write(move |tx| {
                 existing(tx, &name)?;

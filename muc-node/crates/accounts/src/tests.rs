@@ -94,7 +94,8 @@ impl Site {
         };
         let service = r#"{"domain": "rooms.example.org", "home_domains": ["example.org"], "component": null}"#;
         let service: ServiceConfig = serde_json::from_str(service).unwrap();
-        let settings = watch::Sender::new(Some(Arc::new(ClientSettings { service, clients, rooms: [].into() })));
+        let settings =
+            watch::Sender::new(Some(Arc::new(ClientSettings { service, clients, rooms: [].into(), peers: [].into() })));
         let site = Self { path, settings, store: Mutex::new(store), lane, _dir: dir };
         site.create_room(ROOM_ID.0, ROOM);
         site

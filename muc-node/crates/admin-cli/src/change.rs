@@ -1,10 +1,10 @@
 //! The commands that change rooms or stored data.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
 use serde::Serialize;
-use warren_admin::{Erased, Outcome, Reply, Request, Service};
+use warren_admin::{Erased, Outcome, Reply, Request, Service, SiteErasure};
 
 use crate::address::shown;
 use crate::args::{DestroyArgs, EraseArgs, Output};
@@ -45,8 +45,10 @@ pub async fn erase(args: &EraseArgs, service: &dyn Service, console: &mut Consol
     while let Some(reply) = call.next(console).await? {
         match reply {
             Reply::Erased(room) => {
-                if !args.output.is_json() {
-                    console.line(room_report(&room))?;
+                if !args.output.is_json()
+                    && let Some(report) = room_report(&room)
+                {
+                    console.line(report)?;
                 }
                 rooms.push(room);
             }
@@ -59,10 +61,20 @@ pub async fn erase(args: &EraseArgs, service: &dyn Service, console: &mut Consol
         return console.json(&Erasure { rooms, outcome });
     }
 
+    let sites = site_report(&rooms);
+    for line in &sites {
+        console.line(line)?;
+    }
     for line in format!("{} This does not cover:", outcome.message).lines() {
         console.line(line)?;
     }
-    let peers: BTreeSet<_> = rooms.iter().flat_map(|room| &room.peers).map(|peer| peer.as_str()).collect();
+    if !sites.is_empty() {
+        console
+            .line("- sites that have not confirmed, the sites behind them, and sites that no longer share a room")?;
+        console.line("- the member lists and bans of other sites")?;
+    }
+    let unasked = rooms.iter().filter(|room| room.sites.is_empty());
+    let peers: BTreeSet<_> = unasked.flat_map(|room| &room.peers).map(|peer| peer.as_str()).collect();
     if !peers.is_empty() {
         let peers = Vec::from_iter(peers).join(", ");
         console.line(format_args!("- the copies at other sites: contact the operators of {peers}"))?;
@@ -76,12 +88,36 @@ pub async fn erase(args: &EraseArgs, service: &dyn Service, console: &mut Consol
     }
 }
 
-fn room_report(erased: &Erased) -> String {
+/// One line for each state. A site has confirmed only if it has done so for all its rooms.
+fn site_report(rooms: &[Erased]) -> Vec<String> {
+    let mut sites = BTreeMap::new();
+    for (site, &state) in rooms.iter().flat_map(|room| &room.sites) {
+        let worst = sites.entry(site.as_str()).or_insert(state);
+        *worst = state.min(*worst);
+    }
+    let lines = [
+        (SiteErasure::Failed, "Refused, incomplete or unable to confirm", ". Contact their operators."),
+        (SiteErasure::Planned, "Would be asked to erase, with the sites behind them", ""),
+        (
+            SiteErasure::Pending,
+            "Not confirmed yet",
+            ". The node keeps asking. To check, repeat the command without --yes.",
+        ),
+        (SiteErasure::Confirmed, "Confirmed by", ""),
+    ];
+    let line = |(listed, label, advice): (SiteErasure, &str, &str)| {
+        let names: Vec<_> = sites.iter().filter(|(_, state)| **state == listed).map(|(site, _)| *site).collect();
+        (!names.is_empty()).then(|| format!("{label}: {}{advice}", names.join(", ")))
+    };
+    lines.into_iter().filter_map(line).collect()
+}
+
+fn room_report(erased: &Erased) -> Option<String> {
     let Erased { room, messages, other_entries, notes, .. } = erased;
     let counts =
         (*messages > 0 || *other_entries > 0).then(|| format!("{messages} messages, {other_entries} other entries"));
     let parts: Vec<_> = counts.iter().chain(notes).map(String::as_str).collect();
-    format!("{room}: {}", parts.join("; "))
+    (!parts.is_empty()).then(|| format!("{room}: {}", parts.join("; ")))
 }
 
 #[cfg(test)]
@@ -162,6 +198,17 @@ mod tests {
              Nothing was changed. To erase, add --yes\n"
         );
         assert_eq!(erasure().run("erase a@b.lit -o json").await.json()["rooms"][0]["messages"], 2);
+    }
+
+    #[tokio::test]
+    async fn site_has_confirmed_only_if_all_its_rooms_have() {
+        let room = |state: &str| {
+            json!({"erased": {"room": "r@b.lit", "messages": 0, "otherEntries": 0, "notes": [], "peers": [],
+                "sites": {"hub.lit": "confirmed", "ship.lit": state}}})
+        };
+        let run = Fixture::replying([room("pending"), room("confirmed"), outcome("Done.")]).run("erase a@b.lit").await;
+        assert!(run.output.starts_with("Not confirmed yet: ship.lit."), "{run:?}");
+        assert!(run.output.contains("\nConfirmed by: hub.lit\n"), "{run:?}");
     }
 
     #[tokio::test]

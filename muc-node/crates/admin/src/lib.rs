@@ -9,6 +9,7 @@
 mod accounts;
 mod error;
 pub mod grpc;
+mod pairing;
 mod reply;
 mod request;
 mod status;
@@ -17,7 +18,8 @@ use futures::stream::BoxStream;
 
 pub use self::accounts::{Account, AccountRequest, AppPassword, GuestLink, Secret};
 pub use self::error::{Error, ErrorKind};
-pub use self::reply::{Ban, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin};
+pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site};
+pub use self::reply::{Ban, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteErasure};
 pub use self::request::{Access, Request};
 pub use self::status::{
     Certificate, Connection, Direction, Encoding, NodeStatus, PeerLink, PeerSummary, Peering, PeeringState, Problem,

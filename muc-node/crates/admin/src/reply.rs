@@ -1,10 +1,12 @@
 //! The replies of the administration API.
 
+use std::collections::BTreeMap;
+
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::{Account, AppPassword, GuestLink, Peering, Secret, Status};
+use crate::{Account, AppPassword, CheckStep, GuestLink, Peering, Secret, Site, Status};
 
 /// One item of the response to a [`Request`](crate::Request).
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -14,6 +16,10 @@ pub enum Reply {
     Status(Box<Status>),
     /// The domains of the service.
     Domains(Domains),
+    /// The settings that pairing needs.
+    Site(Site),
+    /// One step of the test of a peer.
+    CheckStep(CheckStep),
     /// One peering.
     Peering(Peering),
     /// One room.
@@ -85,6 +91,8 @@ pub enum RoomOrigin {
     UserCreated,
     /// The room remains open after its FederatedRoom was deleted.
     Undeclared,
+    /// Another site has offered the room, and controls its settings.
+    Copy,
     /// A value of a later release.
     #[serde(other)]
     Unknown,
@@ -132,6 +140,23 @@ pub struct Erased {
     pub notes: Vec<String>,
     /// The remote rooms that may hold copies.
     pub peers: Vec<BareJid>,
+    /// The progress on the room's other sites, by the domain of their rooms. Empty if they are not asked.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub sites: BTreeMap<String, SiteErasure>,
+}
+
+/// The progress of an erasure on another site, from the worst to the best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum SiteErasure {
+    /// The site has refused, has kept some entries, or cannot be asked.
+    Failed,
+    /// In a dry run: the erasure would ask the site.
+    Planned,
+    /// The request is repeated until the site responds.
+    Pending,
+    /// The site has committed the erasure.
+    Confirmed,
 }
 
 /// The result of a change.

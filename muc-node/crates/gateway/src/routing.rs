@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use jid::{BareJid, FullJid, Jid};
 use warren_model::conversation::is_conversation;
+use warren_xmpp::direct::opens_room;
 use warren_xmpp::{
     ChildRef, Condition, Content, El, ErrorType, Head, IqType, Kind, MessageType, PresenceType, Stanza, StanzaType,
     StanzaWriter, error_reply, ns,
@@ -48,6 +49,8 @@ pub(crate) fn route(mut stanza: Stanza, jid: &FullJid, login: &Login, settings: 
             Kind::Presence => local_presence(stanza),
             Kind::Message => local_message(stanza),
         },
+        _ if login.room.is_none() && opens_room(&stanza) => Route::Rooms(stanza),
+        _ if stanza.head.type_ == MessageType::Chat => local_message(stanza),
         _ => {
             let text = format!("accounts on this server can reach only the rooms at {}", settings.service);
             refuse(&stanza.head, Condition::NotAllowed, &text)

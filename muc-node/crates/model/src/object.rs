@@ -161,6 +161,8 @@ pub enum BodySummary {
         destroy_on_delete: bool,
         /// Whether this room stays joined to one of the rooms in `joins` even while it has no local occupants.
         joins_always: bool,
+        /// The peer domains that the room itself allows to join.
+        downlinks: Box<[Box<str>]>,
         /// The room's groups, bookmark and webhooks, if it has any.
         clients: Option<Arc<ClientRoom>>,
     },
@@ -175,6 +177,8 @@ pub struct ClientSettings {
     pub clients: ClientsConfig,
     /// The declared rooms that have groups, a bookmark or webhooks.
     pub rooms: BTreeMap<BareJid, Arc<ClientRoom>>,
+    /// The other sites, by the domain of their rooms.
+    pub peers: BTreeMap<Box<str>, PeerConfig>,
 }
 
 /// The settings of a declared room that the gateway needs even while the room is not loaded.
@@ -208,6 +212,7 @@ impl From<&Object> for ObjectSummary {
                 joins: config.uplink().into_iter().flat_map(Uplink::candidates).cloned().collect(),
                 destroy_on_delete: *destroy_on_delete,
                 joins_always: config.joins_always(),
+                downlinks: config.federation.iter().flat_map(|federation| &federation.downlinks).cloned().collect(),
                 clients: (!config.clients.is_empty()).then(|| Arc::new(ClientRoom::from(config))),
             },
         };

@@ -258,6 +258,11 @@ pub struct RecordRow {
     pub body: Vec<u8>,
 }
 
+impl RecordRow {
+    /// The key of an empty record that makes [`crate::Query::Occupied`] list the room.
+    pub const AWAKE: &str = "awake";
+}
+
 /// What a log row records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[repr(u8)]

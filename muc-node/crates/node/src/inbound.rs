@@ -8,6 +8,7 @@ use warren_egress::{Consumed, Egress};
 use warren_model::conversation::is_conversation;
 use warren_model::{Now, Shard};
 use warren_room::{JoinRefusal, PeeringEvent, conversation, rejection};
+use warren_xmpp::direct::opens_room;
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, error_reply};
 
 use crate::Request;
@@ -64,8 +65,9 @@ fn dispatch(node: &mut Node, mut stanza: Stanza, source: Source, now: Now) -> Pr
             return Progress::Done(None);
         }
     }
+    let is_foreign = stanza.head.to.as_ref().is_none_or(|to| to.domain().as_str() != node.domain());
     if source != Source::DelayQueue {
-        if stanza.head.to.as_ref().is_none_or(|to| to.domain().as_str() != node.domain()) {
+        if is_foreign && !(source == Source::Gateway && opens_room(&stanza)) {
             tracing::debug!(to = ?stanza.head.to, "ignoring a stanza for a domain that this node does not serve");
             return Progress::Done(None);
         }
@@ -75,13 +77,20 @@ fn dispatch(node: &mut Node, mut stanza: Stanza, source: Source, now: Now) -> Pr
             Err(Refused(error)) => return Progress::Done(error),
         };
     }
+    if is_foreign {
+        service::locate_room(node, stanza, now);
+        return Progress::Done(None);
+    }
 
     let Some(room) = room_of(&stanza).filter(|to| to.node().is_some()) else {
         service::handle_stanza(node, stanza, now);
         return Progress::Done(None);
     };
     // Only direct users have conversations. The room's own response would reveal whether it exists.
-    if is_conversation(&room) && !node.direct.is_from_direct_user(&stanza) {
+    if is_conversation(&room)
+        && !node.direct.is_from_direct_user(&stanza)
+        && !conversation::is_between_copies(&stanza, node.config.site())
+    {
         let text = Some(conversation::NOT_A_MEMBER);
         return Progress::Done(error_reply(&stanza.head, None, ErrorType::Auth, Condition::Forbidden, text));
     }

@@ -13,6 +13,7 @@ use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, RoomConfig, Seq
 use warren_xmpp::{Content, El, ns};
 
 use crate::feature::{Moderation, moderation_notice};
+pub use crate::federation::erasures::task::{SiteState, SiteStates, request_rows, stored_site_states};
 use crate::payload::{Message, Payload};
 use crate::store_tools::Author;
 

@@ -21,6 +21,7 @@ use crate::feature::{
     self, FeatureState, Incoming, activity, archive, change_notices, config, create, destroy, fast_reconnect, grace,
     groups, pending_joins, repeats, retract, service_ban, service_settings,
 };
+use crate::federation::sharing::Shares;
 use crate::federation::{Federation, FederationState, PeeringHealth, Topology};
 use crate::ids::Keys;
 use crate::io::{Effect, Input, Site};
@@ -81,6 +82,9 @@ impl Room {
     ) -> Self {
         let mut room = Self::create(new_room, epoch, site, now, effects);
         room.federation.start_upstream_timeout(&room.info, now);
+        room.outbox.begin(now, effects);
+        room.federation().start_copy(&join);
+        room.outbox.finish(effects);
         room.handle(Input::Stanza(join), now, effects);
         room
     }
@@ -91,7 +95,8 @@ impl Room {
         let config = stored_config(&rows.room.config).unwrap_or_default();
         let keys = Keys::of(&rows).with_imported_salt(config.owners.occupant_id_salt.clone());
         let head = rows.room.head;
-        let info = RoomInfo::new(rows.room, keys, config, site, epoch);
+        let mut info = RoomInfo::new(rows.room, keys, config, site, epoch);
+        info.set_shares(Shares::from_records(&rows.records));
         let last_at = rows.history.last().map(|row| row.at).unwrap_or_default();
         let mut federation = FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now);
         federation.record_rows(&rows.history, head);
@@ -114,7 +119,9 @@ impl Room {
             room.outbox.push(Effect::Out(Output::Undelivered { remote, from }));
         }
         room.federation().resume();
+        room.federation().maintain_sharing();
         retract::resume(&mut room, &messages);
+        room.federation().continue_background_work();
         room.federation().update_health(first_effect);
         room.federation().announce_outages();
         room.outbox.finish(effects);
@@ -145,6 +152,9 @@ impl Room {
         self.outbox.begin(now, effects);
         match input {
             Input::Stanza(stanza) => {
+                if self.federation().handle_routine_ack(&stanza) {
+                    return self.outbox.finish(effects);
+                }
                 self.handle_stanza(&stanza);
                 self.federation().end_if_upstream_unavailable();
                 create::destroy_if_abandoned(self);
@@ -169,7 +179,7 @@ impl Room {
                 self.federation().on_path_change(&remote, state);
                 self.federation().end_if_upstream_unavailable();
             }
-            Input::LinkActivity { remote, activity } => self.federation().on_link_activity(&remote, activity),
+            Input::LinkActivity(links) => self.federation().on_link_activity(links),
             Input::LinkUnsent { remote, last_write } => self.federation().on_link_unsent(&remote, last_write),
             Input::LinkInterrupted { remote } => self.federation().on_link_interrupted(&remote),
             Input::Fence => drop(self.append(Entry::new(LogKind::Waiting, Payload::Waiting(None)))),
@@ -182,6 +192,7 @@ impl Room {
                     && !retract::on_read(self, read, &mut answer)
                     && !self.federation().on_read(read, &mut answer)
                     && !self.federation().on_held_page(read, &mut answer)
+                    && !self.federation().on_erasure_page(read, &mut answer)
                     && !fast_reconnect::on_read(self, read, &mut answer)
                 {
                     catchup::on_page(self, read, answer);
@@ -231,10 +242,12 @@ impl Room {
     /// length of `effects` and the time of the newest log row before the input.
     fn finish_input(&mut self, first_effect: usize, previous_last_at: UnixMs, effects: &mut Vec<Effect>) {
         if !self.lifecycle.is_closed() {
+            self.federation().continue_background_work();
             groups::reconcile_noted(self);
             change_notices::flush(self);
             self.federation().update_health(first_effect);
             self.federation().announce_outages();
+            self.federation().announce_added_sites();
             self.federation().record_oldest_pending();
         }
         self.outbox.count_sent_since(first_effect, &self.occupants);
@@ -258,7 +271,9 @@ impl Room {
     /// Whether the room can be unloaded without losing state or pending work.
     pub fn is_idle(&self) -> bool {
         self.occupants.is_empty()
+            && self.topology().unlisted_occupants() == 0
             && self.delivery.is_idle()
+            && !self.federation.sharing.keeps_loaded(self.info.shares())
             && !self.features.is_resuming_join()
             && !self.federation.is_reading()
             && self.next_deadline().is_none()
@@ -312,6 +327,7 @@ impl Room {
             .local()
             .flat_map(|occupant| occupant.sessions.iter().map(|session| session.jid.domain().as_str()))
             .chain(self.federation.peers().map(|peer| peer.domain().as_str()))
+            .chain(self.federation.sharing.domains())
     }
 
     /// Lists each session's nick, real JID, role and whether it is local. Intended for tests and diagnostics.
@@ -341,6 +357,11 @@ impl Room {
     /// The number of local and remote sessions.
     pub fn session_count(&self) -> usize {
         self.occupants.session_count()
+    }
+
+    /// The number of copies that a broadcast needs: one for each local session, and one for each peer with occupants.
+    pub fn recipient_count(&self) -> usize {
+        self.occupants.recipient_count()
     }
 
     /// The number of sessions that the service-wide bans of `site` would remove.
@@ -444,6 +465,12 @@ impl Room {
     /// Passes a stanza from a federated room to the federation code. Offers any other stanza to each feature in turn.
     pub(crate) fn handle_stanza(&mut self, stanza: &Stanza) {
         let Some(from) = stanza.head.from.clone() else { return };
+        if self.federation().intercept_for_conversation(stanza, &from) {
+            return;
+        }
+        if self.federation().intercept_for_sharing(stanza, &from) {
+            return;
+        }
         if self.topology().is_federation_stanza(stanza, &from) {
             return self.federation().handle_stanza(stanza, &from);
         }

@@ -72,6 +72,7 @@ pub(super) async fn credentials(
         "invitedTo": account.room,
         "cache": !site.clients().browser_cache_disabled,
         "conversations": site.services().accounts.may_start_conversations(&account.jid),
+        "otherSites": site.settings().peers.values().any(|peer| peer.shares_user_rooms),
         "people": site.services().accounts.may_list_people(&account.jid),
     })))
 }

@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use jid::BareJid;
 use tokio::time::{Instant, sleep};
-use warren_admin::{Error, ErrorKind, Outcome, Progress, Reply};
+use warren_admin::{Erased, Error, ErrorKind, Outcome, Progress, Reply, SiteErasure};
 use warren_model::RoomId;
+use warren_model::conversation::is_conversation;
 use warren_node::admin::EraseStep;
 use warren_room::erasure::Report;
 use warren_store::{DESTROYED_DOMAIN, StoreError};
@@ -19,12 +20,15 @@ use super::calls::{self, Erasure};
 use super::execute::{in_room, on_owner};
 use crate::admin::api::{Context, Sink};
 use crate::inspect::store_error;
-use crate::store::erase::{Findings, Totals, survey};
+use crate::store::erase::{Findings, Totals, UserSite, site_progress, survey};
 use crate::store::queries::{all_rooms, rooms};
 use crate::store::staging::STAGING_DOMAIN;
 
 /// The shortest time between two progress reports.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
+/// How long the command waits for other sites. The rooms keep asking after it has ended.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
+const CONFIRMATION_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PURGE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to wait for the background deletion of destroyed rooms. It deletes millions of rows in this time.
 const PURGE_TIMEOUT: Duration = Duration::from_mins(5);
@@ -33,7 +37,12 @@ const PURGE_TIMEOUT: Duration = Duration::from_mins(5);
 /// the user.
 pub(super) async fn erase(context: &Arc<Context>, user: &BareJid, dry_run: bool, out: &Sink) -> Result<Outcome, Error> {
     let domain = context.domain()?;
-    let mut eraser = Eraser { context, user, out, next_report: Instant::now() };
+    let user_site = context.read({
+        let user = user.clone();
+        move |store| UserSite::of(store, &user)
+    });
+    let mut asked = Vec::new();
+    let mut eraser = Eraser { context, user, user_site: user_site.await?, out, next_report: Instant::now() };
     let (mut totals, mut sessions) = (Totals::default(), 0);
 
     let all = context.read({
@@ -47,19 +56,23 @@ pub(super) async fn erase(context: &Arc<Context>, user: &BareJid, dry_run: bool,
         let Some(mut found) = eraser.survey(&room).await? else { continue };
         if dry_run {
             found.report.notes.extend((found.sessions > 0).then(|| "would be removed from the room".to_owned()));
-        } else if found.has_changes || found.sessions > 0 {
+        } else if found.has_changes || found.needs_request || found.sessions > 0 {
             let Some(report) = eraser.erase_from_room(&room).await.map_err(|error| interrupted(&room, &error))? else {
                 continue;
             };
             sessions += found.sessions as u64;
             found = Findings { report, has_changes: true, ..found };
         }
-        if let Some(erased) = totals.add(room, found) {
-            out.send(Reply::Erased(erased)).await;
+        let has_asked = !dry_run && (found.needs_request || is_conversation(&room));
+        match totals.add(room, found) {
+            Some(erased) if has_asked => asked.push(erased),
+            Some(erased) => out.send(Reply::Erased(erased)).await,
+            None => {}
         }
     }
     totals.ensure_user(user, domain).map_err(|error| Error::new(ErrorKind::Invalid, error.to_string()))?;
     totals.add_account(context.accounts()?.erase(user, dry_run).await?);
+    eraser.report_confirmations(asked).await?;
     let leftover_rooms = eraser.delete_leftover_rooms(dry_run).await?;
     let is_banned = context.read(|store| store.service_bans()).await?.get(user).is_some();
     Ok(Outcome { sessions, ..totals.outcome(user, leftover_rooms, is_banned, dry_run) })
@@ -72,6 +85,7 @@ fn interrupted(room: &BareJid, error: &Error) -> Error {
 struct Eraser<'a> {
     context: &'a Arc<Context>,
     user: &'a BareJid,
+    user_site: UserSite,
     out: &'a Sink,
     next_report: Instant,
 }
@@ -79,7 +93,8 @@ struct Eraser<'a> {
 impl Eraser<'_> {
     async fn survey(&self, room: &BareJid) -> Result<Option<Findings>, Error> {
         let (room, user) = (room.clone(), self.user.clone());
-        let found = self.context.read(move |store| Ok(survey(store, &room, &user))).await?;
+        let user_site = self.user_site;
+        let found = self.context.read(move |store| Ok(survey(store, &room, &user, user_site))).await?;
         found.map_err(|error| match error.downcast::<StoreError>() {
             Ok(error) => store_error(error),
             Err(error) => Error::new(ErrorKind::Invalid, error.to_string()),
@@ -99,6 +114,24 @@ impl Eraser<'_> {
             let (done, total) = step.progress();
             self.report_progress(done, total, "entries").await;
         }
+    }
+
+    /// Reports the rooms that have asked other sites, after those have had a moment to respond.
+    async fn report_confirmations(&self, asked: Vec<Erased>) -> Result<(), Error> {
+        let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+        for mut erased in asked {
+            loop {
+                let room = erased.room.clone();
+                let user = self.user.clone();
+                erased.sites = self.context.read(move |store| site_progress(store, &room, &user)).await?;
+                if Instant::now() >= deadline || erased.sites.values().all(|state| *state != SiteErasure::Pending) {
+                    break;
+                }
+                sleep(CONFIRMATION_POLL_INTERVAL).await;
+            }
+            self.out.send(Reply::Erased(erased)).await;
+        }
+        Ok(())
     }
 
     /// Deletes the partial rooms that interrupted imports have left. Then waits until their data, and that of all rooms

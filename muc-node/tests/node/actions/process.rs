@@ -153,7 +153,14 @@ async fn online_erasure_equals_offline_erasure() {
 
     let (_node, _link, api) = start(&site, &acceptor).await;
     let (rooms, outcome) = erase_bob(&api, false).await;
-    let expected = Erased { room: bare(ROOM), messages: 150, other_entries: 3, notes: Vec::new(), peers: Vec::new() };
+    let expected = Erased {
+        room: bare(ROOM),
+        messages: 150,
+        other_entries: 3,
+        notes: Vec::new(),
+        peers: Vec::new(),
+        sites: [].into(),
+    };
     assert_eq!(rooms, [expected]);
     assert_contains(&offline.out, &[&outcome.message]);
     assert_eq!(stored_log(&site.store_path()), stored_log(&copy));

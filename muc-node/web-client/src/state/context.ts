@@ -13,6 +13,8 @@ export interface Account {
   cache?: boolean;
   people?: boolean;
   conversations?: boolean;
+  /** Invitations and conversations can reach the users of other sites. */
+  otherSites?: boolean;
 }
 
 export interface Alert {

@@ -1,4 +1,4 @@
-// Finds the people of the user's site, to invite them or to write to them.
+// Finds people, to invite them or to write to them.
 import { matches } from "../text/format";
 import { invite } from "../xmpp/administration";
 import { fetchPeople, type Named } from "../xmpp/discovery";
@@ -12,9 +12,14 @@ const MAX_CANDIDATES = 50;
 export const addressOf = (account: Account, name: string) =>
   (name.includes("@") ? name : `${name}@${domain(account.jid)}`).toLowerCase();
 
-const isColleague = (account: Account, jid: string) => domain(jid) === domain(account.jid) && !jid.startsWith("guest-");
+export const isRemote = (account: Account, jid = "") => !!jid && domain(jid) !== domain(account.jid);
 
-export const canConverse = (account: Account, jid: string) => !!account.conversations && isColleague(account, jid);
+const isReachable = (account: Account, jid: string) => !!jid && (!!account.otherSites || !isRemote(account, jid));
+
+const isColleague = (account: Account, jid: string) => !isRemote(account, jid) && !jid.startsWith("guest-");
+
+export const canConverse = (account: Account, jid: string) =>
+  !!account.conversations && isReachable(account, jid) && !jid.startsWith("guest-");
 
 export const matchesPerson = ({ jid, name }: Named, search: string) =>
   matches(name, search) || matches(search.includes("@") ? jid : localpart(jid), search);
@@ -27,7 +32,7 @@ export async function findPeople({ account, link, sortedRooms }: Client, search:
   const listed = account.people ? await fetchPeople(link, search).catch(ignoreFailure) : [];
   const people = new Map<string, Named>();
   for (const person of [...(listed ?? []), ...known]) {
-    if (!people.has(person.jid) && domain(person.jid) === domain(account.jid) && matchesPerson(person, search))
+    if (!people.has(person.jid) && isReachable(account, person.jid) && matchesPerson(person, search))
       people.set(person.jid, person);
   }
   people.delete(account.jid);
@@ -37,7 +42,8 @@ export async function findPeople({ account, link, sortedRooms }: Client, search:
 /** Adds what the user has typed, if it can be the username of someone whom `people` lacks. */
 export function withTyped(account: Account, people: Named[], search: string) {
   const jid = addressOf(account, search);
-  const isCovered = account.people ? people.length > 0 : people.some((person) => person.jid === jid);
+  const isCovered =
+    account.people && !isRemote(account, jid) ? people.length > 0 : people.some((person) => person.jid === jid);
   return isCovered || !/^\S+$/.test(search) ? people : [...people, { jid, name: search }];
 }
 

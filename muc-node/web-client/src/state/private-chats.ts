@@ -1,4 +1,4 @@
-// Private messages between occupants, for people who can have no stored conversation: guests and users of other sites.
+// Private messages between occupants, for people who can have no stored conversation: guests, for example.
 // No site stores them, so they last only as long as the tab.
 import { t } from "../text/catalogue";
 import { type Entry, parseEntry } from "../xmpp/entry";

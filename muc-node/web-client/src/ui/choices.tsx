@@ -19,7 +19,7 @@ export function personChoice({ jid, name }: Named, pick: (jid: string) => void):
     <>
       <Avatar name={name} />
       <bdi class="grow">{name}</bdi>
-      <small>{jid}</small>
+      {jid !== name && <small>{jid}</small>}
     </>
   );
   return { key: jid, label, pick: () => pick(jid) };

@@ -1,4 +1,5 @@
 // The panel with a private conversation's other person and actions.
+import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Avatar } from "./avatar";
@@ -36,11 +37,11 @@ export function ConversationDetails({ room, onClose }: { room: Room; onClose: ()
           <Avatar name={room.name} jid={jid} hash={room.presentPartner?.avatar} />
           <p>
             <b>{room.name}</b>
-            <small>{jid}</small>
+            {jid !== room.name && <small>{jid}</small>}
             <small>{room.presentPartner?.status}</small>
           </p>
         </div>
-        <small>{t.conversationHint}</small>
+        <small>{isRemote(client.account, jid) ? t.remoteConversationHint : t.conversationHint}</small>
         <Select label={t.notifyMe} options={levels} value={room.notify} onChange={setNotify} />
         <Problem error={error} />
       </section>

@@ -1,6 +1,7 @@
 // An open room: its header, transcript and message box.
 import { useEffect, useState } from "preact/hooks";
 import { navigate } from "../browser/route";
+import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Composer, type Intent } from "./composer";
@@ -14,11 +15,11 @@ import { Transcript } from "./transcript";
 import { jumpToLatest } from "./scrolling";
 
 const SITES_INTERVAL_MS = 15_000;
+const RECOUNT_DELAY_MS = 200;
 const MAX_HEADER_SITES = 3;
 
 function Facts({ room }: { room: Room }) {
-  const isHealthy = (state: string) => Number(state === "reachable" || state === "idle");
-  const sites = [...room.sites].sort((a, b) => isHealthy(a.state) - isHealthy(b.state));
+  const { sites } = room;
   return (
     <p class="facts">
       {sites.length > 0 && <span title={t.sharedHint}>{t.sharedWith}</span>}
@@ -47,6 +48,8 @@ function Facts({ room }: { room: Room }) {
 function ConversationFacts({ room }: { room: Room }) {
   // Absence says little, because the other person joins only after the first message, and may close the conversation.
   const person = room.state === "ready" && room.presentPartner;
+  const { account } = useShell().client;
+  const stored = room.occupancy.archived ? t.archived : t.notArchived;
   return (
     <p class="facts">
       {person && (
@@ -55,7 +58,7 @@ function ConversationFacts({ room }: { room: Room }) {
         </span>
       )}
       <span class="access">
-        {t.private} · {room.occupancy.archived ? t.archived : t.notArchived}
+        {t.private} · {isRemote(account, room.partner?.jid) ? t.storedOnRoute : stored}
       </span>
     </p>
   );
@@ -78,6 +81,14 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     return () => clearInterval(timer);
   }, [room, ready, blocklist]);
 
+  // A new occupant may be someone who was counted as unlisted until now.
+  const listed = occupancy.occupants.size;
+  useEffect(() => {
+    if (room.unlisted === 0) return;
+    const timer = setTimeout(() => void room.refreshSites(), RECOUNT_DELAY_MS);
+    return () => clearTimeout(timer);
+  }, [room, listed]);
+
   const send = (text: string) => {
     if (intent?.kind === "edit") {
       const { target, senderId, reply } = intent.message;
@@ -92,13 +103,14 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     if (message) setIntent({ kind: "edit", message });
   };
   const subtitle = room.topic || room.info?.description;
+  const address = partner?.jid === room.name ? "" : partner?.jid;
   const Panel = partner ? ConversationDetails : Details;
   const readOnly = occupancy.self?.role === "visitor" ? t.readOnly : undefined;
 
   return (
     <>
       <section class="view" data-room={room.jid} data-state={room.state}>
-        <Header title={room.name} subtitle={partner ? partner.jid : subtitle && <StyledLine text={subtitle} />}>
+        <Header title={room.name} subtitle={partner ? address : subtitle && <StyledLine text={subtitle} />}>
           <IconButton
             icon="search"
             label={t.searchHere}
@@ -111,7 +123,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
             onClick={() => setShowsDetails(!showsDetails)}
           >
             <Icon name={partner ? "info" : "people"} />
-            {ready && !partner ? t.people(occupancy.occupants.size) : t.details}
+            {ready && !partner ? t.people(room.headcount) : t.details}
           </button>
         </Header>
         {partner ? <ConversationFacts room={room} /> : <Facts room={room} />}

@@ -1,6 +1,7 @@
 // A room's messages, with the dividers between them.
 import { Fragment } from "preact";
 import { useMemo } from "preact/hooks";
+import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
@@ -28,13 +29,14 @@ function Notice({ message: { kind, nick, text, notice, at } }: { message: Messag
 }
 
 function Welcome({ room }: { room: Room }) {
-  const { showDialog } = useShell();
+  const { client, showDialog } = useShell();
   const { partner, info } = room;
+  const hint = isRemote(client.account, partner?.jid) ? t.remoteConversationHint : t.conversationHint;
   return (
     <div class="edge welcome">
       <Avatar name={room.name} />
       <h2>{room.name}</h2>
-      <p>{partner ? t.conversationHint : t.beginning}</p>
+      <p>{partner ? hint : t.beginning}</p>
       {!partner && (room.isAdmin || info?.anyoneInvites) && (
         <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>
       )}

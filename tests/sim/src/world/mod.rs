@@ -4,10 +4,12 @@
 mod actions;
 mod client;
 mod compact;
+mod conversation;
 mod declare;
 mod direct;
 mod finish;
 mod inject;
+mod invitation;
 mod ledger;
 mod link;
 mod malicious_peer;
@@ -43,7 +45,9 @@ use crate::trace::Trace;
 use crate::user_action::ActionCounts;
 use client::Client;
 use compact::CompactLink;
+use conversation::Conversation;
 use direct::DirectWorld;
+use invitation::Invitation;
 use ledger::Ledger;
 use queue::{ChannelId, Event, Queue};
 use s2s::{Routes, Stream, StreamId};
@@ -87,6 +91,8 @@ pub struct World {
     ledgers: BTreeMap<(Location, Domain), Ledger>,
     clients: Vec<Client>,
     direct: DirectWorld,
+    conversation: Option<Conversation>,
+    invitation: Option<Invitation>,
     /// The record for the checker.
     pub history: History,
     arrivals: u64,
@@ -128,6 +134,8 @@ impl World {
             ledgers: BTreeMap::new(),
             clients: Vec::new(),
             direct: DirectWorld::new(&plan),
+            conversation: Conversation::plan(&plan),
+            invitation: Invitation::plan(&plan),
             history: History { tree: plan.tree.clone(), ..History::default() },
             arrivals: 0,
             forged_stanzas: 0,
@@ -206,6 +214,12 @@ impl World {
                 at += self.rng.range(4, 12) * SEC;
             }
         }
+        if self.conversation.is_some() {
+            self.queue.push(self.plan.faults_start, Event::Conversation);
+        }
+        if self.invitation.is_some() {
+            self.queue.push(self.plan.faults_start, Event::Invitation);
+        }
         if self.plan.forgery_target.is_some() {
             self.queue.push(self.plan.faults_start, Event::Forge);
         }
@@ -249,6 +263,8 @@ impl World {
             Event::Act(client) => self.act(client),
             Event::Direct(event) => self.dispatch_direct(event),
             Event::Forge => self.send_forgeries(),
+            Event::Conversation => self.advance_conversation(),
+            Event::Invitation => self.advance_invitation(),
             Event::Respawn(user) => self.respawn(user),
             Event::EndHibernation(client) => self.end_hibernation(client),
             Event::EndOfFaults => self.stop_faults(),

@@ -146,7 +146,12 @@ impl World {
                     process.queue.push(work);
                 }
                 Request::Trim(paths) => process.trim = Some(paths),
-                Request::CallResult { .. } | Request::Reports { .. } | Request::AdminResult { .. } => {}
+                Request::CallResult { .. } | Request::Reports { .. } => {}
+                Request::AdminResult { result, .. } => {
+                    if let Ok(response) = *result {
+                        self.continue_erasure(pid, response);
+                    }
+                }
                 Request::Frame(to, frame) => self.send_frame(pid, to, frame),
                 Request::Member(input) => self.feed_member(pid, input),
                 Request::Link(true) => self.schedule_connect(pid),

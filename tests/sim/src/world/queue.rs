@@ -90,6 +90,8 @@ pub(crate) enum Event {
     Act(usize),
     Direct(DirectEvent),
     Forge,
+    Invitation,
+    Conversation,
     Respawn(usize),
     EndHibernation(usize),
     EndOfFaults,

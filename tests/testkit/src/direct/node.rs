@@ -26,6 +26,8 @@ pub const PASSWORD: &str = "curiouser-and-curiouser";
 pub struct DirectConfig {
     /// The `muc-node` to run, such as that of an earlier release. The default is this build's.
     pub binary: Option<&'static str>,
+    /// The domain of the accounts. The rooms are at its subdomain `rooms`.
+    pub domain: &'static str,
     /// The accounts' names, each optionally followed by groups in parentheses.
     pub accounts: Vec<String>,
     /// Further lines of `spec.clients`, in YAML without indentation, such as `guests: Open`.
@@ -44,6 +46,7 @@ impl Default for DirectConfig {
     fn default() -> Self {
         Self {
             binary: None,
+            domain: DOMAIN,
             accounts: ["alice", "hatter", "hare"].map(str::to_owned).into(),
             clients: Vec::new(),
             service: Vec::new(),
@@ -81,7 +84,7 @@ impl DirectConfig {
     pub async fn start(self) -> Result<DirectNode> {
         let dir = RunDir::new()?;
         let ca = Ca::new(&dir.path().join("ca"))?;
-        ca.issue_server_only(&[DOMAIN])?;
+        ca.issue_server_only(&[self.domain])?;
         let ports = [Port::reserve()?, Port::reserve()?, Port::reserve()?];
         self.write_manifests(dir.path())?;
         let process = NodeProcess::start(self.program(dir.path(), &ca, &ports)?, ports[0].addr()).await?;
@@ -96,6 +99,7 @@ impl DirectConfig {
         };
         let accounts = block("    ", &self.accounts, &format!(":{PASSWORD}"))?;
         let (service, clients) = (block("  ", &self.service, "")?, block("    ", &self.clients, "")?);
+        let domain = self.domain;
         let head = |kind, name| {
             format!("---\napiVersion: warren.chat/v1alpha1\nkind: {kind}\nmetadata: {{name: {name}}}\nspec:\n")
         };
@@ -104,7 +108,7 @@ impl DirectConfig {
                 "apiVersion: v1\nkind: Secret\nmetadata: {{name: accounts}}\nstringData:\n  accounts: |\n{accounts}"
             ),
             head("MucService", "rooms"),
-            format!("  domain: {SERVICE}\n  homeDomains: [{DOMAIN}]\n{service}  clients:\n    domain: {DOMAIN}\n"),
+            format!("  domain: rooms.{domain}\n  homeDomains: [{domain}]\n{service}  clients:\n    domain: {domain}\n"),
             format!("    accountsSecretRef: {{name: accounts, key: accounts}}\n{clients}"),
             head("FederatedRoom", "rabbithole"),
             format!("  serviceRef: {{name: rooms}}\n---\n{}", self.manifests),
@@ -119,7 +123,7 @@ impl DirectConfig {
         for (flag, port) in ["--admin", "--c2s", "--c2s-tls"].into_iter().zip(ports) {
             node.args.extend([flag.into(), port.addr().to_string().into()]);
         }
-        let file = |extension| ca.dir().join(format!("{DOMAIN}.{extension}"));
+        let file = |extension| ca.dir().join(format!("{}.{extension}", self.domain));
         let files = [("--manifests", dir.join("site.yaml")), ("--c2s-cert", file("crt")), ("--c2s-key", file("key"))];
         node.args.extend(files.into_iter().flat_map(|(flag, path)| [flag.into(), path.into_os_string()]));
         node.args.extend_from_slice(&self.args);
@@ -177,7 +181,7 @@ impl DirectNode {
 
     /// A connector that uses STARTTLS.
     pub fn connector(&self) -> Result<Connector> {
-        Connector::starttls(self.addr(), DOMAIN, self.ca.pem())
+        Connector::starttls(self.addr(), self.config.domain, self.ca.pem())
     }
 
     /// Logs a configured account in over STARTTLS.

@@ -67,16 +67,20 @@ impl Request {
                     let is_room_stored = db.room(room)?.is_some();
                     return Ok(Access { room: room.clone(), own, is_new: false, is_room_stored, writes: Vec::new() });
                 }
-                let sender = self.sender(db)?;
                 let with = own.with.clone().ok_or(Refusal::Ended)?;
+                if with.domain() != self.user.domain() {
+                    return self.check_remote(db, &with, Some(room));
+                }
+                let sender = self.sender(db)?;
                 let theirs = membership(db, &with, room)?.ok_or(Refusal::Ended)?;
-                let recipient = self.recipient(db, &with)?.ok_or(Refusal::Undeliverable)?;
+                let recipient = Self::recipient(db, &with)?.ok_or(Refusal::Undeliverable)?;
                 self.grant(db, room.clone(), &with, [&sender, &recipient], Some([own, theirs]))
             }
             Target::User(with) if *with == self.user => Err(Refusal::NoRecipient),
+            Target::User(with) if with.domain() != self.user.domain() => self.check_remote(db, with, None),
             Target::User(with) => {
                 let sender = self.sender(db)?;
-                let recipient = self.recipient(db, with)?.ok_or(Refusal::NoSuchUser)?;
+                let recipient = Self::recipient(db, with)?.ok_or(Refusal::NoSuchUser)?;
                 let (room, stored) = self.locate(db, with)?;
                 self.grant(db, room, with, [&sender, &recipient], stored)
             }
@@ -84,7 +88,7 @@ impl Request {
     }
 
     /// The user's account, if the user may write to anybody.
-    fn sender(&self, db: &mut Snapshot<'_>) -> Result<AccountRow, Refusal> {
+    pub fn sender(&self, db: &mut Snapshot<'_>) -> Result<AccountRow, Refusal> {
         let name = name_of(&self.user);
         if self.settings.clients.conversations_disabled {
             Err(Refusal::SwitchedOff)
@@ -98,10 +102,7 @@ impl Request {
     }
 
     /// The account at the address `with`, if it can receive messages.
-    fn recipient(&self, db: &mut Snapshot<'_>, with: &BareJid) -> Result<Option<AccountRow>, StoreError> {
-        if with.domain() != self.user.domain() {
-            return Ok(None);
-        }
+    fn recipient(db: &mut Snapshot<'_>, with: &BareJid) -> Result<Option<AccountRow>, StoreError> {
         Ok(db.account(&name_of(with))?.filter(|row| !row.disabled && row.kind != AccountKind::Guest))
     }
 
@@ -156,27 +157,36 @@ impl Request {
             mark_used(&mut theirs);
         }
         let changed = [(sender, &own, old_own), (recipient, &theirs, old_theirs)];
-        let writes = changed.into_iter().filter(|(_, new, old)| *new != old).map(|(account, new, _)| ItemRow {
-            account: account.name.clone(),
-            collection: Collection::Conversation.name().to_owned(),
-            id: room.to_string(),
-            payload: new.encode(),
-        });
+        let writes =
+            changed.into_iter().filter(|(_, new, old)| *new != old).map(|(account, new, _)| item(account, &room, new));
         Ok(Access { writes: writes.collect(), is_room_stored: db.room(&room)?.is_some(), room, own, is_new })
     }
 }
 
-fn membership(db: &mut Snapshot<'_>, user: &BareJid, room: &BareJid) -> Result<Option<Membership>, StoreError> {
+pub(super) fn item(account: &AccountRow, room: &BareJid, membership: &Membership) -> ItemRow {
+    ItemRow {
+        account: account.name.clone(),
+        collection: Collection::Conversation.name().to_owned(),
+        id: room.to_string(),
+        payload: membership.encode(),
+    }
+}
+
+pub(super) fn membership(
+    db: &mut Snapshot<'_>,
+    user: &BareJid,
+    room: &BareJid,
+) -> Result<Option<Membership>, StoreError> {
     let item = db.item(&name_of(user), Collection::Conversation.name(), room.as_str())?;
     Ok(item.and_then(|item| Membership::decode(&item.payload)))
 }
 
-fn blocks(db: &mut Snapshot<'_>, account: &AccountRow, user: &BareJid) -> Result<bool, StoreError> {
+pub(super) fn blocks(db: &mut Snapshot<'_>, account: &AccountRow, user: &BareJid) -> Result<bool, StoreError> {
     let mut lists = |address| db.item(&account.name, Collection::Blocked.name(), address).map(|item| item.is_some());
     Ok(lists(user.as_str())? || lists(user.domain().as_str())?)
 }
 
-fn mark_used(membership: &mut Membership) {
+pub(super) fn mark_used(membership: &mut Membership) {
     let now = clock::wall();
     if !membership.is_listed || now.since(membership.used_at) >= USE_INTERVAL {
         membership.is_listed = true;

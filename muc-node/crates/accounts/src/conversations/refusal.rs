@@ -24,6 +24,10 @@ pub(super) enum Refusal {
     NoSuchUser,
     #[error("this conversation has ended, because the other user was removed")]
     Ended,
+    #[error("this conversation has ended: start a new one")]
+    EndedElsewhere,
+    #[error("this site has no private conversations with users of {0}: check the address, or ask the administrator")]
+    NoRoute(String),
     #[error("you have blocked this user: unblock them first")]
     Blocking,
     #[error("this user cannot receive your messages")]
@@ -52,10 +56,12 @@ impl Refusal {
     pub fn reply_to(&self, request: &Head) -> Option<Bytes> {
         let (type_, condition) = match self {
             Self::NotAMember | Self::Guest | Self::Banned => (ErrorType::Auth, Condition::Forbidden),
-            Self::SwitchedOff | Self::Unsupported | Self::NoAddress => (ErrorType::Cancel, Condition::NotAllowed),
+            Self::SwitchedOff | Self::Unsupported | Self::NoAddress | Self::NoRoute(_) => {
+                (ErrorType::Cancel, Condition::NotAllowed)
+            }
             Self::NoRecipient => (ErrorType::Modify, Condition::BadRequest),
             Self::NoSuchUser => (ErrorType::Cancel, Condition::ItemNotFound),
-            Self::Ended => (ErrorType::Cancel, Condition::Gone { new_address: None }),
+            Self::Ended | Self::EndedElsewhere => (ErrorType::Cancel, Condition::Gone { new_address: None }),
             Self::Blocking => (ErrorType::Cancel, Condition::NotAcceptable),
             Self::Undeliverable => (ErrorType::Cancel, Condition::ServiceUnavailable),
             Self::TooManyStarts | Self::Busy | Self::Upgrading => (ErrorType::Wait, Condition::ResourceConstraint),

@@ -17,12 +17,11 @@ pub(super) fn get(data: &AccountData) -> El {
     element("blocklist", &list(data))
 }
 
-pub(super) fn set(edit: &mut Edit<'_>, request: &ChildRef<'_>, account: &str) -> Response {
-    let domain = account.rsplit('@').next().unwrap_or_default();
+pub(super) fn set(edit: &mut Edit<'_>, request: &ChildRef<'_>) -> Response {
     let parse = |item: ChildRef<'_>| {
         let user = item.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
-        user.filter(|user| user.domain().as_str() == domain).ok_or_else(|| {
-            Refusal::bad_request(&format!("blocking applies to private conversations: name a user as NAME@{domain}"))
+        user.ok_or_else(|| {
+            Refusal::bad_request("blocking applies to private conversations: name a user as NAME@DOMAIN")
         })
     };
     let items = request.children();

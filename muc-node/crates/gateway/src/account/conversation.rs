@@ -21,7 +21,7 @@ const BOOKMARK_OVERHEAD_BYTES: usize = 130;
 pub struct Membership {
     /// The other member. `None` after that user has been erased.
     pub with: Option<BareJid>,
-    /// The other member's display name, or else the user name.
+    /// The other member's display name, or else the user name. For a user of another site, the address.
     pub name: String,
     /// Whether the conversation is among the account's bookmarks.
     pub is_listed: bool,
@@ -56,9 +56,14 @@ impl Membership {
         }
     }
 
+    fn is_named_by_address(&self) -> bool {
+        self.with.as_ref().is_some_and(|with| with.as_str() == self.name)
+    }
+
     /// The name of the bookmark. It includes the user name, because anybody can choose any display name.
     pub(super) fn title(&self) -> String {
         match self.with.as_ref().and_then(|with| with.node()) {
+            Some(_) if self.is_named_by_address() => self.name.clone(),
             Some(user) if user.as_str() == self.name.to_lowercase() => self.name.clone(),
             Some(user) => format!("{} ({user})", self.name),
             None => "Former user".to_owned(),

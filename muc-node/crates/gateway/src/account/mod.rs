@@ -122,7 +122,7 @@ fn dispatch(edit: &mut Edit<'_>, iq: &Stanza) -> Response {
         (PUBSUB_OWNER, _) => pep::manage(edit, &payload, is_set),
         (PRIVATE, _) => private_storage(edit, &payload, is_set),
         (BLOCKING, false) => Ok(Some(blocking::get(edit.data()))),
-        (BLOCKING, true) => blocking::set(edit, &payload, account),
+        (BLOCKING, true) => blocking::set(edit, &payload),
         (ROSTER, false) => Ok(Some(El::ns("query", ROSTER))),
         (ROSTER, true) => Err(Refusal::new(
             ErrorType::Cancel,

@@ -190,6 +190,15 @@ impl Admission {
         Err(peer)
     }
 
+    /// Counts a new conversation against the limit of the peer that starts it. The accounts limit local users.
+    pub(crate) fn admit_conversation(&mut self, by: &BareJid, site: &Site, now: Duration) -> bool {
+        let fits = site.peers.get(by.domain().as_str()).is_none_or(|peer| self.peers.admit_conversation(peer, now));
+        if !fits {
+            self.count_refusal("peer.conversations");
+        }
+        fits
+    }
+
     /// Bytes of delayed stanzas.
     pub(crate) fn delayed_bytes(&self) -> usize {
         self.queue.bytes() + self.peers.delayed_bytes()

@@ -18,6 +18,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_model::conversation::is_conversation;
 use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Direction, PeerConfig, PeerLimits, PeeringStatus};
 use warren_room::{Room, Site, is_peer_join};
@@ -34,6 +35,9 @@ const MAX_BURST: Duration = Duration::from_mins(4);
 /// A peer's increased burst allowance returns to normal this long after the peer was last muted for exceeding a limit.
 const BURST_RESET: Duration = Duration::from_mins(10);
 
+/// The rate limit for the private conversations that one peer starts or relays.
+const CONVERSATION_RATE: Rate = Rate::per_minute(10).with_burst(Duration::from_hours(1));
+
 const BYTES_LIMIT: &str = "peer.bytesPerSecond";
 const STANZAS_LIMIT: &str = "peer.stanzasPerSecond";
 
@@ -45,6 +49,7 @@ pub(super) struct PeerRates(BTreeMap<Box<str>, Peer>);
 struct Peer {
     stanzas: Gcra,
     bytes: Gcra,
+    conversations: Gcra,
     muted: bool,
     /// When the peer was last muted for exceeding a limit, and the burst allowance that it was granted at that time.
     last_mute: Option<(Duration, Duration)>,
@@ -95,6 +100,16 @@ impl PeerRates {
         // A muted peer has lost stanzas, so its resync must not complete.
         let waits = peer.backlog.precedes(stanza) || ready_at > now && !peer.muted && is_catch_up(stanza);
         (waits && !peer.backlog.is_full()).then_some(limit)
+    }
+
+    /// Counts a new conversation, unless the peer is at the limit.
+    pub(super) fn admit_conversation(&mut self, config: &PeerConfig, now: Duration) -> bool {
+        let limiter = &mut self.0.entry(config.domain.clone()).or_default().conversations;
+        let fits = limiter.fits_at(1, CONVERSATION_RATE) <= now;
+        if fits {
+            limiter.charge(1, CONVERSATION_RATE, now);
+        }
+        fits
     }
 
     /// Queues a stanza for [`Self::release`].
@@ -188,11 +203,14 @@ pub(super) fn check_room_limit(room: &BareJid, stanza: &Stanza, site: &Site, hos
     let in_use = |candidate: &Room, counts: &dyn Fn(&BareJid, Direction) -> bool| {
         candidate.peerings().any(|(peer, direction, status)| status != PeeringStatus::Idle && counts(peer, direction))
     };
-    if !is_peer_join(stanza) || host.room(room).is_some_and(|room| in_use(room, &|other, _| *other == peer)) {
+    if !is_peer_join(stanza)
+        || is_conversation(room)
+        || host.room(room).is_some_and(|room| in_use(room, &|other, _| *other == peer))
+    {
         return None;
     }
     let joined = |other: &BareJid, direction| direction == Direction::Downlink && other.domain() == peer.domain();
-    let joined = host.rooms().filter(|room| in_use(room, &joined)).count();
+    let joined = host.rooms().filter(|room| !is_conversation(room.jid()) && in_use(room, &joined)).count();
     (joined >= usize::try_from(max_rooms).unwrap_or(usize::MAX)).then_some(peer)
 }
 
@@ -227,6 +245,15 @@ mod tests {
     /// Sends 1,000 messages at once, and returns how many are admitted.
     fn count_admitted(rates: &mut PeerRates, peer: &PeerConfig, now: Duration) -> usize {
         (0..1000).filter(|_| rates.admit(&message("groupchat"), peer, now).is_ok()).count()
+    }
+
+    #[test]
+    fn each_peer_has_its_own_limit_on_new_conversations() {
+        let mut rates = PeerRates::default();
+        let config = peer(PeerLimits::default());
+        assert_eq!((0..1000).filter(|_| rates.admit_conversation(&config, NOW)).count(), 600);
+        assert!(rates.admit_conversation(&PeerConfig { domain: "other.lit".into(), ..config.clone() }, NOW));
+        assert!(rates.admit_conversation(&config, NOW + 6 * SECOND));
     }
 
     #[test]

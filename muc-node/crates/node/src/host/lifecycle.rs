@@ -1,6 +1,7 @@
 //! Loading and creating a room, reloading it after a failed write, and cleaning up after its destruction.
 
 use jid::BareJid;
+use warren_model::conversation::is_conversation;
 use warren_model::rows::Tombstone;
 use warren_model::{Query, RoomRows, WriteId};
 use warren_room::command::Error;
@@ -44,7 +45,9 @@ impl HostedRoom {
         // decides what they may do. If the store has no such room yet, any waiting input causes its creation. That
         // includes a request to destroy the room, because only a destruction leaves the tombstone that reserves the
         // address.
-        let wanted = |declared: &NewRoom| rows.is_some() || !self.parked.is_empty() || declared.config.joins_always();
+        let may_be_offered = cx.shared.site.peers.values().any(|peer| peer.offers_rooms);
+        let is_needed = rows.is_some() || !self.parked.is_empty() || may_be_offered;
+        let wanted = |declared: &NewRoom| is_needed || declared.config.joins_always();
         if let Some(declared) = declared.filter(|declared| !self.declaration_failed && wanted(declared)) {
             self.parked.push_declaration(declared, cx.now.mono);
         }
@@ -91,6 +94,7 @@ impl HostedRoom {
         while let Some(item) = self.parked.pop() {
             if let Some(join) = item.stanza().filter(|stanza| warren_room::is_peer_join(stanza))
                 && let Some(from) = &join.head.from
+                && !is_conversation(&self.jid)
             {
                 cx.out.push_back(Out::PeerJoinedAbsent { room: self.jid.clone(), peer: from.to_bare() });
             }
@@ -124,7 +128,7 @@ impl HostedRoom {
             };
             self.report_withdrawal(Some(&item), true, cx);
             command::fail(&item, || Error::no_such_room(&self.jid), cx.out);
-            refuse::absent(&self.jid, &item, &why, cx.out);
+            refuse::absent(&self.jid, &item, &why, &cx.shared.site, cx.out);
         }
         self.state = State::Gone;
     }
@@ -170,7 +174,7 @@ impl HostedRoom {
                     self.report_unhealthy_paths(cx);
                     return self.run_parked(cx);
                 }
-                Err(why) => refuse::absent(&self.jid, &item, &why, cx.out),
+                Err(why) => refuse::absent(&self.jid, &item, &why, &cx.shared.site, cx.out),
             }
         } else {
             cx.out.push_back(Out::Absent(self.jid.clone()));

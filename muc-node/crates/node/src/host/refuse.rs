@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_room::{Site, conversation};
 use warren_store::StoreError;
 use warren_xmpp::{Condition, ErrorType, Kind, PresenceType, Stanza, error_reply, ns};
 
@@ -98,12 +99,16 @@ fn try_later(room: &BareJid, stanza: &Stanza, text: &str) -> Option<Bytes> {
 
 /// Rejects an input for a room that does not exist. `why` explains to a joining user why the room was not created
 /// (XEP-0045 7.2.11, 10.1.1).
-pub(super) fn absent(room: &BareJid, item: &QueuedInput, why: &str, out: &mut VecDeque<Out>) {
+pub(super) fn absent(room: &BareJid, item: &QueuedInput, why: &str, site: &Site, out: &mut VecDeque<Out>) {
     let answer = if let InputKind::Stanza(stanza) = &item.kind {
         let join = stanza.content.has("x", ns::MUC);
         let available = stanza.head.type_ == PresenceType::Available;
         match stanza.head.kind() {
+            _ if conversation::is_between_copies(stanza, site) => conversation::refusal_without_copy(stanza, site),
             Kind::Presence if !available => None,
+            Kind::Presence if warren_room::copy::is_offer(stanza) => {
+                error(room, stanza, ErrorType::Cancel, Condition::NotAcceptable, why)
+            }
             Kind::Presence if join => error(room, stanza, ErrorType::Cancel, Condition::NotAllowed, why),
             // This may be a self-ping from a client that missed the room's destruction because the node crashed. Avoid
             // `item-not-found`, which would tell the client that it is still joined (XEP-0410 3.2).

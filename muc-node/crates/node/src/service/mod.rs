@@ -6,9 +6,11 @@
 
 mod activity;
 mod commands;
+mod locate;
 mod peer_rooms;
 mod requests;
 mod room_list;
+mod subscription;
 
 use std::collections::VecDeque;
 
@@ -19,12 +21,13 @@ use warren_egress::Egress;
 use warren_model::conversation::is_conversation;
 use warren_model::query::RoomSummary;
 use warren_model::{Generation, Now, Query, RoomConfig};
-use warren_room::{Effect, Site, conversation, user_created_config};
+use warren_room::{Effect, Site, conversation, copy, user_created_config};
 use warren_xmpp::adhoc::completed_response;
 use warren_xmpp::broadcast::{GroupChange, Output};
 use warren_xmpp::{Condition, ErrorType, Stanza, error_reply};
 
 pub(crate) use commands::wake_stanza;
+pub(crate) use subscription::is_offered;
 
 use crate::delivery::send_reply;
 use crate::host::RoomHost;
@@ -35,6 +38,7 @@ use commands::Command;
 use peer_rooms::PeerRoomLists;
 use requests::Response;
 use room_list::{Admitted, ListRequest, RoomList};
+use subscription::HubRequests;
 
 /// Maximum number of administrators' announcements that wait for the list of occupied rooms to be read from the store.
 const MAX_PENDING_ANNOUNCEMENTS: usize = 16;
@@ -44,6 +48,7 @@ const MAX_PENDING_ANNOUNCEMENTS: usize = 16;
 pub(crate) struct ServiceState {
     rooms: RoomList,
     peer_rooms: PeerRoomLists,
+    hubs: HubRequests,
     subscribers: Subscribers,
     /// Announcements that wait for the store's list of occupied rooms, each as the request and the text.
     announcements: VecDeque<(Stanza, String)>,
@@ -54,6 +59,7 @@ impl ServiceState {
         Self {
             rooms: RoomList::new(standalone),
             peer_rooms: PeerRoomLists::default(),
+            hubs: HubRequests::default(),
             subscribers: Subscribers::default(),
             announcements: VecDeque::new(),
         }
@@ -63,7 +69,7 @@ impl ServiceState {
     /// activity subscription (XEP-0437). For a new subscriber, returns the notification about unseen activity in this
     /// node's rooms, if there is any.
     pub(crate) fn handle_shared(&mut self, stanza: &Stanza, site: &Site, now: Now) -> Option<Bytes> {
-        if self.peer_rooms.handle_response(stanza, site, now) {
+        if self.peer_rooms.handle_response(stanza, site, now) || self.hubs.handle_response(stanza, site) {
             return None;
         }
         self.subscribers.handle_shared(stanza, &site.domain)
@@ -119,6 +125,11 @@ impl ServiceState {
         self.peer_rooms.poll(site, egress, now);
     }
 
+    /// Tells the hubs that this site follows their rooms, until each has responded.
+    pub(crate) fn poll_hubs(&mut self, site: &Site, egress: &mut Egress, now: Now) {
+        self.hubs.poll(site, egress, now);
+    }
+
     /// Queues an announcement until the occupied rooms have been read. Returns an error reply if too many are waiting.
     fn queue_announcement(&mut self, request: Stanza, text: String, requests: &mut Vec<Request>) -> Option<Bytes> {
         if self.announcements.len() >= MAX_PENDING_ANNOUNCEMENTS {
@@ -133,7 +144,11 @@ impl ServiceState {
     fn disco_items(&self, request: &Stanza, registry: &Registry, site: &Site, now: Now) -> Option<Bytes> {
         let peer_rooms = self.peer_rooms.visible(request, registry, site, now);
         let peer_rooms = peer_rooms.filter(|(jid, _)| !self.rooms.shadows(jid, registry));
-        requests::disco_items(request, self.rooms.visible(registry).chain(peer_rooms))
+        // A peer's service shows the list to its own users, who can join only the rooms that are shared with it.
+        let peer = request.head.from.as_ref().and_then(|from| site.peers.get(from.as_str()));
+        let rooms =
+            self.rooms.visible(registry).filter(|(room, _)| peer.is_none_or(|peer| registry.admits(peer, room)));
+        requests::disco_items(request, rooms.chain(peer_rooms))
     }
 
     /// Decides whether the user `by` may create `room`. Returns the new room's configuration, or the error text for the
@@ -152,8 +167,16 @@ impl ServiceState {
         if let Some(declared) = peer_rooms::declared_room_for(room, registry, site) {
             return Err(format!("that room is already available on this site: join {declared}"));
         }
-        self.rooms.check_quota(by, &site.limits)?;
-        let config = user_created_config(room, by.clone(), site, now);
+        let config = if let Ok(kind) = copy::authorize(room, by, site) {
+            if let Some((_, declared)) = registry.uplinks().find(|(upstream, _)| *upstream == by) {
+                return Err(format!("the declared room {declared} already joins it"));
+            }
+            self.rooms.check_copy_quota(by, kind, site)?;
+            copy::initial_config(by, site)
+        } else {
+            self.rooms.check_quota(by, &site.limits)?;
+            user_created_config(room, by.clone(), site, now)
+        };
         // Add the room to the list before it is stored, so that it already counts against the quota when a concurrent
         // creation is checked.
         self.rooms.update(room, &config);
@@ -163,8 +186,11 @@ impl ServiceState {
 
 /// Handles a stanza that has passed the rate limits and is addressed to the service instead of a room.
 pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
+    if subscription::handle_request(node, &stanza, now) {
+        return;
+    }
     let site = node.config.site();
-    if node.service.peer_rooms.handle_response(&stanza, site, now) {
+    if node.service.peer_rooms.handle_response(&stanza, site, now) || node.service.hubs.handle_response(&stanza, site) {
         return node.cluster.broadcast(&Frame::Service(Box::new(stanza)), &mut node.requests);
     }
     let reply = match node.service.subscribers.handle(&stanza, site) {
@@ -194,9 +220,17 @@ pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
     send_reply(&mut node.egress, reply);
 }
 
+/// Handles a direct user's request to a room of another site.
+pub(crate) fn locate_room(node: &mut Node, request: Stanza, now: Now) {
+    serve_or_queue(node, ListRequest::Locate(request), now);
+}
+
 /// Decides whether a user may create a room, and passes the decision to the room host.
 pub(crate) fn authorize_creation(node: &mut Node, room: BareJid, by: BareJid, now: Now) {
     if is_conversation(&room) {
+        if !node.admission.admit_conversation(&by, node.config.site(), now.mono) {
+            return node.host.decide_creation(&room, &by, Err("too many new conversations".to_owned()), now);
+        }
         let config = conversation::initial_config(&room, by.clone(), node.config.site(), now);
         let new_room = node.entropy.new_room(&room, "", Generation(0), config);
         return node.host.decide_creation(&room, &by, Ok(new_room), now);
@@ -236,7 +270,10 @@ fn serve_or_queue(node: &mut Node, request: ListRequest, now: Now) {
             node.host.decide_creation(&room, &by, Err(OVERLOADED.to_owned()), now);
         }
         Admitted::Refused(
-            ListRequest::Disco(stanza) | ListRequest::AdminList(stanza, _) | ListRequest::Destroy(stanza, ..),
+            ListRequest::Disco(stanza)
+            | ListRequest::Locate(stanza)
+            | ListRequest::AdminList(stanza, _)
+            | ListRequest::Destroy(stanza, ..),
         ) => send_reply(&mut node.egress, overloaded(&stanza, OVERLOADED)),
     }
 }
@@ -251,6 +288,9 @@ fn serve(node: &mut Node, request: ListRequest, now: Now) {
     let (registry, site) = (node.config.registry(), node.config.site());
     let reply = match request {
         ListRequest::Disco(stanza) => node.service.disco_items(&stanza, registry, site, now),
+        ListRequest::Locate(stanza) => {
+            return locate::respond(node, &stanza).into_iter().for_each(|response| node.egress.queue_reply(response));
+        }
         ListRequest::AdminList(stanza, from) => {
             let all = node.service.rooms.all(registry);
             let rows = all.map(|(jid, title, by)| [jid.as_str(), title, by.map_or("", |by| by.as_str())]);

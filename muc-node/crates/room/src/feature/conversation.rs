@@ -10,7 +10,11 @@ use warren_model::conversation::{HASH_CHARS, PREFIX, is_conversation};
 use warren_model::{Affiliation, Anonymity, LogKind, Now, PrivateMessages, RoomConfig, Seq, UserCreated};
 use warren_xmpp::{Condition, Content, El, ErrorType, Head, MessageType, PresenceType, Stanza, ns};
 
-use super::{Feature, Incoming, affiliation, create, is_transient_message, message, repeats, subject};
+use super::{Feature, Incoming, create, is_transient_message, message, repeats, subject};
+pub use crate::federation::conversation::CopyState;
+pub use crate::federation::conversation::gate::{Arrival, Verdict};
+use crate::federation::conversation::route::offered_members;
+pub use crate::federation::conversation::route::{is_between_copies, refusal_without_copy};
 use crate::io::Site;
 use crate::room::Room;
 use crate::state::{Nick, RoomView};
@@ -37,8 +41,14 @@ pub fn creation_request(session: &Jid, room: &BareJid, with: &BareJid) -> Stanza
     Stanza::new(head, Content::empty().with(request))
 }
 
+/// The user or the other site's copy that creates a conversation with this stanza, if it may.
+pub(super) fn creator(stanza: &Stanza, site: &Site) -> Option<BareJid> {
+    requested_members(stanza, site).or_else(|| offered_members(stanza, site))?;
+    stanza.head.from.as_ref().map(Jid::to_bare)
+}
+
 /// The sender and the other member, if `stanza` is a [`creation_request`] for an address of these two.
-pub(super) fn requested_members(stanza: &Stanza, site: &Site) -> Option<[BareJid; 2]> {
+fn requested_members(stanza: &Stanza, site: &Site) -> Option<[BareJid; 2]> {
     let request = stanza.content.find("conversation", ns::WARREN_CONVERSATIONS)?;
     let sender = stanza.head.from.as_ref()?.to_bare();
     let with = BareJid::new(&request.attr("with")?).ok()?;
@@ -48,7 +58,7 @@ pub(super) fn requested_members(stanza: &Stanza, site: &Site) -> Option<[BareJid
 }
 
 /// The configuration of a new conversation. It uses no setting that release e68484c4 lacks, so a node of that release
-/// also keeps the room hidden, members-only and unfederated.
+/// also keeps the room hidden and members-only.
 pub fn initial_config(room: &BareJid, starter: BareJid, site: &Site, now: Now) -> RoomConfig {
     let mut config = create::user_created_config(room, starter, site, now);
     config.members_only = true;
@@ -65,21 +75,27 @@ pub(super) fn name_for<'a>(view: RoomView<'a>, member: &BareJid) -> Option<&'a s
     if !is_conversation(view.info.jid()) {
         return None;
     }
-    Some(view.affiliations.iter().find(|row| row.jid != *member)?.jid.node()?.as_str())
+    let other = &view.affiliations.iter().find(|row| row.jid != *member)?.jid;
+    Some(if other.domain() == member.domain() { other.node()?.as_str() } else { other.as_str() })
 }
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if !is_conversation(room.info.jid()) || incoming.sender.is_some() || incoming.is(PresenceType::Unavailable) {
         return false;
     }
-    if room.log.head() == Seq(0) && room.affiliations.is_empty() {
-        for member in requested_members(incoming.stanza, room.info.site()).into_iter().flatten() {
-            affiliation::set(room, &member, Affiliation::Member, None, None, false);
-        }
+    if room.log.head() == Seq(0)
+        && room.affiliations.is_empty()
+        && let Some(members) = requested_members(incoming.stanza, room.info.site())
+    {
+        room.federation().start_conversation(members);
     }
     if room.affiliation(&incoming.from.to_bare()) < Affiliation::Member {
         room.outbox.refuse(&incoming.stanza.head, ErrorType::Auth, Condition::Forbidden, NOT_A_MEMBER);
         return true;
+    }
+    // The account service does not check responses.
+    if !incoming.stanza.head.type_.is_iq_response() && !incoming.stanza.head.type_.is_error() {
+        room.federation().claim_conversation();
     }
     incoming.is(MessageType::Groupchat) && incoming.nick.is_none() && post_without_joining(room, incoming)
 }

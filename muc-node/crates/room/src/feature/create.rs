@@ -11,6 +11,7 @@ use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
 use super::{Incoming, config, conversation, destroy, service_ban};
 use crate::federation::on_demand;
+use crate::federation::sharing::copy;
 use crate::io::Site;
 use crate::room::Room;
 use crate::state::{Affiliations, RoomInfo};
@@ -22,8 +23,14 @@ const LOCK_TIMEOUT: Duration = Duration::from_mins(10);
 pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'static, str>> {
     let head = &stanza.head;
     if head.to.as_ref().is_some_and(is_conversation) {
-        let [starter, _] = conversation::requested_members(stanza, site).ok_or(conversation::NOT_A_MEMBER)?;
-        return Ok(starter);
+        return conversation::creator(stanza, site).ok_or(conversation::NOT_A_MEMBER.into());
+    }
+    if let (Some(from), Some(to)) = (&head.from, &head.to) {
+        match (copy::is_offer(stanza), copy::authorize(&to.to_bare(), &from.to_bare(), site)) {
+            (true, decision) => return decision.map(|_| from.to_bare()).map_err(Cow::from),
+            (false, Ok(_)) => return Err("there is no such room".into()),
+            (false, Err(_)) => {}
+        }
     }
     let joins = head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC);
     let from = head.from.as_ref().filter(|_| joins && !stanza.content.has_ns(ns::FMUC));

@@ -17,7 +17,7 @@ use crate::payload::Payload;
 use crate::room::Room;
 
 /// The number of log entries in one step. The room's output waits for the step's commit, so the number is small.
-const PAGE_ROWS: usize = 256;
+pub(crate) const PAGE_ROWS: usize = 256;
 /// The assumed maximum time to detect that a domain is unreachable. The domain's occupants then stay in the room for
 /// `timers.domainGrace`, so missed log entries may be resent for the sum of both times.
 const OUTAGE_DETECTION_TIME: Duration = Duration::from_mins(5);
@@ -46,7 +46,7 @@ struct Scan {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum Pass {
+pub(crate) enum Pass {
     CollectNicks,
     Redact,
 }
@@ -110,7 +110,10 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
         }
         None => {
             room.federation().end_held_erasure(erasure.user());
+            let was_listed = room.affiliations.get(erasure.user()).is_some();
             erase_from_lists(room, &mut erasure);
+            let was_removed = was_listed && room.affiliations.get(erasure.user()).is_none();
+            room.federation().request_erasure(erasure.user(), erasure.has_entries() || was_removed);
             Ok(Response::Erased(erasure.into_report()))
         }
     }
@@ -123,12 +126,13 @@ fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
         erasure.note("was removed from the room");
     }
     room.features.invitations.forget(&user);
+    room.federation().forget_invitations(&user);
     if room.federation.forget_unconfirmed_messages(&user) {
         erasure.note("has messages that wait for the primary room: repeat the command in a minute");
     }
 }
 
-fn redact_page(room: &mut Room, erasure: &mut Erasure, page: &[LogRow]) -> Result<(), Error> {
+pub(crate) fn redact_page(room: &mut Room, erasure: &mut Erasure, page: &[LogRow]) -> Result<(), Error> {
     let now = room.outbox.now().wall;
     let redacted = erasure.redact_page(page, room.info.jid(), room.info.config(), now);
     let redacted = redacted.map_err(|error| Error::Invalid(error.to_string()))?;

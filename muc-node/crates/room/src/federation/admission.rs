@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Role};
 use warren_xmpp::{Condition, PresenceType, StanzaWriter, ns};
 
@@ -125,7 +126,7 @@ pub(super) fn remote_privileges(
     if affiliation == Affiliation::Outcast {
         return Err(Cause::Banned);
     }
-    if view.info.trusts_peers() {
+    if view.info.trusts(peer) {
         return Ok(claimed);
     }
     if view.info.config().members_only && affiliation < Affiliation::Member {
@@ -146,7 +147,9 @@ pub(super) fn remote_privileges(
 /// setting for that peer covers the user's domain.
 pub(super) fn admits_any_user_of(info: &RoomInfo, affiliations: &Affiliations, peer: &BareJid) -> bool {
     !info.config().members_only
-        || info.trusts_peers()
+        || info.trusts(peer)
+        // The copies stay connected after a member has been erased, in order to confirm that.
+        || is_conversation(info.jid())
         || affiliations.iter().any(|row| {
             row.value >= Affiliation::Member && Policy::of(info).may_vouch_in(peer, row.jid.domain().as_str())
         })

@@ -2,10 +2,10 @@
 
 use jid::{BareJid, Jid};
 use warren_model::PeeringState;
-use warren_xmpp::{Kind, Stanza};
+use warren_xmpp::{Kind, PresenceType, Stanza};
 
 use super::peering::Event;
-use super::wire::Fmuc;
+use super::wire::{Fmuc, is_ack_only};
 use super::{Federation, GapDirection, JoinRefusal, is_join, openfire, received_bytes};
 
 impl Federation<'_> {
@@ -17,6 +17,25 @@ impl Federation<'_> {
         if let Some(peering) = self.room.federation.peering_mut(&peer) {
             peering.health_mut().count_received(received_bytes(stanza));
         }
+    }
+
+    /// Handles a stanza that only acknowledges live traffic, and returns false for any other. Every peer acknowledges
+    /// every message, so a review of all peerings after each of these would make a message's cost quadratic.
+    pub(crate) fn handle_routine_ack(&mut self, stanza: &Stanza) -> bool {
+        let Some(from) = &stanza.head.from else { return false };
+        let Err(peer) = from.try_as_full() else { return false };
+        let state = &self.room.federation;
+        let is_routine = stanza.head.type_ == PresenceType::Available
+            && state.is_up(peer)
+            && state.is_warren(peer)
+            && !state.outages.awaits_synced(peer)
+            && !self.room.delivery.is_syncing(peer)
+            && is_ack_only(&stanza.content);
+        if is_routine {
+            self.handle_stanza(stanza, from);
+            self.update_health_of(peer);
+        }
+        is_routine
     }
 
     fn dispatch(&mut self, peer: &BareJid, stanza: &Stanza, from: &Jid) {
@@ -118,6 +137,8 @@ impl Federation<'_> {
             self.handle_resync_request(peer);
         } else if let Some(resumed) = &fmuc.resumed {
             self.handle_resumed(peer, resumed, fmuc);
+        } else if fmuc.total.is_some() {
+            self.handle_total(peer, fmuc.total);
         } else if fmuc.synced {
             self.handle_synced(peer, fmuc);
         } else if fmuc.gone {
@@ -128,6 +149,8 @@ impl Federation<'_> {
             self.handle_peer_maintenance(peer, until);
         } else if let Some(rooms) = &fmuc.unreachable {
             self.handle_outage_report(peer, rooms);
+        } else if let Some(signal) = &fmuc.erase {
+            self.handle_erase_signal(peer, signal, fmuc.p.as_deref());
         } else if let Some(report) = &fmuc.unheard {
             self.handle_unheard(peer, report);
         } else if let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) {

@@ -10,6 +10,7 @@ use warren_model::{Direction, PeeringState, PeeringStatus, Row};
 use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::peering::{Event, Peering};
+use super::summary::SummaryOffer;
 use super::wire::{self, Fmuc, Resumed};
 use super::{Federation, Loss, PeeringEvent, PeeringReason, openfire, reconcile, render, seen, upstream};
 use crate::feature::leave;
@@ -55,6 +56,7 @@ impl Federation<'_> {
             let peering = El::ns("peering", ns::WARREN_FMUC)
                 .attr("mode", mode)
                 .attr("node", self.room.info.instance().to_string())
+                .attr_opt("summary", self.topology().summary_offer(peer).map(SummaryOffer::as_str))
                 .attr_opt("always", always.then_some("true"))
                 .attr_opt("all", full_archive.then_some("true"));
             fmuc = fmuc.child(wire::session_element(self.room.info.instance(), None)).child(peering).child(state);
@@ -68,10 +70,10 @@ impl Federation<'_> {
             // standby upstream room is configured, because messages may have arrived through that room, and `h` does
             // not cover them.
             if has_no_position || self.policy().has_standby_uplink() {
-                fmuc = seen::add_seen_ids(&self.room.info, &self.room.federation, fmuc);
+                fmuc = seen::add_seen_ids(&self.room.info, &self.room.federation, fmuc, |_| true);
             }
-            fmuc = fmuc.children(long_position);
-            if is_only_join {
+            fmuc = fmuc.children(long_position).children(self.conversation_offer(peer));
+            if is_only_join && !self.topology().expects_summary_from(peer) {
                 fmuc = self.add_occupant_sketch(peer, fmuc);
             }
         }
@@ -127,6 +129,7 @@ impl Federation<'_> {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         let resume_point = (resumed.session, resumed.p.as_deref());
         if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
+            self.handle_total(peer, fmuc.total);
             self.room.federation.save(peer, &mut self.room.outbox);
         } else {
             self.drive_peering(peer, Event::Lost(Loss::Gap));

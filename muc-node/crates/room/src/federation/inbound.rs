@@ -244,8 +244,10 @@ impl Federation<'_> {
             (Some(nick), _) => Some(nick),
             (None, Some(remote_nick)) => {
                 // A message that is not delayed implies that its author is present, even if the author's join never
-                // arrived.
-                if let Some(user) = user.filter(|_| !syncing && wire::delay_stamp(&stanza.content).is_none()) {
+                // arrived. In a conversation, members also write without joining.
+                if let Some(user) = user.filter(|_| !syncing && wire::delay_stamp(&stanza.content).is_none())
+                    && self.room.federation.conversation.is_none()
+                {
                     self.add_remote_occupant(peer, user, remote_nick, &Content::empty(), privileges);
                 }
                 Some(nicks::local_nick_for(self.room.view(), peer, user, remote_nick))
@@ -312,6 +314,9 @@ impl Federation<'_> {
             && !is_reordered
             && !injected(self.room.hooks.faults().dedup_off)
         {
+            return;
+        }
+        if !self.admits_conversation_entry(kind) {
             return;
         }
         let reflected_author = stanza_id

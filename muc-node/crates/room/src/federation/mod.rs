@@ -29,6 +29,7 @@
 //! - `dispatch`: classification of incoming stanzas
 //! - `remote_occupants`: presence of the peers' users
 //! - `reconcile`, `sketch`: occupant list reconciliation
+//! - `summary`: a total instead of the occupants of other sites
 //! - `seen`: deduplication of messages that arrive by several routes
 //! - `replica`: primary-replica mode
 //! - `nicks`: nickname conflicts
@@ -39,17 +40,24 @@
 //! - `outage`: notices about outages and late messages
 //! - `disclosure`: the statement of the sites with which the room is shared
 //! - `records`: storage for the state of `remote_bans`, `held`, `outage` and `disclosure`
+//! - `conversation`: private conversations between users of different sites
+//! - `erasures`: the erasure of a user on the other sites
+//! - `awake`: the mark of a room that must be loaded although it is empty
 //! - `maintenance`: announced downtime of a site
 //! - `on_demand`: local rooms that are created to join a peer's room
 //! - `shared`: the form fields that list and configure federated rooms
+//! - `sharing`: offers, with which a room creates its copies on other sites
 //! - `health`, `reason`: the state of each peering and its cause, for administrators
 //! - `openfire`: workarounds for Openfire
 //! - `throttle`: limits on bulk transfers and on peerings per service
 
 mod admission;
+mod awake;
+pub(crate) mod conversation;
 pub(crate) mod disclosure;
 mod dispatch;
 mod downstream;
+pub(crate) mod erasures;
 mod gap;
 mod health;
 mod held;
@@ -74,8 +82,10 @@ mod replica;
 mod resync;
 mod seen;
 pub(crate) mod shared;
+pub(crate) mod sharing;
 mod sketch;
 mod state;
+mod summary;
 mod throttle;
 mod topology;
 mod tree;
@@ -138,6 +148,7 @@ impl<'a> Federation<'a> {
         self.apply_policy();
         self.recheck_remote_occupants();
         self.readmit_vouched_users();
+        self.renegotiate_summaries(old);
         self.review_held_messages();
         self.report_lifted_service_bans(old);
     }
@@ -200,6 +211,7 @@ impl<'a> Federation<'a> {
         if direction == Direction::Uplink && self.room.federation.peering_state(peer) != Some(before) {
             self.select_uplink();
             self.announce_path_to_root();
+            self.schedule_totals();
         }
     }
 
@@ -221,6 +233,8 @@ impl<'a> Federation<'a> {
     pub(crate) fn tick(&mut self) {
         self.drive_all_peerings(Event::Tick);
         self.replica_tick();
+        self.send_due_offers();
+        self.send_due_totals();
         self.select_uplink();
     }
 
@@ -238,6 +252,7 @@ impl<'a> Federation<'a> {
     /// Closes the peerings that are no longer allowed and joins an upstream room if necessary. Called after a change of
     /// the room's configuration or the site's list of allowed peers.
     fn apply_policy(&mut self) {
+        self.room.federation.sharing.invalidate();
         self.update_disclosure(true);
         let lapsed: Vec<_> = self
             .room
@@ -289,6 +304,7 @@ impl<'a> Federation<'a> {
 
     /// Closes all peerings because the room is ending.
     pub(crate) fn close_all(&mut self) {
+        self.withdraw_all_offers();
         let peers: Vec<_> = self.room.federation.peers().cloned().collect();
         for peer in peers {
             self.close_peering(&peer);
@@ -298,10 +314,16 @@ impl<'a> Federation<'a> {
     /// Notifies the peerings with rooms on the domain `remote` that this domain has become reachable or unreachable.
     pub(crate) fn on_path_change(&mut self, remote: &str, state: PathState) {
         let event = match state {
-            PathState::Up => Event::Reachable,
+            PathState::Up => {
+                self.room.federation.erasures.retry_site(remote);
+                Event::Reachable
+            }
             PathState::Suspect => return,
             PathState::Down => Event::Lost(Loss::DomainUnreachable),
         };
+        if state == PathState::Up {
+            self.hurry_offers(remote);
+        }
         // A domain that becomes reachable normally triggers an immediate retry. Skip that for upstream rooms if this
         // room is already joined to one. Otherwise a flapping connection would make this room switch its upstream room
         // again and again.

@@ -3,7 +3,7 @@
 
 use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
-use warren_model::{FlavourHint, PeerRooms, PeerTimers, Uplink, Vouch};
+use warren_model::{FlavourHint, PeerConfig, PeerRooms, PeerTimers, Uplink};
 
 use crate::state::RoomInfo;
 
@@ -20,18 +20,25 @@ impl<'a> Policy<'a> {
 
     /// Whether the peer room's domain is on the allow-list and not suspended.
     pub(super) fn is_allowed_peer(self, peer: &BareJid) -> bool {
-        peer.node().is_some()
-            && self.info.site().peers.get(peer.domain().as_str()).is_some_and(|config| !config.suspended)
+        let is_allowed = |config: &PeerConfig| self.is_usable(config) && !self.info.shares().has_lapsed_with(config);
+        peer.node().is_some() && self.info.site().peers.get(peer.domain().as_str()).is_some_and(is_allowed)
+    }
+
+    fn is_usable(self, peer: &PeerConfig) -> bool {
+        !peer.suspended && (peer.shares_user_rooms || !is_conversation(self.info.jid()))
     }
 
     /// The software that the peer runs according to its FederationPeer resource, such as Warren or Openfire.
     pub(super) fn flavour_hint(self, peer: &BareJid) -> FlavourHint {
+        if is_conversation(self.info.jid()) {
+            return FlavourHint::Warren;
+        }
         self.info.site().peers.get(peer.domain().as_str()).map(|config| config.flavour).unwrap_or_default()
     }
 
     /// Whether the peer is configured as Warren.
     pub(super) fn expects_warren(self, peer: &BareJid) -> bool {
-        self.flavour_hint(peer) == FlavourHint::Warren
+        self.flavour_hint(peer) == FlavourHint::Warren || self.info.shares().source() == Some(peer)
     }
 
     /// Whether the peer may use Warren's extensions: it is configured as Warren, or its software is left to automatic
@@ -59,9 +66,20 @@ impl<'a> Policy<'a> {
         upstream.map(|room| room.domain().as_str()).chain(downstream)
     }
 
-    /// Whether the configuration lets rooms of the site `domain` join this room.
+    /// Whether rooms of the site `domain` may join this room.
     fn admits_site(self, domain: &str) -> bool {
-        let Some(config) = self.info.site().peers.get(domain).filter(|config| !config.suspended) else { return false };
+        let Some(config) = self.info.site().peers.get(domain).filter(|config| self.is_usable(config)) else {
+            return false;
+        };
+        self.is_shared_by_configuration(config) || self.info.shares().admits(config)
+    }
+
+    /// Whether the configuration shares this room with a peer. It cannot share a room of another site's users.
+    pub(super) fn is_shared_by_configuration(self, config: &PeerConfig) -> bool {
+        if self.info.shares().is_invited_copy() {
+            return false;
+        }
+        let domain = &*config.domain;
         let listed =
             self.info.config().federation.as_ref().is_some_and(|federation| federation.downlinks.contains(domain));
         let admitted = match &config.rooms {
@@ -70,7 +88,7 @@ impl<'a> Policy<'a> {
             // User-created rooms are excluded, because no administrator chose to share them.
             PeerRooms::All => self.info.is_declared(),
         };
-        (listed || admitted) && !is_conversation(self.info.jid())
+        listed || admitted && !is_conversation(self.info.jid())
     }
 
     /// Whether the peer may speak for `user`. The user's domain must be allowed by the peer's `vouch` setting, and must
@@ -97,11 +115,7 @@ impl<'a> Policy<'a> {
         if self.is_own_domain(domain) {
             return false;
         }
-        match self.info.site().peers.get(peer.domain().as_str()).map(|config| &config.vouch) {
-            Some(Vouch::Any) => true,
-            Some(Vouch::Domains(domains)) => domains.contains(domain),
-            None => false,
-        }
+        self.info.site().peers.get(peer.domain().as_str()).is_some_and(|config| config.vouch.covers(domain))
     }
 
     /// Whether the peer may relay a message with a stanza-id that `room` issued. The peer must be that room, or be
@@ -126,6 +140,7 @@ impl<'a> Policy<'a> {
     /// the two sites.
     pub(super) fn shares_archive(self, peer: &BareJid) -> bool {
         self.info.site().peers.get(peer.domain().as_str()).is_some_and(|config| config.shares_archive)
+            && !is_conversation(self.info.jid())
     }
 
     /// The configured upstream rooms, in order of preference.

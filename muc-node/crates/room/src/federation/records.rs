@@ -23,10 +23,14 @@ pub(super) trait Record: Serialize + DeserializeOwned {
     }
 
     fn save(&self, address: &BareJid, outbox: &mut Outbox) {
+        outbox.persist(self.to_row(address));
+    }
+
+    fn to_row(&self, address: &BareJid) -> Row {
         let mut body = Vec::new();
         // Serialising plain data into a `Vec` cannot fail.
         let _ = ciborium::into_writer(self, &mut body);
-        outbox.persist(Row::Record(RecordRow { key: key(Self::KIND, address), body }));
+        Row::Record(RecordRow { key: key(Self::KIND, address), body })
     }
 
     fn delete(address: &BareJid, outbox: &mut Outbox) {
@@ -34,6 +38,6 @@ pub(super) trait Record: Serialize + DeserializeOwned {
     }
 }
 
-fn key(kind: &str, address: &BareJid) -> Box<str> {
+pub(super) fn key(kind: &str, address: &BareJid) -> Box<str> {
     format!("{kind} {address}").into()
 }

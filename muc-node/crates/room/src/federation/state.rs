@@ -2,6 +2,8 @@
 //! [`super::Federation`].
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::RangeMut;
+use std::ops::RangeBounds;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
@@ -10,7 +12,9 @@ use warren_model::{
 };
 use warren_xmpp::{El, ns};
 
+use super::conversation::Conversation;
 use super::disclosure::Disclosure;
+use super::erasures::Erasures;
 use super::health::PeeringHealth;
 use super::held::HeldMessages;
 use super::outage::Outages;
@@ -20,6 +24,7 @@ use super::records::Record;
 use super::remote_bans::RemoteBans;
 use super::replica::ReplicaQueue;
 use super::seen::SeenMessages;
+use super::sharing::Sharing;
 use super::unheard::RecentReports;
 use super::wire::{self, Fmuc};
 use crate::payload::Payload;
@@ -38,6 +43,14 @@ pub(crate) struct FederationState {
     pub(super) held: HeldMessages,
     pub(super) unheard: RecentReports,
     pub(super) disclosure: Disclosure,
+    pub(crate) sharing: Sharing,
+    /// When to send the changed totals of [`super::summary`].
+    pub(super) totals_due: Option<Duration>,
+    /// Set in a private conversation between users of different sites.
+    pub(super) conversation: Option<Box<Conversation>>,
+    pub(super) erasures: Erasures,
+    /// Whether the record [`RecordRow::AWAKE`] exists.
+    pub(super) is_awake: bool,
     upstream_deadline: Option<Duration>,
 }
 
@@ -50,8 +63,12 @@ impl FederationState {
             replica: ReplicaQueue::restore(records),
             outages: Outages::restore(records, now),
             remote_bans: RemoteBans::restore(records),
+            sharing: Sharing::restore(records),
             held: HeldMessages::restore(records),
             disclosure: Disclosure::restore(records),
+            conversation: Conversation::restore(records),
+            erasures: Erasures::restore(records),
+            is_awake: records.iter().any(|record| &*record.key == RecordRow::AWAKE),
             ..Self::default()
         };
         for (peer, gaps) in Gaps::restore(records) {
@@ -83,6 +100,10 @@ impl FederationState {
 
     pub(super) fn peerings_mut(&mut self) -> impl Iterator<Item = (&BareJid, &mut Peering)> {
         self.peerings.iter_mut()
+    }
+
+    pub(super) fn peerings_in_mut(&mut self, peers: impl RangeBounds<BareJid>) -> RangeMut<'_, BareJid, Peering> {
+        self.peerings.range_mut(peers)
     }
 
     /// The peerings in which this room is downstream.
@@ -138,9 +159,9 @@ impl FederationState {
         self.held.forget_idle_erasures(outbox);
     }
 
-    /// Whether the room is reading held messages from the store.
+    /// Whether the room is reading held messages, or entries to erase, from the store.
     pub(crate) fn is_reading(&self) -> bool {
-        self.held.is_scanning()
+        self.held.is_scanning() || self.erasures.is_scanning()
     }
 
     /// The time by which the upstream room must answer this room's first join. Set only in a new on-demand room, which

@@ -138,16 +138,17 @@ impl<'a> Topology<'a> {
 
     /// The occupant with this JID, if that user joined through a peer other than `peer`.
     pub(super) fn occupant_via_other_peer(self, peer: &BareJid, user: &Jid) -> Option<&'a Occupant> {
-        self.state.peers().filter(|other| *other != peer).find_map(|other| self.occupants.by_peer_jid(other, user))
+        let account = user.to_bare();
+        let routes = self.occupants.of_account(&account).filter_map(Occupant::peer).filter(|other| *other != peer);
+        routes.filter_map(|other| self.occupants.by_peer_jid(other, user)).min_by_key(|occupant| occupant.peer())
     }
 
     /// If `user` joined through a peer other than `peer`, returns that other peer and the user's nickname there.
     pub(super) fn route_via_other_peer(self, peer: &BareJid, user: &Jid) -> Option<(BareJid, Nick)> {
-        let others = self.state.peers().filter(|other| *other != peer);
-        others.filter_map(|other| self.occupants.by_peer_jid(other, user)).find_map(|occupant| match &occupant.home {
+        match &self.occupant_via_other_peer(peer, user)?.home {
             Home::Peer { room, nick, .. } => Some((room.clone(), nick.clone())),
             Home::Local => None,
-        })
+        }
     }
 
     /// Whether the client `user` has joined both this room and `peer`, and so counts as two occupants here. If
@@ -181,6 +182,9 @@ impl<'a> Topology<'a> {
     /// upstream peer yet, returns the end of the log, because older entries are not federated. If the room has
     /// occupants, it steps back by one entry, so that the join that triggers the federation is sent.
     pub(super) fn upstream_confirmed_position(self, log: &RoomLog) -> Seq {
+        if self.state.conversation.is_some() {
+            return Seq(0);
+        }
         let confirmed = self.state.uplinks().map(Peering::resync_after).min();
         confirmed.unwrap_or(Seq(log.head().0.saturating_sub(u64::from(self.has_occupants_in_subtree()))))
     }
@@ -201,7 +205,12 @@ impl<'a> Topology<'a> {
             self.failover_deadline(now),
             replica::replica_deadline(self, delivery),
             self.state.upstream_deadline(),
-            self.state.outages.deadline(now),
+            self.state.erasures.deadline(),
+            self.state.conversation.as_ref().and_then(|conversation| conversation.deadline()),
+            self.state.sharing.deadline(),
+            self.state.totals_due,
+            self.state.outages.deadline(),
+            self.state.disclosure.deadline(),
         ];
         self.state.peerings().filter_map(due).chain(others.into_iter().flatten()).min()
     }

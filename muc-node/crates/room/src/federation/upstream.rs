@@ -68,13 +68,14 @@ impl Federation<'_> {
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         let rx_last = peering.accept_join(join, now);
         let warren = peering.is_warren();
+        self.negotiate_summary(peer, fmuc.summary);
         self.room.federation.outages.on_peer_join(peer, warren);
         self.room.delivery.stop_catchup(&Target::Peer(peer.clone()));
         self.room.federation.save(peer, &mut self.room.outbox);
         // If the peer gets the whole archive, send the occupants after the messages instead of now. The timestamps in
         // the peer's log must ascend. The peer logs each occupant's join with the current time, so it could not log
         // older messages afterwards.
-        let (nicks, diff) = if wants_full_archive {
+        let (nicks, diff) = if wants_full_archive || self.room.federation.summarises_for(peer) {
             Default::default()
         } else {
             reconcile::diff_occupants(self.room.view(), peer, fmuc.sketch.as_ref())
@@ -130,8 +131,12 @@ impl Federation<'_> {
         let path = self.topology().path_to_root();
         let mut element = wire::control_element().child(resumed).child(wire::path_element(&path));
         if !fmuc.seen.is_empty() {
-            element = seen::add_seen_ids(&self.room.info, &self.room.federation, element);
+            // The peer can resend only messages of the rooms that it has named, so a summary omits all other sites.
+            let lists_all = !self.room.federation.summarises_for(peer);
+            let is_wanted = |origin: &BareJid| lists_all || origin == peer || fmuc.seen.contains_key(origin);
+            element = seen::add_seen_ids(&self.room.info, &self.room.federation, element, is_wanted);
         }
+        element = element.children(self.take_total(peer));
         self.send_control(peer, element.children(diff.map(wire::diff_element)));
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.set_path_to_root(&path);
@@ -229,7 +234,7 @@ impl Federation<'_> {
                 .attr("session", self.room.info.instance().to_string())
                 .attr_opt("id", self.room.federation.peering(peer).and_then(|peering| peering.row().rx_last.clone())),
         );
-        self.send_control(peer, fmuc);
+        self.send_control(peer, fmuc.children(self.conversation_offer(peer)));
     }
 
     /// Sends `<left/>`, which tells a downstream room that the peering is closed (XEP-0289 listing 10).
@@ -241,7 +246,7 @@ impl Federation<'_> {
     pub(super) fn send_control(&mut self, peer: &BareJid, fmuc: El) {
         let bytes = StanzaWriter::new(PresenceType::Available)
             .from(self.room.info.jid().as_str())
-            .el(fmuc)
+            .el(fmuc.children(self.conversation_delivery(peer)))
             .finish()
             .to(&Jid::from(peer.clone()));
         self.room.outbox.send_to_peer(peer, bytes);
@@ -290,7 +295,11 @@ fn build_join_request(
     let seen = seen.map(|since| {
         since.max(seen::position_from_seen(view.info, view.log, topology.state, peer, &fmuc.seen, since, fmuc.replica))
     });
-    let position = h.as_ref().map(|(seq, _)| *seq).max(seen);
+    let mut position = h.as_ref().map(|(seq, _)| *seq).max(seen);
+    if topology.state.conversation.is_some() {
+        // The join history would omit some of the messages that were written before the first connection.
+        position.get_or_insert(Seq(0));
+    }
     let join = JoinRequest {
         flavour: if fmuc.peering { Flavour::Warren } else { topology.plain_flavour(peer) },
         replica: fmuc.replica,

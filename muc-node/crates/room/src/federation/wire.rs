@@ -9,11 +9,14 @@ use jid::{BareJid, Jid, ResourcePart};
 use warren_model::{Affiliation, Role, RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
+use super::conversation::signal::{Delivery, parse_members};
+use super::erasures::EraseSignal;
 use super::gap::Gap;
 use super::outage::MAX_REPORTED_ROOMS;
 use super::reconcile::{OccupantDiff, OccupantSketch};
 use super::remote_bans::BanSignal;
 use super::sketch::Sketch;
+use super::summary::SummaryOffer;
 use super::unheard::Unheard;
 
 /// A parsed `<fmuc/>` element.
@@ -46,6 +49,9 @@ pub(super) struct Fmuc {
     pub always: bool,
     /// The sender requests the whole archive, including the messages of its own users.
     pub wants_full_archive: bool,
+    pub summary: Option<SummaryOffer>,
+    /// The number of people in the room, except those who take part through the receiver.
+    pub total: Option<u32>,
     pub resumed: Option<Resumed>,
     pub resync: bool,
     pub synced: bool,
@@ -83,6 +89,10 @@ pub(super) struct Fmuc {
     pub unreachable: Option<Vec<BareJid>>,
     pub ban: Option<BanSignal>,
     pub unheard: Option<Unheard>,
+    pub erase: Option<EraseSignal>,
+    /// The members of a private conversation whose copy the receiver may create.
+    pub conversation: Option<Box<[BareJid; 2]>>,
+    pub delivery: Option<Delivery>,
     /// A compact summary of which of the receiving room's occupants the sending room already knows.
     pub sketch: Option<OccupantSketch>,
     /// The response to a `sketch` from the receiving room: the entries of that summary that are outdated. If present,
@@ -138,6 +148,7 @@ impl Fmuc {
                 }
                 ("peering", ns::WARREN_FMUC) => {
                     parsed.peering = true;
+                    parsed.summary = child.attr("summary").and_then(|offer| SummaryOffer::parse(&offer));
                     parsed.replica = text("mode").as_deref() == Some("replica");
                     parsed.always = text("always").as_deref() == Some("true");
                     parsed.wants_full_archive = text("all").as_deref() == Some("true");
@@ -145,6 +156,7 @@ impl Fmuc {
                 ("resumed", ns::WARREN_FMUC) => {
                     parsed.resumed = Some(Resumed { session: read_session(&child), h: text("h"), p: text("p") });
                 }
+                ("total", ns::WARREN_FMUC) => parsed.total = child.attr("n").and_then(|n| n.parse().ok()),
                 ("resync", ns::WARREN_FMUC) => parsed.resync = true,
                 ("synced", ns::WARREN_FMUC) => {
                     parsed.synced = true;
@@ -172,6 +184,9 @@ impl Fmuc {
                     parsed.ban = BanSignal::parse(text("type").as_deref(), jid);
                 }
                 ("unheard", ns::WARREN_FMUC) => parsed.unheard = Unheard::parse(&child),
+                ("erase" | "erased", ns::WARREN_FMUC) => parsed.erase = EraseSignal::parse(&child),
+                ("conversation", ns::WARREN_FMUC) => parsed.conversation = parse_members(&child),
+                ("delivery", ns::WARREN_FMUC) => parsed.delivery = Some(Delivery::parse(&child)),
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,
                 ("people", ns::WARREN_FMUC) => {
@@ -191,6 +206,14 @@ impl Fmuc {
         }
         Some(parsed)
     }
+}
+
+/// Whether the content of a presence is only `<fmuc><s/></fmuc>`.
+pub(super) fn is_ack_only(content: &Content) -> bool {
+    let Some(fmuc) = content.find("fmuc", ns::FMUC) else { return false };
+    content.iter().count() == 1
+        && fmuc.attr("from").is_none()
+        && fmuc.children().iter().all(|child| child.is("s", ns::WARREN_FMUC))
 }
 
 fn read_session(child: &ChildRef<'_>) -> Option<RoomInstance> {

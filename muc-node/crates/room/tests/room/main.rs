@@ -6,7 +6,9 @@
 mod affiliations;
 mod archive;
 mod declared_presence;
+mod chain;
 mod erase;
+mod fleet_notices;
 mod foreign_ids;
 mod forms;
 mod gaps;

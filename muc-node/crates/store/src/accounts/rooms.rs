@@ -32,6 +32,12 @@ impl Snapshot<'_> {
         Ok(self.query(statement, |c| Ok(StoredRoom { id: c.get()?, secret: c.get()? }))?.pop())
     }
 
+    /// Reads the body of one of a room's records.
+    pub fn room_record(&mut self, room: RoomId, key: &str) -> Result<Option<Vec<u8>>> {
+        let sql = "SELECT body FROM room_record WHERE room = ?1 AND key = ?2";
+        Ok(self.query(Statement::new(sql, [room.value(), key.into()]), Columns::get::<Vec<u8>>)?.pop())
+    }
+
     /// Whether a FederatedRoom declares a room at this address.
     pub fn is_declared(&mut self, address: &BareJid) -> Result<bool> {
         let sql = format!("SELECT count(*) FROM object WHERE {} = ?1", self.connection().declared_room());

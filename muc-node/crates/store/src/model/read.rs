@@ -6,7 +6,8 @@ use std::sync::Arc;
 use jid::BareJid;
 use warren_model::search::{Candidates, Lookup};
 use warren_model::{
-    Batch, Body, Lane, LogKind, LogRow, Object, RoomConfig, RoomId, RoomRow, RoomRows, Routed, Seq, Undelivered,
+    Batch, Body, Lane, LogKind, LogRow, Object, RecordRow, RoomConfig, RoomId, RoomRow, RoomRows, Routed, Seq,
+    Undelivered,
 };
 
 use super::{Model, address};
@@ -223,7 +224,11 @@ impl Model {
     pub fn occupied(&self) -> Vec<BareJid> {
         let rooms = self.addresses.values().filter_map(|id| self.rooms.get(id));
         rooms
-            .filter(|room| !room.occupants.is_empty() || !room.undelivered.is_empty())
+            .filter(|room| {
+                !room.occupants.is_empty()
+                    || !room.undelivered.is_empty()
+                    || room.records.contains_key(RecordRow::AWAKE)
+            })
             .map(|room| room.row.jid.clone())
             .collect()
     }

@@ -22,6 +22,7 @@ const OBJECTS_PER_PAGE: usize = 5000;
 const OBJECT: &str = "SELECT kind, namespace, name, uid, generation, digest, body FROM object";
 const OCCUPIED: &str = "SELECT domain, localpart FROM room \
     WHERE EXISTS (SELECT 1 FROM occupant WHERE occupant.room = room.id) \
+    OR EXISTS (SELECT 1 FROM room_record WHERE room_record.room = room.id AND room_record.key = 'awake') \
     OR EXISTS (SELECT 1 FROM undelivered WHERE undelivered.room = room.id) ORDER BY domain, localpart";
 
 /// Implements [`crate::Reader::read`]. An error may leave a transaction open.

@@ -44,6 +44,15 @@ export default {
   details: "Details",
   people: (count) => (count === 1 ? "1 Person" : `${count} Personen`),
   filterPeople: "Person suchen",
+  thisSite: "Dieser Standort",
+  otherSites: "Andere Standorte",
+  summaryHint: "Um Bandbreite zu sparen, erscheinen Personen hier erst, wenn sie schreiben.",
+  listBySite: "Alle nach Standort anzeigen",
+  searchSites: "An anderen Standorten suchen",
+  hideList: "Liste ausblenden",
+  askingSites: "Andere Standorte werden abgefragt…",
+  noPeopleList: "Die anderen Standorte können die Liste gerade nicht senden. Versuchen Sie es später erneut.",
+  incompleteList: "Die Liste ist zu lang, um sie ganz anzuzeigen.",
   andMore: (count) => `und ${count} weitere`,
   sharedWith: "Geteilt mit",
   sharedHint: "Jeder beteiligte Standort erhält Ihre Nachrichten und erfährt Ihre Adresse.",
@@ -177,6 +186,10 @@ export default {
   newConversation: "Neue Unterhaltung",
   conversationHint:
     "Kein anderer Benutzer kann diese Unterhaltung öffnen. Ihr Standort speichert sie, seine Betreiber könnten sie also lesen.",
+  remoteConversationHint:
+    "Kein anderer Benutzer kann diese Unterhaltung öffnen. Ihre beiden Standorte und alle dazwischen speichern sie, deren Betreiber könnten sie also lesen.",
+  otherSiteHint: "Geben Sie für Personen an anderen Standorten die vollständige Adresse ein, etwa bob@ship.example.",
+  storedOnRoute: "An jedem Standort der Route gespeichert",
   closeConversation: "Unterhaltung schließen",
   closeConversationHint:
     "Sie verschwindet bis zur nächsten Nachricht aus Ihrer Liste. Der Verlauf bleibt. Ungesendete Nachrichten werden verworfen.",

@@ -44,6 +44,15 @@ export default {
   details: "Detalles",
   people: (count) => (count === 1 ? "1 persona" : `${count} personas`),
   filterPeople: "Buscar a una persona",
+  thisSite: "Esta sede",
+  otherSites: "Otras sedes",
+  summaryHint: "Para ahorrar ancho de banda, las personas aparecen aquí cuando escriben.",
+  listBySite: "Ver a todos por sede",
+  searchSites: "Buscar en las otras sedes",
+  hideList: "Ocultar la lista",
+  askingSites: "Consultando a las otras sedes…",
+  noPeopleList: "Las otras sedes no pueden enviar la lista ahora. Inténtalo más tarde.",
+  incompleteList: "La lista es demasiado larga para mostrarla entera.",
   andMore: (count) => `y ${count} más`,
   sharedWith: "Compartida con",
   sharedHint: "Cada sede participante recibe tus mensajes y conoce tu dirección.",
@@ -178,6 +187,10 @@ export default {
   newConversation: "Nueva conversación",
   conversationHint:
     "Ningún otro usuario puede abrir esta conversación. Tu sede la guarda, así que sus operadores podrían leerla.",
+  remoteConversationHint:
+    "Ningún otro usuario puede abrir esta conversación. La guardan ambas sedes y todas las intermedias, así que sus operadores podrían leerla.",
+  otherSiteHint: "Para alguien de otra sede, escribe la dirección completa, como bob@ship.example.",
+  storedOnRoute: "Se guarda en cada sede de la ruta",
   closeConversation: "Cerrar la conversación",
   closeConversationHint:
     "Sale de tu lista hasta el próximo mensaje. El historial se conserva. Los mensajes sin enviar se descartan.",

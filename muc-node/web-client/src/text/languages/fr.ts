@@ -44,6 +44,15 @@ export default {
   details: "Détails",
   people: (count) => (count === 1 ? "1 personne" : `${count} personnes`),
   filterPeople: "Chercher une personne",
+  thisSite: "Ce site",
+  otherSites: "Autres sites",
+  summaryHint: "Pour économiser la bande passante, les personnes apparaissent ici quand elles écrivent.",
+  listBySite: "Voir tout le monde par site",
+  searchSites: "Chercher sur les autres sites",
+  hideList: "Masquer la liste",
+  askingSites: "Interrogation des autres sites…",
+  noPeopleList: "Les autres sites ne peuvent pas envoyer la liste pour le moment. Réessayez plus tard.",
+  incompleteList: "La liste est trop longue pour être affichée en entier.",
   andMore: (count) => `et ${count} de plus`,
   sharedWith: "Partagé avec",
   sharedHint: "Chaque site participant reçoit vos messages et connaît votre adresse.",
@@ -177,6 +186,10 @@ export default {
   newConversation: "Nouvelle conversation",
   conversationHint:
     "Aucun autre utilisateur ne peut ouvrir cette conversation. Votre site la conserve : ses exploitants pourraient donc la lire.",
+  remoteConversationHint:
+    "Aucun autre utilisateur ne peut ouvrir cette conversation. Vos deux sites et tous les sites intermédiaires la conservent, et leurs exploitants pourraient donc la lire.",
+  otherSiteHint: "Pour une personne d’un autre site, saisissez l’adresse complète, par exemple bob@ship.example.",
+  storedOnRoute: "Conservée sur chaque site du trajet",
   closeConversation: "Fermer la conversation",
   closeConversationHint:
     "Elle quitte votre liste jusqu’au prochain message. L’historique reste. Les messages non envoyés sont supprimés.",

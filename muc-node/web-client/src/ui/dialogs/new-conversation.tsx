@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { navigate } from "../../browser/route";
 import type { Client } from "../../state/client";
-import { canConverse, withTyped } from "../../state/people";
+import { canConverse, isRemote, withTyped } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
 import type { Occupant } from "../../xmpp/presence";
@@ -17,9 +17,10 @@ export async function openConversation(client: Client, jid: string, text = "") {
   navigate({ room: room.jid });
 }
 
-/** Uses a stored conversation if one is possible, and otherwise private messages through the room. */
+/** Uses a stored conversation if one is certain to work, and otherwise private messages through the room. */
 export async function writePrivately(client: Client, room: Room, person: Occupant, text = "") {
-  if (canConverse(client.account, person.jid)) return openConversation(client, person.jid, text);
+  if (canConverse(client.account, person.jid) && !isRemote(client.account, person.jid))
+    return openConversation(client, person.jid, text);
   const chat = client.privateChats.open(room.jid, person.id, person.nick);
   if (text) client.privateChats.send(room, chat, text);
   navigate({ room: room.jid, person: person.id });
@@ -47,6 +48,7 @@ export function NewConversation({ name = "" }: { name?: string }) {
       />
       <Problem error={error} />
       {!account.people && <small>{t.peopleUnlisted}</small>}
+      {account.otherSites && <small>{t.otherSiteHint}</small>}
       {choices.list || (search && <p class="empty">{t.noMatches}</p>)}
       {blocklist.all.length > 0 && (
         <section>

@@ -1,4 +1,5 @@
 // An occupant's profile, and a moderator's actions on the occupant.
+import { canConverse, isRemote } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
 import { type Rights, setRights } from "../../xmpp/administration";
@@ -7,7 +8,7 @@ import { Avatar } from "../avatar";
 import { Input, Problem, Select } from "../controls";
 import { useAction, useShell } from "../hooks";
 import { Dialog, FormDialog } from "./dialog";
-import { NewConversation, writePrivately } from "./new-conversation";
+import { NewConversation, openConversation, writePrivately } from "./new-conversation";
 
 export function Person({ room, person }: { room: Room; person: Occupant }) {
   const { client, showDialog } = useShell();
@@ -28,6 +29,9 @@ export function Person({ room, person }: { room: Room; person: Occupant }) {
     );
   const write = () => run(() => writePrivately(client, room, person).then(() => showDialog()));
   const needsAddress = isOther && !jid && client.account.conversations;
+  // The person's site may take no conversations, so both ways are offered.
+  const crossesSites = canConverse(client.account, jid) && isRemote(client.account, jid);
+  const converse = crossesSites ? () => run(() => openConversation(client, jid).then(() => showDialog())) : write;
   return (
     <Dialog title={nick}>
       <div class="profile">
@@ -63,8 +67,8 @@ export function Person({ room, person }: { room: Room; person: Occupant }) {
           {room.isAdmin && jid && (
             <button onClick={() => expel(t.banPerson(nick), t.ban, { jid, affiliation: "outcast" })}>{t.ban}</button>
           )}
-          {needsAddress && <button onClick={write}>{t.writeUnstored}</button>}
-          <button class="primary" onClick={needsAddress ? () => showDialog(<NewConversation name={nick} />) : write}>
+          {(needsAddress || crossesSites) && <button onClick={write}>{t.writeUnstored}</button>}
+          <button class="primary" onClick={needsAddress ? () => showDialog(<NewConversation name={nick} />) : converse}>
             {t.writePrivately}
           </button>
         </div>

@@ -131,6 +131,7 @@ impl World {
         if let Some(thread) = self.gateway(pid) {
             thread.is_write_scheduled = false;
         }
+        self.answer_for_accounts(pid, &deliveries);
         self.deliver_to_gateway(pid, deliveries);
         self.execute(at, requests);
         self.drive_process(at);

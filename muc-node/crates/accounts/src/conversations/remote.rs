@@ -1,0 +1,186 @@
+//! The checks for a conversation with a user of another site. Each site knows only its own user's membership.
+
+use jid::BareJid;
+use warren_gateway::account::{Change, Collection, Membership};
+use warren_model::conversation::{is_conversation, next_site};
+use warren_model::{ClientSettings, GUEST_PREFIX};
+use warren_room::conversation::{Arrival, CopyState, Verdict, addresses};
+use warren_store::StoreError;
+use warren_store::accounts::{AccountKind, ItemRow, Snapshot};
+use warren_xmpp::Stanza;
+
+use super::Refusal;
+use super::members::{Access, Intent, Request, blocks, item, mark_used, membership};
+use crate::{Accounts, Error, name_of};
+
+/// This site's copy of a conversation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum LocalCopy {
+    Absent,
+    /// Another site has started it, and no account of this site has been its member.
+    Unclaimed,
+    Claimed,
+    /// It has ended, or the address belongs to another kind of room.
+    Ended,
+}
+
+fn local_copy(db: &mut Snapshot<'_>, room: &BareJid) -> Result<LocalCopy, StoreError> {
+    let Some(stored) = db.room(room)? else {
+        return Ok(if db.is_declared(room)? { LocalCopy::Ended } else { LocalCopy::Absent });
+    };
+    Ok(match db.room_record(stored.id, &CopyState::record_key(room))?.as_deref().and_then(CopyState::decode) {
+        None | Some(CopyState { has_ended: true, .. }) => LocalCopy::Ended,
+        Some(CopyState { is_claimed: true, .. }) => LocalCopy::Claimed,
+        Some(_) => LocalCopy::Unclaimed,
+    })
+}
+
+/// The name is the whole address, so that nobody takes the user for a namesake on this site.
+fn new_membership(with: &BareJid) -> Membership {
+    Membership { with: Some(with.clone()), name: with.to_string(), ..Membership::default() }
+}
+
+fn has_route(user: &BareJid, ClientSettings { service, peers, .. }: &ClientSettings) -> bool {
+    next_site(user, &service.domain, &service.home_domains, peers).is_some()
+}
+
+/// Whether the changes block an address that can have no conversation, such as that of a room.
+pub(crate) fn blocks_non_user(changes: &[Change], settings: &ClientSettings) -> bool {
+    let blocked = changes.iter().filter(|change| change.collection == Collection::Blocked && change.payload.is_some());
+    blocked
+        .filter_map(|change| BareJid::new(&change.id).ok())
+        .any(|user| *user.domain().as_str() != *settings.clients.domain && !has_route(&user, settings))
+}
+
+impl Request {
+    /// Checks a request to write to `with`, in `room` or else in their current conversation.
+    pub(super) fn check_remote(
+        &self,
+        db: &mut Snapshot<'_>,
+        with: &BareJid,
+        room: Option<&BareJid>,
+    ) -> Result<Access, Refusal> {
+        let sender = self.sender(db)?;
+        if with.node().is_none() || with.as_str().starts_with(GUEST_PREFIX) {
+            return Err(Refusal::NoRecipient);
+        }
+        if !has_route(with, &self.settings) {
+            return Err(Refusal::NoRoute(with.domain().to_string()));
+        }
+        let room = match room {
+            Some(room) => room.clone(),
+            None => self.locate_remote(db, with)?,
+        };
+        let copy = local_copy(db, &room)?;
+        if copy == LocalCopy::Ended {
+            return Err(Refusal::EndedElsewhere);
+        }
+        let stored = membership(db, &self.user, &room)?;
+        let is_new = stored.is_none();
+        if (is_new || self.intent != Intent::Start) && blocks(db, &sender, with)? {
+            return Err(Refusal::Blocking);
+        }
+        let mut own = stored.clone().unwrap_or_else(|| new_membership(with));
+        if self.intent != Intent::Signal {
+            mark_used(&mut own);
+        }
+        let writes = if stored.as_ref() == Some(&own) { Vec::new() } else { vec![item(&sender, &room, &own)] };
+        Ok(Access { room, own, is_new, is_room_stored: copy != LocalCopy::Absent, writes })
+    }
+
+    /// The newest generation if the user is or may become its member, and otherwise the next one.
+    fn locate_remote(&self, db: &mut Snapshot<'_>, with: &BareJid) -> Result<BareJid, Refusal> {
+        // This site lacks a generation that has ended on its way here.
+        let mut later = db.items_headed(&name_of(&self.user), Collection::Conversation.name(), with.as_str())?;
+        let mut current = None;
+        for room in addresses([&self.user, with], &self.settings.service.domain) {
+            later.retain(|item| item.id != room.as_str());
+            let own = membership(db, &self.user, &room)?;
+            current = match (local_copy(db, &room)?, own) {
+                (LocalCopy::Absent, None) if later.is_empty() => return Ok(current.unwrap_or(room)),
+                (LocalCopy::Ended, _)
+                | (LocalCopy::Claimed | LocalCopy::Absent, None)
+                | (_, Some(Membership { with: None, .. })) => None,
+                _ => Some(room),
+            };
+        }
+        current.ok_or(Refusal::NoAddress)
+    }
+}
+
+/// A room's question whether an account takes what has arrived from another site.
+#[derive(Clone)]
+pub(crate) struct Inquiry {
+    room: BareJid,
+    user: BareJid,
+    arrival: Arrival,
+}
+
+struct Decision {
+    verdict: Verdict,
+    is_new: bool,
+    write: Option<ItemRow>,
+}
+
+impl From<Verdict> for Decision {
+    fn from(verdict: Verdict) -> Self {
+        Self { verdict, is_new: false, write: None }
+    }
+}
+
+impl Inquiry {
+    /// Only the room itself sends from its bare JID. It relays an occupant's request from the occupant's address.
+    pub fn parse(iq: &Stanza) -> Option<Self> {
+        let room = iq.head.from.as_ref().filter(|from| from.is_bare() && is_conversation(from))?;
+        Some(Self { room: room.to_bare(), user: iq.head.to.as_ref()?.to_bare(), arrival: Arrival::parse(iq)? })
+    }
+
+    fn decide(&self, db: &mut Snapshot<'_>, is_switched_off: bool) -> Result<Decision, Error> {
+        let Some(account) = db.account(&name_of(&self.user))?.filter(|row| row.kind != AccountKind::Guest) else {
+            return Ok(Verdict::Gone.into());
+        };
+        let stored = membership(db, &self.user, &self.room)?;
+        let Some(from) = &self.arrival.from else {
+            let nameless = stored.map(|old| Membership { with: None, name: String::new(), ..old });
+            return Ok(Decision {
+                write: nameless.map(|new| item(&account, &self.room, &new)),
+                ..Verdict::Gone.into()
+            });
+        };
+        let is_new = stored.is_none();
+        if is_new && local_copy(db, &self.room)? != LocalCopy::Unclaimed {
+            return Ok(Verdict::Gone.into());
+        }
+        if is_switched_off || account.disabled || blocks(db, &account, from)? || db.is_banned_from_service(from)? {
+            return Ok(Verdict::Refused.into());
+        }
+        if !self.arrival.is_stored {
+            return Ok(if is_new { Verdict::Refused } else { Verdict::Accepted }.into());
+        }
+        let mut own = stored.clone().unwrap_or_else(|| new_membership(from));
+        mark_used(&mut own);
+        let write = (stored.as_ref() != Some(&own)).then(|| item(&account, &self.room, &own));
+        Ok(Decision { verdict: Verdict::Accepted, is_new, write })
+    }
+}
+
+impl Accounts {
+    /// Stores the membership before it responds, so that a logged message always has a bookmark that leads to it.
+    pub(crate) async fn answer_inquiry(&self, inquiry: Inquiry) -> Result<Verdict, Error> {
+        let is_switched_off = self.current_settings()?.clients.conversations_disabled;
+        let first = inquiry.clone();
+        let decision = self.read(move |db| first.decide(db, is_switched_off)).await?;
+        if decision.write.is_none() {
+            return Ok(decision.verdict);
+        }
+        if decision.is_new && !self.0.host.all_nodes_support_conversations().await {
+            return Err(Error::Unavailable(Refusal::Upgrading.to_string()));
+        }
+        self.write(move |tx| {
+            let decision = inquiry.decide(tx, is_switched_off)?;
+            decision.write.iter().try_for_each(|item| tx.put_item(item))?;
+            Ok(decision.verdict)
+        })
+        .await
+    }
+}

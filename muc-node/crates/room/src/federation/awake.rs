@@ -1,0 +1,29 @@
+//! Marks a room that owes something to another site. A node loads such a room after a restart or a takeover, even if it
+//! has no occupants.
+
+use warren_model::{RecordRow, Row};
+
+use super::Federation;
+
+pub(super) fn row() -> Row {
+    Row::Record(RecordRow { key: RecordRow::AWAKE.into(), body: Vec::new() })
+}
+
+impl Federation<'_> {
+    /// Continues the work that does not depend on occupants. Called after each input.
+    pub(crate) fn continue_background_work(&mut self) {
+        self.maintain_conversation();
+        self.maintain_sharing();
+        self.continue_erasures();
+        self.update_awake();
+    }
+
+    fn update_awake(&mut self) {
+        let is_awake = self.room.federation.erasures.is_busy()
+            || self.is_conversation_busy()
+            || self.room.federation.sharing.keeps_loaded(self.room.info.shares());
+        if std::mem::replace(&mut self.room.federation.is_awake, is_awake) != is_awake {
+            self.room.outbox.persist(if is_awake { row() } else { Row::RecordGone(RecordRow::AWAKE.into()) });
+        }
+    }
+}

@@ -1,0 +1,328 @@
+//! A private conversation between users of different sites (docs/design/0014-conversations.md).
+//!
+//! Each site on the route has a copy. The copies form a chain of ordinary peerings, in which each joins the next one
+//! towards the member with the greater address. Both ends can therefore start at once.
+
+pub(crate) mod gate;
+pub(crate) mod route;
+pub(super) mod signal;
+
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+use serde::{Deserialize, Serialize};
+use warren_model::conversation::is_conversation;
+use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, RecordRow, RoomInstance, Seq};
+use warren_xmpp::{El, Kind, Stanza};
+
+use self::gate::Gate;
+use self::signal::Delivery;
+use super::Federation;
+use super::peering::{Event, Peering};
+use super::records::{self, Record};
+use super::wire::{self, Fmuc};
+use crate::feature::affiliation;
+use crate::notice::{self, NoticeKind};
+
+/// The indexes of [`CopyState::sides`].
+const DOWNSTREAM: usize = 0;
+const UPSTREAM: usize = 1;
+
+const REFUSED: &str = "Your latest messages were not delivered, because this user cannot receive them.";
+const ENDED: &str = "This conversation has ended, and your latest messages may not have been delivered. Either the \
+                     other user has no account, or a site on the route does not carry the conversation. Check the \
+                     address, and start a new conversation.";
+
+/// The part of the chain that leads to one member.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Side {
+    /// The next copy. `None` if the member belongs to this site.
+    room: Option<BareJid>,
+    /// The session of that copy, once it has connected. Unlike the peering, this outlasts a suspension of the peer.
+    session: Option<RoomInstance>,
+    is_closed: bool,
+    /// The number of messages that the member's account has refused.
+    refused: u64,
+}
+
+/// The stored state of one site's copy. The members are in the affiliation list.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CopyState {
+    sides: [Side; 2],
+    /// Whether an account of this site has been the member. No later account of that name may become one.
+    pub is_claimed: bool,
+    /// Whether the members can no longer write.
+    pub has_ended: bool,
+    /// Whether the local member's account has forgotten the other member, who was erased.
+    is_name_forgotten: bool,
+}
+
+impl Record for CopyState {
+    const KIND: &str = "conversation";
+}
+
+impl CopyState {
+    /// The key of the room's record that holds the state.
+    pub fn record_key(room: &BareJid) -> Box<str> {
+        records::key(Self::KIND, room)
+    }
+
+    /// Decodes the body of that record.
+    pub fn decode(body: &[u8]) -> Option<Self> {
+        ciborium::from_reader(body).ok()
+    }
+
+    fn local_side(&self) -> Option<usize> {
+        self.sides.iter().position(|side| side.room.is_none())
+    }
+
+    fn side_of(&self, peer: &BareJid) -> Option<usize> {
+        self.sides.iter().position(|side| side.room.as_ref() == Some(peer) && !side.is_closed)
+    }
+
+    fn open_rooms(&self) -> [Option<BareJid>; 2] {
+        self.sides.each_ref().map(|side| if side.is_closed { None } else { side.room.clone() })
+    }
+
+    /// What has become of the messages from `side`.
+    fn delivery_for(&self, side: usize) -> Delivery {
+        Delivery { refused: self.sides[1 - side].refused, has_ended: self.has_ended, is_closed: false }
+    }
+
+    fn close(&mut self, side: usize) {
+        self.sides[side].is_closed = true;
+        self.has_ended = true;
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Conversation {
+    state: CopyState,
+    /// The state before the current input.
+    stored: CopyState,
+    gate: Gate,
+}
+
+impl Conversation {
+    pub(super) fn restore(rows: &[RecordRow]) -> Option<Box<Self>> {
+        let (_, state) = CopyState::restore(rows).next()?;
+        Some(Box::new(Self { stored: state.clone(), state, gate: Gate::default() }))
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.gate.deadline()
+    }
+}
+
+impl Federation<'_> {
+    /// Gives a new conversation its members, and connects it to their sites.
+    pub(crate) fn start_conversation(&mut self, mut members: [BareJid; 2]) {
+        members.sort_by(|a, b| a.as_str().cmp(b.as_str()));
+        for member in &members {
+            affiliation::set(self.room, member, Affiliation::Member, None, None, false);
+        }
+        if members[0].domain() == members[1].domain() {
+            return;
+        }
+        let rooms = route::neighbours(self.room.info.jid(), &members, self.room.info.site());
+        let has_ended = rooms.is_none();
+        let sides = rooms.unwrap_or_default().map(|room| Side { room, ..Side::default() });
+        let state = CopyState { sides, has_ended, ..CopyState::default() };
+        self.room.federation.conversation = Some(Box::new(Conversation { state, ..Conversation::default() }));
+        self.store_conversation();
+    }
+
+    /// Sees each stanza for a conversation first. Returns true if the stanza needs no further handling now.
+    pub(crate) fn intercept_for_conversation(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+        if !is_conversation(self.room.info.jid()) {
+            return false;
+        }
+        if route::is_between_copies(stanza, self.room.info.site()) {
+            return self.intercept_from_copy(stanza, &from.to_bare());
+        }
+        if self.member(true).is_some_and(|member| *from == *member) && stanza.head.type_.is_iq_response() {
+            self.handle_account_response(stanza);
+        }
+        false
+    }
+
+    /// Records that the account service has let a stanza of the local member through.
+    pub(crate) fn claim_conversation(&mut self) {
+        if let Some(conversation) = &mut self.room.federation.conversation {
+            conversation.state.is_claimed = true;
+        }
+    }
+
+    fn intercept_from_copy(&mut self, stanza: &Stanza, peer: &BareJid) -> bool {
+        if self.room.log.head() == Seq(0)
+            && self.room.affiliations.is_empty()
+            && self.room.federation.conversation.is_none()
+            && let Some(members) = route::offered_members(stanza, self.room.info.site())
+        {
+            self.start_conversation(members);
+        }
+        let is_allowed = self.policy().is_allowed_peer(peer);
+        let conversation = self.room.federation.conversation.as_deref_mut();
+        let Some((side, conversation)) = conversation.and_then(|it| Some((it.state.side_of(peer)?, it))) else {
+            self.refuse_copy(stanza, peer);
+            return true;
+        };
+        let Conversation { state, gate, .. } = conversation;
+        if !is_allowed || stanza.head.kind() != Kind::Iq && state.local_side().is_some() && gate.intercept(stanza) {
+            return true;
+        }
+        let Some(fmuc) = Fmuc::read(&stanza.content).filter(|_| !stanza.head.type_.is_error()) else { return false };
+        let delivery = fmuc.delivery.unwrap_or_default();
+        state.has_ended |= delivery.has_ended;
+        let link = &mut state.sides[side];
+        link.refused = link.refused.max(delivery.refused);
+        if side == UPSTREAM {
+            link.session = link.session.or(fmuc.resumed.and_then(|resumed| resumed.session));
+        } else if fmuc.peering && fmuc.conversation.is_some() {
+            link.session = link.session.or(fmuc.session);
+        }
+        // A copy that was created again may belong to a new account, which must not get the earlier messages.
+        let is_replaced = fmuc.peering && (link.session.is_none() || link.session != fmuc.session);
+        if delivery.is_closed || is_replaced {
+            state.close(side);
+            self.refuse_copy(stanza, peer);
+            return true;
+        }
+        false
+    }
+
+    fn refuse_copy(&mut self, stanza: &Stanza, peer: &BareJid) {
+        if let Some(refusal) = route::refusal(stanza) {
+            self.room.outbox.send(peer, refusal);
+        }
+    }
+
+    /// The element that lets `peer` create its copy, until that copy has connected.
+    pub(super) fn conversation_offer(&self, peer: &BareJid) -> Option<El> {
+        let state = &self.room.federation.conversation.as_ref()?.state;
+        if state.sides[state.side_of(peer)?].session.is_some() {
+            return None;
+        }
+        let mut members: Vec<_> = self.members().collect();
+        members.sort_by_key(|member| member.as_str());
+        Some(signal::members_element(members.try_into().ok()?))
+    }
+
+    /// The `<delivery/>` element for `peer`, unless all is well. Each control stanza repeats it.
+    pub(super) fn conversation_delivery(&self, peer: &BareJid) -> Option<El> {
+        let state = &self.room.federation.conversation.as_ref()?.state;
+        let delivery = state.delivery_for(state.side_of(peer)?);
+        (delivery != Delivery::default()).then(|| delivery.to_element())
+    }
+
+    /// The neighbouring copies that have ever been connected.
+    pub(super) fn conversation_copies(&self) -> impl Iterator<Item = &BareJid> {
+        let sides = self.room.federation.conversation.iter().flat_map(|conversation| &conversation.state.sides);
+        sides.filter(|side| side.session.is_some()).filter_map(|side| side.room.as_ref())
+    }
+
+    fn members(&self) -> impl Iterator<Item = &BareJid> {
+        self.room.affiliations.iter().filter(|row| row.value >= Affiliation::Member).map(|row| &row.jid)
+    }
+
+    fn member(&self, is_local: bool) -> Option<&BareJid> {
+        let domain = self.room.info.site().direct_domain.as_deref();
+        self.members().find(|member| (domain == Some(member.domain().as_str())) == is_local)
+    }
+
+    /// Removes a user whom another site has erased.
+    pub(super) fn remove_conversation_member(&mut self, user: &BareJid) {
+        if self.room.federation.conversation.is_some() && self.members().any(|member| member == user) {
+            affiliation::set(self.room, user, Affiliation::None, None, None, false);
+        }
+    }
+
+    /// Whether the local member's account may still have the address of an erased member.
+    pub(super) fn account_must_forget_member(&self) -> bool {
+        self.room.federation.conversation.as_ref().is_some_and(|conversation| !conversation.state.is_name_forgotten)
+            && self.member(true).is_some()
+            && self.member(false).is_none()
+    }
+
+    /// Whether another copy may lack something.
+    pub(super) fn is_conversation_busy(&self) -> bool {
+        let federation = &self.room.federation;
+        let is_settled = |peer: &BareJid| {
+            federation.is_up(peer)
+                && !self.room.delivery.is_syncing(peer)
+                && federation.peering(peer).is_some_and(|peering| peering.unacknowledged() == 0)
+        };
+        federation.conversation.as_ref().is_some_and(|it| !it.state.open_rooms().iter().flatten().all(is_settled))
+    }
+
+    pub(super) fn maintain_conversation(&mut self) {
+        if self.room.federation.conversation.is_some() {
+            self.ask_account();
+            self.store_conversation();
+            self.call_downstream_copy();
+        }
+    }
+
+    /// Stores a changed state, and informs the other copies and the local member.
+    fn store_conversation(&mut self) {
+        let lacks_member = self.members().count() < 2;
+        let Some(conversation) = &mut self.room.federation.conversation else { return };
+        conversation.state.has_ended |= lacks_member;
+        if conversation.state == conversation.stored {
+            return;
+        }
+        let state = conversation.state.clone();
+        let old = std::mem::replace(&mut conversation.stored, state.clone());
+        state.save(self.room.info.jid(), &mut self.room.outbox);
+        let rooms = state.open_rooms();
+        if rooms != old.open_rooms() {
+            let mut config = self.room.info.config().clone();
+            config.federation = Some(route::federation_config(&rooms));
+            self.room.info.replace_config(config.into(), &self.room.log, &mut self.room.outbox);
+            self.apply_policy();
+        }
+        for (side, room) in rooms.iter().enumerate() {
+            if state.delivery_for(side) == old.delivery_for(side) {
+                continue;
+            }
+            if let Some(peer) = room.as_ref().filter(|peer| self.policy().is_allowed_peer(peer)) {
+                self.send_control(peer, wire::control_element());
+            } else if state.local_side() == Some(side) && state.is_claimed && !old.has_ended {
+                self.announce_delivery_failure(state.has_ended);
+            }
+        }
+    }
+
+    fn announce_delivery_failure(&mut self, has_ended: bool) {
+        // One notice covers all messages before it, so a peer cannot fill the log with notices.
+        let last = self.room.log.history().iter().next_back();
+        let last_notice = last.and_then(|logged| notice::notice_type(&logged.row, &logged.payload));
+        if has_ended || last_notice.as_deref() != Some("unheard") {
+            let room = self.room.info.jid().clone();
+            notice::post(self.room, NoticeKind::Unheard, &room, if has_ended { ENDED } else { REFUSED });
+        }
+    }
+
+    /// Treats a downstream copy that is not joined as lost. The peering then retains the messages for it, announces the
+    /// outage, and repeats the request to join.
+    fn call_downstream_copy(&mut self) {
+        let federation = &self.room.federation;
+        let Some(peer) = federation.conversation.as_ref().and_then(|it| it.state.open_rooms()[DOWNSTREAM].take())
+        else {
+            return;
+        };
+        if federation.peering_state(&peer).is_some_and(|state| state != PeeringState::Idle)
+            || !self.policy().allows_downlink_from(&peer)
+        {
+            return;
+        }
+        let now = self.now;
+        let fresh = || Peering::new(&peer, Direction::Downlink, Flavour::Warren, Seq(0), now);
+        let peering = self.room.federation.peering_or_insert(&peer, fresh);
+        *peering = Peering::from_row(PeeringRow { state: PeeringState::Down, ..peering.row().clone() }, now);
+        self.room.federation.save(&peer, &mut self.room.outbox);
+        self.drive_peering(&peer, Event::Loaded);
+    }
+}

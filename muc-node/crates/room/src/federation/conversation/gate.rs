@@ -1,0 +1,187 @@
+//! Asks the recipient's account before a message from another site enters a conversation.
+//!
+//! The stanzas wait in memory. The room has not acknowledged them, so the peer resends them if they are lost.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::LogKind;
+use warren_xmpp::{ChildRef, El, IqType, Kind, Stanza, StanzaWriter, ns};
+
+use crate::feature::{is_transient_message, sanitize_message, subject_only};
+use crate::federation::Federation;
+use crate::federation::wire::Fmuc;
+
+/// The limit on the waiting stanzas. Dropping further ones causes a resync.
+const MAX_WAITING_BYTES: usize = 1 << 20;
+const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the copy of a conversation asks the account of its local member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Arrival {
+    /// The other member. `None` if that user has been erased, so that the account must forget the address too.
+    pub from: Option<BareJid>,
+    /// Whether a message to be stored has arrived, and not only a typing notification or the like.
+    pub is_stored: bool,
+}
+
+impl Arrival {
+    /// Returns `None` for any other stanza.
+    pub fn parse(stanza: &Stanza) -> Option<Self> {
+        let element = stanza.content.find("arrival", ns::WARREN_CONVERSATIONS)?;
+        let from = element.attr("from").and_then(|from| BareJid::new(&from).ok());
+        Some(Self { from, is_stored: element.attr("stored").is_some() })
+    }
+
+    fn to_element(&self) -> El {
+        El::ns("arrival", ns::WARREN_CONVERSATIONS)
+            .attr_opt("from", self.from.as_ref().map(|from| from.as_str()))
+            .attr_opt("stored", self.is_stored.then_some("true"))
+    }
+}
+
+/// The account's response to an [`Arrival`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// The account is a member, and takes the messages.
+    Accepted,
+    /// The account takes no messages from this sender at present.
+    Refused,
+    /// No account is or can become the member.
+    Gone,
+}
+
+impl Verdict {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Accepted => "accepted",
+            Self::Refused => "refused",
+            Self::Gone => "gone",
+        }
+    }
+
+    /// The payload of the IQ result.
+    pub fn to_element(self) -> El {
+        El::ns(self.name(), ns::WARREN_CONVERSATIONS)
+    }
+
+    fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        [Self::Accepted, Self::Refused, Self::Gone]
+            .into_iter()
+            .find(|it| element.is(it.name(), ns::WARREN_CONVERSATIONS))
+    }
+}
+
+#[derive(Debug)]
+struct Question {
+    id: String,
+    arrival: Arrival,
+    /// The number of waiting stanzas that the response covers.
+    stanzas: usize,
+    deadline: Duration,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Gate {
+    waiting: Vec<Stanza>,
+    waiting_bytes: usize,
+    question: Option<Question>,
+    questions: u64,
+    /// Set while the room handles the stanzas that have waited.
+    verdict: Option<Verdict>,
+}
+
+impl Gate {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.question.as_ref().map(|question| question.deadline)
+    }
+
+    /// Returns true if the peer's stanza must not be handled now.
+    pub(super) fn intercept(&mut self, stanza: &Stanza) -> bool {
+        match self.verdict {
+            Some(Verdict::Accepted) => false,
+            // A sequenced message must be acknowledged. `admits_conversation_entry` keeps it out of the log.
+            Some(_) => is_message(stanza) && !is_stored(stanza),
+            None if self.waiting.is_empty() && !is_message(stanza) => false,
+            None => {
+                if self.waiting_bytes < MAX_WAITING_BYTES {
+                    let stanza = Stanza::new(stanza.head.clone(), stanza.content.clone());
+                    self.waiting_bytes += stanza.memory_size();
+                    self.waiting.push(stanza);
+                }
+                true
+            }
+        }
+    }
+}
+
+fn is_message(stanza: &Stanza) -> bool {
+    stanza.head.kind() == Kind::Message && !stanza.head.type_.is_error() && !subject_only(&stanza.content)
+}
+
+fn is_stored(stanza: &Stanza) -> bool {
+    is_message(stanza)
+        && !is_transient_message(&sanitize_message(&stanza.content))
+        && Fmuc::read(&stanza.content).is_some_and(|fmuc| fmuc.id.is_some())
+}
+
+impl Federation<'_> {
+    /// Sends the next question to the local member's account, or repeats an unanswered one.
+    pub(super) fn ask_account(&mut self) {
+        let must_forget = self.account_must_forget_member();
+        let account = self.member(true).cloned();
+        let from = self.member(false).cloned();
+        let Some(conversation) = &mut self.room.federation.conversation else { return };
+        let gate = &mut conversation.gate;
+        gate.question.take_if(|question| question.deadline <= self.now.mono);
+        if gate.question.is_some() || gate.waiting.is_empty() && !must_forget {
+            return;
+        }
+        let stanzas = gate.waiting.len();
+        let Some(account) = account else { return self.apply_verdict(Verdict::Gone, stanzas) };
+        gate.questions += 1;
+        let id = format!("arrival-{}-{}", self.now.wall.0, gate.questions);
+        let arrival = Arrival { from, is_stored: gate.waiting.iter().any(is_stored) };
+        let request = StanzaWriter::new(IqType::Set).from(self.room.info.jid().as_str()).id(Some(&*id));
+        self.room.outbox.send(&account, request.el(arrival.to_element()).finish().to(&account));
+        gate.question = Some(Question { id, arrival, stanzas, deadline: self.now.mono + ACCOUNT_TIMEOUT });
+    }
+
+    /// Handles an IQ response from the local member's bare JID, which no client can send.
+    pub(super) fn handle_account_response(&mut self, response: &Stanza) {
+        let Some(conversation) = &mut self.room.federation.conversation else { return };
+        let Some(verdict) = response.content.iter().find_map(|child| Verdict::parse(&child)) else { return };
+        let is_awaited = |question: &mut Question| response.head.id.as_deref() == Some(&*question.id);
+        let Some(question) = conversation.gate.question.take_if(is_awaited) else { return };
+        conversation.state.is_name_forgotten |= question.arrival.from.is_none();
+        self.apply_verdict(verdict, question.stanzas);
+    }
+
+    fn apply_verdict(&mut self, verdict: Verdict, stanzas: usize) {
+        let Some(conversation) = &mut self.room.federation.conversation else { return };
+        conversation.state.is_claimed |= verdict == Verdict::Accepted;
+        conversation.state.has_ended |= verdict == Verdict::Gone;
+        let gate = &mut conversation.gate;
+        let released: Vec<_> = gate.waiting.drain(..stanzas).collect();
+        gate.waiting_bytes = gate.waiting.iter().map(Stanza::memory_size).sum();
+        gate.verdict = Some(verdict);
+        for stanza in &released {
+            self.room.handle_stanza(stanza);
+        }
+        if let Some(conversation) = &mut self.room.federation.conversation {
+            conversation.gate.verdict = None;
+        }
+    }
+
+    /// Whether a new message or subject from a peer may enter the log. Counts a refused message.
+    pub(in crate::federation) fn admits_conversation_entry(&mut self, kind: LogKind) -> bool {
+        let Some(conversation) = &mut self.room.federation.conversation else { return true };
+        if kind != LogKind::Message {
+            return false;
+        }
+        let Some(side) = conversation.state.local_side() else { return true };
+        let is_accepted = conversation.gate.verdict == Some(Verdict::Accepted);
+        conversation.state.sides[side].refused += u64::from(!is_accepted);
+        is_accepted
+    }
+}

@@ -1,0 +1,273 @@
+//! Carries the erasure of a user to a room's other sites, and collects their confirmations (docs/protocol-fleets.md).
+//!
+//! Each room erases its own log before it asks its other peers, so it cannot send the user's messages after the
+//! request. A request is a stored task and not a log entry, because it must outlast retention and reach idle peers.
+
+mod scan;
+mod signal;
+pub(crate) mod task;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{PeeringState, RecordRow, UnixMs};
+use warren_xmpp::{El, ns};
+
+use self::scan::Scan;
+pub(super) use self::signal::EraseSignal;
+use self::task::{SiteState, SiteStates, Task, merge, needs_request, only};
+use super::records::Record;
+use super::{Federation, wire};
+
+/// The limit on one peer's unfinished requests. The peer repeats further ones later.
+const MAX_OPEN_TASKS_PER_PEER: usize = 256;
+/// The number of finished tasks whose results a room keeps.
+const MAX_FINISHED_TASKS: usize = 256;
+/// A site that has not responded within this time counts as failed.
+const MAX_TASK_AGE: Duration = Duration::from_hours(180 * 24);
+const MAX_RETRY_DELAY: Duration = Duration::from_hours(6);
+
+/// When to repeat the open requests to one peer.
+#[derive(Clone, Copy, Debug, Default)]
+struct Retry {
+    /// `None` if the requests are sent as soon as the peering allows.
+    at: Option<Duration>,
+    delay: Duration,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Erasures {
+    tasks: BTreeMap<BareJid, Task>,
+    /// The tasks for which this room has not erased its own log yet.
+    unscanned: BTreeSet<BareJid>,
+    scan: Option<Scan>,
+    /// The peers that a task awaits.
+    retries: BTreeMap<BareJid, Retry>,
+    /// When to report the progress of each task. The delay combines the confirmations of many sites.
+    reports: BTreeMap<BareJid, Duration>,
+}
+
+impl Erasures {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        let mut erasures = Self::default();
+        for (key, task) in Task::restore(rows) {
+            erasures.insert(key, task);
+        }
+        erasures
+    }
+
+    fn insert(&mut self, key: BareJid, task: Task) {
+        if task.own == SiteState::Pending {
+            self.unscanned.insert(key.clone());
+        }
+        for peer in task.peers.keys().filter(|peer| task.awaits(peer)) {
+            self.retries.entry(peer.clone()).or_default();
+        }
+        self.tasks.insert(key, task);
+    }
+
+    pub(super) fn is_scanning(&self) -> bool {
+        self.scan.is_some()
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.is_scanning() || !self.unscanned.is_empty() || !self.retries.is_empty()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.retries.values().filter_map(|retry| retry.at).chain(self.reports.values().copied()).min()
+    }
+
+    /// Repeats the requests to a site at once, because it has become reachable.
+    pub(super) fn retry_site(&mut self, domain: &str) {
+        for (_, retry) in self.retries.iter_mut().filter(|(peer, _)| peer.domain().as_str() == domain) {
+            *retry = Retry::default();
+        }
+    }
+}
+
+impl Federation<'_> {
+    /// Asks the other sites to erase `user`, whom this room has just erased, if that is one of the site's own users.
+    /// `is_known` is whether the room had data about the user.
+    pub(crate) fn request_erasure(&mut self, user: &BareJid, is_known: bool) {
+        let info = &self.room.info;
+        let is_shared = self.room.federation.has_peers() || self.conversation_copies().next().is_some();
+        if !is_shared || !info.site().home_domains.contains(user.domain().as_str()) {
+            return;
+        }
+        let Some(key) = Task::key(info.jid(), user, None) else { return };
+        let earlier = self.room.federation.erasures.tasks.get(&key);
+        if needs_request(info.jid(), earlier, is_known) {
+            let mut task = Task::new(user, self.now.wall.max(self.room.log.last_at()), None, self.now.wall);
+            task.inherit(earlier);
+            self.pass_erasure_on(key, task);
+        }
+    }
+
+    fn pass_erasure_on(&mut self, key: BareJid, mut task: Task) {
+        // A copy on a suspended site has no peering, but must appear in the report.
+        for copy in self.conversation_copies().filter(|copy| Some(*copy) != task.source.as_ref()) {
+            task.peers.insert(copy.clone(), only(copy, SiteState::Failed));
+        }
+        task.add_peers(self.room.federation.peerings().map(|(_, peering)| peering.row()));
+        for peer in task.peers.keys().filter(|peer| task.awaits(peer)) {
+            self.room.federation.erasures.retries.remove(peer);
+        }
+        self.store_erasure(key, task);
+    }
+
+    /// Stores a new or changed task, and schedules the report to its source.
+    fn store_erasure(&mut self, key: BareJid, mut task: Task) {
+        task.forget_user_if_finished();
+        task.save(&key, &mut self.room.outbox);
+        let is_open = task.is_open();
+        if let Some(source) = &task.source {
+            let at = self.now.mono + self.policy().peer_timers(source).retry / 5;
+            if is_open {
+                self.room.federation.erasures.reports.entry(key.clone()).or_insert(at);
+            } else {
+                self.room.federation.erasures.reports.remove(&key);
+                self.report_erasure(&task);
+            }
+        }
+        let erasures = &mut self.room.federation.erasures;
+        let finished = erasures.tasks.iter().filter(|(_, task)| task.user.is_none());
+        if !is_open
+            && finished.clone().count() >= MAX_FINISHED_TASKS
+            && let Some(oldest) = finished.min_by_key(|(_, task)| task.started_at).map(|(key, _)| key.clone())
+            && oldest != key
+        {
+            erasures.tasks.remove(&oldest);
+            Task::delete(&oldest, &mut self.room.outbox);
+        }
+        erasures.insert(key, task);
+    }
+
+    fn report_erasure(&mut self, task: &Task) {
+        let Some(source) = task.source.as_ref().filter(|source| self.policy().is_allowed_peer(source)) else { return };
+        let own = only(self.room.info.jid(), task.own);
+        let report = EraseSignal::Report { id: task.id.clone(), sites: merge(task.peers.values().chain([&own])) };
+        self.send_control(source, wire::control_element().child(report.to_element()));
+    }
+
+    /// `p` is the id of the last sequenced stanza that the peer has sent before.
+    pub(super) fn handle_erase_signal(&mut self, peer: &BareJid, signal: &EraseSignal, p: Option<&str>) {
+        let Some(peering) = self.room.federation.peering(peer) else { return };
+        match signal {
+            // A message of the user may still be on its way.
+            EraseSignal::Request { .. } if p.is_some() && p != peering.row().rx_last.as_deref() => {}
+            EraseSignal::Request { user, until } => self.handle_erase_request(peer, user, *until),
+            EraseSignal::Report { id, sites } => self.handle_erase_report(peer, id, sites),
+        }
+    }
+
+    fn handle_erase_request(&mut self, peer: &BareJid, user: &BareJid, until: UnixMs) {
+        let mut task = Task::new(user, until, Some(peer), self.now.wall);
+        if !self.policy().may_vouch(peer, user) {
+            return self.report_erasure(&Task { own: SiteState::Failed, ..task });
+        }
+        let Some(key) = Task::key(self.room.info.jid(), user, Some(peer)) else { return };
+        let erasures = &mut self.room.federation.erasures;
+        let earlier = erasures.tasks.get(&key);
+        if let Some(known) = earlier.filter(|earlier| earlier.id == task.id).cloned() {
+            return self.report_erasure(&known);
+        }
+        let open = erasures.tasks.values().filter(|other| other.user.is_some() && other.source == task.source);
+        if open.count() < MAX_OPEN_TASKS_PER_PEER {
+            task.inherit(earlier);
+            erasures.scan.take_if(|scan| scan.key == key);
+            self.store_erasure(key, task);
+        }
+    }
+
+    fn handle_erase_report(&mut self, peer: &BareJid, id: &str, sites: &SiteStates) {
+        let own_site = peer.domain().as_str();
+        let mut sites = sites.clone();
+        // A peer can confirm only for the sites whose messages it may relay.
+        for (site, state) in sites.iter_mut().filter(|(site, _)| &***site != own_site) {
+            if !BareJid::new(site).is_ok_and(|site| self.policy().may_relay_ids_of(peer, &site))
+                && *state == SiteState::Confirmed
+            {
+                *state = SiteState::Failed;
+            }
+        }
+        if sites.is_empty() {
+            return;
+        }
+        let is_news = |task: &Task| task.id == id && task.peers.get(peer) != Some(&sites);
+        self.update_erasures(peer, is_news, |task| drop(task.peers.insert(peer.clone(), sites.clone())));
+    }
+
+    /// Changes the tasks that await `peer` and match `filter`.
+    fn update_erasures(&mut self, peer: &BareJid, filter: impl Fn(&Task) -> bool, change: impl Fn(&mut Task)) {
+        let tasks = &mut self.room.federation.erasures.tasks;
+        let matching: Vec<_> = tasks.extract_if(.., |_, task| task.awaits(peer) && filter(task)).collect();
+        for (key, mut task) in matching {
+            change(&mut task);
+            self.store_erasure(key, task);
+        }
+        let erasures = &mut self.room.federation.erasures;
+        if !erasures.tasks.values().any(|task| task.awaits(peer)) {
+            erasures.retries.remove(peer);
+        }
+    }
+
+    /// Starts the next scan, and sends the requests and reports that are due.
+    pub(super) fn continue_erasures(&mut self) {
+        if let Some((key, own)) = self.take_finished_scan()
+            && let Some(task) = self.room.federation.erasures.tasks.remove(&key)
+        {
+            // After a failover, idle peerings can form a cycle. A request is therefore passed on only once.
+            let mut others = self.room.federation.erasures.tasks.values();
+            if others.any(|other| other.id == task.id && other.own == SiteState::Confirmed) {
+                self.store_erasure(key, Task { own, ..task });
+            } else {
+                self.pass_erasure_on(key, Task { own, ..task });
+            }
+        }
+        let erasures = &mut self.room.federation.erasures;
+        if erasures.scan.is_none()
+            && let Some(key) = erasures.unscanned.pop_first()
+            && let Some(user) = erasures.tasks.get(&key).and_then(|task| task.user.clone())
+        {
+            self.start_erasure_scan(key, user);
+        }
+        for peer in self.room.federation.erasures.retries.keys().cloned().collect::<Vec<_>>() {
+            self.repeat_erase_requests(&peer);
+        }
+        let Erasures { reports, tasks, .. } = &mut self.room.federation.erasures;
+        let due = reports.extract_if(.., |_, at| *at <= self.now.mono);
+        for task in due.filter_map(|(key, _)| tasks.get(&key).cloned()).collect::<Vec<_>>() {
+            self.report_erasure(&task);
+        }
+    }
+
+    fn repeat_erase_requests(&mut self, peer: &BareJid) {
+        let Some(peering) = self.room.federation.peering(peer).filter(|_| self.policy().is_allowed_peer(peer)) else {
+            return self.update_erasures(peer, |_| true, |task| task.give_up_on(peer));
+        };
+        let p = match peering.state() {
+            PeeringState::Idle | PeeringState::Rejected => None,
+            // A catch-up may hold copies of the entries from before the erasure.
+            PeeringState::Up if !self.room.delivery.is_syncing(peer) => peering.sequence_ids().0,
+            _ => return self.room.federation.erasures.retry_site(peer.domain().as_str()),
+        };
+        let now = self.now;
+        let min_delay = self.policy().peer_timers(peer).retry;
+        let Some(retry) = self.room.federation.erasures.retries.get_mut(peer) else { return };
+        if retry.at.is_some_and(|at| at > now.mono) {
+            return;
+        }
+        retry.delay = (retry.delay * 4).min(MAX_RETRY_DELAY).max(min_delay);
+        retry.at = Some(now.mono + retry.delay);
+        let open = self.room.federation.erasures.tasks.values().filter(|task| task.awaits(peer));
+        let requests =
+            open.filter_map(|task| Some(EraseSignal::Request { user: task.user.clone()?, until: task.until }));
+        for request in requests.collect::<Vec<_>>() {
+            let position = p.as_deref().map(|p| El::ns("s", ns::WARREN_FMUC).attr("p", p));
+            self.send_control(peer, wire::control_element().child(request.to_element()).children(position));
+        }
+        self.update_erasures(peer, |task| now.wall.since(task.started_at) > MAX_TASK_AGE, |task| task.give_up_on(peer));
+    }
+}

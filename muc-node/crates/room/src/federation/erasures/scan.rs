@@ -1,0 +1,97 @@
+//! Erases a peer's user from the room log, one page at a time. A reloaded room starts again, which is harmless.
+
+use jid::BareJid;
+use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
+
+use super::task::{SiteState, Task};
+use crate::erasure::Erasure;
+use crate::feature::erase::{self, PAGE_ROWS, Pass};
+use crate::federation::Federation;
+use crate::io::ReadId;
+use crate::store_tools::Author;
+
+#[derive(Debug)]
+pub(super) struct Scan {
+    /// The key of the task.
+    pub key: BareJid,
+    erasure: Erasure,
+    pass: Pass,
+    end: Seq,
+    result: SiteState,
+    /// `None` after the last page.
+    read: Option<ReadId>,
+}
+
+impl Federation<'_> {
+    pub(super) fn start_erasure_scan(&mut self, key: BareJid, user: BareJid) {
+        let end = self.room.log.head();
+        self.begin_held_erasure(&user, end);
+        let read = Some(self.read_page_to_erase(Seq(0)));
+        let erasure = Erasure::new(user);
+        self.room.federation.erasures.scan =
+            Some(Scan { key, erasure, pass: Pass::CollectNicks, end, result: SiteState::Confirmed, read });
+    }
+
+    fn read_page_to_erase(&mut self, after: Seq) -> ReadId {
+        self.room.outbox.query_store(Query::Page { room: self.room.info.id(), after, max: PAGE_ROWS })
+    }
+
+    /// Handles a page of the scan. Returns false if `read` belongs to another query.
+    pub(crate) fn on_erasure_page(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
+        let Some(mut scan) = self.room.federation.erasures.scan.take_if(|scan| scan.read == Some(read)) else {
+            return false;
+        };
+        let (Some(task), QueryResult::Log(page)) = (self.room.federation.erasures.tasks.get(&scan.key), answer) else {
+            return true;
+        };
+        let next = page.last().map(|row| row.seq).filter(|last| *last < scan.end);
+        let user = scan.erasure.user().clone();
+        let author = Author::new(&user, Some(self.room.info.config()));
+        page.retain(|row| row.seq <= scan.end && !(author.wrote(row) && self.is_after_request(task, &user, row)));
+        let covered = page.len();
+        page.retain(|row| !author.wrote(row) || self.came_from_requester(task, row));
+        if page.len() < covered {
+            scan.result = SiteState::Failed;
+        }
+        if scan.pass == Pass::CollectNicks {
+            scan.erasure.collect_nicks(page, self.room.info.config());
+        } else if erase::redact_page(self.room, &mut scan.erasure, page).is_err() {
+            scan.result = SiteState::Failed;
+        }
+        scan.read = next.map(|after| self.read_page_to_erase(after));
+        if next.is_none() && scan.pass == Pass::CollectNicks && scan.erasure.has_entries() {
+            scan.pass = Pass::Redact;
+            scan.read = Some(self.read_page_to_erase(Seq(0)));
+        } else if next.is_none() {
+            self.end_held_erasure(&user);
+            if scan.result == SiteState::Confirmed {
+                self.remove_conversation_member(&user);
+            }
+        }
+        self.room.federation.erasures.scan = Some(scan);
+        true
+    }
+
+    /// The key and the result of the scan, once nothing is left to do on this site.
+    pub(super) fn take_finished_scan(&mut self) -> Option<(BareJid, SiteState)> {
+        if self.account_must_forget_member() {
+            return None;
+        }
+        self.room.federation.erasures.scan.take_if(|scan| scan.read.is_none()).map(|scan| (scan.key, scan.result))
+    }
+
+    /// Only messages have a time from the user's site. Of the other entries, those of the current visit are later.
+    fn is_after_request(&self, task: &Task, user: &BareJid, row: &LogRow) -> bool {
+        match row.kind {
+            LogKind::Message | LogKind::Subject | LogKind::Waiting => row.sent_at > task.until,
+            _ => self.room.occupants.of_account(user).any(|occupant| row.seq >= occupant.first_join_seq),
+        }
+    }
+
+    /// Upstream rooms stand in for each other, and a replica receives all messages from upstream.
+    fn came_from_requester(&self, task: &Task, row: &LogRow) -> bool {
+        let (Some(source), Some(ingress)) = (&task.source, &row.ingress) else { return false };
+        let is_upstream = |room| self.policy().is_uplink_candidate(room);
+        ingress == source || is_upstream(ingress) && (is_upstream(source) || self.room.info.is_replica())
+    }
+}

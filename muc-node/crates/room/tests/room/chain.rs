@@ -1,0 +1,264 @@
+//! A conversation and an erasure on a chain of two ships and their hub, with lost stanzas and restarts.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{PeerConfig, RecordRow, RoomInstance, Secret, Vouch};
+use warren_room::command::{EraseStep, Response};
+use warren_room::conversation::{self, Arrival, Verdict};
+use warren_room::{Effect, Input, NewRoom, Site, authorize_creation};
+use warren_xmpp::broadcast::Output;
+use warren_xmpp::{Stanza, ns, result_reply};
+
+use crate::harness::{Effects, NOW, RoomHarness, declared, peer, site};
+
+const A: usize = 0;
+const B: usize = 1;
+const HUB: usize = 2;
+/// A ship that is not on the route.
+const C: usize = 3;
+const DOMAINS: [&str; 4] = ["a.lit", "b.lit", "hub.lit", "c.lit"];
+
+fn user(ship: usize) -> BareJid {
+    format!("user@{}", DOMAINS[ship]).parse().unwrap()
+}
+
+fn address(at: usize) -> BareJid {
+    conversation::addresses([&user(A), &user(B)], &format!("rooms.{}", DOMAINS[at])).next().unwrap()
+}
+
+fn config_of(at: usize) -> Site {
+    let link =
+        |to: usize| PeerConfig { shares_user_rooms: true, ..peer(address(to).domain().as_str(), &[DOMAINS[to]]) };
+    let peers =
+        if at == HUB { [A, B, C].map(link).into() } else { vec![PeerConfig { vouch: Vouch::Any, ..link(HUB) }] };
+    Site {
+        home_domains: [DOMAINS[at].into()].into(),
+        direct_domain: Some(DOMAINS[at].into()),
+        ..site(address(at).domain().as_str(), peers)
+    }
+}
+
+#[derive(Default)]
+struct Chain {
+    copies: [Option<RoomHarness>; 4],
+    created: u8,
+    elapsed: Duration,
+    in_transit: VecDeque<Stanza>,
+    /// Every stanza that a room has sent to another room or to an account.
+    sent: Vec<String>,
+    /// The index in `sent` of the stanza that is lost.
+    lost: Option<usize>,
+    /// Whether the recipient of the lost stanza also restarts.
+    restarts: bool,
+}
+
+impl Chain {
+    fn copy(&mut self, at: usize) -> &mut RoomHarness {
+        self.copies[at].as_mut().unwrap()
+    }
+
+    fn collect(&mut self, effects: &Effects) {
+        for effect in effects.iter() {
+            if let Effect::Out(Output::Peer { bytes, .. } | Output::Send { bytes, .. }) = effect {
+                self.in_transit.push_back(Stanza::parse(bytes).unwrap());
+            }
+        }
+    }
+
+    fn deliver(&mut self, at: usize, stanza: Stanza) {
+        if self.copies[at].is_none() {
+            let site = config_of(at);
+            let Ok(by) = authorize_creation(&stanza, &site) else {
+                let refusal = conversation::refusal_without_copy(&stanza, &site);
+                return self.in_transit.extend(refusal.map(|bytes| Stanza::parse(&bytes).unwrap()));
+            };
+            self.created += 1;
+            let room = declared(address(at).as_str(), conversation::initial_config(&address(at), by, &site, NOW));
+            let instance = RoomInstance(u128::from(self.created) << 100);
+            let room = NewRoom { uid: String::new(), instance, secret: Secret([self.created; 32]), ..room };
+            self.copies[at].insert(RoomHarness::create(room, site, NOW)).skip_to(NOW.mono + self.elapsed);
+        }
+        let effects = self.copy(at).handle(Input::Stanza(Arc::new(stanza)));
+        self.collect(&effects);
+    }
+
+    /// Delivers stanzas and runs the timers for five minutes. The accounts accept everything.
+    fn settle(&mut self) {
+        const STEP: Duration = Duration::from_secs(2);
+        for _ in 0..150 {
+            while let Some(mut stanza) = self.in_transit.pop_front() {
+                let is_lost = self.lost == Some(self.sent.len());
+                self.sent.push(String::from_utf8_lossy(&stanza.to_bytes()).into_owned());
+                let to = stanza.head.to.as_ref().unwrap();
+                let at = DOMAINS.iter().position(|domain| to.domain().trim_start_matches("rooms.") == *domain).unwrap();
+                if Arrival::parse(&stanza).is_some() {
+                    let reply = result_reply(&stanza.head, Some(Verdict::Accepted.to_element()));
+                    stanza = Stanza::parse(&reply.unwrap()).unwrap();
+                }
+                if !is_lost {
+                    self.deliver(at, stanza);
+                } else if self.restarts && self.copies[at].is_some() {
+                    self.copy(at).restart();
+                }
+            }
+            self.elapsed += STEP;
+            let effects = self.copies.iter_mut().flatten().map(|copy| copy.advance(STEP)).collect();
+            self.collect(&effects);
+        }
+    }
+
+    fn write(&mut self, ship: usize, body: &str) {
+        let session = user(ship).with_resource_str("phone").unwrap();
+        self.deliver(ship, conversation::creation_request(&session, &address(ship), &user(1 - ship)));
+        let effects = self.copy(ship).send_message(session.as_str(), &format!("<body>{body}</body>"));
+        self.collect(&effects);
+    }
+
+    fn erase(&mut self, ship: usize) {
+        let mut step = EraseStep::first(user(ship));
+        while let Response::Erasing(next) = self.copy(ship).erase(step) {
+            step = *next;
+        }
+    }
+
+    /// The number of log entries with `text` on each site of the route.
+    fn count(&mut self, text: &str) -> [usize; 3] {
+        [A, B, HUB].map(|at| {
+            self.copy(at).log().iter().filter(|row| String::from_utf8_lossy(&row.payload).contains(text)).count()
+        })
+    }
+
+    /// Sends a control stanza to the hub. Returns what the rooms have sent as a result.
+    fn send_to_hub(&mut self, from: usize, children: &str) -> String {
+        let fmuc = format!("<fmuc xmlns='{}'>{children}</fmuc>", ns::FMUC);
+        let xml = format!("<presence from='{}' to='{}'>{fmuc}</presence>", address(from), address(HUB));
+        self.sent.clear();
+        self.deliver(HUB, Stanza::parse(xml.as_bytes()).unwrap());
+        self.settle();
+        self.sent.concat()
+    }
+
+    fn after_exchange() -> Self {
+        let mut chain = Self::default();
+        chain.write(A, "question");
+        chain.write(B, "answer");
+        chain.settle();
+        chain
+    }
+}
+
+#[test]
+fn conversation_and_erasure_survive_the_loss_of_any_stanza_and_a_restart() {
+    for (writers, restarts) in [(&[A][..], true), (&[B], true), (&[A, B], false), (&[B, A], true)] {
+        for lost in 0.. {
+            let mut chain = Chain { lost: Some(lost), restarts, ..Chain::default() };
+            for &ship in writers {
+                chain.write(ship, "secret");
+            }
+            chain.settle();
+            assert_eq!(chain.count("secret"), [writers.len(); 3], "lost {lost} of {:#?}", chain.sent);
+            chain.erase(writers[0]);
+            chain.settle();
+            assert_eq!(chain.count("secret"), [writers.len() - 1; 3], "lost {lost} of {:#?}", chain.sent);
+            let report = format!("confirmed='rooms.{} rooms.hub.lit'", DOMAINS[1 - writers[0]]);
+            assert!(chain.sent.concat().contains(&report), "lost {lost} of {:#?}", chain.sent);
+            for at in [A, B, HUB] {
+                assert!(!chain.copy(at).record_keys().contains(&RecordRow::AWAKE.into()), "lost {lost}, site {at}");
+            }
+            if lost >= chain.sent.len() {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn first_connection_and_erasure_cover_more_than_the_join_history() {
+    for ship in [A, B] {
+        let mut chain = Chain::default();
+        (0..300).for_each(|n| chain.write(ship, &format!("secret {n}")));
+        chain.settle();
+        assert_eq!(chain.count("secret"), [300; 3]);
+        chain.erase(ship);
+        chain.settle();
+        assert_eq!(chain.count("secret"), [0; 3]);
+    }
+}
+
+#[test]
+fn copy_that_is_created_again_gets_no_earlier_message() {
+    for ship in [A, B] {
+        let mut chain = Chain::after_exchange();
+        chain.copies[ship] = None;
+        chain.write(ship, "anew");
+        chain.settle();
+        assert_eq!(["question", "answer"].map(|body| chain.count(body)[ship]), [0, 0]);
+        assert_eq!(chain.count("has ended"), [1, 1, 0]);
+    }
+}
+
+#[test]
+fn conversation_pauses_while_a_link_does_not_share_user_rooms() {
+    for ship in [A, B] {
+        let mut chain = Chain::after_exchange();
+        let mut closed = config_of(HUB);
+        closed.peers.get_mut(address(ship).domain().as_str()).unwrap().shares_user_rooms = false;
+        for (config, arrived) in [(closed, 0), (config_of(HUB), 2)] {
+            let effects = chain.copy(HUB).handle(Input::Site(config.into()));
+            chain.collect(&effects);
+            chain.write(ship, "outward");
+            chain.write(1 - ship, "inward");
+            chain.settle();
+            assert_eq!([chain.count("outward")[1 - ship], chain.count("inward")[ship]], [arrived; 2]);
+        }
+        assert_eq!([chain.count("question"), chain.count("answer")], [[1; 3]; 2]);
+    }
+}
+
+#[test]
+fn ship_off_the_route_gets_the_same_refusal_whether_or_not_the_conversation_exists() {
+    let join = format!(
+        "<peering xmlns='{0}'/><conversation xmlns='{0}' first='user@a.lit' second='user@b.lit'/>",
+        ns::WARREN_FMUC
+    );
+    let refusal = Chain::default().send_to_hub(C, &join);
+    assert!(refusal.contains("closed='true'"), "{refusal}");
+    assert_eq!(Chain::after_exchange().send_to_hub(C, &join), refusal);
+}
+
+#[test]
+fn ship_erases_only_the_earlier_messages_of_its_own_users() {
+    let request = |ship| format!("<erase xmlns='{}' jid='{}' until='{}'/>", ns::WARREN_FMUC, user(ship), NOW.wall);
+    let mut chain = Chain::after_exchange();
+    assert!(chain.send_to_hub(A, &request(B)).contains("failed='rooms.hub.lit'"));
+    let mut lenient = config_of(HUB);
+    lenient.peers.get_mut("rooms.a.lit").unwrap().vouch = Vouch::Any;
+    chain.copy(HUB).handle(Input::Site(lenient.into()));
+    assert!(chain.send_to_hub(A, &request(B)).contains("failed='rooms.b.lit rooms.hub.lit'"));
+    assert_eq!(chain.count("answer"), [1; 3]);
+
+    chain.write(A, "later");
+    chain.settle();
+    assert!(chain.send_to_hub(A, &request(A)).contains("confirmed='rooms.b.lit rooms.hub.lit'"));
+    assert_eq!([chain.count("question"), chain.count("later")], [[1, 0, 0], [1; 3]]);
+}
+
+#[test]
+fn erasure_reports_a_suspended_site_and_reaches_it_when_repeated() {
+    let mut chain = Chain::after_exchange();
+    let mut suspended = config_of(HUB);
+    suspended.peers.get_mut("rooms.b.lit").unwrap().suspended = true;
+    for (config, report, kept) in
+        [(suspended, "failed='rooms.b.lit'", 1), (config_of(HUB), "confirmed='rooms.b.lit", 0)]
+    {
+        let effects = chain.copy(HUB).handle(Input::Site(config.into()));
+        chain.collect(&effects);
+        chain.erase(A);
+        chain.settle();
+        assert!(chain.sent.concat().contains(report), "{:#?}", chain.sent);
+        assert_eq!(chain.count("question"), [0, kept, 0]);
+    }
+}
