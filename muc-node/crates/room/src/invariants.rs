@@ -43,7 +43,7 @@ fn one_nick_per_session(occupants: &Occupants) -> bool {
 
 fn indexes_match(occupants: &Occupants) -> bool {
     occupants.visible().map(|o| &o.nick).eq(occupants.iter().filter(|o| !o.hidden).map(|o| &o.nick))
-        && occupants.local_len() == occupants.local().count()
+        && occupants.local_len() == occupants.iter().filter(|o| o.is_local()).count()
         && occupants.iter().all(|o| occupants.of_account(&o.bare()).any(|found| found.nick == o.nick))
 }
 

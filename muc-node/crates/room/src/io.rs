@@ -89,14 +89,9 @@ pub enum Input {
         /// The new state of the route to that domain.
         state: PathState,
     },
-    /// The link to a federated site is delaying stanzas. The caller reports this just before an [`Input::Tick`], and
-    /// before the site's path is reported as up.
-    LinkActivity {
-        /// The site's domain.
-        remote: Box<str>,
-        /// The delays.
-        activity: LinkActivity,
-    },
+    /// The links to these peer rooms are delaying stanzas. The caller reports this just before an [`Input::Tick`], and
+    /// before a site's path is reported as up.
+    LinkActivity(Vec<(BareJid, LinkActivity)>),
     /// A connection to a federated site has ended, and stanzas in both directions may be lost.
     LinkInterrupted {
         /// The site's domain.

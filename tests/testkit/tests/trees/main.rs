@@ -1,6 +1,6 @@
 //! Randomised tests of one room that is federated across two to seven sites, with outages and crashes. In every
 //! topology, each site must end up with each message exactly once, each user's messages in order, and the same
-//! occupants.
+//! occupants. Every third seed uses summarised presence.
 //!
 //! The environment variable `SEED=7` runs only that random seed and prints a trace. `SEEDS=800` runs 800 seeds. With
 //! both set, 800 seeds run, starting at 7.
@@ -9,6 +9,8 @@
 
 mod link;
 mod link_timers;
+mod sharing;
+mod summary;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +33,10 @@ fn run_seed(seed: u64, replicas: Option<OutagePolicy>, always_join: bool) -> Res
     let clocks = tree.iter().map(|_| Duration::from_secs(clocks.below(MAX_CLOCK_SKEW_SECS))).collect();
     let mut world = World::with_clocks(seed, tree, replicas, always_join, clocks);
     let sites = tree.len();
+    let is_summarised = seed % 3 == 2;
+    if is_summarised {
+        world.summarise(&[0, 2], tree, replicas);
+    }
     for site in 0..sites {
         world.join(site, 0);
         let wait = Duration::from_millis(world.rng.below(3000));
@@ -102,7 +108,9 @@ fn run_seed(seed: u64, replicas: Option<OutagePolicy>, always_join: bool) -> Res
                 return Err(format!("seed {seed}: m{id} occurs {times} times at site {site}"));
             }
         }
-        if occupants != expected {
+        // User 1 never writes, so a summary may omit that user everywhere but at the root.
+        let may_omit = |user: &String| is_summarised && user.starts_with("u1@") && !tree[site].is_empty();
+        if !occupants.is_subset(&expected) || !expected.difference(&occupants).all(may_omit) {
             let (missing, ghosts): (Vec<_>, Vec<_>) =
                 (expected.difference(&occupants).collect(), occupants.difference(&expected).collect());
             return Err(format!("seed {seed}: site {site} lacks {missing:?} and has stale occupants {ghosts:?}"));

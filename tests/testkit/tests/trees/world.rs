@@ -64,6 +64,10 @@ pub struct World {
     pub bytes: usize,
     /// Whether each room stays federated even while it has no local occupants.
     pub always_join: bool,
+    /// The sites that set `presence: Summary` for all their peers.
+    summarising: Vec<usize>,
+    pub to_users: Vec<Stanza>,
+    pub between_rooms: Vec<Stanza>,
     pub verbose: bool,
 }
 
@@ -96,6 +100,9 @@ impl World {
             messages_sent: 0,
             bytes: 0,
             always_join,
+            summarising: Vec::new(),
+            to_users: Vec::new(),
+            between_rooms: Vec::new(),
             verbose: std::env::var_os("SEED").is_some() && std::env::var_os("SEEDS").is_none(),
         };
         for site in 0..tree.len() {
@@ -130,11 +137,27 @@ impl World {
             rooms: PeerRooms::All,
             flavour: if self.always_join { FlavourHint::Warren } else { FlavourHint::Auto },
             shares_archive: self.always_join,
+            presence_summary: self.summarising.contains(&site),
             ..PeerConfig::default()
         });
         let service = service(&domain(site), &format!("s{site}.lit"));
         let now = self.now(site);
         self.sites[site].apply(service, peers.collect(), vec![(room(site), config)], now).unwrap();
+    }
+
+    /// Sets `presence: Summary` on exactly these sites.
+    pub fn summarise(&mut self, sites: &[usize], tree: Tree, replicas: Option<OutagePolicy>) {
+        self.summarising = sites.to_vec();
+        for site in 0..tree.len() {
+            self.declare(site, tree, replicas);
+        }
+    }
+
+    /// The stanzas that other sites have sent to a site's room.
+    pub fn sent_to_room(&self, site: usize) -> Vec<String> {
+        let is_for_room = |stanza: &&Stanza| stanza.head.to.as_ref().is_some_and(|to| to.to_bare() == room(site));
+        let stanzas = self.between_rooms.iter().filter(is_for_room);
+        stanzas.map(|stanza| String::from_utf8_lossy(&stanza.to_bytes()).into_owned()).collect()
     }
 
     /// The current time on a site's clock.
@@ -205,6 +228,7 @@ impl World {
                 let now = self.now(from);
                 self.sites[from].handle(Input::Stanza(Stanza::parse(&bytes).unwrap()), now).unwrap();
             }
+            self.to_users.push(stanza);
             return;
         };
         let pair = (from.min(site), from.max(site));
@@ -226,6 +250,7 @@ impl World {
             println!("{:?} {from} -> {site}: {}", self.now, String::from_utf8_lossy(&stanza.to_bytes()));
         }
         self.bytes += stanza.to_bytes().len();
+        self.between_rooms.push(stanza.clone());
         let latency = Duration::from_millis(20 + self.rng.below(300));
         let wire = self.wires.entry((from, site)).or_default();
         let at = wire.back().map_or(Duration::ZERO, |(at, _)| *at).max(self.now + latency);

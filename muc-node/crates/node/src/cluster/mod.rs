@@ -169,7 +169,7 @@ impl ClusterState {
     /// 0 if the room is small.
     pub(crate) fn sessions_in(&self, room: &BareJid, host: &RoomHost) -> usize {
         let elsewhere = || self.remote_sizes.get(&self.owner(Shard::of(room)).node?)?.get(room).copied();
-        host.room(room).map(Room::session_count).or_else(elsewhere).unwrap_or(0)
+        host.room(room).map(Room::recipient_count).or_else(elsewhere).unwrap_or(0)
     }
 
     /// Broadcasts the sizes of this node's large rooms if they have changed. The node that receives a stanza from the
@@ -178,8 +178,8 @@ impl ClusterState {
         if self.sessions.is_empty() {
             return;
         }
-        let large = host.rooms().filter(|room| room.session_count() >= MIN_SHARED_SESSIONS);
-        let sizes: RoomSizes = large.map(|room| (room.jid().clone(), room.session_count())).collect();
+        let large = host.rooms().filter(|room| room.recipient_count() >= MIN_SHARED_SESSIONS);
+        let sizes: RoomSizes = large.map(|room| (room.jid().clone(), room.recipient_count())).collect();
         if sizes != self.local_sizes {
             self.broadcast(&Frame::Sizes(sizes.clone()), requests);
             self.local_sizes = sizes;

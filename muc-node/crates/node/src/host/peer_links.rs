@@ -94,13 +94,12 @@ impl HostedRoom {
         let Some(room) = self.room().filter(|_| self.accepts_input()) else { return };
         let reports: Vec<_> = room
             .peerings()
-            .map(|(peer, ..)| peer.domain().as_str())
-            .map(|remote| (remote, egress.link_activity(remote, room.id(), cx.now)))
+            .map(|(peer, ..)| (peer, egress.link_activity(peer.domain().as_str(), room.id(), cx.now)))
             .filter(|(_, activity)| *activity != LinkActivity::default())
-            .map(|(remote, activity)| Input::LinkActivity { remote: remote.into(), activity })
+            .map(|(peer, activity)| (peer.clone(), activity))
             .collect();
-        for report in reports {
-            self.feed_room(report, None, cx);
+        if !reports.is_empty() {
+            self.feed_room(Input::LinkActivity(reports), None, cx);
         }
     }
 }

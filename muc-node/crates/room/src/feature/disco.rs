@@ -11,7 +11,7 @@ use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity};
 use super::settings::{ControlledBy, Kind, Setting, flag};
 use super::vcard::Vcard;
 use super::{ALL, Feature, Incoming, activity, conversation};
-use crate::federation::{FederationState, disclosure, shared};
+use crate::federation::{FederationState, Topology, disclosure, shared};
 use crate::payload::Payload;
 use crate::room::Room;
 use crate::state::{RoomLog, RoomView};
@@ -156,9 +156,10 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
     let features = own.chain(state).chain(archive).chain(shared.is_some().then_some(ns::FMUC));
     let text = |var: &str, value: &str| field(var, FieldType::TextSingle, [value]);
     let flag = |var: &str, value: bool| field(var, FieldType::Boolean, [flag(value)]);
+    let unlisted = Topology::new(view.info, federation, view.occupants).unlisted_occupants();
     let mut fields = vec![
         text("muc#roominfo_description", &disclosure::description(view, federation, requester)),
-        text("muc#roominfo_occupants", &view.occupants.len().to_string()),
+        text("muc#roominfo_occupants", &(view.occupants.len() + unlisted).to_string()),
         text("muc#maxhistoryfetch", &config.history.max_messages.to_string()),
         flag("muc#roominfo_changesubject", config.participants_may_set_subject),
         flag("muc#roominfo_subjectmod", config.participants_may_set_subject),

@@ -21,7 +21,7 @@ pub(crate) mod fast_reconnect;
 pub(crate) mod grace;
 pub(crate) mod groups;
 pub(crate) mod hats;
-mod invite;
+pub(crate) mod invite;
 mod iq;
 pub(crate) mod join;
 pub(crate) mod leave;
@@ -31,6 +31,7 @@ pub(crate) mod nick;
 pub(crate) mod notify;
 mod notify_preference;
 pub(crate) mod pending_joins;
+mod people;
 mod ping;
 pub(crate) mod presence;
 mod presence_broadcast;
@@ -57,6 +58,7 @@ use std::time::Duration;
 
 use jid::Jid;
 use warren_model::RecordRow;
+use warren_model::gcra::Gcra;
 use warren_xmpp::{ChildRef, Condition, Content, ErrorType, IqType, Kind, MessageType, Stanza, StanzaType, ns};
 
 use crate::render::contains;
@@ -82,6 +84,7 @@ pub(crate) struct FeatureState {
     notifier: notify::Notifier,
     pending_joins: pending_joins::PendingJoins,
     pending_notices: change_notices::PendingNotices,
+    people_requests: Gcra,
     private_messages: private::PrivateMessenger,
     reconnects: fast_reconnect::Reconnects,
     repeats: repeats::Repeats,
@@ -202,6 +205,7 @@ pub(crate) const ALL: &[Feature] = &[
     vcard::FEATURE,
     ping::FEATURE,
     sites::FEATURE,
+    people::FEATURE,
     notify_preference::FEATURE,
     hats::FEATURE,
     disco::FEATURE,

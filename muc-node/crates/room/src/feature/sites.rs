@@ -2,7 +2,7 @@
 
 use warren_xmpp::{El, IqType, ns};
 
-use super::{Feature, Incoming, archive};
+use super::{Feature, Incoming, archive, people};
 use crate::federation::outage::site_states;
 use crate::room::Room;
 
@@ -18,7 +18,9 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if archive::admit_reader(room, incoming) {
         let sites = site_states(room).into_iter().take(MAX_LISTED_SITES);
         let sites = sites.map(|(domain, state)| El::new("site").attr("domain", domain).attr("state", state.as_str()));
-        let result = El::ns("sites", ns::WARREN_SITES).children(sites);
+        let unlisted = people::unlisted(room);
+        let unlisted = (unlisted > 0).then(|| unlisted.to_string());
+        let result = El::ns("sites", ns::WARREN_SITES).attr_opt("unlisted", unlisted).children(sites);
         room.outbox.send_result(&incoming.stanza.head, Some(result));
     }
     true

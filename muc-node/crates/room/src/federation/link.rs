@@ -9,10 +9,12 @@ use super::peering::Event;
 use super::{Federation, Loss};
 
 impl Federation<'_> {
-    /// Records the delays on the link to the domain `remote`, which postpone the timeouts of its peerings.
-    pub(crate) fn on_link_activity(&mut self, remote: &str, activity: LinkActivity) {
-        for (_, peering) in self.room.federation.peerings_mut().filter(|(peer, _)| peer.domain().as_str() == remote) {
-            peering.record_link_activity(activity);
+    /// Records the delays on the links to peers, which postpone the timeouts of their peerings.
+    pub(crate) fn on_link_activity(&mut self, links: Vec<(BareJid, LinkActivity)>) {
+        for (peer, activity) in links {
+            if let Some(peering) = self.room.federation.peering_mut(&peer) {
+                peering.record_link_activity(activity);
+            }
         }
     }
 

@@ -34,6 +34,9 @@ impl Federation<'_> {
                 self.room.federation.peerings_mut().filter(|(peer, _)| logged.row.ingress.as_ref() != Some(*peer));
             others.for_each(|(_, peering)| peering.queue_leave_if_missed(user, &Nick::from(&*logged.row.nick)));
         }
+        if matches!(logged.row.kind, LogKind::Join | LogKind::Leave) {
+            self.schedule_totals();
+        }
         if may_need_uplink {
             self.select_uplink();
         }
@@ -59,6 +62,7 @@ impl Federation<'_> {
             fmuc = fmuc.child(El::ns("successor", ns::WARREN_FMUC).text(new.as_str()));
         }
         let fmuc = self.add_sequence_ids(peer, logged, &format!("{id}-"), fmuc);
+        self.room.federation.record_unlisted(peer, &old);
         let bytes = render::leave(&self.room.info, peer, nick, &old, leave, fmuc);
         self.room.outbox.send_to_peer(peer, bytes);
         self.send_presence_to_peer(peer, logged, &new, nick, presence.bytes(), None);
@@ -71,6 +75,8 @@ impl Federation<'_> {
         }
         match (&logged.payload, &row.jid) {
             (Payload::Message(message), _) => self.send_message_to_peer(peer, logged, message, false),
+            (Payload::Join(_) | Payload::Leave(_) | Payload::Nick(_) | Payload::Role(_), Some(user))
+                if self.room.federation.withholds(peer, user) => {}
             (Payload::Join(join), Some(user)) if !join.again => {
                 self.send_presence_to_peer(peer, logged, user, &row.nick, &join.presence, None);
             }
@@ -131,10 +137,13 @@ impl Federation<'_> {
         {
             fmuc = fmuc.child(El::ns("past", ns::WARREN_FMUC));
         }
-        let id = self.room.info.position_id(row);
-        let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc);
         // A peer takes the author of an undelayed message for an occupant, which a webhook is not.
         let delayed = delayed || user.as_ref().is_some_and(|user| webhook::is_webhook(&self.room.occupants, user));
+        if !delayed && let Some(author) = &user {
+            self.introduce_author(peer, &row.nick, author, message);
+        }
+        let id = self.room.info.position_id(row);
+        let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc);
         let bytes = render::message(&self.room.info, peer, logged, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
     }
@@ -194,6 +203,7 @@ impl Federation<'_> {
         change: Option<&RoleChange>,
     ) {
         let id = self.room.info.position_id(&logged.row);
+        self.room.federation.record_listed(peer, user);
         let relayed = self.room.occupants.get(nick).is_some_and(|occupant| !occupant.is_local());
         let about = self.room.federation.user_element_for_peer(peer, user, relayed);
         let fmuc = self.add_sequence_ids(peer, logged, &id, about);
@@ -210,6 +220,7 @@ impl Federation<'_> {
         let id = self.room.info.position_id(&logged.row);
         let about = self.room.federation.user_element_for_peer(peer, &user, logged.row.ingress.is_some());
         let fmuc = self.add_sequence_ids(peer, logged, &id, about);
+        self.room.federation.record_unlisted(peer, &user);
         let bytes = render::leave(&self.room.info, peer, &logged.row.nick, &user, leave, fmuc);
         self.room.outbox.send_to_peer(peer, bytes);
     }
@@ -267,6 +278,7 @@ impl Federation<'_> {
         let about = if echo {
             self.add_occupant_sketch(peer, wire::user_element(&user).child(El::ns("echo", ns::WARREN_FMUC)))
         } else {
+            self.room.federation.record_listed(peer, &user);
             self.room.federation.user_element_for_peer(peer, &user, !occupant.is_local())
         };
         let to = if as_join { peer_occupant_jid(peer, nick) } else { Jid::from(peer.clone()) };
@@ -289,7 +301,7 @@ impl Federation<'_> {
         let (from, user, content) =
             (occupant.peer().cloned(), occupant.sessions[0].jid.clone(), occupant.presence.clone());
         for peer in self.room.federation.live_peers(from.as_ref(), &self.room.delivery) {
-            if self.room.info.has_slow_link(&peer) {
+            if self.room.info.has_slow_link(&peer) || self.room.federation.withholds(&peer, &user) {
                 continue;
             }
             let about = self.room.federation.user_element_for_peer(&peer, &user, from.is_some());
@@ -319,7 +331,9 @@ impl Federation<'_> {
         // A peer on a low-bandwidth connection gets such a message only if it has a body.
         let has_body = content.has("body", ns::CLIENT);
         for peer in self.room.federation.live_peers(from, &self.room.delivery) {
-            if self.room.info.has_slow_link(&peer) && !has_body {
+            if has_body {
+                self.introduce(&peer, nick);
+            } else if self.room.info.has_slow_link(&peer) || self.room.federation.withholds(&peer, &user) {
                 continue;
             }
             let bytes = StanzaWriter::new(MessageType::Groupchat)

@@ -30,6 +30,7 @@ use health::Health;
 use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
 
 use crate::federation::reason::Loss;
+use crate::federation::summary::Summary;
 use crate::payload::Cause;
 use crate::state::has_elapsed;
 
@@ -62,6 +63,7 @@ pub(super) struct Peering {
     health: Health,
     link: LinkActivity,
     gaps: Gaps,
+    pub(super) summary: Summary,
     /// The chain of upstream rooms up to the root of the federation tree, as listed in the last `<path/>` element
     /// exchanged with the peer. An upstream room sends that element, and a downstream room receives it.
     path_to_root: Vec<BareJid>,
@@ -105,6 +107,7 @@ impl Peering {
             health: Health::new(&row),
             link: LinkActivity::default(),
             gaps: Gaps::default(),
+            summary: Summary::default(),
             path_to_root: Vec::new(),
             echo_times: VecDeque::new(),
             notified_blocked_users: BTreeMap::new(),

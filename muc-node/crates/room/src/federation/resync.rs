@@ -112,7 +112,7 @@ impl Federation<'_> {
     fn finish_resync(&mut self, peer: &BareJid) {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         if peering.direction() == Direction::Downlink {
-            if peering.wants_full_archive() {
+            if peering.wants_full_archive() && !self.room.federation.summarises_for(peer) {
                 self.announce_all_occupants(peer);
             }
             return self.send_subject_to_peer(peer);

@@ -88,15 +88,20 @@ impl SeenMessages {
     }
 }
 
-/// Adds one `<seen/>` element to `fmuc` for each originating room, with the id of the newest message from that room.
+/// Adds one `<seen/>` element to `fmuc` for each wanted originating room, with the id of its newest message.
 /// Rooms beyond the size limit are left out. The peer then resends their messages, which are dropped as duplicates.
-pub(super) fn add_seen_ids(info: &RoomInfo, federation: &FederationState, fmuc: El) -> El {
+pub(super) fn add_seen_ids(
+    info: &RoomInfo,
+    federation: &FederationState,
+    fmuc: El,
+    is_wanted: impl Fn(&BareJid) -> bool,
+) -> El {
     // The peer assumes that this room has every message up to a reported id. A replica logs its own messages only when
     // the primary room sends them back, but logs its own moderation notices immediately. A notice can thus overtake
     // earlier messages, so a replica does not report the ids of its notices.
     let in_order = |by: &BareJid, id: &str| *by != *info.jid() || !info.is_replica() || info.keys().is_replica_id(id);
     let (mut newest, mut bytes) = (BTreeMap::new(), 0);
-    for (by, id, _) in federation.seen.iter().rev().filter(|(by, id, _)| in_order(by, id)) {
+    for (by, id, _) in federation.seen.iter().rev().filter(|(by, id, _)| is_wanted(by) && in_order(by, id)) {
         let len = 64 + by.as_str().len() + id.len();
         if bytes + len <= MAX_SEEN_BYTES && !newest.contains_key(by) {
             bytes += len;

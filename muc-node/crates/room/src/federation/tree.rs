@@ -99,7 +99,13 @@ impl Federation<'_> {
             && is_join(stanza)
             && !self.room.federation.has_uplink_to(peer)
             && self.policy().may_vouch(peer, user);
-        let Some(previous_peer) = previous_peer.filter(|_| moves) else { return false };
+        let Some(previous_peer) = previous_peer.filter(|_| moves) else {
+            // The peer announces the user again when it learns of the leave by the other route.
+            self.room.federation.record_listed(peer, user);
+            return false;
+        };
+        self.room.federation.record_unlisted(peer, user);
+        self.schedule_totals();
         self.room.occupants.move_to_peer(&nick, peer, remote_nick.as_str());
         self.room.occupants.persist(&nick, &mut self.room.outbox);
         if self.room.federation.is_up(&previous_peer) && self.room.federation.is_warren(&previous_peer) {

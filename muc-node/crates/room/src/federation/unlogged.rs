@@ -38,6 +38,7 @@ impl Federation<'_> {
                 "this occupant's site is unreachable",
             );
         }
+        self.introduce(peer, sender);
         let bytes = StanzaWriter::from_head(head)
             .from(self.room.info.occupant_jid(sender))
             .raw(content.bytes())
@@ -89,6 +90,7 @@ impl Federation<'_> {
                     .el(private_message_element(&self.room.federation, &next, &target.bare(), user))
                     .finish()
                     .to(&peer_occupant_jid(&next, &nick));
+                self.introduce(&next, &sender);
                 self.room.outbox.send_to_peer(&next, bytes);
             }
             None => {

@@ -159,6 +159,11 @@ impl Occupants {
         self.local.len() + self.remote.values().map(HashMap::len).sum::<usize>()
     }
 
+    /// The number of local sessions, plus one for each peer room that has occupants.
+    pub fn recipient_count(&self) -> usize {
+        self.local.len() + self.remote.len()
+    }
+
     /// Whether the room has no occupants.
     pub fn is_empty(&self) -> bool {
         self.by_nick.is_empty()
@@ -171,7 +176,7 @@ impl Occupants {
 
     /// The local occupants, in join order.
     pub fn local(&self) -> impl Iterator<Item = &Occupant> {
-        self.iter().filter(|occupant| occupant.is_local())
+        self.iter().filter(|occupant| occupant.is_local()).take(self.local_len)
     }
 
     /// The number of occupants who joined here.
@@ -227,9 +232,11 @@ impl Occupants {
         self.domains.contains_key(domain)
     }
 
-    /// The occupants who joined through the federated room `peer`.
+    /// The occupants who joined through the federated room `peer`, in join order.
     pub fn of_peer<'a>(&'a self, peer: &BareJid) -> impl Iterator<Item = &'a Occupant> {
-        self.iter().filter(move |occupant| occupant.peer() == Some(peer))
+        let nicks = self.remote.get(peer).into_iter().flat_map(HashMap::values);
+        let occupants = nicks.filter_map(|nick| self.get(nick)).map(|occupant| (occupant.first_join_seq, occupant));
+        occupants.collect::<BTreeMap<_, _>>().into_values()
     }
 
     /// Whether any occupant joined through the federated room `peer`.

@@ -172,7 +172,7 @@ impl Outbox {
                 // A broadcast to a subset, such as the moderators, is counted once, because the subset is assumed to be
                 // small.
                 let recipients =
-                    if broadcast.variants.audience == Audience::All { occupants.session_count() } else { 1 };
+                    if broadcast.variants.audience == Audience::All { occupants.recipient_count() } else { 1 };
                 broadcast.variants.plain.len() * recipients
             }
             Effect::Out(Output::Send { bytes, .. }) => bytes.len(),
