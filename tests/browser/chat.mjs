@@ -12,6 +12,7 @@ import "./chat/conversations.mjs";
 import "./chat/accounts.mjs";
 import "./chat/user-text.mjs";
 import "./chat/screens.mjs";
+import "./chat/people.mjs";
 import "./chat/economy.mjs";
 import "./chat/outages.mjs";
 import { runTests } from "./chat/world.mjs";

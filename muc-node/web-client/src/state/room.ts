@@ -44,6 +44,8 @@ export class Room {
   refusal?: Failure;
   info?: RoomInfo;
   sites: Site[] = [];
+  /** The number of people on other sites who are not among the occupants. */
+  unlisted = 0;
   topic: string;
   ownId?: string;
   /** A message has put this conversation into the list, and may precede the join. */
@@ -248,8 +250,15 @@ export class Room {
     this.context.changed();
   }
 
+  get headcount() {
+    return this.occupancy.occupants.size + this.unlisted;
+  }
+
   async refreshSites() {
-    this.sites = (await fetchSites(this.context.link, this.jid).catch(ignoreFailure)) ?? this.sites;
+    const result = await fetchSites(this.context.link, this.jid).catch(ignoreFailure);
+    if (!result) return;
+    this.sites = result.sites;
+    this.unlisted = result.unlisted;
     this.context.changed();
   }
 

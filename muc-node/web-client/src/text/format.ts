@@ -35,6 +35,10 @@ export function describe(problem: unknown) {
   return text.replace(/^[a-z]+ /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/[^.!?]$/, "$&.");
 }
 
+/** Sorts "ship 2" before "ship 10". */
+export const compareNames = (a: string, b: string) => collator.compare(a, b);
+const collator = new Intl.Collator(undefined, { numeric: true });
+
 export const matches = (text: string, filter: string) => text.toLowerCase().includes(filter.trim().toLowerCase());
 
 export const formatTitle = (count: number, view?: string) =>

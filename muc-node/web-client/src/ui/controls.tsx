@@ -1,5 +1,7 @@
 // Labelled form controls.
 import type { ComponentChildren, InputHTMLAttributes } from "preact";
+import { useState } from "preact/hooks";
+import { t } from "../text/catalogue";
 import { describe } from "../text/format";
 import { useAction } from "./hooks";
 
@@ -34,6 +36,24 @@ export function Filter({
       onInput={(event) => onChange(event.currentTarget.value)}
       {...attributes}
     />
+  );
+}
+
+const ITEMS_PER_EXTENSION = 100;
+
+/** Shows the first `limit` items, and further ones on request. */
+export function Shortened<T>(props: { items: T[]; limit: number; children: (item: T) => ComponentChildren }) {
+  const [limit, setLimit] = useState(props.limit);
+  const hidden = props.items.length - limit;
+  return (
+    <>
+      {props.items.slice(0, limit).map(props.children)}
+      {hidden > 0 && (
+        <button class="row more" onClick={() => setLimit(limit + ITEMS_PER_EXTENSION)}>
+          {t.showMore} ({hidden})
+        </button>
+      )}
+    </>
   );
 }
 

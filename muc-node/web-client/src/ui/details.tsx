@@ -1,48 +1,19 @@
 // The panel with a room's people, facts and actions.
 import type { ComponentChild } from "preact";
-import { useState } from "preact/hooks";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
-import { matches } from "../text/format";
 import * as ns from "../xmpp/ns";
-import { Avatar } from "./avatar";
-import { Filter, Problem, Select } from "./controls";
+import { Problem, Select, Shortened } from "./controls";
 import { Commands } from "./dialogs/commands";
 import { Invite } from "./dialogs/invite";
 import { Members } from "./dialogs/members";
-import { Person } from "./dialogs/person";
 import { ChangeNickname, ChangeTopic, DestroyRoom, LeaveRoom, RoomForm } from "./dialogs/room-actions";
 import { useAction, useShell } from "./hooks";
 import { IconButton } from "./icon";
+import { People } from "./people";
 import { StyledText } from "./styled";
 
-const MAX_LISTED_PEOPLE = 50;
-
-function People({ room }: { room: Room }) {
-  const { showDialog } = useShell();
-  const [filter, setFilter] = useState("");
-  const { occupants } = room.occupancy;
-  const people = [...occupants.values()]
-    .filter(({ nick }) => matches(nick, filter))
-    .sort((a, b) => a.nick.localeCompare(b.nick));
-  return (
-    <section>
-      <h3>{t.people(occupants.size)}</h3>
-      {(filter || occupants.size > MAX_LISTED_PEOPLE) && <Filter label={t.filterPeople} onChange={setFilter} />}
-      {people.slice(0, MAX_LISTED_PEOPLE).map((person) => (
-        <button key={person.nick} class="row person" onClick={() => showDialog(<Person room={room} person={person} />)}>
-          <Avatar name={person.nick} jid={`${room.jid}/${person.nick}`} hash={person.avatar} />
-          <span class="grow">
-            <bdi>{person.nick}</bdi>
-            <small>{person.status || (person.show && t.availabilities.get(person.show))}</small>
-          </span>
-          <small>{person.role !== "participant" && t.roles.get(person.role)}</small>
-        </button>
-      ))}
-      {people.length > MAX_LISTED_PEOPLE && <small>{t.andMore(people.length - MAX_LISTED_PEOPLE)}</small>}
-    </section>
-  );
-}
+const MAX_LISTED_SITES = 5;
 
 export function Details({ room, onClose }: { room: Room; onClose: () => void }) {
   const { client, showDialog } = useShell();
@@ -60,44 +31,48 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
         <h2 class="grow">{t.details}</h2>
         <IconButton icon="close" label={t.close} onClick={onClose} />
       </header>
-      <section class="stack">
-        {info?.description && <StyledText text={info.description} />}
-        {room.topic && (
-          <div>
-            <h3>{t.topic}</h3>
-            <StyledText text={room.topic} />
-          </div>
-        )}
-        <small>{room.jid}</small>
-        {info?.showsAddresses && <small>{t.showsAddresses}</small>}
-        <Select label={t.notifyMe} options={t.notifyLevels} value={room.notify} onChange={setNotify} />
-        <Problem error={error} />
-        {(room.isAdmin || info?.anyoneInvites) && (
-          <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>
-        )}
-      </section>
-      {room.state === "ready" && <People room={room} />}
-      {room.state === "ready" && sites.length > 0 && (
-        <section>
-          <h3>{t.sharedWith}</h3>
-          {sites.map(({ domain, state }) => (
-            <p key={domain} class="site" data-state={state}>
-              {domain} · {t.siteStates.get(state)}
-            </p>
-          ))}
-          <small>{t.sharedHint}</small>
+      <div class="sections">
+        <section class="stack">
+          {info?.description && <StyledText text={info.description} />}
+          {room.topic && (
+            <div>
+              <h3>{t.topic}</h3>
+              <StyledText text={room.topic} />
+            </div>
+          )}
+          <small>{room.jid}</small>
+          {info?.showsAddresses && <small>{t.showsAddresses}</small>}
+          <Select label={t.notifyMe} options={t.notifyLevels} value={room.notify} onChange={setNotify} />
+          <Problem error={error} />
+          {(room.isAdmin || info?.anyoneInvites) && (
+            <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>
+          )}
         </section>
-      )}
-      <section>
-        {(room.isModerator || info?.anyoneSetsTopic) && action(t.changeTopic, <ChangeTopic room={room} />)}
-        {room.isOwner && action(t.roomSettings, <RoomForm room={room} title={t.roomSettings} xmlns={ns.MUC_OWNER} />)}
-        {room.isAdmin && action(t.members, <Members room={room} />)}
-        {action(t.changeNickname, <ChangeNickname room={room} />)}
-        {action(t.register, <RoomForm room={room} title={t.register} xmlns={ns.REGISTER} />)}
-        {action(t.commands, <Commands room={room} />)}
-        {action(t.leave, <LeaveRoom room={room} />)}
-        {room.isOwner && <div class="problem">{action(t.destroy, <DestroyRoom room={room} />)}</div>}
-      </section>
+        {room.state === "ready" && <People room={room} />}
+        {room.state === "ready" && sites.length > 0 && (
+          <section>
+            <h3>{t.sharedWith}</h3>
+            <Shortened items={sites} limit={MAX_LISTED_SITES}>
+              {({ domain, state }) => (
+                <p key={domain} class="site" data-state={state}>
+                  {domain} · {t.siteStates.get(state)}
+                </p>
+              )}
+            </Shortened>
+            <small>{t.sharedHint}</small>
+          </section>
+        )}
+        <section>
+          {(room.isModerator || info?.anyoneSetsTopic) && action(t.changeTopic, <ChangeTopic room={room} />)}
+          {room.isOwner && action(t.roomSettings, <RoomForm room={room} title={t.roomSettings} xmlns={ns.MUC_OWNER} />)}
+          {room.isAdmin && action(t.members, <Members room={room} />)}
+          {action(t.changeNickname, <ChangeNickname room={room} />)}
+          {action(t.register, <RoomForm room={room} title={t.register} xmlns={ns.REGISTER} />)}
+          {action(t.commands, <Commands room={room} />)}
+          {action(t.leave, <LeaveRoom room={room} />)}
+          {room.isOwner && <div class="problem">{action(t.destroy, <DestroyRoom room={room} />)}</div>}
+        </section>
+      </div>
     </aside>
   );
 }

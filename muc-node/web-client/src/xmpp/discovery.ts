@@ -1,6 +1,7 @@
 // Queries about rooms, their sites, and people.
+import { compareNames } from "../text/format";
 import { parseForm } from "./forms";
-import type { Link } from "./link";
+import { Failure, type Link } from "./link";
 import * as ns from "./ns";
 import { attr, childText, type Element, isTrue, localpart, xml } from "./stanza";
 
@@ -10,7 +11,15 @@ export interface Named {
 }
 
 export type RoomInfo = Awaited<ReturnType<typeof fetchRoomInfo>>;
-export type Site = Awaited<ReturnType<typeof fetchSites>>[number];
+export type Site = Awaited<ReturnType<typeof fetchSites>>["sites"][number];
+export type SitePeople = Awaited<ReturnType<typeof fetchPeopleBySite>>["sites"][number];
+
+export interface PeopleQuery {
+  /** The number of links that the request crosses towards the hub. */
+  hops: number;
+  site?: string;
+  search?: string;
+}
 
 const parseNamed = (item: Element): Named => ({
   jid: attr(item, "jid"),
@@ -34,6 +43,19 @@ export async function fetchList(link: Link, to: string, xmlns: string, filter?: 
 export const fetchRooms = async (link: Link, service: string) =>
   (await fetchList(link, service, ns.DISCO_ITEMS)).map(parseNamed);
 
+/** Translates another site's address of a room into the address at `service`. Fails if this site lacks the room. */
+export async function locateRoom(link: Link, service: string, room: string) {
+  if (room.endsWith(`@${service}`)) return room;
+  try {
+    await fetchRoomInfo(link, room);
+    return room;
+  } catch (error) {
+    const address = error instanceof Failure && /^xmpp:([^?]+)/.exec(error.movedTo)?.[1];
+    if (!address) throw error;
+    return decodeURIComponent(address);
+  }
+}
+
 export async function fetchRoomInfo(link: Link, room: string) {
   const result = await link.request("get", room, xml("query", { xmlns: ns.DISCO_INFO }));
   const fields = parseForm(result);
@@ -52,11 +74,26 @@ export async function fetchRoomInfo(link: Link, room: string) {
   };
 }
 
+/** The sites that need attention come first. */
 export async function fetchSites(link: Link, room: string) {
   const result = await link.request("get", room, xml("sites", { xmlns: ns.SITES }));
-  return (
-    result?.getChildren("site").map((site) => ({ domain: attr(site, "domain"), state: attr(site, "state") })) ?? []
-  );
+  const isHealthy = (state: string) => Number(state === "reachable" || state === "idle");
+  const sites = (result?.getChildren("site") ?? [])
+    .map((site) => ({ domain: attr(site, "domain"), state: attr(site, "state") }))
+    .sort((a, b) => isHealthy(a.state) - isHealthy(b.state) || compareNames(a.domain, b.domain));
+  return { sites, unlisted: Number(attr(result, "unlisted")) };
+}
+
+/** Counts a room's people. With `site` or `search`, it also names those who match. */
+export async function fetchPeopleBySite(link: Link, room: string, query: PeopleQuery) {
+  const result = await link.request("get", room, xml("people", { xmlns: ns.SITES, ...query }));
+  const sites = (result?.getChildren("site") ?? []).map((site) => ({
+    domain: attr(site, "domain"),
+    count: Number(attr(site, "count")),
+    upstream: isTrue(attr(site, "upstream")),
+    nicks: site.getChildren("person").map((person) => attr(person, "nick")),
+  }));
+  return { sites: sites.sort((a, b) => compareNames(a.domain, b.domain)), truncated: !!result?.getChild("truncated") };
 }
 
 export async function fetchPeople(link: Link, search: string) {

@@ -1,0 +1,26 @@
+// The list of people in a room that spans sites. The ship gets summarised presence.
+import assert from "node:assert/strict";
+import { inspect } from "./inspect.mjs";
+import { bot, device, hq, ship, test } from "./world.mjs";
+
+test("people are listed by site, and the summarised ones are fetched on request", async () => {
+  const writer = await bot("erin");
+  await writer.join(hq.room("operations"), "Erin Okafor");
+  await (await bot("erin")).join(hq.room("operations"), "Silent Sam");
+  // A new connection brings the total at once, instead of within a minute.
+  await ship.kill();
+  await ship.start();
+  const user = await device("yara", ship);
+  await user.join(ship.room("operations"));
+  await user.waitFor(".facts .site[data-state=reachable]");
+  await writer.say(hq.room("operations"), "Who is on watch?");
+  await user.press(".people");
+  await user.waitFor(".site-group", "Other sites");
+  await user.waitFor(".person", "Erin Okafor");
+  assert.deepEqual(await user.texts(".people-list bdi"), ["This site", "yara", "Other sites", "Erin Okafor"]);
+
+  await user.press(".ask-sites", "List everyone by site");
+  await user.press(".site-group", hq.domain);
+  await user.waitFor(".remote-person", "Silent Sam");
+  await inspect(user, "people");
+});
