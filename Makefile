@@ -20,7 +20,7 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-link bench-operator sim fuzz deps browser cluster-tools
+.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-operator sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
@@ -137,6 +137,10 @@ ifneq ($(filter operator,$(or $(ONLY),operator)),)
 	WARREN_PROGRAM_DIR=$(abspath $(TARGET)/release) $(MAKE) bench-operator
 endif
 
+bench-fleet:     ## Run a hub and SHIPS paired nodes (100) through outages; measure the hub's cost and one link's bytes
+	$(BUILD)
+	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench fleet
+
 bench-link:      ## Measure bytes and delays between two sites over shaped links (as root; ONLY=link-bytes, link-300, link-75 or link-outage)
 	@./tests/install-servers iproute2
 	$(BUILD)
@@ -146,9 +150,9 @@ bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms
 	$(BUILD)
 	$(TEST) --test api -- --ignored --nocapture operator::scale::
 
-sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients)
+sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees)
 	$(BUILD)
-	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct)
+	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree)
 
 fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }

@@ -62,12 +62,20 @@ jobs:
       - uses: actions/checkout@v4
       - run: make sim SIM_DIRECT=1 SEEDS=10000 FROM="$(date +%s)000"
 
+  simulator-trees:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - run: make sim SIM_TREE=1 SEEDS=10000 FROM="$(date +%s)000"
+
   long:
     if: github.event_name == 'schedule'
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, bench, test-upgrade, test-upgrade RELEASE=18bf57b]
+        target: [soak, bench, bench-fleet, test-upgrade, test-upgrade RELEASE=18bf57b]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

@@ -7,6 +7,7 @@ mod cluster;
 mod codec;
 mod crowd;
 mod direct;
+mod fleet;
 mod hidden_joins;
 mod host;
 mod link;
@@ -83,7 +84,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the benchmarks named on the command line. Without arguments, runs all except those of [`link`], which need root.
+/// Runs the benchmarks named on the command line. Without arguments, runs all except [`fleet`], and those of [`link`],
+/// which need root.
 fn measure() -> Result<Vec<Bound>> {
     let names: Vec<String> = std::env::args().skip(1).collect();
     let mut known =
@@ -91,6 +93,7 @@ fn measure() -> Result<Vec<Bound>> {
     known.extend(direct::NAMES);
     known.extend(direct::SEARCH_NAMES);
     known.extend(link::names());
+    known.push("fleet");
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
         bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments", known.join(", "));
     }
@@ -127,5 +130,8 @@ fn measure() -> Result<Vec<Bound>> {
     }
     bounds.extend(direct::bounds(&wanted)?);
     bounds.extend(link::bounds(&names)?);
+    if names.iter().any(|name| name == "fleet") {
+        bounds.extend(fleet::bounds()?);
+    }
     Ok(bounds)
 }

@@ -256,9 +256,7 @@ impl Site {
     pub fn peak_memory_kib(&self) -> Result<u32> {
         let pid =
             self.nodes.first().and_then(|node| node.process.as_ref()?.pid()).context("the node is not running")?;
-        let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-        let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
-        Ok(kib.context("the process status has no VmHWM")?.trim().parse()?)
+        crate::time::peak_memory_kib(pid)
     }
 
     /// Returns a snapshot of the CPU time that the threads of all nodes have used.

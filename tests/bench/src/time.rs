@@ -87,3 +87,10 @@ impl CpuSnapshot {
         later.0.iter().map(|(thread, time)| time.saturating_sub(self.0.get(thread).copied().unwrap_or_default())).sum()
     }
 }
+
+/// The highest resident memory of a process so far.
+pub fn peak_memory_kib(pid: u32) -> Result<u32> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
+    Ok(kib.context("the process status has no VmHWM")?.trim().parse()?)
+}
