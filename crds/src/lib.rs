@@ -18,6 +18,7 @@ mod cel;
 pub mod clients;
 mod deprecated;
 pub mod manifests;
+pub mod pairing;
 pub mod password;
 pub mod peer;
 pub mod problem;

@@ -1,6 +1,7 @@
 //! The `FederationPeer` resource: a remote site that may federate with this one.
 #![allow(clippy::struct_field_names, reason = "names match the YAML keys, and the derive copies the structs")]
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ pub use crate::deprecated::PeerDirection;
 use crate::room::JidExposureSpec;
 use crate::service::{Mechanism, RoomNamespaces};
 use crate::status::FederationPeerStatus;
-use crate::types::{DOMAIN, DurationText, LOCALPART, SecretKeyRef};
+use crate::types::{DOMAIN, DOMAIN_OR_SUFFIX, DurationText, LOCALPART, SecretKeyRef};
 use crate::units;
 
 /// The desired state of the peer: its domain, the users that it may relay and the rooms that it may join.
@@ -80,6 +81,12 @@ pub struct FederationPeerSpec {
     #[serde(default)]
     pub profile: LinkProfile,
 
+    /// What the downstream site learns about the occupants of other sites. Full (default): every join and leave.
+    /// Summary: their total, at most once a minute, and each occupant who writes; the others are listed on request.
+    /// Summary applies if either of two Warren sites sets it. The upstream site always learns of all occupants.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub presence: Option<PeerPresence>,
+
     /// Timeouts for the peerings with this peer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timers: Option<PeerTimersSpec>,
@@ -90,6 +97,21 @@ pub struct FederationPeerSpec {
     /// false.
     #[serde(default)]
     pub shares_archive: bool,
+
+    /// Whether this site is the peer's hub, and offers it each room that `rooms` or `downlinks` lets it join. The peer
+    /// must set `subscribe`. Default true for a site that this one has invited with a pairing code, and otherwise false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub offers_rooms: Option<bool>,
+
+    /// Whether the peer is this site's hub. Each room that it offers then appears here under the same name, with the
+    /// hub's settings, and stays joined. Cannot be combined with `theirRooms`. Default false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subscribe: Option<bool>,
+
+    /// Whether invitations to user-created rooms, and private conversations, may cross the link to this peer. Both
+    /// sites must allow it. Each site on the route stores the messages. Default false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shares_user_rooms: Option<bool>,
 
     /// Whether federation with this peer is suspended. If true, all its peerings are closed and its joins are refused.
     /// Default false.
@@ -150,6 +172,13 @@ pub enum LinkProfile {
     HF,
 }
 
+/// Full: every join and leave crosses the link. Summary: a total, and only the occupants who write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum PeerPresence {
+    Full,
+    Summary,
+}
+
 /// How a peer must authenticate.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -171,6 +200,31 @@ pub struct PeerAuth {
     #[schemars(length(max = 8), inner(length(min = 64, max = 64), regex(pattern = "^[0-9a-f]+$")))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub pinned_sha256: Vec<String>,
+    /// Authenticates the peer by its site key, which this site learns on the first connection. The commands peer invite
+    /// and peer join write this field. It excludes mechanism, caBundleRef and pinnedSha256. Deleting the hub's
+    /// FederationPeer revokes the pairing permanently.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pairing: Option<PairingSpec>,
+}
+
+/// One side of a pairing. The hub sets codeSha256 and expires, and the joining site sets hubKeySha256 and secretRef.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PairingSpec {
+    /// On the hub: the hash that identifies the pairing code. It is not secret.
+    #[schemars(length(min = 64, max = 64), regex(pattern = "^[0-9a-f]+$"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub code_sha256: Option<String>,
+    /// On the hub: the time until which the site may connect for the first time. It does not end a pairing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires: Option<Time>,
+    /// On the joining site: the hash of the hub's site key in the pairing code. Keep it when the hub rotates its key.
+    #[schemars(length(min = 64, max = 64), regex(pattern = "^[0-9a-f]+$"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hub_key_sha256: Option<String>,
+    /// On the joining site: the Secret key that holds the secret of the pairing code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretKeyRef>,
 }
 
 /// A network address of a peer.
@@ -230,8 +284,9 @@ pub struct PeerLimits {
 #[x_kube(validation = Rule::new("has(self.domains) != (has(self.any) && self.any)")
     .message("set exactly one of domains and any: true"))]
 pub struct VouchSpec {
-    /// The domains of the users that the peer may relay, in lower case and A-label form. 1 to 64 entries.
-    #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 253), regex(pattern = DOMAIN)))]
+    /// The domains of the users that the peer may relay, in lower case and A-label form. An entry such as
+    /// `*.fleet.example` covers all domains below fleet.example, except this site's own. 1 to 64 entries.
+    #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 253), regex(pattern = DOMAIN_OR_SUFFIX)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub domains: Option<Vec<String>>,

@@ -4,6 +4,7 @@ mod admin;
 mod check;
 mod dev;
 mod import;
+mod init;
 mod plural;
 mod restore;
 mod rooms;
@@ -16,10 +17,11 @@ use clap::{CommandFactory, Parser, Subcommand};
 use warren_admin_cli::Generate;
 use warren_terminal::{Indented, SafeWriter};
 
-use self::admin::{AdminCommand, ReloadArgs};
+use self::admin::{AdminCommand, PeerArgs, ReloadArgs};
 use self::check::CheckArgs;
 use self::dev::DevArgs;
 use self::import::ImportArgs;
+use self::init::InitArgs;
 use self::restore::RestoreArgs;
 use self::serve::ServeArgs;
 use crate::admin::logging::{self, LogArgs};
@@ -40,6 +42,9 @@ with the reason on standard error; 2 if the command line is invalid.
 To try Warren without configuration, run:
   muc-node dev
 
+To set up a site with its own accounts and web client, run:
+  muc-node init example.org
+
 To add rooms to your XMPP server, copy examples/minimal to DIR, set your domain and XMPP server in it, and run:
   muc-node check DIR
   muc-node serve --manifests DIR --store sqlite:rooms.db
@@ -58,10 +63,14 @@ enum Command {
     Serve(Box<ServeArgs>),
     /// Try Warren on this machine: serve a web client and rooms on loopback, without configuration
     Dev(DevArgs),
+    /// Write the configuration of a new site on this machine, with accounts and the web client
+    Init(InitArgs),
     /// Validate a directory of manifests without applying it
     Check(CheckArgs),
     /// Have a running node apply its manifests again, and print what has changed
     Reload(ReloadArgs),
+    /// Pair with another site, test a peer, or rotate and revoke keys
+    Peer(Box<PeerArgs>),
     #[command(flatten)]
     Admin(Box<AdminCommand>),
     /// Import the rooms of a Prosody MUC component, with their settings, affiliations and archives
@@ -93,8 +102,10 @@ fn dispatch(cli: &Cli) -> anyhow::Result<ExitCode> {
     let succeeded = match &cli.command {
         Command::Serve(args) => serve::run(args).map(|()| true),
         Command::Dev(args) => dev::run(args, &cli.log, out).map(|()| true),
+        Command::Init(args) => init::run(args, out).map(|()| true),
         Command::Check(args) => check::run(args, out),
         Command::Reload(args) => admin::reload(args, out).map(|()| true),
+        Command::Peer(args) => return admin::peer(args),
         Command::Admin(command) => return admin::run(command),
         Command::Import(args) => import::run(args, out),
         Command::Restore(args) => restore::run(args, out).map(|()| true),

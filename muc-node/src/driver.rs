@@ -7,6 +7,7 @@
 mod clients;
 mod execute;
 mod link;
+pub(crate) mod probe;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,6 +61,7 @@ pub enum Fatal {
 pub struct Driver {
     /// The connection to the XMPP network.
     link: Option<Link>,
+    probes: probe::Responses,
     /// The channel to the threads that serve direct clients.
     direct: Endpoint,
     /// Whether the current turn reads from the clients before the link.
@@ -128,6 +130,7 @@ impl Driver {
             config_changed: false,
             next_call: 0,
             link: None,
+            probes: probe::Responses::new(),
             link_options: None,
             link_config: None,
             cluster: None,

@@ -19,6 +19,7 @@ use self::component::ComponentLink;
 use self::s2s::failures::Failures;
 use self::s2s::secrets::Secrets;
 use self::s2s::{S2sArgs, Streams};
+use crate::store::StoreUrl;
 
 /// An event from the link.
 #[derive(Debug)]
@@ -40,6 +41,8 @@ pub struct LinkOptions {
     pub s2s: S2sArgs,
     /// The dialback secrets for S2S mode.
     pub secrets: Secrets,
+    /// The store, which holds the keys of paired sites.
+    pub store: StoreUrl,
 }
 
 /// The node's transport to the XMPP network.

@@ -9,12 +9,12 @@ use warren_model::{
 };
 
 use super::common::{
-    GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, domains, duration,
+    GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, duration,
     invalid_host_remedy, limits, localpart,
 };
-use super::{ValidationContext, deprecated, name, namespace};
+use super::{ValidationContext, deprecated, name, namespace, pairing};
 use crate::peer::{
-    BacklogSpec, FederationPeer, FlavourSpec, LinkProfile, PeerRoomsSpec, PeerTimersSpec, RemoteKick, RemoteModeration,
+    BacklogSpec, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec, RemoteKick, RemoteModeration,
     VouchSpec,
 };
 use crate::problem::{Findings, Reason, Resource};
@@ -29,6 +29,7 @@ pub(super) fn check(
     let peer_domain = domain("spec.domain", &spec.domain, finding);
     let vouch = vouch(&spec.vouch, finding);
     check_local_domains(object, context, finding);
+    pairing::check_overlap(object, context, finding);
     deprecated::peer(spec, finding);
     warn_vouched_room_domains(object, context, finding);
     let fallback = "the peer may then join only rooms that list it in downlinks";
@@ -42,6 +43,8 @@ pub(super) fn check(
         FlavourSpec::Xep => FlavourHint::Xep,
     };
     let streams = streams(object, context, finding);
+    let is_invited = streams.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub());
+    check_sharing(object, finding);
     let remote = remote_policy(spec.remote_kick, spec.remote_moderation, None);
     let default_timers = match spec.profile {
         LinkProfile::Normal => PeerTimers::default(),
@@ -58,10 +61,14 @@ pub(super) fn check(
         vouch,
         rooms,
         their_rooms,
+        offers_rooms: spec.offers_rooms.unwrap_or(is_invited),
+        subscribe: spec.subscribe.unwrap_or_default(),
+        shares_user_rooms: spec.shares_user_rooms.unwrap_or_default(),
         flavour,
         timers,
         slow: spec.profile != LinkProfile::Normal,
         hf: spec.profile == LinkProfile::HF,
+        presence_summary: spec.presence == Some(PeerPresence::Summary),
         limits,
         backlog,
         suspended,
@@ -69,6 +76,25 @@ pub(super) fn check(
         remote,
         streams,
     })
+}
+
+/// Checks the fields that let one site create rooms on the other.
+fn check_sharing(object: &FederationPeer, finding: &mut Findings) {
+    let spec = &object.spec;
+    for (field, value) in [
+        ("spec.offersRooms", spec.offers_rooms),
+        ("spec.subscribe", spec.subscribe),
+        ("spec.sharesUserRooms", spec.shares_user_rooms),
+    ] {
+        if value == Some(true) && matches!(spec.flavour, FlavourSpec::Openfire | FlavourSpec::Xep) {
+            let remedy = "delete the field, or correct spec.flavour";
+            finding.refuse(field, Reason::InvalidObject, "only a Warren site supports this", remedy);
+        }
+    }
+    if spec.subscribe == Some(true) && spec.their_rooms.is_some() {
+        let problem = "with subscribe, each of the peer's rooms would have two copies on this site";
+        finding.refuse("spec.theirRooms", Reason::InvalidObject, problem, "delete theirRooms");
+    }
 }
 
 /// Validates `spec.endpoints` and `spec.auth`, the settings for server-to-server streams to the peer. They are refused
@@ -109,6 +135,9 @@ fn streams(object: &FederationPeer, context: &ValidationContext<'_>, finding: &m
     });
     let endpoints = endpoints.collect();
     let Some(auth) = &spec.auth else { return PeerStreams { endpoints, ..PeerStreams::default() } };
+    if auth.pairing.is_some() {
+        return pairing::streams(object, auth, endpoints, context, finding);
+    }
     let authorities = auth.ca_bundle_ref.as_ref();
     let authorities =
         authorities.and_then(|at| context.secrets.resolve_ca_bundle(ns, "spec.auth.caBundleRef", at, finding));
@@ -130,7 +159,8 @@ fn streams(object: &FederationPeer, context: &ValidationContext<'_>, finding: &m
         None => AuthMethod::Any,
     };
     let keys = auth.pinned_sha256.iter().map(|key| key.as_str().into()).collect();
-    PeerStreams { endpoints, proof, require_tls: auth.require_tls, authorities: authorities.unwrap_or_default(), keys }
+    let authorities = authorities.unwrap_or_default();
+    PeerStreams { endpoints, proof, require_tls: auth.require_tls, authorities, keys, pairing: None }
 }
 
 /// Resolves how kicks and message removals by a peer's moderators affect the local room. If `kick` or `moderation` is
@@ -203,7 +233,7 @@ fn check_local_domains(object: &FederationPeer, context: &ValidationContext<'_>,
                 format!(
                     "{vouched} is a local domain (MucService {ns}/{owner_name}): no peer may vouch for local users"
                 ),
-                "delete it",
+                "delete it; for a list that all sites share, write a suffix such as \"*.fleet.example\"",
             );
         }
     }
@@ -227,9 +257,31 @@ fn warn_vouched_room_domains(object: &FederationPeer, context: &ValidationContex
     }
 }
 
+/// Validates `spec.vouch.domains`, whose entries are domains or suffixes such as `*.fleet.example`.
+fn vouched_domains(values: &[String], finding: &mut Findings) -> BTreeSet<Box<str>> {
+    let mut entries = BTreeSet::new();
+    for (i, value) in values.iter().enumerate() {
+        let field = format!("spec.vouch.domains[{i}]");
+        let (wildcard, name) = value.strip_prefix("*.").map_or(("", value.as_str()), |name| ("*.", name));
+        if name.contains('*') {
+            finding.refuse(
+                field,
+                Reason::InvalidObject,
+                format!("{value:?} is neither a domain nor a suffix"),
+                "write * only as the whole first label, such as \"*.fleet.example\"",
+            );
+        } else if let Some(name) = domain(&field, name, finding)
+            && !entries.insert(format!("{wildcard}{name}").into_boxed_str())
+        {
+            finding.refuse(field, Reason::InvalidObject, format!("{value} is listed twice"), "delete one of them");
+        }
+    }
+    entries
+}
+
 fn vouch(spec: &VouchSpec, finding: &mut Findings) -> Option<Vouch> {
     match (&spec.domains, spec.any.unwrap_or_default()) {
-        (Some(list), false) if !list.is_empty() => Some(Vouch::Domains(domains("spec.vouch.domains", list, finding))),
+        (Some(list), false) if !list.is_empty() => Some(Vouch::Domains(vouched_domains(list, finding))),
         (None, true) => Some(Vouch::Any),
         (given, _) => {
             let message =

@@ -14,6 +14,8 @@ mod context;
 mod conversations;
 mod dispatch;
 mod members;
+mod pairing;
+mod peer_check;
 mod readers;
 mod reads;
 mod sink;
@@ -21,6 +23,7 @@ pub mod socket;
 mod status;
 mod task;
 
+use std::path::Path;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
@@ -62,13 +65,15 @@ impl Api {
         socket: &ServerSocketArgs,
         name: &str,
         store: &StoreUrl,
+        manifests: Option<&Path>,
         health: Arc<Health>,
         control: Control,
     ) -> anyhow::Result<Self> {
         let cannot_start = "cannot start the administration API";
         let runtime = runtime::Builder::new_current_thread().enable_all().build().context(cannot_start)?;
         let handle = runtime.handle().clone();
-        let context = Arc::new(Context::new(name, store.clone(), health, control, handle.clone()));
+        let manifests = manifests.and_then(|path| std::path::absolute(path).ok());
+        let context = Arc::new(Context::new(name, store.clone(), manifests, health, control, handle.clone()));
         let (stop, stopped) = oneshot::channel();
         let stopping = context.clone();
         let run = move || {

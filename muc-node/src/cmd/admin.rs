@@ -3,6 +3,7 @@
 
 mod offline;
 mod online;
+mod peer;
 mod reload;
 
 use std::process::ExitCode;
@@ -16,6 +17,7 @@ use warren_admin_cli::{Command, EraseArgs, LogArgs, Output};
 
 use self::offline::Offline;
 use self::online::Online;
+pub use self::peer::{PeerArgs, peer};
 pub use self::reload::{ReloadArgs, reload};
 use super::rooms;
 use crate::admin::api::socket::{DiscoveryError, SocketArgs};

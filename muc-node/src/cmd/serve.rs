@@ -227,7 +227,14 @@ async fn start_node(
         tracing::info!(%addr, "the admin listener is up");
     }
     let (control, mut calls) = control::channel();
-    let api = Api::start(&args.socket, args.member.name(), &args.store, health.clone(), control.clone())?;
+    let api = Api::start(
+        &args.socket,
+        args.member.name(),
+        &args.store,
+        args.manifests.as_deref(),
+        health.clone(),
+        control.clone(),
+    )?;
     // Validate the manifests before opening the store. Opening it can displace a healthy node that is running on it.
     // That node should keep running if this one is going to fail anyway.
     let (manifests, depth) = (args.manifests.clone(), args.depth);
@@ -434,7 +441,8 @@ async fn serve_node(
     }
     health.set_manifests_applied();
     let seed = u64::from_be_bytes(entropy::bytes()?);
-    driver.connect(LinkOptions { retry_max: args.reconnect_max, seed, s2s: args.s2s.clone(), secrets });
+    let store = args.store.clone();
+    driver.connect(LinkOptions { retry_max: args.reconnect_max, seed, s2s: args.s2s.clone(), secrets, store });
     let source =
         args.manifests.clone().map(|manifests| Source { manifests, depth: args.depth, store: args.store.clone() });
     match run_with_reloads(driver, control, hangups, source).await? {}

@@ -176,6 +176,7 @@ impl Driver {
                         self.reconcile_link(now)?;
                     }
                 }
+                LinkEvent::Input(Input::Stanza(stanza)) if self.handle_probe(&stanza) => self.metrics.count_stanza(),
                 LinkEvent::Input(input) => {
                     if matches!(input, Input::Stanza(_)) {
                         self.metrics.count_stanza();

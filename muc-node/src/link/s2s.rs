@@ -5,7 +5,8 @@
 //! of output to the connections, and receives batches of stanzas from them. Both channels have a small capacity, which
 //! provides back-pressure in each direction.
 //!
-//! A peer on a constrained link gets a single connection for both directions instead, if it supports that ([`compact`]).
+//! A peer that is paired ([`pairing`]) or on a constrained link gets a single connection for both directions instead, if it
+//! supports that ([`compact`]).
 
 mod accept;
 mod args;
@@ -19,6 +20,7 @@ mod fixture;
 mod handshake;
 mod identity;
 mod outgoing;
+pub(crate) mod pairing;
 mod peers;
 mod resolve;
 pub mod secrets;
@@ -39,7 +41,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::runtime::{self, Handle};
 use tokio::sync::{mpsc, watch};
 use warren_admin::{Encoding, PeerLink};
-use warren_model::{Now, S2sConfig, ServiceConfig};
+use warren_model::{Now, PairingRole, S2sConfig, ServiceConfig};
 use warren_node::{Input, Node};
 use warren_room::Site;
 use warren_stream::{Backoff, CloseReason};
@@ -50,6 +52,7 @@ use crate::cluster::{Cluster, PeerLinkEvent};
 use compact::{End, Links, Negotiations};
 use failures::{Failure, Failures};
 use outgoing::Outgoing;
+use pairing::keyring::{Keyring, Keys};
 use peers::Peers;
 use shared::{Inbound, Shared, StreamEvent};
 use traffic::TrafficTable;
@@ -99,6 +102,8 @@ struct Open {
     outgoing: Outgoing,
     links: Links,
     traffic: TrafficTable,
+    /// The latest copy of the stored keys. `None` until a peer is paired.
+    keys: Option<Keys>,
     stream_events: mpsc::UnboundedReceiver<StreamEvent>,
     stanzas: mpsc::Receiver<Vec<Inbound>>,
     /// Items that were received on `stanzas` but have not been processed yet.
@@ -230,6 +235,12 @@ impl Streams {
         self.drain_stream_events();
         let State::Open(open) = &mut self.state else { return };
         if open.shared.is_some() && !Arc::ptr_eq(&open.site.borrow(), node.site()) {
+            for (domain, before) in &open.site.borrow().peers {
+                if node.site().peers.get(domain).is_none_or(|peer| peer.streams.pairing != before.streams.pairing) {
+                    self.failures.forget(domain);
+                    open.traffic.set_authentication(domain, None);
+                }
+            }
             open.traffic.set_peers(node.site());
             open.links.set_peers(node.site(), now.mono);
             open.site.send_replace(node.site().clone());
@@ -261,12 +272,33 @@ impl Streams {
             } else {
                 is_xml.then_some(Encoding::Xml)
             },
+            authentication: traffic.authentication(),
             is_constrained: open.site.borrow().peers.get(domain)?.slow,
             bytes_sent: traffic.totals().sent,
             bytes_received: traffic.totals().received,
             round_trip_millis: estimate.round_trip.and_then(|time| time.as_millis().try_into().ok()),
             bits_per_second: estimate.bytes_per_second.map(|rate| rate.saturating_mul(8)),
         })
+    }
+
+    /// The problem with the pairing code that this site has issued for a peer.
+    pub fn pairing_error(&self, domain: &str, now: Duration) -> Option<String> {
+        if self.failures.is_code_reused(domain, now) {
+            return Some(format!("a site was refused as {domain}, because {}", pairing::Refusal::Used.text()));
+        }
+        let State::Open(open) = &self.state else { return None };
+        let site = open.site.borrow();
+        let pairing = site.peers.get(domain)?.streams.pairing.as_ref()?;
+        let is_expired = matches!(pairing.role, PairingRole::Invited { expires } if crate::clock::wall() >= expires);
+        let is_void = is_expired && open.keys.as_ref()?.of_peer(domain, pairing).is_none();
+        is_void.then(|| format!("{domain} is not paired, and its pairing code has expired"))
+    }
+
+    /// Ends the backoff after a failed attempt to connect to `domain`.
+    pub fn retry_now(&mut self, domain: &str) {
+        if let State::Open(open) = &mut self.state {
+            open.outgoing.retry_now(domain, crate::clock::boot());
+        }
     }
 
     /// Converts about `max_bytes` of received stanzas to events for [`Streams::poll`]. Returns their approximate size
@@ -324,6 +356,13 @@ impl Streams {
                 }
             }
             StreamEvent::Written => {}
+            StreamEvent::Keys(keys) => {
+                if let (Some(_), Some(before)) = (&open.shared, &open.keys) {
+                    open.links.reconnect_paired(|domain, pairing| keys.outdates(before, domain, pairing), now);
+                }
+                open.keys = Some(keys);
+            }
+            StreamEvent::CodeReused(domain) => self.failures.record_reused_code(domain, now),
             StreamEvent::Acknowledged(domain, write) => {
                 open.events.push_back(LinkEvent::Input(Input::Acknowledged(domain, write)));
             }
@@ -408,6 +447,7 @@ impl Open {
             secrets: options.secrets.clone(),
             certificates,
             resolver,
+            keyring: Keyring::start(&options.store, peers.clone(), stream_events_tx.clone())?,
             peers,
             traffic: traffic.clone(),
             negotiations,
@@ -434,6 +474,7 @@ impl Open {
             outgoing: Outgoing::new(backoff, options.seed),
             links,
             traffic,
+            keys: None,
             stream_events,
             stanzas,
             unread: VecDeque::new(),

@@ -15,6 +15,7 @@ mod crowd;
 mod docs;
 mod health;
 mod import;
+mod pairing;
 mod releases;
 mod reload;
 mod restart;

@@ -12,9 +12,11 @@ mod call;
 mod change;
 mod console;
 mod dashboard;
+mod fleet;
 mod generate;
 mod list;
 mod log;
+pub mod peer;
 mod status;
 mod table;
 #[cfg(test)]
@@ -27,7 +29,7 @@ use std::sync::Arc;
 use warren_admin::{Request, Service};
 
 pub use self::accounts::{AccountCommand, AppPasswordCommand, GuestLinkCommand};
-pub use self::args::{Command, EraseArgs, ExportArgs, Format, LogArgs, Output};
+pub use self::args::{Command, EraseArgs, ExportArgs, Format, LogArgs, Output, OverviewArgs};
 use self::console::Console;
 pub use self::generate::Generate;
 pub use self::table::Table;
@@ -62,8 +64,8 @@ async fn execute(command: &Command, service: Arc<dyn Service>, console: &mut Con
 async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Console) -> anyhow::Result<ExitCode> {
     let service = &*shared;
     match command {
-        Command::Status(output) => return status::run(*output, service, console).await,
-        Command::Peers(output) => list::peers(*output, service, console).await,
+        Command::Status(args) => return status::run(*args, service, console).await,
+        Command::Peers(args) => list::peers(*args, service, console).await,
         Command::Rooms(output) => list::rooms(*output, service, console).await,
         Command::Occupants(args) => list::occupants(args, service, console).await,
         Command::Bans(args) => list::bans(args, service, console).await,

@@ -17,6 +17,15 @@ pub enum Request {
     Domains,
     /// Lists the peerings, one `Peering` each.
     Peers,
+    /// Reports the settings that pairing needs, in one `Site`.
+    Site,
+    /// Tests a peer. Yields one `CheckStep` for each step, up to the first one that fails.
+    CheckPeer {
+        /// The name or the domain of the FederationPeer.
+        peer: String,
+    },
+    /// Replaces the key with which the site authenticates to paired sites. Yields one `Outcome`.
+    RotateKey,
     /// Lists the rooms in the order of their addresses, one `Room` each.
     Rooms,
     /// Lists a room's occupants, one `Occupant` each.
@@ -139,6 +148,9 @@ impl Request {
             Self::Status => "status",
             Self::Domains => "domains",
             Self::Peers => "peers",
+            Self::Site => "peer",
+            Self::CheckPeer { .. } => "peer check",
+            Self::RotateKey => "peer rotate-key",
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
             Self::Log { .. } | Self::Search { .. } => "log",
@@ -159,7 +171,9 @@ impl Request {
     /// The permission that the caller needs.
     pub fn access(&self) -> Access {
         match self {
-            Self::Status | Self::Domains | Self::Peers | Self::Rooms => Access::Inspect,
+            Self::Status | Self::Domains | Self::Peers | Self::Rooms | Self::Site | Self::CheckPeer { .. } => {
+                Access::Inspect
+            }
             Self::Occupants { .. }
             | Self::Log { .. }
             | Self::Search { .. }
@@ -172,6 +186,7 @@ impl Request {
             | Self::Destroy { .. }
             | Self::Announce { .. }
             | Self::Erase { .. }
+            | Self::RotateKey
             | Self::Reload => Access::Change,
             Self::Accounts(request) => request.access(),
         }

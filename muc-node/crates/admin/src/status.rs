@@ -4,6 +4,8 @@ use jid::BareJid;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::Authentication;
+
 /// The health of a whole service. One node reports its own share in the same form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -37,6 +39,8 @@ pub struct NodeStatus {
     pub version: String,
     /// The commit from which the program was built. Empty if it is unknown.
     pub commit: String,
+    /// Whether the node understands pairing and the other fleet settings of a FederationPeer.
+    pub supports_fleets: bool,
     /// The start time of the process.
     pub started: Option<Timestamp>,
     /// The result of the readiness probe.
@@ -152,12 +156,23 @@ pub struct PeerSummary {
     pub link: Option<PeerLink>,
 }
 
+impl PeerSummary {
+    /// Whether nothing has shown, since the nodes started, if the peer can be reached.
+    pub fn is_untested(&self) -> bool {
+        let has_authenticated = self.link.is_some_and(|link| link.authentication.is_some());
+        self.state == PeeringState::Idle && self.bytes_received == 0 && !has_authenticated
+    }
+}
+
 /// The connections to one peer site in S2S mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PeerLink {
     /// The encoding of the stanzas for the peer. `None` while there is no connection to it.
     pub encoding: Option<Encoding>,
+    /// How the peer last authenticated. `None` if it has not since the nodes started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub authentication: Option<Authentication>,
     /// Whether the peer's profile is `Slow` or `HF`.
     #[serde(rename = "constrained")]
     pub is_constrained: bool,
@@ -177,6 +192,7 @@ impl PeerLink {
     pub fn merge(self, other: Self) -> Self {
         Self {
             encoding: self.encoding.max(other.encoding),
+            authentication: self.authentication.into_iter().chain(other.authentication).min(),
             is_constrained: self.is_constrained || other.is_constrained,
             bytes_sent: self.bytes_sent + other.bytes_sent,
             bytes_received: self.bytes_received + other.bytes_received,

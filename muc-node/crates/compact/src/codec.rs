@@ -198,6 +198,7 @@ impl Codec {
             }
             _ if self.peer_limit.is_none() => return Err(DecodeError::Malformed("the first frame is not a hello")),
             Frame::Dialback(key) => Event::Control(Control::Dialback { key }),
+            Frame::Pair(pair) => Event::Control(Control::Pair(pair)),
             Frame::Authenticated(_) => Event::Control(Control::Authenticated),
             _ if !self.authenticated => return Err(DecodeError::NotAuthorized),
             Frame::Stanza(body) => self.handle_stanza(&body, true)?,

@@ -40,7 +40,7 @@ pub use object::{
     Address, Body, BodySummary, ClientRoom, ClientSettings, Kind as ObjectKind, Object, ObjectName, ObjectSummary,
 };
 pub use peer::{
-    AuthMethod, Endpoint, FlavourHint, LinkProfile, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemoteKick,
+    AuthMethod, Endpoint, FlavourHint, LinkProfile, Pairing, PairingRole, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemoteKick,
     RemoteModeration, RemotePolicy, Vouch,
 };
 pub use query::{ArchiveRef, Backlog, LaneRow, LoadLimits, Query, QueryResult, RoomSummary, RowSize, WrittenRange};

@@ -1,13 +1,13 @@
 //! The configuration of a `FederationPeer`: a remote site that may share rooms with this one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::PeerLimits;
 use crate::backlog::BacklogLimits;
 use crate::defaults::legacy;
+use crate::{PeerLimits, Secret, UnixMs};
 
 /// One allow-listed remote domain (`FederationPeer`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +24,15 @@ pub struct PeerConfig {
     /// enters one, the node creates a local room that federates with it.
     #[serde(default)]
     pub their_rooms: PeerRooms,
+    /// Whether each room that the peer may join offers itself to the peer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub offers_rooms: bool,
+    /// Whether the peer is this site's hub, so that this site keeps a copy of each room that the peer offers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub subscribe: bool,
+    /// Whether invitations and private conversations may cross the link to the peer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_user_rooms: bool,
     /// The peer's implementation of XEP-0289.
     #[serde(default)]
     pub flavour: FlavourHint,
@@ -38,6 +47,10 @@ pub struct PeerConfig {
     /// this field treats the peer as slow.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hf: bool,
+    /// Whether the upstream room of each peering sends the number of its occupants instead of listing them. The setting
+    /// of either site is enough.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub presence_summary: bool,
     /// Limits on the peer's traffic.
     #[serde(default)]
     pub limits: PeerLimits,
@@ -68,6 +81,13 @@ impl PeerConfig {
             (true, true) => LinkProfile::Hf,
         }
     }
+}
+
+/// The next site on the way to the users of `domain`: the peer that vouches for it most specifically, and among equals
+/// the hub. The caller must exclude the site's own domains. A suspended peer keeps its routes.
+pub fn route_to<'a>(peers: &'a BTreeMap<Box<str>, PeerConfig>, domain: &str) -> Option<&'a PeerConfig> {
+    let ranked = peers.values().filter_map(|peer| Some((peer, peer.vouch.specificity(domain)?)));
+    ranked.max_by_key(|(peer, rank)| (*rank, peer.subscribe)).map(|(peer, _)| peer)
 }
 
 /// The type of network link to a peer, ordered from the fastest to the slowest.
@@ -144,10 +164,29 @@ impl PeerRooms {
 /// The users whose stanzas a peer may relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Vouch {
-    /// Users of these domains.
+    /// Users of these domains. An entry such as `*.example.org` stands for all domains below `example.org`.
     Domains(BTreeSet<Box<str>>),
     /// Users of any domain except this site's own user domains (`homeDomains`).
     Any,
+}
+
+impl Vouch {
+    /// Whether the setting covers `domain`. The caller must exclude the site's own domains.
+    pub fn covers(&self, domain: &str) -> bool {
+        self.specificity(domain).is_some()
+    }
+
+    /// How closely the setting matches `domain`, or `None` if it does not cover it. An exact entry ranks above a
+    /// suffix, a longer suffix above a shorter one, and [`Self::Any`] last.
+    pub fn specificity(&self, domain: &str) -> Option<usize> {
+        let Self::Domains(entries) = self else { return Some(0) };
+        if entries.contains(domain) {
+            return Some(usize::MAX);
+        }
+        // `*` sorts before every character of a domain. A suffix keeps its dot, and so matches whole labels.
+        let suffixes = entries.iter().map_while(|entry| entry.strip_prefix('*'));
+        suffixes.filter(|suffix| domain.len() > suffix.len() && domain.ends_with(suffix)).map(str::len).max()
+    }
 }
 
 impl Default for Vouch {
@@ -223,6 +262,42 @@ pub struct PeerStreams {
     pub authorities: String,
     /// Pinned public keys, as hexadecimal SHA-256 digests. A certificate with a pinned key needs no trusted CA.
     pub keys: BTreeSet<Box<str>>,
+    /// If set, the peer authenticates only with its site key, on the compact link.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pairing: Option<Pairing>,
+}
+
+/// The origin of the trust between two paired sites. A *pin* is the hexadecimal SHA-256 hash of an Ed25519 public key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pairing {
+    /// The pin of the key that the pairing code contains.
+    pub code: Box<str>,
+    /// The peer's part in the pairing.
+    pub role: PairingRole,
+}
+
+impl Pairing {
+    /// Whether the peer has issued the code, so that this site opens the connections.
+    pub fn is_hub(&self) -> bool {
+        matches!(self.role, PairingRole::Hub { .. })
+    }
+}
+
+/// A peer's part in a pairing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PairingRole {
+    /// This site has issued the code for the peer.
+    Invited {
+        /// The deadline for the peer's first connection.
+        expires: UnixMs,
+    },
+    /// The peer has issued the code.
+    Hub {
+        /// The pin of the peer's site key at that time.
+        key: Box<str>,
+        /// The seed of the key that the code contains.
+        code_seed: Secret,
+    },
 }
 
 /// One address of a server.

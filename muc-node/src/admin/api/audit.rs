@@ -116,6 +116,9 @@ impl<'a> Arguments<'a> {
             Request::Status
             | Request::Domains
             | Request::Peers
+            | Request::Site
+            | Request::CheckPeer { .. }
+            | Request::RotateKey
             | Request::Rooms
             | Request::Backup
             | Request::Reload => none,

@@ -1,5 +1,6 @@
 //! Gives the handlers of the administration API access to the event loop, the store and the other nodes.
 
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -30,13 +31,21 @@ pub(crate) struct Context {
     control: Control,
     store: StoreUrl,
     store_location: String,
+    manifests: Option<PathBuf>,
     readers: ReaderPool,
     members: Members,
     runtime: Handle,
 }
 
 impl Context {
-    pub(super) fn new(name: &str, store: StoreUrl, health: Arc<Health>, control: Control, runtime: Handle) -> Self {
+    pub(super) fn new(
+        name: &str,
+        store: StoreUrl,
+        manifests: Option<PathBuf>,
+        health: Arc<Health>,
+        control: Control,
+        runtime: Handle,
+    ) -> Self {
         Self {
             name: name.to_owned(),
             domain: OnceLock::new(),
@@ -46,6 +55,7 @@ impl Context {
             readers: ReaderPool::new(store.clone()),
             store_location: store.location(),
             store,
+            manifests,
             members: Members::default(),
             runtime,
         }
@@ -108,6 +118,11 @@ impl Context {
     /// See [`StoreUrl::location`].
     pub fn store_location(&self) -> &str {
         &self.store_location
+    }
+
+    /// The absolute path of `--manifests`.
+    pub(super) fn manifests(&self) -> Option<&Path> {
+        self.manifests.as_deref()
     }
 
     pub(super) fn readers(&self) -> &ReaderPool {

@@ -16,6 +16,8 @@ use warren_model::Shard;
 use super::Context;
 use super::conversations::SupportsConversations;
 use super::members::Member;
+use super::pairing::SupportsPairing;
+use super::peer_check::Probe;
 use super::reads::LoadedRooms;
 use super::status::{LocalPeerings, LocalStatus};
 use crate::admin::actions::Execute;
@@ -43,6 +45,8 @@ async fn run_task(context: &Arc<Context>, name: &str, input: &[u8]) -> Result<Ve
         Execute::NAME => run_encoded::<Execute>(context, input).await,
         LoadedRooms::NAME => run_encoded::<LoadedRooms>(context, input).await,
         SupportsConversations::NAME => run_encoded::<SupportsConversations>(context, input).await,
+        SupportsPairing::NAME => run_encoded::<SupportsPairing>(context, input).await,
+        Probe::NAME => run_encoded::<Probe>(context, input).await,
         _ => Err(Error::new(
             ErrorKind::Unsupported,
             format!("the node {} does not know the task {name}: finish the rolling upgrade", context.name()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use warren_admin::{Direction, PeerSummary, Peering, PeeringState};
 use warren_egress::OutageKind;
-use warren_model::{PeerConfig, PeeringStatus};
+use warren_model::{Pairing, PeerConfig, PeeringStatus, Vouch};
 use warren_node::Node;
 use warren_node::monitor::{GapTotals, Histogram};
 use warren_room::{JoinRefusal, PeeringHealth, PeeringReason, Site};
@@ -19,6 +19,10 @@ use crate::link::Link;
 
 /// A peer is reported as lagging if it has left a room log entry unacknowledged for this many times its `ackTimeout`.
 const LAG_ACK_TIMEOUTS: u32 = 3;
+const PAIRED_OUTAGE_REMEDY: &str = "On the invited site, run `peer join` if it has not joined yet, and then `peer check`. \
+                                    Both sites keep their messages, and exchange them after the outage.";
+const PAIRING_REMEDY: &str = "Unless the intended site is connected, run `peer invite --replace` at the hub and \
+                              `peer join --replace` with the new code. Each site needs its own code.";
 
 /// The state of the federation with one peer site.
 #[derive(Debug, Default)]
@@ -86,6 +90,14 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
             let (reason, message) =
                 (Reason::PeerProtocolError, format!("the compact link to {domain} was closed: {error}"));
             sample.findings.push(Finding::warning(reason, domain, message, remedy(reason)));
+        }
+        if let Some(Link::S2s(streams)) = link
+            && let Some(error) = streams.pairing_error(domain, now)
+        {
+            let reason = Reason::PeerAuthenticationFailed;
+            if sample.findings.iter().all(|finding| finding.reason != reason) {
+                sample.findings.push(Finding::warning(reason, domain, error, PAIRING_REMEDY));
+            }
         }
         if let Some(traffic) = node.monitor().traffic(domain) {
             (sample.summary.bytes_sent, sample.summary.bytes_received) = (traffic.bytes_sent, traffic.bytes_received);
@@ -158,8 +170,11 @@ impl<'a> Tally<'a> {
         use JoinRefusal::{NoUserAdmitted, NotVouched, SiteNotAllowed, TooFrequent, UserNotAdmitted};
         Some(match peering.reason {
             // The `vouch` setting lists the domains whose users a site may bring into a room. Omitting a guest's domain
-            // is usually deliberate. Omitting the domain of that site's own users is a mistake, and so is severe.
-            PeeringReason::NotVouchedByPeer(domain) => (Reason::UsersNotVouched, site.home_domains.contains(&**domain)),
+            // is usually deliberate. Omitting the domain of any site's own users is a mistake, and so is severe.
+            PeeringReason::NotVouchedByPeer(domain) => {
+                let is_listed = |peer: &PeerConfig| peer.vouch != Vouch::Any && peer.vouch.covers(domain);
+                (Reason::UsersNotVouched, site.home_domains.contains(&**domain) || site.peers.values().any(is_listed))
+            }
             PeeringReason::NotVouchedHere(domain) | PeeringReason::Refused(NotVouched(domain)) => {
                 let parent = self.config.domain.split_once('.').map(|(_, parent)| parent);
                 (Reason::UsersNotVouched, parent == Some(&**domain))
@@ -194,7 +209,8 @@ impl<'a> Tally<'a> {
         if let Some(outage) = outage.filter(|_| !in_maintenance && !config.suspended) {
             affected.remove(&Reason::PeerUnreachable);
             let reason = Reason::PeerUnreachable;
-            let finding = Finding::error(reason, domain, outage.describe(), remedy(reason));
+            let remedy = config.streams.pairing.as_ref().map_or(remedy(reason), |_| PAIRED_OUTAGE_REMEDY);
+            let finding = Finding::error(reason, domain, outage.describe(), remedy);
             sample.findings.push(finding.error_if(users_affected));
             if summary.state <= PeeringState::Unreachable {
                 (summary.state, summary.reason) = (PeeringState::Unreachable, outage.describe());
@@ -205,7 +221,11 @@ impl<'a> Tally<'a> {
         if let Some(error) = authentication_error.filter(|_| is_unreachable || summary.joined == 0) {
             let reason = Reason::PeerAuthenticationFailed;
             let message = format!("S2S authentication with {domain} fails: {error}");
-            sample.findings.push(Finding::error(reason, domain, message, remedy(reason)).error_if(users_affected));
+            let pairing = config.streams.pairing.as_ref();
+            let remedy = pairing.map_or(remedy(reason), |_| PAIRING_REMEDY);
+            // A site that its hub refuses has no shared rooms yet that could show the failure.
+            let is_severe = users_affected || pairing.is_some_and(Pairing::is_hub) && summary.peerings == 0;
+            sample.findings.push(Finding::error(reason, domain, message, remedy).error_if(is_severe));
         }
         for (reason, Affected { example, is_severe, has_others }) in affected {
             let cause = match reason {
@@ -241,7 +261,8 @@ fn remedy(reason: Reason) -> &'static str {
              administrator to correct the uplink. The peer tries again within 80 s by default."
         }
         Reason::UsersNotVouched => {
-            "On the site that refuses the users, add their domain to spec.vouch.domains of the FederationPeer."
+            "On the site that refuses the users, add their domain to spec.vouch.domains of the FederationPeer. For \
+             the sites behind a hub, add a suffix such as *.fleet.example."
         }
         Reason::PeerLagging => {
             "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow or HF on both sites."

@@ -12,10 +12,12 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 use tokio_rustls::rustls;
+use warren_admin::Authentication;
 use warren_model::AuthMethod;
 use warren_stream::incoming::{CertificateCheck, Event, Incoming, Verdict};
 use warren_tls::{BoxedIo, ConnectionLimit};
 
+use super::certificates::method;
 use super::compact::handshake::{self as compact, Outcome};
 use super::dial::{send, verify};
 use super::traffic::Meter;
@@ -145,7 +147,7 @@ impl Connection {
         timeout(silence_limit(tuning), socket.peek(&mut first)).await.ok()?.ok()?;
         let handle = tuning.constrained.as_ref().map(|_| socket.as_fd().try_clone_to_owned()).transpose().ok()?;
         let (io, meter) = Meter::wrap(Box::pin(socket));
-        let tls = shared.certificates.has_own();
+        let tls = shared.certificates.has_own() || shared.policy.require_tls;
         let (policy, secrets) = (shared.policy.clone(), shared.secrets.borrow().clone());
         let stream = Incoming::new(&shared.domain, policy, shared.limits, secrets, tls, entropy::bytes().ok()?);
         let shutdown = shared.shutdown.clone();
@@ -163,7 +165,7 @@ impl Connection {
             closed_cleanly: false,
             awaits_tls_data: false,
         };
-        if tls && first == [TLS_HANDSHAKE_BYTE] {
+        if first == [TLS_HANDSHAKE_BYTE] && (tls || connection.shared.peers.has_paired()) {
             connection.start_tls().await?;
         }
         Some(connection)
@@ -208,6 +210,10 @@ impl Connection {
         let mut ack_poll = interval(ACK_POLL_INTERVAL);
         ack_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
+            // The domain may have been paired since it authenticated.
+            if self.stream.authenticated_domains().any(|domain| self.shared.peers.is_paired(domain)) {
+                return false;
+            }
             while self.verifications.len() < MAX_PENDING_VERIFICATIONS
                 && let Some(event) = self.stream.poll()
             {
@@ -225,6 +231,8 @@ impl Connection {
                 Some(result) = self.verifications.join_next() => if let Ok((from, verdict)) = result {
                     if verdict == Verdict::Invalid {
                         report_refusal(&self.shared, &from, "its dialback key is invalid");
+                    } else if verdict == Verdict::Valid {
+                        self.shared.traffic.set_authentication(&from, Some(Authentication::Dialback));
                     }
                     self.stream.complete_verification(&from, verdict);
                 },
@@ -396,13 +404,16 @@ fn report_refusal(shared: &Shared, domain: &str, why: &'static str) {
     }
 }
 
-/// Makes `check` report an invalid certificate if the server cannot fall back to dialback.
+/// Makes `check` record a valid certificate, and report an invalid one if the server cannot fall back to dialback.
 fn report_invalid(shared: Arc<Shared>, check: CertificateCheck) -> CertificateCheck {
     Box::new(move |domain| {
         let is_valid = check(domain);
-        if !is_valid && shared.peers.get(domain).proof == AuthMethod::Certificate {
+        let peer = shared.peers.get(domain);
+        if is_valid {
+            shared.traffic.set_authentication(domain, Some(method(&peer, true)));
+        } else if peer.proof == AuthMethod::Certificate {
             report_refusal(&shared, domain, "the server does not meet spec.auth of its FederationPeer");
-        } else if !is_valid && !shared.policy.dialback {
+        } else if !shared.policy.dialback {
             report_refusal(&shared, domain, "its certificate is not valid, and mechanisms does not list Dialback");
         }
         is_valid

@@ -3,13 +3,16 @@
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 use clap::Args;
+use tokio_rustls::rustls::RootCertStore;
 use warren_model::S2sConfig;
 
 use super::DEFAULT_PORT;
 use super::certificates::Certificates;
 use super::resolve::Resolver;
+
+const SYSTEM_CAS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// The flags for S2S mode.
 #[derive(Clone, Debug, Args)]
@@ -25,7 +28,7 @@ pub struct S2sArgs {
     #[arg(long, env = "WARREN_S2S_KEY", value_name = "FILE", requires = "s2s_cert")]
     s2s_key: Option<PathBuf>,
     /// CA certificates for verifying other servers (PEM)
-    #[arg(long, env = "WARREN_S2S_CA", value_name = "FILE", default_value = "/etc/ssl/certs/ca-certificates.crt")]
+    #[arg(long, env = "WARREN_S2S_CA", value_name = "FILE", default_value = SYSTEM_CAS)]
     s2s_ca: PathBuf,
     /// DNS server for looking up other servers. Default: the system's DNS servers
     #[arg(long, env = "WARREN_DNS", value_name = "ADDR")]
@@ -39,13 +42,19 @@ impl S2sArgs {
     }
 
     pub(super) fn load_certificates(&self, policy: &S2sConfig) -> anyhow::Result<Certificates> {
-        match (&self.s2s_cert, &self.s2s_key) {
-            (Some(cert), Some(key)) => Certificates::read(cert, key, &self.s2s_ca).context("--s2s-cert cannot be used"),
-            _ if policy.require_tls => {
-                bail!("transport.s2s needs --s2s-cert and --s2s-key, or requireTls: false for a network that you trust")
-            }
-            _ => Certificates::none(&self.s2s_ca).context("--s2s-ca cannot be used"),
+        if let (Some(cert), Some(key)) = (&self.s2s_cert, &self.s2s_key) {
+            return Certificates::read(cert, key, &self.s2s_ca).context("--s2s-cert cannot be used");
         }
+        if policy.require_tls {
+            tracing::info!("without --s2s-cert, only paired sites and servers that allow dialback accept this site");
+        }
+        // Paired sites need no CA, so their machines may have none.
+        let roots = if self.s2s_ca.as_os_str() == SYSTEM_CAS && !self.s2s_ca.exists() {
+            RootCertStore::empty()
+        } else {
+            std::fs::read(&self.s2s_ca).and_then(|pem| warren_tls::roots(&pem)).context("--s2s-ca cannot be used")?
+        };
+        Certificates::generate(roots).context("cannot generate a certificate")
     }
 
     pub(super) fn bind(&self) -> anyhow::Result<TcpListener> {

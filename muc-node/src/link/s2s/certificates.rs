@@ -16,14 +16,15 @@ use tokio_rustls::rustls::crypto::aws_lc_rs::kx_group;
 use tokio_rustls::rustls::crypto::{
     CryptoProvider, WebPkiSupportedAlgorithms, aws_lc_rs, verify_tls12_signature, verify_tls13_signature,
 };
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use tokio_rustls::rustls::server::{Acceptor, ParsedCertificate, ServerSessionMemoryCache};
 use tokio_rustls::rustls::{
-    ClientConfig, ConfigBuilder, ConnectionCommon, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
-    ServerConfig, SignatureScheme,
+    ClientConfig, ConfigBuilder, ConnectionCommon, DigitallySignedStruct, DistinguishedName, Error, ProtocolVersion,
+    RootCertStore, ServerConfig, SignatureScheme,
 };
 use tokio_rustls::{LazyConfigAcceptor, TlsConnector};
+use warren_admin::Authentication;
 use warren_model::{AuthMethod, PeerStreams};
 use warren_stream::dialback::to_ascii;
 use warren_stream::incoming::CertificateCheck;
@@ -37,9 +38,15 @@ const ALPN: &[u8] = b"xmpp-server";
 const MAX_COMPACT_SESSIONS: usize = 256;
 /// The label of the TLS exporter (RFC 8446 section 7.5) from which a [`ChannelBinding`] is derived.
 const EXPORTER_LABEL: &[u8] = b"EXPERIMENTAL warren-compact/1";
+const PAIRING_EXPORTER_LABEL: &[u8] = b"EXPERIMENTAL warren-pairing/1";
 
-/// A random value that only the two ends of one TLS connection know.
-pub(super) type ChannelBinding = [u8; 16];
+/// Random values that only the two ends of one TLS connection know.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct ChannelBinding {
+    pub id: [u8; 16],
+    /// The value that paired sites sign. `None` before TLS 1.3, where two connections can share it (RFC 7627).
+    pub signed: Option<[u8; 32]>,
+}
 
 /// The options of an outgoing TLS handshake.
 #[derive(Clone, Copy, Debug, Default)]
@@ -65,8 +72,7 @@ pub(super) struct Tls {
     client: Arc<ClientConfig>,
     /// The configuration for [`Offer::is_small`].
     small_client: Arc<ClientConfig>,
-    /// `None` if the node has no certificate.
-    server: Option<Arc<ServerConfig>>,
+    server: Arc<ServerConfig>,
     /// The sessions of compact links. They have their own cache, so that other servers cannot displace them.
     compact_sessions: Arc<ServerSessionMemoryCache>,
     roots: RootCertStore,
@@ -87,30 +93,24 @@ impl Certificates {
                 client(provider)?.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(io::Error::other)
             };
             let (client, small_client) = (with_identity(provider())?.into(), with_identity(small_provider())?.into());
-            let server = ServerConfig::builder_with_provider(provider())
-                .with_safe_default_protocol_versions()
-                .map_err(io::Error::other)?
-                .with_client_cert_verifier(Arc::new(DeferredVerifier(algorithms())))
-                .with_single_cert(chain, key)
-                .map_err(io::Error::other)?;
-            Ok(Tls { client, small_client, server: Some(Arc::new(server)), compact_sessions: session_cache(), roots })
+            Ok(Tls { client, small_client, server: server(chain, key)?, compact_sessions: session_cache(), roots })
         })?))
     }
 
-    /// Loads only the CAs, for a node without a certificate.
-    pub fn none(ca: &Path) -> io::Result<Self> {
-        let small_client = client(small_provider())?.with_no_client_auth().into();
-        let client = client(provider())?.with_no_client_auth().into();
+    /// Generates a self-signed certificate for the listener of a node that has none. It only enables encryption.
+    pub fn generate(roots: RootCertStore) -> anyhow::Result<Self> {
+        let generated = rcgen::generate_simple_self_signed(Vec::new())?;
+        let key = PrivateKeyDer::Pkcs8(generated.signing_key.serialize_der().into());
         Ok(Self::None(Arc::new(Tls {
-            client,
-            small_client,
-            server: None,
+            client: client(provider())?.with_no_client_auth().into(),
+            small_client: client(small_provider())?.with_no_client_auth().into(),
+            server: server(vec![generated.cert.der().clone()], key)?,
             compact_sessions: session_cache(),
-            roots: warren_tls::roots(&std::fs::read(ca)?)?,
+            roots,
         })))
     }
 
-    /// Whether the node has a certificate to present.
+    /// Whether the node has a certificate for its domain.
     pub fn has_own(&self) -> bool {
         matches!(self, Self::Own(_))
     }
@@ -153,7 +153,7 @@ impl Certificates {
         select_compact: impl FnOnce() -> bool,
     ) -> io::Result<Secured<CertificateCheck>> {
         let tls = self.get();
-        let mut server = tls.server.clone().ok_or_else(|| io::Error::other("there is no certificate"))?;
+        let mut server = tls.server.clone();
         let start = LazyConfigAcceptor::new(Acceptor::default(), io).await?;
         let is_offered =
             start.client_hello().alpn().is_some_and(|mut all| all.any(|name| name == warren_compact::ALPN));
@@ -174,15 +174,28 @@ impl Certificates {
 
 /// The connection's binding, if both ends have selected the compact link.
 fn compact_binding<Side>(session: &ConnectionCommon<Side>) -> io::Result<Option<ChannelBinding>> {
-    let is_selected = session.alpn_protocol() == Some(warren_compact::ALPN);
-    let binding = is_selected.then(|| session.export_keying_material([0; 16], EXPORTER_LABEL, None));
-    binding.transpose().map_err(io::Error::other)
+    if session.alpn_protocol() != Some(warren_compact::ALPN) {
+        return Ok(None);
+    }
+    let id = session.export_keying_material([0; 16], EXPORTER_LABEL, None).map_err(io::Error::other)?;
+    let signed = session.export_keying_material([0; 32], PAIRING_EXPORTER_LABEL, None).map_err(io::Error::other)?;
+    let is_unique = session.protocol_version() == Some(ProtocolVersion::TLSv1_3);
+    Ok(Some(ChannelBinding { id, signed: is_unique.then_some(signed) }))
+}
+
+/// The method by which an accepted peer that is not paired has authenticated.
+pub(super) fn method(peer: &PeerStreams, has_valid_certificate: bool) -> Authentication {
+    match (has_valid_certificate, peer.keys.is_empty()) {
+        (false, _) => Authentication::Dialback,
+        (true, true) => Authentication::Certificate,
+        (true, false) => Authentication::PinnedKey,
+    }
 }
 
 /// Whether a certificate chain authenticates `domain`. The settings in `peer` can replace the default CAs with pinned
 /// keys or a CA bundle.
 fn authenticates(roots: &RootCertStore, chain: &[CertificateDer<'_>], domain: &str, peer: &PeerStreams) -> bool {
-    if peer.proof == AuthMethod::Dialback {
+    if peer.proof == AuthMethod::Dialback || peer.pairing.is_some() {
         return false;
     }
     if !peer.keys.is_empty() {
@@ -222,6 +235,16 @@ fn small_provider() -> Arc<CryptoProvider> {
 
 pub(super) fn algorithms() -> WebPkiSupportedAlgorithms {
     provider().signature_verification_algorithms
+}
+
+fn server(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> io::Result<Arc<ServerConfig>> {
+    ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?
+        .with_client_cert_verifier(Arc::new(DeferredVerifier(algorithms())))
+        .with_single_cert(chain, key)
+        .map(Arc::new)
+        .map_err(io::Error::other)
 }
 
 fn client(provider: Arc<CryptoProvider>) -> io::Result<ConfigBuilder<ClientConfig, WantsClientCert>> {
@@ -431,6 +454,6 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let ca = Ca::new(dir.path()).unwrap();
         let certificates = certificates(&ca, "rooms.lit");
-        assert_eq!(certificates.get().server.as_ref().unwrap().max_early_data_size, 0);
+        assert_eq!(certificates.get().server.max_early_data_size, 0);
     }
 }

@@ -26,7 +26,7 @@ pub(super) use negotiations::Negotiations;
 
 /// Whether the node offers and accepts the compact link for this peer.
 pub(super) fn is_enabled(peer: &PeerConfig) -> bool {
-    peer.slow && matches!(peer.flavour, FlavourHint::Auto | FlavourHint::Warren)
+    (peer.slow || peer.streams.pairing.is_some()) && matches!(peer.flavour, FlavourHint::Auto | FlavourHint::Warren)
 }
 
 /// Identifies a connection, and decides which of several connections between two sites survives: the highest. Both ends

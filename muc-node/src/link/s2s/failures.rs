@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use warren_room::Site;
 
 /// How long the failure of an outgoing stream is reported. If the domain is still in use, the node retries within this
@@ -20,6 +21,11 @@ const INCOMING_RETENTION: Duration = Duration::from_secs(30);
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct NotAuthenticated(pub String);
+
+/// The error of an attempt that found no address.
+#[derive(Debug, thiserror::Error)]
+#[error("{0:#}")]
+pub(super) struct NoAddress(pub anyhow::Error);
 
 /// The error of an attempt that reached no server.
 #[derive(Debug, thiserror::Error)]
@@ -39,20 +45,38 @@ pub(super) struct DnsFailure {
 pub struct Failure {
     /// The cause, which may quote the remote server.
     pub error: String,
-    is_authentication: bool,
-    reached_server: bool,
-    at: Duration,
+    /// The step that failed.
+    pub stage: Stage,
+    /// The time of the failure.
+    pub at: Duration,
+}
+
+/// The steps of opening a stream, in their order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Stage {
+    Address,
+    Connection,
+    Negotiation,
+    Authentication,
 }
 
 impl Failure {
     pub(super) fn new(error: &anyhow::Error, at: Duration) -> Self {
-        let (is_authentication, reached_server) = (error.is::<NotAuthenticated>(), !error.is::<NoConnection>());
-        Self { error: format!("{error:#}"), is_authentication, reached_server, at }
+        let stage = if error.is::<NoAddress>() {
+            Stage::Address
+        } else if error.is::<NoConnection>() {
+            Stage::Connection
+        } else if error.is::<NotAuthenticated>() {
+            Stage::Authentication
+        } else {
+            Stage::Negotiation
+        };
+        Self { error: format!("{error:#}"), stage, at }
     }
 
     /// Whether a TCP connection was established.
     pub(super) fn reached_server(&self) -> bool {
-        self.reached_server
+        self.stage > Stage::Connection
     }
 }
 
@@ -63,6 +87,8 @@ pub struct Failures {
     incoming: BTreeMap<Box<str>, Failure>,
     /// Why a compact link was last closed because of invalid data, and when.
     faults: BTreeMap<Box<str>, (String, Duration)>,
+    /// When a second site last presented a peer's pairing code.
+    reused_codes: BTreeMap<Box<str>, Duration>,
 }
 
 impl Failures {
@@ -76,8 +102,7 @@ impl Failures {
     pub(super) fn record_incoming(&mut self, domain: &str, error: &str, site: &Site, now: Duration) {
         if site.peers.contains_key(domain) {
             let error = format!("an incoming stream failed, because {error}");
-            self.incoming
-                .insert(domain.into(), Failure { error, is_authentication: true, reached_server: true, at: now });
+            self.incoming.insert(domain.into(), Failure { error, stage: Stage::Authentication, at: now });
         }
     }
 
@@ -89,6 +114,22 @@ impl Failures {
     /// Why the compact link to `domain` was recently closed because of invalid data. It may quote the peer.
     pub fn fault(&self, domain: &str, now: Duration) -> Option<&str> {
         self.faults.get(domain).filter(|(_, at)| now < *at + FAULT_RETENTION).map(|(error, _)| &**error)
+    }
+
+    pub(super) fn record_reused_code(&mut self, domain: Box<str>, now: Duration) {
+        self.reused_codes.insert(domain, now);
+    }
+
+    pub(super) fn is_code_reused(&self, domain: &str, now: Duration) -> bool {
+        self.reused_codes.get(domain).is_some_and(|at| now < *at + FAULT_RETENTION)
+    }
+
+    /// Drops the failures of a peer that was removed or has a new pairing code.
+    pub(super) fn forget(&mut self, domain: &str) {
+        self.outgoing.remove(domain);
+        self.incoming.remove(domain);
+        self.faults.remove(domain);
+        self.reused_codes.remove(domain);
     }
 
     /// Records that an outgoing stream to `domain` is authenticated.
@@ -104,7 +145,7 @@ impl Failures {
     /// The error of a recent stream to or from `domain` that failed to authenticate.
     pub fn authentication_error(&self, domain: &str, now: Duration) -> Option<&str> {
         let incoming = || self.incoming.get(domain).filter(|failure| now < failure.at + INCOMING_RETENTION);
-        let outgoing = self.outgoing(domain, now).filter(|failure| failure.is_authentication);
+        let outgoing = self.outgoing(domain, now).filter(|failure| failure.stage == Stage::Authentication);
         outgoing.or_else(incoming).map(|failure| &*failure.error)
     }
 }

@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use tokio::sync::{mpsc, watch};
+use tokio_rustls::rustls::RootCertStore;
 use warren_model::S2sConfig;
 use warren_stream::DialbackSecrets;
-use warren_testkit::peers::Ca;
 use warren_xmpp::Limits;
 
 use super::Shared;
 use super::certificates::Certificates;
 use super::compact::Negotiations;
+use super::pairing::keyring::Keyring;
 use super::peers::Peers;
 use super::resolve::Resolver;
 use super::traffic::TrafficTable;
@@ -21,7 +22,6 @@ use super::traffic::TrafficTable;
 /// enabled, and there is no TLS and no FederationPeer. The channels to the event loop are closed, so a test must
 /// replace any channel that it reads.
 pub(super) fn shared(dns: SocketAddr) -> (Shared, watch::Sender<bool>) {
-    let dir = tempfile::tempdir().unwrap();
     let (shutdown, shutdown_rx) = watch::channel(false);
     let policy =
         S2sConfig { require_tls: false, external: false, dialback: true, blocked: [].into(), denied_networks: None };
@@ -30,8 +30,9 @@ pub(super) fn shared(dns: SocketAddr) -> (Shared, watch::Sender<bool>) {
         policy,
         limits: Limits::default(),
         secrets: watch::channel(DialbackSecrets::new(["secret"])).1,
-        certificates: Certificates::none(&Ca::new(dir.path()).unwrap().path()).unwrap(),
+        certificates: Certificates::generate(RootCertStore::empty()).unwrap(),
         resolver: Resolver::new(Some(dns)).unwrap(),
+        keyring: Keyring::without_store(),
         peers: Peers::new(Arc::default()).1,
         traffic: TrafficTable::default(),
         negotiations: Negotiations::default(),

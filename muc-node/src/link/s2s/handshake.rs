@@ -13,6 +13,7 @@ use futures::stream::{FuturesUnordered, StreamExt};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use warren_admin::Authentication;
 use warren_model::{AuthMethod, Endpoint, PeerStreams};
 use warren_stream::CloseReason;
 use warren_stream::outgoing::{Event, Outgoing, Purpose};
@@ -22,10 +23,10 @@ use warren_xmpp::StreamCondition;
 use self::timer::{LAST_DIALBACK_TIMEOUT, Timer};
 use super::Shared;
 use super::accept::await_shutdown_with_grace;
-use super::certificates::Offer;
+use super::certificates::{Offer, method};
 use super::compact::handshake::{self as compact, Established, Outcome};
 use super::deny::is_denied;
-use super::failures::{DnsFailure, NoConnection, NotAuthenticated};
+use super::failures::{DnsFailure, NoAddress, NoConnection, NotAuthenticated};
 use super::resolve::{MAX_SERVERS, Resolver, Target, ip_literal};
 use super::traffic::{Estimate, Meter};
 use super::tuning::Tuning;
@@ -91,6 +92,9 @@ pub(super) async fn open(
         bail!("dialback is refused for an IP address that no FederationPeer declares");
     }
     let (peer, tuning) = (shared.peers.get(domain), shared.peers.tuning(domain));
+    if peer.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub()) {
+        bail!(NoConnection(anyhow!("the site is not connected, and only it can open the connection")));
+    }
     let handshake = Handshake { shared, network, domain, peer, tuning, purpose, is_committed };
     tokio::select! {
         opened = handshake.try_each_address() => opened,
@@ -113,7 +117,7 @@ impl<N: Network> Handshake<'_, N> {
         let deadline = Instant::now() + self.tuning.connect_timeout * DOMAIN_CONNECT_TIMEOUTS;
         let resolving = self.network.resolve(self.domain, &self.peer.endpoints);
         let resolved = timeout_at(deadline, resolving).await.context("the DNS lookup timed out").flatten();
-        let mut targets = resolved.map_err(NoConnection)?;
+        let mut targets = resolved.map_err(NoAddress)?;
         // Apply the deny list only to addresses from the domain's DNS records, which anyone can publish. The endpoints
         // in a FederationPeer are trusted, because the administrator chose them.
         if self.peer.endpoints.is_empty() {
@@ -142,6 +146,9 @@ impl<N: Network> Handshake<'_, N> {
     /// Opens a stream to one address. For a peer that may be a Warren site, direct TLS is tried even on a STARTTLS port.
     /// If that fails, STARTTLS follows at once, and it offers the compact link too.
     async fn try_direct_tls_first(&self, target: Target) -> anyhow::Result<Opened> {
+        if self.peer.pairing.is_some() {
+            return self.try_address(Target { direct_tls: true, ..target }).await;
+        }
         let negotiations = &self.shared.negotiations;
         if target.direct_tls || !self.offers_compact() || !negotiations.should_probe(self.domain) {
             return self.try_address(target).await;
@@ -215,8 +222,9 @@ impl<N: Network> Handshake<'_, N> {
     /// Negotiates one stream. Returns `None` if the dialback key gets no response in time.
     async fn try_stream(&self, mut io: BoxedIo, direct_tls: bool, timer: &mut Timer) -> anyhow::Result<Option<Opened>> {
         let mut stream = self.new_stream();
+        let mut proof = Authentication::Dialback;
         let header = if direct_tls {
-            io = match self.secure(io, true, timer).await? {
+            io = match self.secure(io, true, timer, &mut proof).await? {
                 Outcome::Compact(established) => return Ok(Some(Opened::Compact(established))),
                 Outcome::Xml(io) => io,
             };
@@ -231,13 +239,14 @@ impl<N: Network> Handshake<'_, N> {
                 match event {
                     Event::Send(bytes) => timer.send(&mut io, &bytes).await?,
                     Event::StartTls => {
-                        io = match self.secure(io, false, timer).await? {
+                        io = match self.secure(io, false, timer, &mut proof).await? {
                             Outcome::Compact(established) => return Ok(Some(Opened::Compact(established))),
                             Outcome::Xml(io) => io,
                         };
                         timer.send(&mut io, &stream.tls_established()).await?;
                     }
                     Event::Online => {
+                        self.shared.traffic.set_authentication(self.domain, Some(proof));
                         if let Some(traffic) = self.shared.traffic.get(self.domain) {
                             traffic.set_estimate(Estimate { round_trip: timer.round_trip(), bytes_per_second: None });
                         }
@@ -280,13 +289,28 @@ impl<N: Network> Handshake<'_, N> {
     }
 
     /// Runs the TLS handshake, and then that of the compact link if the server selects it. If the server's certificate
-    /// is invalid, only dialback can identify the server, so this fails unless dialback is allowed.
-    async fn secure(&self, io: BoxedIo, is_direct: bool, timer: &mut Timer) -> anyhow::Result<Outcome> {
+    /// is invalid, only dialback can identify the server, so this fails unless dialback is allowed. Sets `proof` to
+    /// the method that identifies the server.
+    async fn secure(
+        &self,
+        io: BoxedIo,
+        is_direct: bool,
+        timer: &mut Timer,
+        proof: &mut Authentication,
+    ) -> anyhow::Result<Outcome> {
         let Self { shared, domain, peer, .. } = self;
         let offer = Offer { is_direct, is_small: self.tuning.constrained.is_some(), compact: self.offers_compact() };
-        let secured = timer.limit(shared.certificates.connect((domain, peer), io, offer)).await?.context("TLS")?;
+        // A hub with `requireTls: false` and no certificate accepts TLS only while it has a paired peer.
+        let step = if peer.pairing.is_some() { "TLS (is this the hub, and has it invited this site?)" } else { "TLS" };
+        let secured = timer.limit(shared.certificates.connect((domain, peer), io, offer)).await?.context(step)?;
         timer.responded();
+        if let Some(pairing) = &peer.pairing {
+            self.is_committed.store(true, Ordering::Relaxed);
+            let dialling = compact::dial_hub(shared, domain, pairing, secured.io, secured.compact, timer.meter());
+            return timer.limit(dialling).await?;
+        }
         let is_valid = secured.certificate;
+        *proof = method(peer, is_valid);
         if !is_valid && peer.proof == AuthMethod::Certificate {
             bail!(NotAuthenticated("its certificate does not meet spec.auth of its FederationPeer".to_owned()));
         }
@@ -296,7 +320,11 @@ impl<N: Network> Handshake<'_, N> {
         }
         let Some(binding) = secured.compact else { return Ok(Outcome::Xml(secured.io)) };
         self.is_committed.store(true, Ordering::Relaxed);
-        timer.limit(compact::dial(shared, domain, secured.io, binding, timer.meter())).await?
+        let outcome = timer.limit(compact::dial(shared, domain, secured.io, binding, timer.meter())).await??;
+        if matches!(outcome, Outcome::Compact(_)) {
+            compact::confirm(shared, domain, None, *proof)?;
+        }
+        Ok(outcome)
     }
 }
 

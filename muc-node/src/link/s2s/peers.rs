@@ -24,6 +24,16 @@ impl Peers {
         self.0.borrow().peers.contains_key(domain)
     }
 
+    /// Whether the domain is a paired peer.
+    pub fn is_paired(&self, domain: &str) -> bool {
+        self.0.borrow().peers.get(domain).is_some_and(|peer| peer.streams.pairing.is_some())
+    }
+
+    /// Whether any peer is paired.
+    pub fn has_paired(&self) -> bool {
+        self.0.borrow().peers.values().any(|peer| peer.streams.pairing.is_some())
+    }
+
     /// The stream settings for a domain, or the defaults if it is not a peer.
     pub fn get(&self, domain: &str) -> PeerStreams {
         self.0.borrow().peers.get(domain).map(|peer| peer.streams.clone()).unwrap_or_default()

@@ -31,7 +31,11 @@ impl Resolver {
     /// Creates a resolver that uses `server`, or the system's DNS servers. Must be called within a Tokio runtime.
     pub fn new(server: Option<SocketAddr>) -> anyhow::Result<Self> {
         let builder: ResolverBuilder<TokioRuntimeProvider> = match server {
-            None => TokioResolver::builder_tokio()?,
+            None => TokioResolver::builder_tokio().unwrap_or_else(|error| {
+                tracing::warn!(%error, "no DNS server is configured, so only peers with IP addresses are reachable");
+                let config = ResolverConfig::from_name_servers(Vec::new());
+                TokioResolver::builder_with_config(config, TokioRuntimeProvider::default())
+            }),
             Some(server) => {
                 let (mut udp, mut tcp) = (ConnectionConfig::udp(), ConnectionConfig::tcp());
                 (udp.port, tcp.port) = (server.port(), server.port());
@@ -81,6 +85,11 @@ impl Resolver {
         let mut targets = Vec::new();
         let mut failure = None;
         for (host, port, direct_tls) in servers.take(MAX_SERVERS) {
+            // With Kubernetes' ndots of 5, the resolver would first look an IP address up as a name.
+            if let Ok(ip) = host.parse() {
+                targets.push(Target { addr: SocketAddr::new(ip, port), direct_tls });
+                continue;
+            }
             match self.0.lookup_ip(host.as_str()).await {
                 Ok(addresses) => {
                     targets.extend(addresses.iter().map(|ip| Target { addr: (ip, port).into(), direct_tls }));

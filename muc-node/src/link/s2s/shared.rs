@@ -11,6 +11,7 @@ use warren_xmpp::{Limits, Stanza};
 use super::certificates::Certificates;
 use super::compact::{self, Negotiations, Rank};
 use super::failures::Failure;
+use super::pairing::keyring::{Keyring, Keys};
 use super::peers::Peers;
 use super::resolve::Resolver;
 use super::secrets::Secrets;
@@ -24,6 +25,7 @@ pub(super) struct Shared {
     pub secrets: Secrets,
     pub certificates: Certificates,
     pub resolver: Resolver,
+    pub keyring: Keyring,
     pub peers: Peers,
     pub traffic: TrafficTable,
     pub negotiations: Negotiations,
@@ -58,6 +60,10 @@ pub(super) enum StreamEvent {
     IncomingClosed(Box<str>, bool),
     /// This peer has authenticated on an incoming XML stream.
     PeerConnected(Box<str>),
+    /// The stored keys have changed.
+    Keys(Keys),
+    /// A second site has presented the pairing code of this peer.
+    CodeReused(Box<str>),
     /// An event of the compact link to this peer that has this rank.
     Compact(Box<str>, Rank, compact::Event),
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, sleep_until};
+use warren_admin::Authentication;
 use warren_node::LinkReport;
 use warren_room::Site;
 use warren_tls::BoxedIo;
@@ -29,6 +30,13 @@ impl TrafficTable {
         }
     }
 
+    /// Records how a domain has authenticated, if it is a peer.
+    pub fn set_authentication(&self, domain: &str, method: Option<Authentication>) {
+        if let Some(traffic) = self.get(domain) {
+            lock(&traffic.0).authentication = method;
+        }
+    }
+
     /// `None` if the domain is not a peer.
     pub fn get(&self, domain: &str) -> Option<Traffic> {
         lock(&self.0).get(domain).cloned()
@@ -42,6 +50,7 @@ pub(super) struct Traffic(Arc<Mutex<TrafficState>>);
 #[derive(Debug, Default)]
 struct TrafficState {
     totals: Totals,
+    authentication: Option<Authentication>,
     estimate: Estimate,
     /// Bytes have crossed one of the peer's connections since the last report.
     has_moved: bool,
@@ -74,6 +83,10 @@ pub(super) struct CompactProgress {
 impl Traffic {
     pub fn totals(&self) -> Totals {
         lock(&self.0).totals
+    }
+
+    pub fn authentication(&self) -> Option<Authentication> {
+        lock(&self.0).authentication
     }
 
     pub fn estimate(&self) -> Estimate {

@@ -54,6 +54,14 @@ const NORMAL: Tuning = Tuning {
     constrained: None,
 };
 
+/// The settings of the compact link between paired sites on an ordinary link. They do not affect the socket.
+const UNCONSTRAINED: Constrained = Constrained {
+    segment_bytes: 8192,
+    handshake_limit: Duration::from_mins(1),
+    min_ack_timeout: Duration::from_secs(30),
+    idle_dial_delay: Duration::ZERO,
+};
+
 const SLOW: Tuning = Tuning {
     connect_timeout: Duration::from_secs(30),
     redial_interval: Some(Duration::from_secs(4)),
@@ -89,6 +97,11 @@ impl Tuning {
             LinkProfile::Slow => &SLOW,
             LinkProfile::Hf => &HF,
         }
+    }
+
+    /// The settings of a compact link.
+    pub fn compact(&self) -> &Constrained {
+        self.constrained.as_ref().unwrap_or(&UNCONSTRAINED)
     }
 
     /// Limits the segment size of a socket that is not connected yet. Its SYN announces the limit, which therefore

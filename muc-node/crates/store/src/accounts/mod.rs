@@ -9,6 +9,7 @@
 //! A deletion leaves no row, so [`Snapshot::deleted_since`] reports it.
 
 mod deletions;
+mod keys;
 mod networks;
 mod read;
 mod rooms;
@@ -17,6 +18,7 @@ mod write;
 
 use std::path::PathBuf;
 
+pub use self::keys::PeerKey;
 pub use self::read::Snapshot;
 pub use self::rooms::StoredRoom;
 pub use self::rows::{AccountKind, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta};

@@ -102,6 +102,13 @@ CREATE INDEX IF NOT EXISTS account_network_network ON account_network (network, 
 CREATE INDEX IF NOT EXISTS account_network_expiry ON account_network (expires_at);
 "#;
 
+/// The migration step that adds the keys of pairing.
+pub const PAIRING: &str = "
+ALTER TABLE object ADD COLUMN IF NOT EXISTS peer_key text, ADD COLUMN IF NOT EXISTS peer_key_uid text;
+CREATE TABLE IF NOT EXISTS pairing_key (id int8 PRIMARY KEY, seed bytea NOT NULL);
+CREATE TABLE IF NOT EXISTS used_code (code text PRIMARY KEY);
+";
+
 pub struct PostgresAccounts {
     connection: Connection,
     /// The session of the open transaction. It is dropped after an error, which makes the server roll back.

@@ -111,6 +111,14 @@ CREATE INDEX IF NOT EXISTS account_network_network ON account_network (network, 
 CREATE INDEX IF NOT EXISTS account_network_expiry ON account_network (expires_at);
 ";
 
+/// The migration step that adds the keys of pairing.
+pub const PAIRING: &str = "
+ALTER TABLE object ADD COLUMN peer_key TEXT;
+ALTER TABLE object ADD COLUMN peer_key_uid TEXT;
+CREATE TABLE IF NOT EXISTS pairing_key (id INTEGER PRIMARY KEY, seed BLOB NOT NULL);
+CREATE TABLE IF NOT EXISTS used_code (code TEXT PRIMARY KEY) WITHOUT ROWID;
+";
+
 pub struct SqliteAccounts {
     path: PathBuf,
     options: Options,

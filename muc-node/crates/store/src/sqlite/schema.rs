@@ -53,6 +53,7 @@ const STEPS: &[Step] = &[
     Step::new("record the rejections by the login provider", ACCOUNT_REJECTIONS),
     Step::new("tie guest links and waiting messages to rooms", super::accounts::REFERENCES),
     Step::new("add the search index", super::search::TABLES),
+    Step::new("add the keys of paired sites", super::accounts::PAIRING),
 ];
 
 /// Returns the schema version after all `STEPS`.

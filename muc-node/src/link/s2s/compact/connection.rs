@@ -43,7 +43,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Established>) {
     let Established { channel: Channel { io, chunks, codec }, domain, rank, dialled, meter } = *established;
     let tuning = shared.peers.tuning(&domain);
-    let (Some(link), Some(traffic)) = (&tuning.constrained, shared.traffic.get(&domain)) else { return };
+    let link = tuning.compact();
+    let Some(traffic) = shared.traffic.get(&domain) else { return };
     meter.attribute_to(traffic.clone());
     traffic.record_compact(CompactProgress::default());
     let now = Instant::now();

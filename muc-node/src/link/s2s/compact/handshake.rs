@@ -2,21 +2,23 @@
 //!
 //! The dialler names its domain in a hello. The acceptor then authenticates that domain by the rules of an XML stream.
 //! If its FederationPeer for the domain does not allow the compact link, it declines, and both ends continue with XML on
-//! the same connection.
+//! the same connection. Paired sites exchange signatures instead, and never use XML.
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use data_encoding::HEXLOWER;
 use tokio::io::AsyncReadExt;
+use warren_admin::Authentication;
 use warren_compact::{Codec, Control, DecodeError, Event, HelloOptions};
-use warren_model::AuthMethod;
+use warren_model::{AuthMethod, Pairing};
 use warren_stream::incoming::{CertificateCheck, Verdict};
 use warren_tls::BoxedIo;
 
 use super::Rank;
 use super::chunk::{self, Flags};
-use crate::link::s2s::certificates::ChannelBinding;
+use crate::link::s2s::certificates::{ChannelBinding, method};
 use crate::link::s2s::dial::{send, verify};
 use crate::link::s2s::failures::NotAuthenticated;
+use crate::link::s2s::pairing::{Exchange, Refusal};
 use crate::link::s2s::traffic::Meter;
 use crate::link::s2s::tuning::Tuning;
 use crate::link::s2s::{Shared, StreamEvent};
@@ -24,6 +26,7 @@ use crate::link::s2s::{Shared, StreamEvent};
 /// The condition with which the acceptor declines the compact link.
 const DECLINED: &str = "unsupported-feature";
 const NOT_AUTHORIZED: &str = "not-authorized";
+const NOT_INVITED: &str = "the hub has no pairing with this site: it was revoked, or its FederationPeer is not applied";
 
 /// The result of a handshake.
 pub(in crate::link::s2s) enum Outcome {
@@ -102,7 +105,7 @@ pub(in crate::link::s2s) async fn dial(
                 return Ok(channel.establish(domain, rank(generation, binding), true, meter));
             }
             (Event::Control(Control::Dialback { .. }), _) if shared.policy.dialback => {
-                let key = shared.secrets.borrow().key(domain, &shared.domain, &HEXLOWER.encode(&binding));
+                let key = shared.secrets.borrow().key(domain, &shared.domain, &HEXLOWER.encode(&binding.id));
                 channel.send(Vec::new(), Some(Control::Dialback { key })).await?;
             }
             (Event::Control(Control::Dialback { .. }), _) => bail!(NotAuthenticated(
@@ -116,6 +119,60 @@ pub(in crate::link::s2s) async fn dial(
             _ => bail!("the peer sent an unexpected frame during the handshake"),
         }
     }
+}
+
+/// Runs the side of a paired site that dials its hub. The caller limits the time.
+pub(in crate::link::s2s) async fn dial_hub(
+    shared: &Shared,
+    domain: &str,
+    pairing: &Pairing,
+    io: BoxedIo,
+    binding: Option<ChannelBinding>,
+    meter: &Meter,
+) -> anyhow::Result<Outcome> {
+    let binding = binding.ok_or_else(|| NotAuthenticated(NOT_INVITED.to_owned()))?;
+    let exchange = Exchange::begin(shared, domain, pairing, binding).await?;
+    let mut channel = Channel::new(shared, io);
+    let mut frames = Vec::new();
+    channel.codec.encode_hello(domain, HelloOptions::default(), &mut frames);
+    channel.send(frames, Some(Control::Pair(exchange.request()))).await?;
+    let generation = match channel.receive().await? {
+        Event::Hello(hello) => hello.options.generation,
+        other => return Err(refused_by_hub(other)),
+    };
+    let pair = match channel.receive().await? {
+        Event::Control(Control::Pair(pair)) => pair,
+        other => return Err(refused_by_hub(other)),
+    };
+    exchange.verify_hub(&pair).await?;
+    channel.send(Vec::new(), Some(Control::Pair(exchange.prove(&pair)))).await?;
+    match channel.receive().await? {
+        Event::Control(Control::Authenticated) => confirm(shared, domain, Some(pairing), Authentication::Paired)?,
+        other => return Err(refused_by_hub(other)),
+    }
+    Ok(channel.establish(domain, rank(generation, binding), true, meter))
+}
+
+fn refused_by_hub(event: Event) -> anyhow::Error {
+    let cause = match event {
+        Event::Control(Control::Close { condition, text }) if condition != DECLINED => {
+            format!("the hub refused this site, because {text}")
+        }
+        _ => NOT_INVITED.to_owned(),
+    };
+    NotAuthenticated(cause).into()
+}
+
+/// Records a successful authentication. Fails if the peer's pairing has changed during the handshake.
+pub(in crate::link::s2s) fn confirm(
+    shared: &Shared,
+    domain: &str,
+    pairing: Option<&Pairing>,
+    method: Authentication,
+) -> anyhow::Result<()> {
+    ensure!(shared.peers.get(domain).pairing.as_ref() == pairing, "its FederationPeer has changed");
+    shared.traffic.set_authentication(domain, Some(method));
+    Ok(())
 }
 
 /// Runs the acceptor's side. It fails if the dialler falls silent, and the caller limits the total time.
@@ -145,9 +202,24 @@ pub(in crate::link::s2s) async fn accept(
     };
     channel.codec.encode_hello(domain, HelloOptions { generation }, &mut frames);
 
-    let refusal = if certificate(domain) {
+    let peer = shared.peers.get(domain);
+    let is_valid = certificate(domain);
+    // A site that joins sends its first `pair` frame in the same chunk as its hello.
+    let refusal = if let Some(pairing) = peer.pairing.as_ref().filter(|pairing| !pairing.is_hub())
+        && let Some(Event::Control(Control::Pair(request))) = channel.codec.next()?
+    {
+        let exchange = Exchange::begin(shared, domain, pairing, binding).await?;
+        channel.send(std::mem::take(&mut frames), Some(Control::Pair(exchange.prove(&request)))).await?;
+        let event = meter.unless_silent(shared.peers.tuning(domain).stall_timeout, channel.receive()).await??;
+        let Event::Control(Control::Pair(pair)) = event else { bail!("no proof of the site's key arrived") };
+        let refusal = exchange.verify_site(&pair).await?.err();
+        if refusal == Some(Refusal::Used) {
+            drop(shared.events.send(StreamEvent::CodeReused(domain.into())));
+        }
+        refusal.map(Refusal::text)
+    } else if is_valid {
         None
-    } else if shared.peers.get(domain).proof == AuthMethod::Certificate {
+    } else if peer.proof == AuthMethod::Certificate {
         Some("the server does not meet spec.auth of its FederationPeer")
     } else if shared.policy.dialback {
         channel.send(std::mem::take(&mut frames), Some(Control::Dialback { key: String::new() })).await?;
@@ -168,6 +240,8 @@ pub(in crate::link::s2s) async fn accept(
         bail!("{domain} is refused, because {why}");
     }
     channel.send(frames, Some(Control::Authenticated)).await?;
+    let method = if peer.pairing.is_some() { Authentication::Paired } else { method(&peer, is_valid) };
+    confirm(shared, domain, peer.pairing.as_ref(), method)?;
     Ok(channel.establish(domain, rank(generation, binding), false, meter))
 }
 
@@ -183,7 +257,7 @@ async fn verify_dialback(
     let event = meter.unless_silent(stall_timeout, channel.receive()).await?.context("no dialback key arrived")?;
     let Event::Control(Control::Dialback { key }) = event else { bail!("no dialback key arrived") };
     // Boxed, because a verification opens a stream, whose future is large.
-    let mut verification = Box::pin(verify(shared, domain, HEXLOWER.encode(&binding), key));
+    let mut verification = Box::pin(verify(shared, domain, HEXLOWER.encode(&binding.id), key));
     loop {
         match tokio::time::timeout(stall_timeout / 3, &mut verification).await {
             Ok(verdict) => return Ok(verdict),
@@ -192,6 +266,7 @@ async fn verify_dialback(
     }
 }
 
-fn rank(generation: u32, [a, b, c, d, ..]: ChannelBinding) -> Rank {
+fn rank(generation: u32, binding: ChannelBinding) -> Rank {
+    let [a, b, c, d, ..] = binding.id;
     Rank::new(generation, u32::from_be_bytes([a, b, c, d]))
 }

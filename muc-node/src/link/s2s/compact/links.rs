@@ -1,11 +1,11 @@
 //! The event loop's side of the compact links: one [`Peer`] for each peer that may use one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use warren_mesh::grpc::proto;
-use warren_model::{Incarnation, Now};
+use warren_model::{Incarnation, Now, Pairing};
 use warren_node::{Input, Node};
 use warren_room::Site;
 use warren_stream::{Backoff, CloseReason};
@@ -85,16 +85,26 @@ impl Links {
             configs.is_none_or(|(config, before)| !is_enabled(config) || config.streams != before.streams)
         });
         for (domain, config) in site.peers.iter().filter(|(_, config)| is_enabled(config)) {
-            let Some(link) = &Tuning::of(config.profile()).constrained else { continue };
             if !self.peers.contains_key(domain) {
-                // Two idle sites that start together must not dial at the same time.
-                let delay = link.idle_dial_delay * if **domain < *site.domain { 2 } else { 1 };
+                // Two idle sites that start together must not dial at the same time. Of two paired sites, only one dials.
+                let turn = if config.streams.pairing.is_some() { 0 } else { 1 + u32::from(**domain < *site.domain) };
+                let delay = Tuning::of(config.profile()).compact().idle_dial_delay * turn;
                 let mut peer = Peer::new(domain.clone(), delay, self.backoff, now);
                 self.effects.collect(domain, &mut peer);
                 self.effects.abandoned.push(domain.clone());
                 self.peers.insert(domain.clone(), peer);
             }
         }
+    }
+
+    /// Makes the selected paired peers authenticate again.
+    pub fn reconnect_paired(&mut self, is_selected: impl Fn(&str, &Pairing) -> bool, now: Duration) {
+        let site = self.site.clone();
+        self.remove_peers(|domain| {
+            let pairing = site.peers.get(domain).and_then(|config| config.streams.pairing.as_ref());
+            pairing.is_some_and(|pairing| is_selected(domain, pairing))
+        });
+        self.set_peers(&site, now);
     }
 
     /// Closes all links gracefully.
@@ -128,7 +138,11 @@ impl Links {
 
     /// The peers to dial although there is no output for them.
     pub fn idle_dials<'a>(&'a self, site: &'a Site, now: Duration) -> impl Iterator<Item = &'a Box<str>> {
-        let is_active = |domain| site.peers.get(domain).is_some_and(|config| !config.suspended);
+        let is_active = |domain| {
+            site.peers
+                .get(domain)
+                .is_some_and(|config| !config.suspended && config.streams.pairing.as_ref().is_none_or(Pairing::is_hub))
+        };
         let due = self.peers.iter().filter(move |(domain, peer)| peer.wants_idle_dial(now) && is_active(*domain));
         // An incoming handshake may be that peer's.
         due.map(|(domain, _)| domain).filter(|_| !self.negotiations.has_incoming())
@@ -211,10 +225,16 @@ impl Links {
 
     /// Passes the node's output to the links as far as they accept it.
     pub fn flush(&mut self, node: &mut Node, now: Now) {
+        if self.peers.is_empty() {
+            return;
+        }
+        let egress = node.egress();
+        let waiting = egress.domains_with_output().chain(egress.domains_with_replies());
+        let waiting: BTreeSet<_> = waiting.filter(|domain| self.carries(domain)).cloned().collect();
         self.update_all(|domain, peer| {
             peer.flush(|max_bytes| {
                 let mut xml = Vec::new();
-                (has_output(node, domain) && node.write_to(domain, &mut xml, max_bytes, now) > 0).then(|| xml.into())
+                (waiting.contains(domain) && node.write_to(domain, &mut xml, max_bytes, now) > 0).then(|| xml.into())
             });
         });
     }

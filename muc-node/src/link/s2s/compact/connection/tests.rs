@@ -10,6 +10,7 @@ use warren_room::Site;
 use warren_stream::incoming::CertificateCheck;
 
 use super::*;
+use crate::link::s2s::certificates::ChannelBinding;
 use crate::link::s2s::compact::handshake::{self, Outcome};
 use crate::link::s2s::fixture;
 use crate::link::s2s::peers::Peers;
@@ -45,8 +46,8 @@ impl Side {
     async fn handshake(&self, io: DuplexStream) -> Box<Established> {
         let ((io, meter), mut certificate) = (Meter::wrap(Box::pin(io)), Box::new(|_: &str| true) as CertificateCheck);
         let outcome = match self.index {
-            0 => handshake::dial(&self.shared, DOMAINS[1], io, [7; 16], &meter).await,
-            _ => handshake::accept(&self.shared, io, [7; 16], &meter, &mut certificate).await,
+            0 => handshake::dial(&self.shared, DOMAINS[1], io, ChannelBinding::default(), &meter).await,
+            _ => handshake::accept(&self.shared, io, ChannelBinding::default(), &meter, &mut certificate).await,
         };
         let Outcome::Compact(established) = outcome.unwrap() else { panic!("the compact link was declined") };
         established

@@ -1,0 +1,151 @@
+//! The syntax and help text of `peer`.
+
+use anyhow::Context;
+use clap::{ArgGroup, Args, Subcommand, ValueEnum};
+use jiff::{SignedDuration, Span, SpanRelativeTo};
+
+use super::code::{Address, Profile};
+use crate::args::Output;
+
+const MAX_CODE_LIFETIME: SignedDuration = SignedDuration::from_hours(365 * 24);
+
+/// The arguments of `peer`.
+#[derive(Clone, Debug, Args)]
+pub struct PeerArgs {
+    #[command(subcommand)]
+    pub command: Option<PeerCommand>,
+}
+
+impl PeerArgs {
+    /// Returns the subcommand. Without one, the user has probably meant `peers`.
+    pub fn ensure_command(&self, program: &str) -> anyhow::Result<&PeerCommand> {
+        self.command.as_ref().with_context(|| {
+            format!("`peer` needs one of invite, join, check, rotate-key and revoke. To list the sites, run `{program} peers`")
+        })
+    }
+}
+
+/// A subcommand of `peer`.
+#[derive(Clone, Debug, Subcommand)]
+pub enum PeerCommand {
+    /// At the hub: allow a new site to connect, and print its pairing code
+    Invite(InviteArgs),
+    /// At the new site: connect to the hub that has issued a pairing code
+    Join(JoinArgs),
+    /// Test a peer's address, connection, authentication, clock and rooms
+    ///
+    /// Stops at the first step that fails, and then exits with 1.
+    Check {
+        /// Name or domain of the FederationPeer
+        peer: String,
+        #[command(flatten)]
+        output: Output,
+    },
+    /// Replace this site's key; paired sites learn the new one by themselves
+    RotateKey(Output),
+    /// Disconnect a paired site, and delete its FederationPeer and its key
+    Revoke {
+        /// Name or domain of the FederationPeer
+        peer: String,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+/// The arguments of `peer invite`.
+#[derive(Clone, Debug, Args)]
+#[command(group(ArgGroup::new("shared").required(true)))]
+pub struct InviteArgs {
+    /// Name of the new site, usually the domain of its users, such as ship.example.org
+    #[arg(value_name = "SITE", value_parser = parse_name)]
+    pub(super) name: String,
+    /// Address at which the new site reaches this one; repeat it for fallbacks. The default port is 5269
+    #[arg(long, value_name = "HOST[:PORT]")]
+    pub(super) address: Vec<Address>,
+    /// Names of the rooms to share, separated by commas
+    #[arg(long, alias = "room", group = "shared", value_delimiter = ',', value_parser = parse_room)]
+    pub(super) rooms: Vec<String>,
+    /// Share every room that a FederatedRoom declares, now or later
+    #[arg(long, group = "shared")]
+    pub(super) all_rooms: bool,
+    /// Domains of the new site's users, separated by commas. Default: SITE
+    #[arg(long, value_name = "DOMAINS", value_delimiter = ',', value_parser = parse_users)]
+    pub(super) users: Vec<String>,
+    /// Domain of the new site's rooms. Default: "rooms." and its first user domain
+    #[arg(long, value_parser = parse_domain)]
+    pub(super) domain: Option<String>,
+    /// Type of the network link; slow and hf also summarise presence
+    #[arg(long, value_enum, ignore_case = true, default_value = "normal")]
+    pub(super) profile: Profile,
+    /// Time within which the new site must connect for the first time
+    #[arg(long, value_name = "TIME", default_value = "7d", value_parser = parse_lifetime)]
+    pub(super) expires: SignedDuration,
+    #[command(flatten)]
+    pub options: PairingOptions,
+}
+
+/// The arguments of `peer join`.
+#[derive(Clone, Debug, Args)]
+pub struct JoinArgs {
+    /// The pairing code, or - to read it from standard input
+    pub(super) code: String,
+    /// Name of the FederationPeer for the hub
+    #[arg(long, default_value = "hub", value_parser = parse_name)]
+    pub(super) name: String,
+    #[command(flatten)]
+    pub options: PairingOptions,
+}
+
+/// The flags that `invite` and `join` share.
+#[derive(Clone, Debug, Args)]
+pub struct PairingOptions {
+    /// Do not let invitations and private conversations cross this link
+    #[arg(long)]
+    pub no_user_rooms: bool,
+    /// Overwrite the FederationPeer of this name, which ends its pairing
+    #[arg(long)]
+    pub replace: bool,
+    /// Print the manifests or the Helm values instead of applying them
+    #[arg(long, value_enum, value_name = "FORMAT", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "manifests")]
+    pub print: Option<Print>,
+}
+
+/// The values of `--print`.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum Print {
+    Manifests,
+    Values,
+}
+
+pub(super) fn parse_domain(text: &str) -> Result<String, &'static str> {
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label.trim_matches('-') == label
+            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+    };
+    if text.len() <= 253 && text.split('.').all(is_label) {
+        Ok(text.to_ascii_lowercase())
+    } else {
+        Err("use only ASCII letters, digits, hyphens and dots, as in ship.example.org")
+    }
+}
+
+fn parse_name(text: &str) -> Result<String, &'static str> {
+    if text.len() > 63 { Err("use at most 63 characters") } else { parse_domain(text) }
+}
+
+fn parse_users(text: &str) -> Result<String, &'static str> {
+    parse_domain(text.strip_prefix("*.").unwrap_or(text)).map(|_| text.to_ascii_lowercase())
+}
+
+fn parse_room(text: &str) -> Result<String, &'static str> {
+    jid::NodePart::new(text).map(|name| name.to_string()).map_err(|_| "write a room's name without its domain")
+}
+
+fn parse_lifetime(text: &str) -> Result<SignedDuration, &'static str> {
+    let lifetime = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
+    let lifetime = lifetime.ok().filter(|time| time.as_secs() > 0 && *time <= MAX_CODE_LIFETIME);
+    lifetime.ok_or("write a time from 1s to 365d, such as 12h")
+}

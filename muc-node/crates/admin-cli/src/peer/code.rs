@@ -1,0 +1,171 @@
+//! The pairing code: `warren1.PAYLOAD.CHECKSUM`, where the payload is JSON in URL-safe Base64.
+
+use std::net::{IpAddr, SocketAddr};
+use std::str::FromStr;
+
+use anyhow::{Context, bail, ensure};
+use clap::ValueEnum;
+use data_encoding::{BASE64URL_NOPAD, HEXLOWER};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use warren_crds::pairing::{code_seed, pin, sha256};
+
+use super::args::parse_domain;
+
+const PREFIX: &str = "warren1.";
+const CHECKSUM_CHARS: usize = 8;
+const DEFAULT_PORT: u16 = 5269;
+
+/// Everything that a new site needs in order to connect to its hub.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Code {
+    /// The hub's room domain.
+    pub hub: String,
+    pub addresses: Vec<Address>,
+    /// The pin of the hub's site key.
+    pub key: String,
+    pub secret: String,
+    /// The hub enforces its own copy of this time and of the domains below.
+    #[serde(with = "jiff::fmt::serde::timestamp::second::required")]
+    pub expires: Timestamp,
+    /// The new site's room domain.
+    pub site: String,
+    pub users: Vec<String>,
+    pub profile: Profile,
+    pub user_rooms: bool,
+}
+
+/// The values of `FederationPeer.spec.profile`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+pub(super) enum Profile {
+    Normal,
+    Slow,
+    #[serde(rename = "HF")]
+    Hf,
+}
+
+impl Code {
+    pub fn encode(&self) -> serde_json::Result<String> {
+        let payload = BASE64URL_NOPAD.encode(&serde_json::to_vec(self)?);
+        Ok(format!("{PREFIX}{payload}.{}", checksum(&payload)))
+    }
+
+    /// Ignores white space, which a mail program may have added. An error never quotes the code.
+    pub fn decode(text: &str) -> anyhow::Result<Self> {
+        let text: String = text.split_whitespace().collect();
+        let Some(rest) = text.strip_prefix(PREFIX) else {
+            bail!("this is not a pairing code, which starts with \"{PREFIX}\": get one with `peer invite` at the hub");
+        };
+        let Some((payload, _)) = rest.split_once('.').filter(|(payload, sum)| checksum(payload) == *sum) else {
+            bail!("the pairing code is incomplete or damaged: copy all of it again");
+        };
+        let json = BASE64URL_NOPAD.decode(payload.as_bytes()).unwrap_or_default();
+        let code = serde_json::from_slice(&json).ok().filter(Self::is_well_formed);
+        code.context("the pairing code is malformed: get a new one with `peer invite` at the hub")
+    }
+
+    fn is_well_formed(&self) -> bool {
+        let is_pin = HEXLOWER.decode(self.key.as_bytes()).is_ok_and(|hash| hash.len() == 32);
+        let is_secret = BASE64URL_NOPAD.decode(self.secret.as_bytes()).is_ok_and(|secret| secret.len() >= 16);
+        is_pin && is_secret && parse_domain(&self.hub).is_ok() && !self.addresses.is_empty()
+    }
+
+    pub fn ensure_valid_at(&self, now: Timestamp) -> anyhow::Result<()> {
+        ensure!(
+            now < self.expires,
+            "the pairing code expired at {}, and this machine's clock shows {now:.0}: get a new one with \
+             `peer invite --replace` at the hub",
+            self.expires
+        );
+        Ok(())
+    }
+
+    /// The value by which the hub recognises the secret.
+    pub fn pin(&self) -> String {
+        pin(&code_seed(&self.secret))
+    }
+}
+
+fn checksum(payload: &str) -> String {
+    sha256(payload.as_bytes())[..CHECKSUM_CHARS].to_owned()
+}
+
+/// A host name or IP address, and a port.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub(super) struct Address {
+    pub host: String,
+    pub port: u16,
+}
+
+impl FromStr for Address {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        const REMEDY: &str = "write an address such as hub.example.org, 192.0.2.1:5269 or [2001:db8::1]:5269";
+        let address = if let Ok(socket) = text.parse::<SocketAddr>() {
+            Self { host: socket.ip().to_string(), port: socket.port() }
+        } else if let Ok(ip) = text.trim_matches(['[', ']']).parse::<IpAddr>() {
+            Self { host: ip.to_string(), port: DEFAULT_PORT }
+        } else {
+            let (host, port) = text.split_once(':').map_or((text, Ok(DEFAULT_PORT)), |(host, n)| (host, n.parse()));
+            Self { host: parse_domain(host).map_err(|_| REMEDY)?, port: port.map_err(|_| REMEDY)? }
+        };
+        let is_unspecified = address.host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified());
+        if address.port == 0 || is_unspecified { Err(REMEDY) } else { Ok(address) }
+    }
+}
+
+impl TryFrom<String> for Address {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        text.parse()
+    }
+}
+
+impl From<Address> for String {
+    fn from(Address { host, port }: Address) -> Self {
+        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_code_survives_line_breaks_but_no_other_change() {
+        let code = Code {
+            hub: "rooms.hq.lit".to_owned(),
+            addresses: vec!["2001:db8::1".parse().unwrap()],
+            key: "ab".repeat(32),
+            secret: "A".repeat(32),
+            expires: Timestamp::UNIX_EPOCH,
+            site: "rooms.ship.lit".to_owned(),
+            users: vec!["ship.lit".to_owned()],
+            profile: Profile::Hf,
+            user_rooms: true,
+        };
+        let text = code.encode().unwrap();
+        for at in 0..text.len() {
+            let (start, end) = text.split_at(at);
+            assert!(Code::decode(&format!("{start}\r\n {end}")).is_ok_and(|decoded| decoded == code));
+            assert!(Code::decode(start).is_err());
+            assert!(Code::decode(&format!("{start}{}", &end[1..])).is_err());
+        }
+        assert!(Code::decode(&Code { key: "ab".to_owned(), ..code }.encode().unwrap()).is_err());
+    }
+
+    #[test]
+    fn addresses_get_the_default_port() {
+        let normalise = |text: &str| text.parse::<Address>().map(String::from).ok();
+        for (text, expected) in [("Hub.lit", "hub.lit:5269"), ("[::1]", "[::1]:5269"), ("192.0.2.1:7", "192.0.2.1:7")] {
+            assert_eq!(normalise(text).as_deref(), Some(expected));
+        }
+        for text in ["", "hub.lit:0", "hub.lit:70000", "https://hub.lit", "0.0.0.0", "a b"] {
+            assert_eq!(normalise(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The objects that each side of a pairing declares. They depend only on the code and the arguments.
+
+use serde_json::{Value, json};
+use warren_crds::pairing::to_yaml;
+use warren_crds::{GROUP, VERSION};
+
+use super::args::InviteArgs;
+use super::code::{Code, Profile};
+
+/// The objects for one side of a pairing.
+pub struct Manifests {
+    /// The FederationPeer.
+    pub peer: Value,
+    /// The Secret with the secret of the code. The hub needs none.
+    pub secret: Option<Value>,
+}
+
+/// The name of the Secret that belongs to the FederationPeer `peer`.
+pub fn secret_name(peer: &str) -> String {
+    format!("{peer}-pairing")
+}
+
+impl Manifests {
+    pub(super) fn for_hub(namespace: &str, args: &InviteArgs, code: &Code) -> Self {
+        let spec = json!({
+            "domain": code.site,
+            "vouch": {"domains": code.users},
+            "rooms": if args.all_rooms { json!({"all": true}) } else { json!({"localparts": args.rooms}) },
+            "auth": {"pairing": {"codeSha256": code.pin(), "expires": code.expires}},
+        });
+        Self { peer: peer(namespace, &args.name, code, spec), secret: None }
+    }
+
+    pub(super) fn for_site(namespace: &str, name: &str, code: &Code) -> Self {
+        let endpoints: Vec<_> = code.addresses.iter().map(|at| json!({"host": at.host, "port": at.port})).collect();
+        let spec = json!({
+            "domain": code.hub,
+            "vouch": {"any": true},
+            "subscribe": true,
+            "endpoints": endpoints,
+            "auth": {"pairing": {"hubKeySha256": code.key, "secretRef": {"name": secret_name(name), "key": "secret"}}},
+        });
+        let secret = json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": metadata(namespace, &secret_name(name)),
+            "stringData": {"secret": code.secret},
+        });
+        Self { peer: peer(namespace, name, code, spec), secret: Some(secret) }
+    }
+
+    /// The name of the FederationPeer.
+    pub fn name(&self) -> &str {
+        self.peer["metadata"]["name"].as_str().unwrap_or_default()
+    }
+
+    /// The objects as a YAML stream.
+    pub fn to_yaml(&self) -> anyhow::Result<String> {
+        self.secret.iter().chain([&self.peer]).map(|object| Ok(format!("---\n{}", to_yaml(object)?))).collect()
+    }
+
+    /// The values for the chart `warren-site`, without the Secret.
+    pub fn to_values(&self) -> anyhow::Result<String> {
+        Ok(to_yaml(&json!({"pairing": {"enabled": true}, "peers": {self.name(): self.peer["spec"]}}))?)
+    }
+}
+
+/// Completes `spec` with the settings that both sides share.
+fn peer(namespace: &str, name: &str, code: &Code, mut spec: Value) -> Value {
+    spec["sharesUserRooms"] = json!(code.user_rooms);
+    if code.profile != Profile::Normal {
+        spec["profile"] = json!(code.profile);
+        spec["presence"] = json!("Summary");
+    }
+    json!({
+        "apiVersion": format!("{GROUP}/{VERSION}"),
+        "kind": "FederationPeer",
+        "metadata": metadata(namespace, name),
+        "spec": spec,
+    })
+}
+
+fn metadata(namespace: &str, name: &str) -> Value {
+    if namespace.is_empty() { json!({"name": name}) } else { json!({"name": name, "namespace": namespace}) }
+}

@@ -1,0 +1,216 @@
+//! The call `peer check`: tests the way to one peer step by step, and stops at the first step that fails.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+use warren_admin::CheckResult::{Failed, Passed, Untested};
+use warren_admin::{Authentication, CheckResult, CheckStep, Error, ErrorKind, PeerLink, Peering, PeeringState, Reply};
+use warren_model::PeerConfig;
+use warren_node::Node;
+
+use super::status::LocalPeerings;
+use super::task::partition;
+use super::{Context, Sink, Task, pairing};
+use crate::driver::probe::{Observation, Response};
+use crate::link::s2s::failures::Stage;
+
+const STEPS: [&str; 5] = ["address", "connection", "authentication", "clock", "rooms"];
+const NODE_TIMEOUT: Duration = Duration::from_secs(4);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The time allowed for connecting and for the response, in multiples of the peer's `ackTimeout`.
+const RESPONSE_ACK_TIMEOUTS: u32 = 3;
+/// With a larger difference between the clocks, rooms take prompt messages for late ones.
+const MAX_CLOCK_OFFSET: SignedDuration = SignedDuration::from_secs(10);
+const MAX_LISTED_ROOMS: usize = 10;
+
+type Verdict = (CheckResult, String);
+
+/// Sends the request to the peer if `age` is `None`, and reports what the node has seen of it.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Probe {
+    domain: Box<str>,
+    id: u32,
+    age: Option<Duration>,
+}
+
+impl Task for Probe {
+    const NAME: &'static str = "probePeer";
+    type Output = Observation;
+
+    async fn run(self, context: &Arc<Context>) -> Result<Observation, Error> {
+        let observing = context.on_loop(move |driver| {
+            if self.age.is_none() {
+                driver.send_probe(&self.domain, self.id);
+            }
+            driver.observe_probe(&self.domain, self.id, self.age.unwrap_or_default())
+        });
+        observing.await
+    }
+}
+
+pub(super) async fn run(context: &Arc<Context>, name: String, out: &Sink) -> Result<(), Error> {
+    let peer = context.on_loop(move |driver| find(driver.node(), &name)).await??;
+    let sent = Timestamp::now();
+    let seen = probe(context, &peer, sent.subsec_nanosecond().unsigned_abs(), out).await;
+    let mut verdicts = transport(&peer, &seen);
+    if let Some(Response::Peer(time)) = seen.response {
+        verdicts.push(clock(time, sent, Timestamp::now()));
+        verdicts.push(rooms(&peer, &settled_peerings(context, &peer).await));
+    }
+    for (step, (result, message)) in STEPS.into_iter().zip(verdicts) {
+        out.send(Reply::CheckStep(CheckStep { step: step.to_owned(), result, message })).await;
+        if result == Failed {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn find(node: &Node, name: &str) -> Result<PeerConfig, Error> {
+    let declared = pairing::describe(node).peers.into_iter().find(|peer| peer.name == name);
+    let domain = declared.as_ref().map_or(name, |peer| &peer.domain);
+    node.site().peers.get(domain).cloned().ok_or_else(|| {
+        let message = format!("no FederationPeer has the name or domain {name}: the command `peers` lists the sites");
+        Error::new(ErrorKind::NotFound, message)
+    })
+}
+
+/// Merges the nodes' observations until the request has succeeded, failed or timed out.
+async fn probe(context: &Arc<Context>, peer: &PeerConfig, id: u32, out: &Sink) -> Observation {
+    let start = Instant::now();
+    let mut age = None;
+    loop {
+        let results = context.on_all(Probe { domain: peer.domain.clone(), id, age }, NODE_TIMEOUT).await;
+        let (reports, notes) = partition(results, "results");
+        let seen = reports.into_iter().fold(Observation::default(), |all, (_, one)| Observation {
+            response: all.response.or(one.response),
+            failure: all.failure.or(one.failure),
+            refusal: all.refusal.or(one.refusal),
+            link: all.link.into_iter().chain(one.link).reduce(PeerLink::merge),
+        });
+        if seen.response.is_some() || seen.failure.is_some() || start.elapsed() >= response_timeout(peer) {
+            for note in notes {
+                out.send(Reply::Note(note)).await;
+            }
+            return seen;
+        }
+        sleep(POLL_INTERVAL).await;
+        age = Some(start.elapsed() + POLL_INTERVAL);
+    }
+}
+
+fn response_timeout(peer: &PeerConfig) -> Duration {
+    (peer.timers.ack_timeout * RESPONSE_ACK_TIMEOUTS).max(Duration::from_secs(15))
+}
+
+/// The steps up to the authentication, or up to the first one that fails.
+fn transport(peer: &PeerConfig, seen: &Observation) -> Vec<Verdict> {
+    let is_invited = peer.streams.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub());
+    let endpoints: Vec<_> = peer.streams.endpoints.iter().map(|at| format!("{} port {}", at.host, at.port)).collect();
+    let address = match seen.link {
+        None => (Untested, "this site has no S2S listener, so only an XMPP server can locate the peer".to_owned()),
+        Some(_) if is_invited => (Passed, "none is needed, because the peer connects to this site".to_owned()),
+        Some(_) if !endpoints.is_empty() => (Passed, endpoints.join(", ")),
+        Some(_) if seen.response.is_none() && seen.failure.is_none() => (Untested, "taken from the DNS".to_owned()),
+        Some(_) => (Passed, "taken from the DNS".to_owned()),
+    };
+    let refused = |error: &str| {
+        let remedy = if peer.streams.pairing.is_some() {
+            "Run `peer invite --replace` at the hub, and `peer join --replace` with the new code"
+        } else {
+            "Check the certificates, and spec.auth of the FederationPeer on both sites"
+        };
+        vec![address.clone(), (Passed, "established".to_owned()), (Failed, format!("{error}. {remedy}"))]
+    };
+    let connection_error = match (seen.response, &seen.failure, &seen.refusal) {
+        (Some(Response::Peer(_)), ..) => {
+            let method = seen.link.and_then(|link| link.authentication).map(Authentication::name);
+            let method = method.map_or((Untested, "left to the XMPP server".into()), |name| (Passed, name.into()));
+            return vec![address, (Passed, "the peer responds".to_owned()), method];
+        }
+        (Some(Response::Bounced), ..) => "the request was returned with an error. Check the XMPP servers' logs".into(),
+        (_, Some((Stage::Address, error)), _) => {
+            return vec![(
+                Failed,
+                format!("{error}. Correct the DNS records, or spec.endpoints of the FederationPeer"),
+            )];
+        }
+        (_, Some((Stage::Authentication, error)), _) | (_, None, Some(error)) => return refused(error),
+        (_, _, Some(error)) if is_invited => return refused(error),
+        (_, Some((_, error)), _) if is_invited => format!("{error}. Run `peer check` on that site"),
+        (_, Some((_, error)), _) => format!("{error}. Check that the peer runs, and that its port is open"),
+        (_, None, None) => {
+            format!("no response within {} s. Check the network in both directions", response_timeout(peer).as_secs())
+        }
+    };
+    vec![address, (Failed, connection_error)]
+}
+
+/// The peer has read its clock between `sent` and `received`, so only a time outside that range proves an offset.
+fn clock(time: Option<Timestamp>, sent: Timestamp, received: Timestamp) -> Verdict {
+    let Some(time) = time else { return (Untested, "the peer does not tell its time".to_owned()) };
+    let offset = time.duration_since(time.max(sent).min(received));
+    if offset.abs() <= MAX_CLOCK_OFFSET {
+        let bound = offset.abs() + received.duration_since(sent);
+        return (Passed, format!("the clocks differ by less than {} s", bound.as_secs() + 1));
+    }
+    let direction = if offset.is_positive() { "ahead" } else { "behind" };
+    (Failed, format!("the peer's clock is {} s {direction}. Synchronise both sites' clocks", offset.abs().as_secs()))
+}
+
+/// Lists the peerings with the peer. The test may just have opened the connection, so the rooms get time to join.
+async fn settled_peerings(context: &Arc<Context>, peer: &PeerConfig) -> Vec<Peering> {
+    let start = Instant::now();
+    loop {
+        let (reports, _) = partition(context.on_all(LocalPeerings {}, NODE_TIMEOUT).await, "peerings");
+        let mut peerings: Vec<_> = reports.into_iter().flat_map(|(_, peerings)| peerings).collect();
+        peerings.retain(|peering| peering.peer.domain().as_str() == &*peer.domain);
+        let patience = match peerings.iter().map(|peering| peering.state).max() {
+            Some(PeeringState::Idle | PeeringState::Joined | PeeringState::Rejected) => Duration::ZERO,
+            Some(_) => peer.timers.ack_timeout,
+            None => peer.timers.ack_timeout / 10,
+        };
+        if start.elapsed() >= patience {
+            peerings.sort_by(|a, b| a.room.cmp(&b.room));
+            return peerings;
+        }
+        sleep(POLL_INTERVAL * 3).await;
+    }
+}
+
+fn rooms(peer: &PeerConfig, peerings: &[Peering]) -> Verdict {
+    if peer.suspended {
+        return (Failed, "the FederationPeer is suspended. Set spec.suspended to false".to_owned());
+    }
+    let worst = peerings.iter().max_by_key(|peering| peering.state);
+    if let Some(Peering { room, state, reason, .. }) = worst.filter(|peering| peering.state > PeeringState::Joined) {
+        return (Failed, format!("{room} is {state:?}: {reason}. The command `status` shows the remedy"));
+    }
+    let joined = peerings.iter().filter(|peering| peering.state == PeeringState::Joined);
+    let names: Vec<_> = joined.filter_map(|peering| Some(peering.room.node()?.as_str())).collect();
+    match names.len() {
+        0 => (Untested, "no room is joined: none is shared, or the shared rooms join only while occupied".to_owned()),
+        count @ ..=MAX_LISTED_ROOMS => (Passed, format!("{count} joined ({})", names.join(", "))),
+        count => (Passed, format!("{count} joined")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_round_trip_is_not_taken_for_a_clock_offset() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        for (time, result, text) in
+            [(1050, Passed, "61 s"), (1660, Failed, "600 s ahead"), (400, Failed, "600 s behind")]
+        {
+            let verdict = clock(Some(at(time)), at(1000), at(1060));
+            assert!(verdict.0 == result && verdict.1.contains(text), "{verdict:?}");
+        }
+        assert_eq!(clock(None, at(0), at(1)).0, Untested);
+    }
+}

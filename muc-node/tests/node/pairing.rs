@@ -1,0 +1,233 @@
+//! Tests of `muc-node peer`, with a process for each site.
+
+mod site;
+
+use std::os::unix::fs::PermissionsExt;
+use std::time::{Duration, Instant};
+
+use warren_testkit::peers::{Dns, Port};
+
+use self::site::{HEADER, Site};
+
+const USED: &str = "its pairing code has already been used";
+
+async fn two_sites() -> (Dns, Site, Site) {
+    let dns = Dns::start().await.unwrap();
+    let (hub, ship) = tokio::join!(Site::start("hq.lit", &dns), Site::start("ship.lit", &dns));
+    (dns, hub, ship)
+}
+
+/// Declares a peer that is not paired. `more` holds further fields of its spec.
+async fn declare_peer(site: &Site, name: &str, more: &str) {
+    let spec = format!("{{domain: rooms.{name}, vouch: {{domains: [{name}]}}, {more}}}");
+    site.write("plain.yaml", &format!("{{{HEADER}, kind: FederationPeer, metadata: {{name: plain}}, spec: {spec}}}"));
+    site.ok("reload").await;
+}
+
+#[tokio::test]
+async fn a_code_pairs_exactly_one_site() {
+    let (dns, mut hub, ship) = two_sites().await;
+    let code = hub.invite("ship.lit").await;
+    hub.assert_fails("peer check ship.lit", "\"connection\"").await;
+    hub.kill().await;
+    assert!(ship.ok(&format!("peer join {code}")).await.contains("trusts rooms.hq.lit to relay"));
+    assert_eq!(ship.path("peer-hub.yaml").metadata().unwrap().permissions().mode() & 0o007, 0);
+    hub.restart().await;
+    ship.wait_until_shared().await;
+    assert!(ship.ok(&format!("peer join {code}")).await.contains("Nothing has changed"));
+
+    let second = Site::start("ship.lit", &dns).await;
+    second.ok(&format!("peer join {code}")).await;
+    tokio::join!(second.wait_for("status", USED), hub.wait_for("status", USED));
+    second.assert_fails("peer check hub", "\"authentication\"").await;
+
+    let mut ashore = hub.say("anyone there?").await;
+    let _aboard = ship.say("ahoy").await;
+    ashore.expect_body("ahoy").await.unwrap();
+    assert_eq!(hub.ok("peer check ship.lit").await.matches('✓').count(), 5);
+    hub.wait_for("peers", "paired").await;
+    assert!(!ship.ok("rooms").await.contains("board"));
+}
+
+#[tokio::test]
+async fn invalid_codes_and_invitations_change_nothing() {
+    let (_dns, hub, ship) = two_sites().await;
+    let expired = hub.invite("ship.lit --expires 1s").await;
+    let foreign = hub.invite("tug.fleet.lit").await;
+    let files = [hub.file_count(), ship.file_count()];
+    hub.assert_fails("peer", "muc-node peers").await;
+    for (args, error) in [
+        ("ship.lit", "--replace"),
+        ("ferry", "--users"),
+        ("ferry --users ferry.lit,ship.lit", "overlaps"),
+        ("ferry --users ferry.lit,*.fleet.lit", "overlaps"),
+        ("ferry --users ferry.lit,hq.lit", "a domain of this site"),
+        ("ferry --users ferry.lit,ferry.lit", "nothing was applied"),
+    ] {
+        hub.assert_fails(&hub.invitation(args), error).await;
+    }
+    assert!(!hub.wait_for("status", "its pairing code has expired").await.contains("ferry"));
+    for (code, error) in [
+        ("hello", "not a pairing code"),
+        (&foreign[..100], "incomplete"),
+        (&foreign, "--domain rooms.ship.lit --users ship.lit"),
+        (&expired, "expired at"),
+    ] {
+        ship.assert_fails(&format!("peer join {code}"), error).await;
+    }
+    assert_eq!([hub.file_count(), ship.file_count()], files);
+    hub.write("peer-tug.fleet.lit.yaml", &hub.read("peer-tug.fleet.lit.yaml").replace("- tug.fleet.lit", "- ship.lit"));
+    hub.assert_fails("reload", "overlaps with the users of FederationPeer").await;
+}
+
+#[tokio::test]
+async fn printed_manifests_pair_sites_and_the_hub_enforces_the_expiry() {
+    let (_dns, hub, ship) = two_sites().await;
+    let files = [hub.file_count(), ship.file_count()];
+    let invitation = hub.run(&hub.invitation("ship.lit --profile slow --print")).await;
+    let join = format!("peer join --print {}", invitation.err.lines().last().unwrap());
+    let manifests = ship.ok(&join).await;
+    assert_eq!(ship.ok(&join).await, manifests);
+    assert_eq!([hub.file_count(), ship.file_count()], files);
+
+    let expiry = invitation.out.lines().map(str::trim).find(|line| line.starts_with("expires:")).unwrap();
+    let expired = invitation.out.replace(expiry, "expires: '2020-01-01T00:00:00Z'");
+    hub.write("git.yaml", &expired);
+    ship.write("git.yaml", &manifests);
+    tokio::join!(hub.ok("reload"), ship.ok("reload"));
+    ship.wait_for("peer check hub", "its pairing code has expired").await;
+    // The expiry does not end a pairing.
+    for manifest in [&invitation.out, &expired] {
+        hub.write("git.yaml", manifest);
+        hub.ok("reload").await;
+        ship.wait_until_shared().await;
+    }
+    hub.assert_fails("peer revoke ship.lit --yes", "delete the FederationPeer from your manifests").await;
+    // The operator stores a re-created object over the old one, with a new uid. Manifest files have no uids.
+    let store = rusqlite::Connection::open(hub.path("../rooms.db")).unwrap();
+    store.execute("UPDATE object SET uid = 'another' WHERE name = 'ship.lit'", []).unwrap();
+    ship.wait_for("peer check hub", "its pairing was revoked").await;
+}
+
+#[tokio::test]
+async fn both_sites_rotate_their_keys_and_the_old_ones_stop_working() {
+    let (dns, mut hub, mut ship) = two_sites().await;
+    ship.join(&hub.invite("ship.lit").await).await;
+    let mut old_ship = Site::new("ship.lit", &dns, &[]);
+    let mut old_hub = Site::new("hq.lit", &dns, &[]);
+    for (site, copy, file) in [(&ship, &old_ship, "peer-hub.yaml"), (&hub, &old_hub, "peer-ship.lit.yaml")] {
+        site.ok(&format!("backup {}", copy.path("../rooms.db").display())).await;
+        copy.write(file, &site.read(file));
+    }
+    hub.wait_for_log(&ship.rotate_key().await).await;
+    ship.wait_for_log(&hub.rotate_key().await).await;
+
+    ship.kill().await;
+    hub.rotate_key().await;
+    let newest = hub.rotate_key().await;
+    tokio::join!(ship.restart(), old_ship.restart());
+    ship.wait_for_log(&newest).await;
+    ship.wait_until_shared().await;
+    old_ship.wait_for("peer check hub", USED).await;
+
+    hub.kill().await;
+    std::mem::swap(&mut hub.s2s, &mut old_hub.s2s);
+    old_hub.restart().await;
+    ship.wait_for("peer check hub", "does not have the hub's key").await;
+}
+
+#[tokio::test]
+async fn a_revoked_site_returns_only_with_a_new_code() {
+    let (_dns, hub, mut ship) = two_sites().await;
+    ship.join(&hub.invite("ship.lit").await).await;
+    let manifest = hub.read("peer-ship.lit.yaml");
+    hub.assert_fails("peer revoke ship.lit", "--yes").await;
+    hub.ok("peer revoke ship.lit --yes").await;
+    let revoked = Instant::now();
+    ship.wait_for_log("compact link ended").await;
+    assert!(revoked.elapsed() < Duration::from_secs(10));
+    ship.wait_for("peer check hub", "the hub has no pairing with this site").await;
+
+    hub.write("peer-ship.lit.yaml", &manifest);
+    hub.ok("reload").await;
+    ship.wait_for("peer check hub", "its pairing was revoked").await;
+    let code = hub.invite("ship.lit --replace").await;
+    ship.wait_for("peer check hub", "neither the paired key nor the current pairing code").await;
+    ship.join(&format!("{code} --replace")).await;
+}
+
+#[tokio::test]
+async fn check_names_the_failing_step_and_a_paired_peer_gets_no_dialback() {
+    let (dns, hub, ship) = two_sites().await;
+    declare_peer(&ship, "hq.lit", "profile: Normal").await;
+    ship.wait_for("peers", "Untested").await;
+    ship.assert_fails("peer check plain", "\"address\"").await;
+    let closed = Port::reserve().unwrap();
+    let endpoint = |port: &Port| format!("endpoints: [{{host: 127.0.0.1, port: {}}}]", port.number());
+    declare_peer(&ship, "hq.lit", &endpoint(&closed)).await;
+    ship.wait_for("peer check plain", "× connection").await;
+    dns.srv("xmpp-server", "rooms.ship.lit", ship.s2s.number()).await.unwrap();
+    declare_peer(&ship, "hq.lit", &endpoint(&hub.s2s)).await;
+    ship.wait_for("peer check plain", "✓ authentication: dialback").await;
+
+    hub.invite("ship.lit").await;
+    for profile in ["Normal", "Slow"] {
+        declare_peer(&ship, "hq.lit", &format!("profile: {profile}, {}", endpoint(&hub.s2s))).await;
+        ship.wait_for("peer check plain", "× authentication").await;
+    }
+}
+
+#[tokio::test]
+async fn a_paired_site_speaks_only_for_its_own_users() {
+    let (_dns, hub, mut ship) = two_sites().await;
+    hub.invite("tug.lit").await;
+    ship.join(&hub.invite("ship.lit").await).await;
+    let mut ashore = hub.say("listening").await;
+    for users in ["hq.lit", "tug.lit", "ship.lit"] {
+        ship.set_users(users);
+        ship.restart().await;
+        ship.wait_until_shared().await;
+        let mut aboard = ship.say(&format!("speaking for {users}")).await;
+        if users != "ship.lit" {
+            ship.wait_for("peers", &format!("refuses the users of {users}")).await;
+        }
+        let leave = format!("<presence to='ops@rooms.ship.lit/alice of {users} at ship.lit' type='unavailable'/>");
+        aboard.send(&leave).await.unwrap();
+        aboard.expect("the leave", |stanza| stanza.attr("type") == Some("unavailable")).await.unwrap();
+    }
+    // A site's messages arrive in order.
+    ashore.expect_body("speaking for ship.lit").await.unwrap();
+    let rest = ashore.collect(Duration::from_millis(50)).await.unwrap();
+    for stanza in rest.iter().map(String::from) {
+        assert!(!stanza.contains("speaking for"), "{stanza}");
+        assert!(!stanza.contains("at ship.lit") || stanza.contains("alice of ship.lit"), "{stanza}");
+    }
+}
+
+mod system {
+    use warren_test_postgres::Server;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn the_nodes_of_a_hub_share_its_key_and_its_pairings() {
+        let url = tokio::task::spawn_blocking(|| Server::shared().database_url()).await.unwrap().unwrap();
+        let dns = Dns::start().await.unwrap();
+        let [mut first, mut second] = ["a", "b"].map(|name| {
+            Site::new("hq.lit", &dns, &["--store", &url, "--name", name, "--mesh=127.0.0.1:0", "--mesh-plaintext"])
+        });
+        first.restart().await;
+        let ((), mut ship) = tokio::join!(second.restart(), Site::start("ship.lit", &dns));
+        // The commands run on one node, and the ship connects to the other.
+        ship.join(&first.ok(&second.invitation("ship.lit")).await).await;
+        first.ok("peer check ship.lit").await;
+        ship.wait_for_log(&first.rotate_key().await).await;
+        ship.wait_until_shared().await;
+        let manifest = first.read("peer-ship.lit.yaml");
+        first.ok("peer revoke ship.lit --yes").await;
+        ship.wait_for("status", "the hub has no pairing with this site").await;
+        first.write("peer-ship.lit.yaml", &manifest);
+        first.ok("reload").await;
+        ship.wait_for("peer check hub", "its pairing was revoked").await;
+    }
+}
