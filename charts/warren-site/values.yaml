@@ -16,6 +16,10 @@ lobby:
 prefixRoomNames: false
 # Maps NAME to the `spec` of a FederationPeer, which is another site that may share rooms with this one.
 peers: {}
+pairing:
+  # Use S2S mode even without a certificate, so that `kubectl warren peer` can pair this site (docs/pairing-kubernetes.md). A paired
+  # entry in `peers` implies it. Without a certificate, only service.networking.serviceType exposes port 5269, which a hub needs.
+  enabled: false
 # Additional fields for the `spec` of the MucService, such as admins or archive (see `kubectl explain mucs.spec`). A field set here
 # replaces the value that the chart would generate, except that `networking`, `clients` and `podTemplate` are merged with it.
 # Without `resources`, each node of a new installation gets limits.memory: 1Gi.

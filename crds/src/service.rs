@@ -369,8 +369,8 @@ pub struct S2sSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256), inner(length(min = 1, max = 64)))]
     pub denied_networks: Option<Vec<String>>,
-    /// The certificate that the service presents to other servers. Required if store is set, unless requireTls is
-    /// false. Externally managed nodes use the --s2s-cert flag instead.
+    /// The certificate that the service presents to other servers. Default: a generated key, which only paired sites
+    /// can verify. Externally managed nodes use the --s2s-cert flag instead.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<ServerTlsSpec>,
     /// The Secret key that holds the CA certificates (PEM) for verifying other servers. They replace the public CAs in

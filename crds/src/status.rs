@@ -190,13 +190,14 @@ pub struct FederatedRoomStatus {
     /// Deprecated and never set: use the metric warren_occupants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub occupants: Option<Occupants>,
-    /// The number of joined peers out of all listed peers, such as 2/3.
+    /// The number of joined peers out of all peers, such as 2/3.
     #[schemars(length(max = 16))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer_summary: Option<String>,
-    /// The peers listed in uplink and downlinks, and any other peers that have joined the room.
+    /// The peers listed in uplink and downlinks, and any other peers that have joined the room. Those that need
+    /// attention come first. At most 128 entries.
     #[serde(default)]
-    #[schemars(length(max = 128))]
+    #[schemars(length(max = FederatedRoomStatus::MAX_PEERS))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()]))]
     pub peers: Vec<RoomPeer>,
     /// The conditions Accepted, Programmed, Hosted, Federated and Ready. Paused is present while reconciliation is
@@ -205,6 +206,11 @@ pub struct FederatedRoomStatus {
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+}
+
+impl FederatedRoomStatus {
+    /// The maximum length of `peers`.
+    pub const MAX_PEERS: usize = 128;
 }
 
 /// The state of a room's peering with one peer.

@@ -92,6 +92,54 @@ spec:
                     - null
                     nullable: true
                     type: string
+                  pairing:
+                    description: |-
+                      Authenticates the peer by its site key, which this site learns on the first connection. The commands peer invite
+                      and peer join write this field. It excludes mechanism, caBundleRef and pinnedSha256. Deleting the hub's
+                      FederationPeer revokes the pairing permanently.
+                    nullable: true
+                    properties:
+                      codeSha256:
+                        description: "On the hub: the hash that identifies the pairing code. It is not secret."
+                        maxLength: 64
+                        minLength: 64
+                        nullable: true
+                        pattern: ^[0-9a-f]+$
+                        type: string
+                      expires:
+                        description: "On the hub: the time until which the site may connect for the first time. It does not end a pairing."
+                        format: date-time
+                        nullable: true
+                        type: string
+                      hubKeySha256:
+                        description: "On the joining site: the hash of the hub's site key in the pairing code. Keep it when the hub rotates its key."
+                        maxLength: 64
+                        minLength: 64
+                        nullable: true
+                        pattern: ^[0-9a-f]+$
+                        type: string
+                      secretRef:
+                        description: "On the joining site: the Secret key that holds the secret of the pairing code."
+                        nullable: true
+                        properties:
+                          key:
+                            description: >-
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: The name of the Secret, in the same namespace.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                    type: object
                   pinnedSha256:
                     default: []
                     description: |-
@@ -258,6 +306,23 @@ spec:
                     nullable: true
                     type: integer
                 type: object
+              offersRooms:
+                description: |-
+                  Whether this site is the peer's hub, and offers it each room that `rooms` or `downlinks` lets it join. The peer
+                  must set `subscribe`. Default true for a site that this one has invited with a pairing code, and otherwise false.
+                nullable: true
+                type: boolean
+              presence:
+                description: |-
+                  What the downstream site learns about the occupants of other sites. Full (default): every join and leave.
+                  Summary: their total, at most once a minute, and each occupant who writes; the others are listed on request.
+                  Summary applies if either of two Warren sites sets it. The upstream site always learns of all occupants.
+                enum:
+                - Full
+                - Summary
+                - null
+                nullable: true
+                type: string
               profile:
                 default: Normal
                 description: |-
@@ -373,6 +438,18 @@ spec:
                   from the peer, including messages attributed to local users. Enable it only for a fully trusted site. Default
                   false.
                 type: boolean
+              sharesUserRooms:
+                description: |-
+                  Whether invitations to user-created rooms, and private conversations, may cross the link to this peer. Both
+                  sites must allow it. Each site on the route stores the messages. Default false.
+                nullable: true
+                type: boolean
+              subscribe:
+                description: |-
+                  Whether the peer is this site's hub. Each room that it offers then appears here under the same name, with the
+                  hub's settings, and stays joined. Cannot be combined with `theirRooms`. Default false.
+                nullable: true
+                type: boolean
               suspended:
                 default: false
                 description: |-
@@ -456,13 +533,13 @@ spec:
                     nullable: true
                     type: boolean
                   domains:
-                    description: >-
-                      The domains of the users that the peer may relay, in lower case and A-label
-                      form. 1 to 64 entries.
+                    description: |-
+                      The domains of the users that the peer may relay, in lower case and A-label form. An entry such as
+                      `*.fleet.example` covers all domains below fleet.example, except this site's own. 1 to 64 entries.
                     items:
                       maxLength: 253
                       minLength: 1
-                      pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$
+                      pattern: ^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$
                       type: string
                     maxItems: 64
                     minItems: 1

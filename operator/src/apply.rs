@@ -14,7 +14,7 @@ use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 use warren_control::{ApplyOutcome, Refusal};
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
-use warren_model::{Generation, Object, ObjectKind, ObjectName};
+use warren_model::{Body, Generation, Object, ObjectKind, ObjectName, Vouch};
 
 use crate::NAME;
 use crate::api::WriteError;
@@ -146,6 +146,21 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
     if view.current {
         return Programmed::Yes;
     }
+    if view.reachable
+        && let Some(field) = fleet_field(object)
+    {
+        match ctx.node_health.supports_fleets(service) {
+            Some(true) => {}
+            Some(false) => {
+                return Programmed::Pending(format!(
+                    "{field}: a node of MucService {} runs an earlier release, which would ignore this setting; finish \
+                     the upgrade, and check that spec.image pins no earlier release",
+                    service.1
+                ));
+            }
+            None => return Programmed::Pending(format!("waiting for all nodes to confirm that they support {field}")),
+        }
+    }
     let Some(answer) = ctx.pods.apply(service, object).await else { return Programmed::NoNodes };
     ctx.metrics.record_call("apply");
     match answer {
@@ -169,6 +184,22 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
             Programmed::Pending("the pods have not acknowledged the change; retrying".to_owned())
         }
     }
+}
+
+/// Returns a field of a peer that a node of an earlier release would ignore. Such a node stores the object's digest
+/// without the unknown fields, so they would stay lost after its upgrade.
+fn fleet_field(object: &Object) -> Option<&'static str> {
+    let Body::Peer(peer) = &object.body else { return None };
+    let has_suffix = matches!(&peer.vouch, Vouch::Domains(all) if all.iter().any(|domain| domain.starts_with('*')));
+    let fields = [
+        ("spec.auth.pairing", peer.streams.pairing.is_some()),
+        ("spec.subscribe", peer.subscribe),
+        ("spec.offersRooms", peer.offers_rooms),
+        ("spec.sharesUserRooms", peer.shares_user_rooms),
+        ("spec.presence", peer.presence_summary),
+        ("spec.vouch.domains", has_suffix),
+    ];
+    fields.into_iter().find_map(|(field, is_set)| is_set.then_some(field))
 }
 
 /// Whether the object with this name and uid has been deleted from Kubernetes.

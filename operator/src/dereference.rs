@@ -140,8 +140,7 @@ impl Snapshot {
             references.insert(object_name(ObjectKind::MucService, service.meta()), service_secrets(service));
         }
         for peer in &self.declared.peers {
-            let secrets = peer_secret(peer).into_iter().collect();
-            references.insert(object_name(ObjectKind::FederationPeer, peer.meta()), secrets);
+            references.insert(object_name(ObjectKind::FederationPeer, peer.meta()), peer_secrets(peer));
         }
         for (name, secrets) in references {
             self.set_references(source, &name, secrets);
@@ -241,10 +240,12 @@ pub fn service_secrets(service: &MucService) -> BTreeSet<SecretName> {
     given.chain(certificate_name(service)).map(|name| (namespace.clone(), name)).collect()
 }
 
-/// The Secret that a peer refers to.
-pub fn peer_secret(peer: &FederationPeer) -> Option<SecretName> {
-    let reference = peer.spec.auth.as_ref()?.ca_bundle_ref.as_ref()?;
-    Some((peer.metadata.namespace.clone().unwrap_or_default(), reference.name.clone()))
+/// The Secrets that a peer refers to.
+pub fn peer_secrets(peer: &FederationPeer) -> BTreeSet<SecretName> {
+    let Some(auth) = &peer.spec.auth else { return BTreeSet::new() };
+    let pairing = auth.pairing.as_ref().and_then(|pairing| pairing.secret_ref.as_ref());
+    let namespace = peer.metadata.namespace.clone().unwrap_or_default();
+    auth.ca_bundle_ref.iter().chain(pairing).map(|reference| (namespace.clone(), reference.name.clone())).collect()
 }
 
 /// The Secrets that a room refers to.

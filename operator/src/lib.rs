@@ -17,6 +17,7 @@
 pub mod admin;
 pub mod api;
 pub mod apply;
+mod attention;
 pub mod build;
 pub mod certificates;
 pub mod changes;

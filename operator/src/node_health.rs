@@ -42,6 +42,7 @@ struct Monitor {
 struct Health {
     problems: Option<Vec<ServiceProblem>>,
     store_id: Option<String>,
+    supports_fleets: Option<bool>,
 }
 
 impl NodeHealth {
@@ -86,6 +87,12 @@ impl NodeHealth {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
         monitors.get(service)?.health.borrow().store_id.clone()
     }
+
+    /// Whether all nodes of `service` understand the fleet settings of a peer. `None` means unknown.
+    pub fn supports_fleets(&self, service: &ServiceKey) -> Option<bool> {
+        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
+        monitors.get(service)?.health.borrow().supports_fleets
+    }
 }
 
 async fn poll(
@@ -101,9 +108,13 @@ async fn poll(
         let reported = match current.status().await {
             Ok(status) => {
                 health.store_id = store_id(&status).or(health.store_id);
+                health.supports_fleets = supports_fleets(&status).or(health.supports_fleets);
                 Some(status.problems)
             }
-            Err(error) if error.kind == ErrorKind::Unsupported || current.is_empty() => Some(Vec::new()),
+            Err(error) if error.kind == ErrorKind::Unsupported || current.is_empty() => {
+                health.supports_fleets = (!current.is_empty()).then_some(false);
+                Some(Vec::new())
+            }
             // Keep the previous problems, because they may still exist. The `Available` condition already reports that
             // the pods are unreachable.
             Err(error) => {
@@ -128,6 +139,16 @@ fn store_id(status: &Status) -> Option<String> {
         (1..=MucServiceStatus::MAX_STORE_ID_CHARS).contains(&id.len()) && id.chars().all(|c| c.is_ascii_alphanumeric())
     };
     status.nodes.iter().map(|node| &node.store.id).find(is_valid).cloned()
+}
+
+/// Returns `None` if the answer depends on a node that has not responded.
+fn supports_fleets(status: &Status) -> Option<bool> {
+    if status.nodes.iter().any(|node| node.responded && !node.supports_fleets)
+        || status.problems.iter().any(|problem| problem.reason == NODE_OUTDATED)
+    {
+        return Some(false);
+    }
+    status.nodes.iter().all(|node| node.responded).then_some(true)
 }
 
 /// Problems by reason and subject.
@@ -218,6 +239,17 @@ mod tests {
         let (mut debouncer, reported) = (Debouncer::default(), [problem(NODE_OUTDATED, "cannot report")]);
         debouncer.update(&reported);
         assert_eq!(debouncer.update(&reported), Some(Vec::new()));
+    }
+
+    #[test]
+    fn fleet_settings_need_the_support_of_every_node() {
+        let with = |other: &str| {
+            let status = format!(r#"{{"nodes": [{{"responded": true, "supportsFleets": true}}, {other}]}}"#);
+            supports_fleets(&serde_json::from_str(&status).unwrap())
+        };
+        assert_eq!(with(r#"{"responded": true, "supportsFleets": true}"#), Some(true));
+        assert_eq!(with(r#"{"responded": true}"#), Some(false));
+        assert_eq!(with(r#"{"responded": false}"#), None);
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The command line of `kubectl warren`, and its connection to the cluster.
 
 mod explain;
+mod peer;
 mod tables;
 
 use std::io::{self, Write};
@@ -14,7 +15,8 @@ use kube::api::ListParams;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::core::NamespaceResourceScope;
 use kube::{Api, Client, Config, Resource, ResourceExt};
-use warren_admin_cli::{Command as Admin, Generate, Output};
+use warren_admin_cli::peer::PeerArgs;
+use warren_admin_cli::{Command as Admin, Generate, Output, OverviewArgs};
 use warren_crds::MucService;
 use warren_terminal::{Escaped, SafeWriter};
 
@@ -29,7 +31,7 @@ const PROGRAM: &str = "kubectl warren";
     "List the FederatedRooms and the rooms that outlive theirs; with --output, list all rooms of the running service"
 )))]
 #[command(mut_subcommand("peers", |peers| peers.about(
-    "List the FederationPeers; with --output, list each peering of the running service with its backlog and lag"
+    "List the FederationPeers; with --all or --output, list each peering of the running service with its backlog and lag"
 )))]
 pub struct Args {
     /// Namespace to use. Default: the namespace of the context
@@ -61,6 +63,8 @@ pub struct Args {
 enum Command {
     #[command(flatten)]
     Admin(Admin),
+    /// Pair this site with another, test a peer, or revoke one
+    Peer(PeerArgs),
     /// Explain why a room is not ready, and suggest the next command
     Explain {
         /// Name of the FederatedRoom
@@ -87,10 +91,15 @@ async fn execute(args: &Args) -> anyhow::Result<ExitCode> {
         // These two commands and `explain` read the custom resources directly, so they also work without pods and with an operator
         // of an earlier release.
         Command::Admin(Admin::Rooms(Output { output: None })) => tables::rooms(&Target::new(args).await?).await?,
-        Command::Admin(Admin::Peers(Output { output: None })) => tables::peers(&Target::new(args).await?).await?,
-        _ if args.all_namespaces => {
-            bail!("--all-namespaces works only with status, and with rooms and peers without --output; pass -n instead")
+        Command::Admin(Admin::Peers(OverviewArgs { all: false, output: Output { output: None } })) => {
+            tables::peers(&Target::new(args).await?).await?
         }
+        _ if args.all_namespaces => {
+            bail!(
+                "--all-namespaces works only with status, and with rooms and peers without --output or --all; pass -n instead"
+            )
+        }
+        Command::Peer(peer_args) => return Box::pin(peer::run(args, peer_args)).await,
         Command::Explain { room } => explain::run(&Target::new(args).await?, room).await?,
         Command::Admin(command) => {
             if let Some(result) = warren_admin_cli::run_without_service(command, PROGRAM) {
@@ -114,7 +123,7 @@ async fn status_of_all(target: &Target, command: &Admin) -> anyhow::Result<ExitC
     let mut code = ExitCode::SUCCESS;
     for (index, service) in services.iter().enumerate() {
         let name = format!("MucService {}/{}", service.namespace().unwrap_or_default(), service.name_any());
-        if matches!(command, Admin::Status(Output { output: None })) {
+        if matches!(command, Admin::Status(args) if args.output.output.is_none()) {
             let gap = if index == 0 { "" } else { "\n" };
             // A closed pipe (`| head`) is not an error.
             drop(writeln!(SafeWriter(io::stdout()), "{gap}{name}\n"));

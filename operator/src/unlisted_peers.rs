@@ -7,9 +7,6 @@ use warren_model::{Body, Direction, ObjectKind, ObjectName};
 
 use crate::build::{Details, Item, PeerOfRoom, Plan, Verdict};
 
-/// The CRD's limit on the number of peers in a room's status.
-const MAX_STATUS_PEERS: usize = 128;
-
 /// Returns the peers that are connected to a room according to the pods' `report`, but that the room's spec does not
 /// list.
 pub fn find_unlisted_peers(plan: &Plan, room: &Item, report: Option<&ObjectReport>) -> Vec<PeerOfRoom> {
@@ -32,7 +29,6 @@ pub fn find_unlisted_peers(plan: &Plan, room: &Item, report: Option<&ObjectRepor
             required: false,
         }));
     }
-    unlisted.truncate(MAX_STATUS_PEERS.saturating_sub(peers.len()));
     unlisted
 }
 

@@ -49,7 +49,7 @@ rules:
   verbs: [create]                        # kubectl warren occupants, bans, log, export and backup; listing accounts
 - apiGroups: [warren.chat]
   resources: [mucservices/moderate]
-  verbs: [create]                        # kubectl warren kick, ban, unban, destroy, announce and erase
+  verbs: [create]                        # kubectl warren kick, ban, unban, destroy, announce, erase and peer rotate-key
 - apiGroups: [warren.chat]
   resources: [mucservices/accounts]
   verbs: [create]                        # kubectl warren account, app-password and guest-link

@@ -63,6 +63,15 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- end }}
 {{- end }}
 
+{{- /* Whether the site takes part in pairing. */}}
+{{- define "site.pairs" -}}
+{{- $pairs := (.Values.pairing).enabled }}
+{{- range $peer := .Values.peers }}
+{{- $pairs = or $pairs ($peer.auth).pairing }}
+{{- end }}
+{{- if $pairs }}true{{ end }}
+{{- end }}
+
 {{- /* The `spec` of the MucService. */}}
 {{- define "site.service" -}}
 {{- $own := deepCopy .Values.service }}
@@ -74,6 +83,10 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- if $clients }}
 {{- $_ := set $own "clients" (include "site.clientsSpec" . | fromYaml) }}
 {{- end }}
+{{- $pairs := include "site.pairs" . }}
+{{- if and $pairs (or .Values.server.enabled ($own.transport).component (and $clients (not $clients.s2s))) }}
+{{- fail "pairing: it needs S2S mode. Set server.enabled=false,clients.enabled=true, leave clients.s2s at true, and omit service.transport.component" }}
+{{- end }}
 {{- if .Values.server.enabled }}
 {{- range list "domain" "transport" }}
 {{- if hasKey $own . }}
@@ -82,21 +95,24 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- end }}
 {{- $secret := dict "name" (include "warren.serverName" .) "key" "component" }}
 {{- $_ := set $spec "transport" (dict "component" (dict "host" (include "warren.componentHost" .) "port" 5347 "secretRef" $secret)) }}
-{{- else if and $clients (not (hasKey $own "transport")) (not (and $clients.s2s (include "site.certificate" .))) }}
+{{- else if and $clients (not $pairs) (not (hasKey $own "transport")) (not (and $clients.s2s (include "site.certificate" .))) }}
 {{- if .Values.peers }}
-{{- fail "peers: federation needs S2S mode. Set certificate.issuer or certificate.secret, and leave clients.s2s at true" }}
+{{- fail "peers: federation needs S2S mode. Set pairing.enabled, certificate.issuer or certificate.secret, and leave clients.s2s at true" }}
 {{- end }}
 {{- else if not (hasKey $own "transport") }}
 {{- $secret := include "site.certificate" . }}
-{{- if not $secret }}
+{{- if not (or $secret $pairs) }}
 {{- fail "certificate: S2S mode requires a certificate that other servers trust. Set certificate.issuer or certificate.secret, or set service.transport.component to connect to your own XMPP server, or clients.enabled=true to let users connect directly" }}
 {{- end }}
-{{- $s2s := dict "tls" (dict "secretName" $secret) }}
+{{- $s2s := dict }}
+{{- with $secret }}
+{{- $_ := set $s2s "tls" (dict "secretName" .) }}
+{{- end }}
 {{- with .Values.certificate.caSecret }}
 {{- $_ := set $s2s "caSecretRef" (dict "name" . "key" "ca.crt") }}
 {{- end }}
 {{- $_ := set $spec "transport" (dict "s2s" $s2s) }}
-{{- $_ := set $spec "networking" (dict "serviceType" .Values.serviceType) }}
+{{- $_ := set $spec "networking" (dict "serviceType" (empty $secret | ternary "ClusterIP" .Values.serviceType)) }}
 {{- end }}
 {{- if and .Values.certificate.caSecret (not $spec.networking) }}
 {{- fail "certificate.caSecret: this value applies only to S2S mode. Set server.enabled=false and omit service.transport, or set service.transport.s2s.caSecretRef instead" }}

@@ -3,7 +3,7 @@
 use super::ValidationContext;
 use crate::clients::ClientsSpec;
 use crate::problem::{Findings, Reason, Resource};
-use crate::service::{MucServiceSpec, S2sSpec};
+use crate::service::MucServiceSpec;
 use crate::types::SecretKeyRef;
 use crate::workload::{CLIENT_ENV, DATABASE_CA_ENV, ENV, PostgresSpec, SERVER_CA_ENV, ServiceType};
 
@@ -31,7 +31,9 @@ pub(super) fn check(spec: &MucServiceSpec, ns: &str, context: &ValidationContext
     }
     let Some(store) = &spec.store else { return };
     if let Some(s2s) = &spec.transport.s2s {
-        check_server_certificate(s2s, ns, context, finding);
+        if let Some(tls) = &s2s.tls {
+            check_key_pair("spec.transport.s2s.tls.secretName", &tls.secret_name, ns, context, finding);
+        }
         if let Some(ca) = &s2s.ca_secret_ref {
             context.secrets.resolve_ca_bundle(ns, "spec.transport.s2s.caSecretRef", ca, finding);
         }
@@ -57,22 +59,6 @@ pub(super) fn check(spec: &MucServiceSpec, ns: &str, context: &ValidationContext
             finding.refuse("spec.store", Reason::InvalidObject, message, "set one of them, or delete store");
         }
     }
-}
-
-/// Checks that the S2S certificate exists, because a pod needs it to start.
-fn check_server_certificate(s2s: &S2sSpec, ns: &str, context: &ValidationContext<'_>, finding: &mut Findings) {
-    let Some(tls) = &s2s.tls else {
-        if s2s.require_tls != Some(false) {
-            finding.refuse(
-                "spec.transport.s2s.tls",
-                Reason::InvalidObject,
-                "S2S mode with TLS requires a certificate for spec.domain",
-                "name a Secret with tls.crt and tls.key, such as one issued by cert-manager",
-            );
-        }
-        return;
-    };
-    check_key_pair("spec.transport.s2s.tls.secretName", &tls.secret_name, ns, context, finding);
 }
 
 /// Checks that the Secret `name` has a certificate and its key.

@@ -39,7 +39,7 @@ pub struct Context {
     pub metrics: Metrics,
     /// The results of earlier reconciliations.
     pub(crate) objects: Objects,
-    pub(super) node_health: NodeHealth,
+    pub(crate) node_health: NodeHealth,
     pub(super) settings: Settings,
     /// The objects to apply.
     pub(super) applies: Queue,

@@ -14,6 +14,9 @@ use super::{Target, plain};
 use crate::build::service_of;
 use crate::conditions::{get, names as n};
 
+/// A room's status lists the peers that need attention first.
+const MAX_EXPLAINED_PEERS: usize = 5;
+
 /// Returns the explanation for the FederatedRoom `name`.
 pub(super) async fn run(target: &Target, name: &str) -> anyhow::Result<String> {
     let Target { client, namespace, .. } = target;
@@ -54,7 +57,8 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
     } else {
         format!("Users can join {address}.\n")
     };
-    for peer in room.status.iter().flat_map(|status| &status.peers) {
+    let peers = room.status.as_ref().map_or(&[][..], |status| &status.peers);
+    for peer in peers.iter().take(MAX_EXPLAINED_PEERS) {
         let description = match peer.state {
             PeeringStatus::Idle => "is idle: the peering starts when a user joins the room",
             PeeringStatus::Connecting => "is connecting: no response yet",
@@ -67,6 +71,9 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
             PeeringStatus::Rejected => "rejected this room: the peer's configuration must allow it",
         };
         let _ = writeln!(text, "Peer {} {description}.", Escaped(&peer.peer));
+    }
+    if peers.len() > MAX_EXPLAINED_PEERS {
+        let _ = writeln!(text, "For the other peers, run: kubectl warren peers -n {}", Escaped(&service_namespace));
     }
     let federated = get(conditions(room), n::FEDERATED).filter(|c| c.reason != n::PEERINGS_IDLE);
     for cause in federated.iter().flat_map(|federated| federated.message.lines()) {

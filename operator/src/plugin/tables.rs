@@ -1,56 +1,78 @@
-//! The tables of `kubectl warren rooms` and `kubectl warren peers`, which are built from the custom resources.
+//! The tables of `kubectl warren rooms` and `kubectl warren peers`, from the custom resources and the nodes' reports.
 
 use std::time::Duration;
 
 use anyhow::Context;
-use futures::TryStreamExt;
+use futures::{TryStreamExt, future};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 use kube::api::ListParams;
 use tokio::time::timeout;
-use warren_admin::{Reply, Request, Room, RoomOrigin, Service};
+use warren_admin::{PeerSummary, Reply, Request, RoomOrigin, Service};
 use warren_admin_cli::Table;
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
 use warren_model::PeeringStatus;
 
 use super::{Target, plain, remark};
+use crate::attention::urgency;
 use crate::build::service_of;
 use crate::conditions::{get, names as n};
 use crate::gateway::client::GatewayClient;
 
-/// How long `rooms` waits for the nodes of one service before it prints the table without their rooms.
-const UNDECLARED_ROOMS_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a command waits for the nodes of one service before it prints the table without their report.
+const NODES_TIMEOUT: Duration = Duration::from_secs(20);
 
 const ROOM_COLUMNS: [&str; 6] = ["ADDRESS", "READY", "PEERS", "WHY NOT", "ORIGIN", "FEDERATION"];
-const PEER_COLUMNS: [&str; 6] = ["PEER", "DOMAIN", "READY", "JOINED ROOMS", "STATE", "CAUSE"];
+const PEER_COLUMNS: [&str; 7] = ["PEER", "DOMAIN", "READY", "JOINED ROOMS", "STATE", "CAUSE", "AUTH"];
 
 /// A row of a table, and the namespace of its object.
-type Row = (Option<String>, [String; 6]);
+type Row<const N: usize> = (Option<String>, [String; N]);
 
-/// Lists the FederatedRooms, followed by the rooms that remain open after their FederatedRoom was deleted.
+/// Lists the FederatedRooms, followed by a hub's rooms and those that outlive their FederatedRoom.
 pub(super) async fn rooms(target: &Target) -> anyhow::Result<String> {
-    let mut rows: Vec<Row> =
+    let mut rows: Vec<Row<6>> =
         declared_rooms(target).await?.iter().map(|room| (room.namespace(), room_row(room))).collect();
+    rows.sort_by_key(|(_, [_, ready, .., federation])| {
+        (ready == "True", matches!(federation.as_str(), "-" | n::ALL_PEERS_JOINED | n::PEERINGS_IDLE))
+    });
     let incomplete = |error: anyhow::Error| remark(format_args!("undeclared rooms may be missing: {error:#}"));
     for service in target.services().await.map_err(incomplete).unwrap_or_default() {
-        for room in undeclared_rooms(target, &service).await.map_err(incomplete).unwrap_or_default() {
-            rows.push((service.namespace(), [room.room.as_str(), "-", "-", "", "Undeclared", "-"].map(str::to_owned)));
+        let undeclared = ask_nodes(target, &service, Request::Rooms, |reply| match reply {
+            Reply::Room(room) if !matches!(room.origin, RoomOrigin::Declared | RoomOrigin::UserCreated) => Some(room),
+            _ => None,
+        });
+        for room in undeclared.await.map_err(incomplete).unwrap_or_default() {
+            let origin = format!("{:?}", room.origin);
+            rows.push((service.namespace(), [room.room.as_str(), "-", "-", "", &origin, "-"].map(str::to_owned)));
         }
     }
-    Ok(render(target, ROOM_COLUMNS, rows))
+    Ok(render::<6, 7>(target, ROOM_COLUMNS, rows))
 }
 
-/// Lists the FederationPeers.
+/// Lists the FederationPeers, starting with those that need attention.
 pub(super) async fn peers(target: &Target) -> anyhow::Result<String> {
     let rooms = declared_rooms(target).await?;
-    let peers = target.api::<FederationPeer>().list(&ListParams::default()).await.map_err(plain)?;
-    Ok(render(target, PEER_COLUMNS, peers.iter().map(|peer| (peer.namespace(), peer_row(peer, &rooms))).collect()))
+    let peers = target.api::<FederationPeer>().list(&ListParams::default()).await.map_err(plain)?.items;
+    // Only the nodes know how a peer has authenticated, and the rooms that have no FederatedRoom.
+    let mut reported = Vec::new();
+    let incomplete = |error: anyhow::Error| remark(format_args!("only declared rooms are counted: {error:#}"));
+    let mut services = target.services().await.map_err(incomplete).unwrap_or_default();
+    services.retain(|service| peers.iter().any(|peer| peer.namespace() == service.namespace()));
+    for service in services {
+        let summaries = ask_nodes(target, &service, Request::Status, |reply| match reply {
+            Reply::Status(status) => Some(status.peers),
+            _ => None,
+        });
+        let summaries = summaries.await.map_err(incomplete).unwrap_or_default();
+        reported.extend(summaries.into_iter().flatten().map(|summary| (service.namespace(), summary)));
+    }
+    Ok(render::<7, 8>(target, PEER_COLUMNS, peer_rows(&peers, &rooms, &reported)))
 }
 
 /// Lays out a table. Like kubectl, it starts with the namespace if the command covers all of them.
-fn render(target: &Target, columns: [&str; 6], rows: Vec<Row>) -> String {
+fn render<const N: usize, const WIDE: usize>(target: &Target, columns: [&str; N], rows: Vec<Row<N>>) -> String {
     if target.all_namespaces {
-        let mut table = Table::new(prepend("NAMESPACE", &columns));
+        let mut table = Table::<WIDE>::new(prepend("NAMESPACE", &columns));
         for (namespace, cells) in rows {
             table.push(prepend(namespace.unwrap_or_default(), &cells));
         }
@@ -63,8 +85,9 @@ fn render(target: &Target, columns: [&str; 6], rows: Vec<Row>) -> String {
     table.to_string()
 }
 
-fn prepend<T: Clone>(first: T, rest: &[T; 6]) -> [T; 7] {
-    let mut cells: [T; 7] = std::array::from_fn(|column| rest[column.saturating_sub(1)].clone());
+fn prepend<T: Clone, const N: usize, const WIDE: usize>(first: T, rest: &[T; N]) -> [T; WIDE] {
+    const { assert!(WIDE == N + 1) };
+    let mut cells: [T; WIDE] = std::array::from_fn(|column| rest[column.saturating_sub(1)].clone());
     cells[0] = first;
     cells
 }
@@ -75,14 +98,17 @@ async fn declared_rooms(target: &Target) -> anyhow::Result<Vec<FederatedRoom>> {
     Ok(rooms)
 }
 
-async fn undeclared_rooms(target: &Target, service: &MucService) -> anyhow::Result<Vec<Room>> {
-    let replies = GatewayClient::new(target.client.clone(), service)?.call(Request::Rooms);
-    let undeclared = replies.try_filter_map(async |reply| match reply {
-        Reply::Room(room) if room.origin == RoomOrigin::Undeclared => Ok(Some(room)),
-        _ => Ok(None),
-    });
-    let rooms = timeout(UNDECLARED_ROOMS_TIMEOUT, undeclared.try_collect()).await;
-    Ok(rooms.with_context(|| format!("the pods of MucService {} do not respond", service.name_any()))??)
+/// Returns the replies to `request` that `select` accepts.
+async fn ask_nodes<T>(
+    target: &Target,
+    service: &MucService,
+    request: Request,
+    select: fn(Reply) -> Option<T>,
+) -> anyhow::Result<Vec<T>> {
+    let replies = GatewayClient::new(target.client.clone(), service)?.call(request);
+    let selected =
+        timeout(NODES_TIMEOUT, replies.try_filter_map(|reply| future::ok(select(reply))).try_collect()).await;
+    Ok(selected.with_context(|| format!("the pods of MucService {} do not respond", service.name_any()))??)
 }
 
 pub(super) fn conditions(room: &FederatedRoom) -> &[Condition] {
@@ -103,18 +129,51 @@ fn room_row(room: &FederatedRoom) -> [String; 6] {
     [&address(room), status, peers, why_not, "Declared", federation].map(str::to_owned)
 }
 
-fn peer_row(peer: &FederationPeer, rooms: &[FederatedRoom]) -> [String; 6] {
-    let (name, conditions) = (peer.name_any(), peer.status.as_ref().map_or(&[][..], |status| &status.conditions));
+/// `reported` holds the nodes' view of each peer, with the namespace of their service.
+fn peer_rows(
+    peers: &[FederationPeer],
+    rooms: &[FederatedRoom],
+    reported: &[(Option<String>, PeerSummary)],
+) -> Vec<Row<7>> {
+    let row = |peer: &FederationPeer| {
+        let local = reported.iter().filter(|(namespace, _)| *namespace == peer.metadata.namespace);
+        let summaries = local.map(|(_, summary)| summary).filter(|summary| summary.domain == peer.spec.domain);
+        (peer.namespace(), peer_row(peer, rooms, &summaries.collect::<Vec<_>>()))
+    };
+    let mut rows: Vec<_> = peers.iter().map(row).collect();
+    rows.sort_by_key(|(_, [_, _, ready, _, state, cause, _])| {
+        // An outage is routine in a fleet, whereas the other causes need an administrator.
+        let is_routine = matches!(cause.as_str(), "" | "PeerUnreachable") && state != "Rejected";
+        (ready == "True", is_routine, cause.is_empty(), matches!(state.as_str(), "Joined" | "Idle"))
+    });
+    rows
+}
+
+fn peer_row(peer: &FederationPeer, rooms: &[FederatedRoom], reported: &[&PeerSummary]) -> [String; 7] {
+    let conditions = peer.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    let (joined, state) = match reported {
+        [summary] if summary.is_untested() => (0.to_string(), "Untested".to_owned()),
+        [summary] => (summary.joined.to_string(), format!("{:?}", summary.state)),
+        _ => declared_peerings(peer, rooms),
+    };
+    let ready = get(conditions, n::READY);
+    let degraded = get(conditions, n::DEGRADED).filter(|degraded| degraded.status == "True");
+    let cause = ready.filter(|ready| ready.status != "True").or(degraded).map_or("", |cause| &cause.reason);
+    let ready = ready.map_or("", |ready| &ready.status);
+    let auth = reported.iter().find_map(|summary| Some(summary.link?.authentication?.name())).unwrap_or("-");
+    [peer.name_any().as_str(), &peer.spec.domain, ready, &joined, &state, cause, auth].map(str::to_owned)
+}
+
+/// The number of a peer's joined peerings and their worst state, according to the FederatedRooms.
+fn declared_peerings(peer: &FederationPeer, rooms: &[FederatedRoom]) -> (String, String) {
+    let name = peer.name_any();
     let namespace = peer.metadata.namespace.as_deref().unwrap_or("default");
     let rooms = rooms.iter().filter(|room| service_of(room).0 == namespace);
     let peerings = rooms.filter_map(|room| room.status.as_ref()).flat_map(|status| &status.peers);
     let states = peerings.filter(|peering| peering.peer == name).map(|peering| peering.state);
     let joined = states.clone().filter(|state| *state == PeeringStatus::Joined).count();
-    let worst = states.max_by_key(|state| (!matches!(state, PeeringStatus::Idle | PeeringStatus::Joined), *state));
-    let ready = get(conditions, n::READY).map_or("", |ready| &ready.status);
-    let degraded = get(conditions, n::DEGRADED).filter(|degraded| degraded.status == "True");
-    let (joined, state) = (joined.to_string(), format!("{:?}", worst.unwrap_or_default()));
-    [name.as_str(), &peer.spec.domain, ready, &joined, &state, degraded.map_or("", |c| &c.reason)].map(str::to_owned)
+    let worst = states.max_by_key(|state| (urgency(*state), *state));
+    (joined.to_string(), format!("{:?}", worst.unwrap_or_default()))
 }
 
 #[cfg(test)]
@@ -150,17 +209,41 @@ tea@rooms.lit   True    0/1               Declared   PeerRejected\\u{202e}
     }
 
     #[test]
+    fn peers_that_need_attention_come_first() {
+        let peer = |n: usize| {
+            let ready = condition("Ready", "True", "Ready");
+            let conditions = match n {
+                96 => vec![ready, condition("Degraded", "True", "PeerUnreachable")],
+                97 => vec![ready, condition("Degraded", "True", "UsersNotVouched")],
+                98 => vec![condition("Ready", "False", "SecretNotFound")],
+                _ => vec![ready],
+            };
+            let peer = json!({"metadata": {"name": format!("ship{n}")}, "status": {"conditions": conditions},
+                "spec": {"domain": format!("ship{n}.lit"), "vouch": {"any": true}}});
+            serde_json::from_value(peer).unwrap()
+        };
+        let untested = PeerSummary { domain: "ship99.lit".to_owned(), ..PeerSummary::default() };
+        let rows = peer_rows(&(0..100).map(peer).collect::<Vec<_>>(), &[], &[(None, untested)]);
+        let names: Vec<_> = rows.iter().map(|(_, cells)| cells[0].as_str()).collect();
+        assert_eq!(names[..5], ["ship98", "ship97", "ship96", "ship99", "ship0"]);
+        assert_eq!(rows[0].1[5], "SecretNotFound");
+    }
+
+    #[test]
     fn peer_shows_its_worst_peering_and_the_cause() {
         let conditions = [condition("Ready", "True", "Ready"), condition("Degraded", "True", "PeerRejected")];
         let peer = json!({"metadata": {"name": "denmark"}, "spec": {"domain": "denmark.lit", "vouch": {"any": true}},
             "status": {"conditions": conditions}});
         let peer = serde_json::from_value(peer).unwrap();
         let rooms = ["Idle", "Joined", "Rejected"].map(|state| room(state, ""));
-        assert_eq!(peer_row(&peer, &rooms), ["denmark", "denmark.lit", "True", "1", "Rejected", "PeerRejected"]);
-        assert_eq!(peer_row(&peer, &rooms[..2])[4], "Joined");
-        assert_eq!(peer_row(&peer, &[])[4], "Idle");
+        assert_eq!(
+            peer_row(&peer, &rooms, &[]),
+            ["denmark", "denmark.lit", "True", "1", "Rejected", "PeerRejected", "-"]
+        );
+        assert_eq!(peer_row(&peer, &rooms[..2], &[])[4], "Joined");
+        assert_eq!(peer_row(&peer, &[], &[])[4], "Idle");
         let mut elsewhere = room("Rejected", "");
         elsewhere.metadata.namespace = Some("other".to_owned());
-        assert_eq!(peer_row(&peer, &[elsewhere])[4], "Idle", "the room belongs to another site");
+        assert_eq!(peer_row(&peer, &[elsewhere], &[])[4], "Idle", "the room belongs to another site");
     }
 }

@@ -4,6 +4,7 @@ use warren_crds::status::{MucServiceStatus, ProblemSeverity, ServiceProblem};
 
 use super::{Observed, store};
 use crate::apply::Programmed;
+use crate::attention::abbreviate;
 use crate::build::Verdict;
 use crate::conditions::names as n;
 use crate::validate::sanitise_message;
@@ -12,6 +13,8 @@ use crate::validate::sanitise_message;
 const PODS: &str = "pods";
 /// The subject of a problem with the spec of the MucService.
 const SPEC: &str = "spec";
+/// The subject of a problem that stands for several with the same reason.
+pub(super) const SEVERAL: &str = "several";
 
 /// Whether the operator has found `problem` itself. All other problems are reported by the nodes.
 pub fn is_found_by_operator(problem: &ServiceProblem) -> bool {
@@ -46,8 +49,37 @@ pub(super) fn service_problems(observed: &Observed<'_>, old: &MucServiceStatus) 
     // the old status until then, so that an operator failover changes no status.
     let reported = observed.problems.as_ref().unwrap_or(&old.problems);
     problems.extend(most_severe(reported.iter().filter(|problem| !is_found_by_operator(problem)).cloned().collect()));
-    problems.truncate(MucServiceStatus::MAX_PROBLEMS);
+    if problems.len() > MucServiceStatus::MAX_PROBLEMS {
+        problems = merge_alike(&problems);
+        problems.truncate(MucServiceStatus::MAX_PROBLEMS);
+    }
     problems
+}
+
+/// Merges the problems of each reason, so that many offline sites hide no other problem.
+fn merge_alike(problems: &[ServiceProblem]) -> Vec<ServiceProblem> {
+    let merge = |(first, subjects): (&ServiceProblem, Vec<&str>)| {
+        if subjects.len() == 1 {
+            return first.clone();
+        }
+        let message = format!("{}. {}: {}", abbreviate(&subjects), first.subject, first.message);
+        ServiceProblem { subject: SEVERAL.to_owned(), message: sanitise_message(&message), ..first.clone() }
+    };
+    group_by_reason(problems).into_iter().map(merge).collect()
+}
+
+/// Returns the first problem of each reason, with the subjects of all problems of that reason.
+fn group_by_reason<'a>(
+    problems: impl IntoIterator<Item = &'a ServiceProblem>,
+) -> Vec<(&'a ServiceProblem, Vec<&'a str>)> {
+    let mut groups: Vec<(&ServiceProblem, Vec<&str>)> = Vec::new();
+    for problem in problems {
+        match groups.iter_mut().find(|(first, _)| first.reason == problem.reason) {
+            Some((_, subjects)) => subjects.push(&problem.subject),
+            None => groups.push((problem, vec![&problem.subject])),
+        }
+    }
+    groups
 }
 
 /// Sorts problems with the most severe first. Within one severity, database problems come first, because a database
@@ -61,8 +93,15 @@ pub(super) fn most_severe(mut problems: Vec<ServiceProblem>) -> Vec<ServiceProbl
 pub(super) fn cause(problems: &[ServiceProblem]) -> Option<(&str, String)> {
     let mut degrading = problems.iter().filter(|problem| !is_intended(problem));
     let first = degrading.next()?;
-    let subject = if is_found_by_operator(first) { String::new() } else { format!("{}: ", first.subject) };
-    let others: Vec<_> = degrading.map(|other| format!("{} ({})", other.reason, other.subject)).collect();
+    let subject = if is_found_by_operator(first) || first.subject == SEVERAL {
+        String::new()
+    } else {
+        format!("{}: ", first.subject)
+    };
+    let others: Vec<_> = group_by_reason(degrading)
+        .iter()
+        .map(|(other, subjects)| format!("{} ({})", other.reason, abbreviate(subjects)))
+        .collect();
     let others = if others.is_empty() { String::new() } else { format!("\nAlso: {}", others.join(", ")) };
     Some((&first.reason, format!("{subject}{}{others}", first.message)))
 }

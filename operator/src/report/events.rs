@@ -8,6 +8,7 @@ use warren_crds::FederationPeer;
 use warren_crds::status::{FederatedRoomStatus, MucServiceStatus, RoomPeer, ServiceProblem};
 use warren_model::PeeringStatus;
 
+use super::degraded::SEVERAL;
 use super::{Kind, Observed};
 use crate::build::Item;
 use crate::conditions::{get, names as n};
@@ -23,7 +24,10 @@ const MAX_ACTION_BYTES: usize = 128;
 pub(super) fn peer_events(observed: &Observed<'_>, old: &FederatedRoomStatus, new: &FederatedRoomStatus) -> Vec<Event> {
     let namespace = observed.item.services.first().map(|service| service.0.clone());
     let event_for = |peer: &RoomPeer| {
-        let before = old.peers.iter().find(|p| p.peer == peer.peer).map(|p| p.state).unwrap_or_default();
+        // A full list omits healthy peers, whose return to the list is no event.
+        let is_full = old.peers.len() == FederatedRoomStatus::MAX_PEERS;
+        let unlisted = if is_full { PeeringStatus::Joined } else { PeeringStatus::Idle };
+        let before = old.peers.iter().find(|p| p.peer == peer.peer).map_or(unlisted, |p| p.state);
         let (type_, reason) = match peer.state {
             PeeringStatus::Joined if before != PeeringStatus::Joined => (EventType::Normal, "PeerJoined"),
             PeeringStatus::Unreachable if before != PeeringStatus::Unreachable => (EventType::Warning, "PeerLost"),
@@ -52,7 +56,8 @@ pub(super) fn peer_events(observed: &Observed<'_>, old: &FederatedRoomStatus, ne
 /// Returns an Event for each problem of a service that has started or ended.
 pub(super) fn problem_events(old: &[ServiceProblem], new: &[ServiceProblem]) -> Vec<Event> {
     let lacks = |all: &[ServiceProblem], problem: &ServiceProblem| {
-        !all.iter().any(|other| other.reason == problem.reason && other.subject == problem.subject)
+        let mut alike = all.iter().filter(|other| other.reason == problem.reason);
+        !alike.any(|other| other.subject == problem.subject || other.subject == SEVERAL || problem.subject == SEVERAL)
     };
     let started = new.iter().filter(|problem| lacks(old, problem));
     let started = started.map(|p| problem_started(&p.reason, &p.subject, &format!("{}: {}", p.subject, p.message)));

@@ -1,14 +1,20 @@
 //! Derives a room's `status.peers` and its `Federated` condition from the peerings that the pods report.
 
+use std::cmp::Reverse;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use warren_control::ObjectReport;
-use warren_crds::status::{LinkDirection, RoomPeer};
+use warren_crds::status::{FederatedRoomStatus, LinkDirection, RoomPeer};
 use warren_model::PeeringStatus;
 
+use crate::attention::{abbreviate, urgency};
 use crate::build::PeerOfRoom;
 use crate::conditions::{ConditionStatus, names as n};
 
-/// The state of a room's federation with each of its peers.
+/// The number of peers whose state a condition explains. It only names or counts the others.
+const MAX_DESCRIBED_PEERS: usize = 3;
+
+/// The state of a room's federation with each of its peers. Those that need attention come first.
 pub(super) struct Federation<'a>(Vec<PeerState<'a>>);
 
 struct PeerState<'a> {
@@ -29,7 +35,9 @@ impl<'a> Federation<'a> {
             let (state, cause) = chosen.map(|peering| (peering.state, peering.reason.as_str())).unwrap_or_default();
             PeerState { peer, state, cause }
         };
-        Self(peers.iter().map(state).collect())
+        let mut states: Vec<_> = peers.iter().map(state).collect();
+        states.sort_by_key(|peer| Reverse(urgency(peer.state)));
+        Self(states)
     }
 
     /// Computes `status.peers`. An entry keeps its `since` time from `old` unless its state has changed.
@@ -44,7 +52,7 @@ impl<'a> Federation<'a> {
                 ..RoomPeer::default()
             }
         };
-        self.0.iter().map(status).collect()
+        self.0.iter().take(FederatedRoomStatus::MAX_PEERS).map(status).collect()
     }
 
     /// Computes `status.peerSummary`.
@@ -82,7 +90,12 @@ impl<'a> Federation<'a> {
 
     /// Describes the peers that match `filter`, or returns `None` if there are none.
     fn describe(&self, filter: impl Fn(&PeerState<'_>) -> bool) -> Option<String> {
-        let descriptions: Vec<_> = self.0.iter().filter(|peer| filter(peer)).map(PeerState::describe).collect();
+        let mut matching = self.0.iter().filter(|peer| filter(peer));
+        let mut descriptions: Vec<_> = matching.by_ref().take(MAX_DESCRIBED_PEERS).map(PeerState::describe).collect();
+        let others: Vec<_> = matching.map(|other| other.peer.name.as_str()).collect();
+        if !others.is_empty() {
+            descriptions.push(format!("Also: {}", abbreviate(&others)));
+        }
         (!descriptions.is_empty()).then(|| descriptions.join("\n"))
     }
 }

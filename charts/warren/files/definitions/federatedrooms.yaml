@@ -716,15 +716,15 @@ spec:
                 - total
                 type: object
               peerSummary:
-                description: The number of joined peers out of all listed peers, such as 2/3.
+                description: The number of joined peers out of all peers, such as 2/3.
                 maxLength: 16
                 nullable: true
                 type: string
               peers:
                 default: []
-                description: >-
-                  The peers listed in uplink and downlinks, and any other peers that have joined
-                  the room.
+                description: |-
+                  The peers listed in uplink and downlinks, and any other peers that have joined the room. Those that need
+                  attention come first. At most 128 entries.
                 items:
                   description: The state of a room's peering with one peer.
                   properties:

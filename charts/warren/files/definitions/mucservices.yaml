@@ -525,8 +525,8 @@ spec:
                         type: string
                       outageGrace:
                         description: |-
-                          How long logins stay valid while the provider is unreachable, and how long a rejected refresh token is retried.
-                          0s to 24h. Default 1h.
+                          How long logins and browser sessions stay valid while the provider is unreachable. A rejected refresh token is
+                          retried for the same time, but at most 24h. 0s to 365d. Default 1h.
                         maxLength: 32
                         maximum: 0.0
                         minimum: 0.0
@@ -1535,8 +1535,8 @@ spec:
                         type: boolean
                       tls:
                         description: |-
-                          The certificate that the service presents to other servers. Required if store is set, unless requireTls is
-                          false. Externally managed nodes use the --s2s-cert flag instead.
+                          The certificate that the service presents to other servers. Default: a generated key, which only paired sites
+                          can verify. Externally managed nodes use the --s2s-cert flag instead.
                         nullable: true
                         properties:
                           secretName:

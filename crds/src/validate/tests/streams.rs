@@ -81,7 +81,7 @@ fn s2s_requires_a_certificate_and_networking_requires_s2s() {
     };
     assert_eq!(with(json!({"s2s": {"tls": {"secretName": "rooms-tls"}}})), [""; 0]);
     assert_eq!(with(json!({"s2s": {"requireTls": false}})), [""; 0]);
-    assert_eq!(with(json!({"s2s": {}})), ["spec.transport.s2s.tls"]);
+    assert_eq!(with(json!({"s2s": {}})), [""; 0], "the nodes generate a key");
     assert_eq!(with(json!({"s2s": {"tls": {"secretName": "s"}}})), ["spec.transport.s2s.tls.secretName"]);
     let component = json!({"component": {"host": "h", "port": 1, "secretRef": {"name": "s", "key": "k"}}});
     assert_eq!(with(component), ["spec.networking"]);

@@ -154,3 +154,44 @@ fn room_shows_the_cause_of_a_refusal_in_either_direction() {
         assert_eq!((events[0].reason.as_str(), &events[0].note), (n::PEER_REJECTED, &Some(federated.message.clone())));
     }
 }
+
+#[test]
+fn many_offline_sites_hide_no_other_problem() {
+    let item = service();
+    let mut problems: Vec<_> =
+        (0..20).map(|n| problem("PeerUnreachable", ProblemSeverity::Error, &format!("ship{n}"))).collect();
+    problems.push(problem("CertificateExpiring", ProblemSeverity::Warning, "s2s"));
+    let observed = with_problems(&item, Some(&problems), 0);
+    let many = MucService::compute_status(&observed, &MucServiceStatus::default());
+    let message = "ship0, ship1, ship2 and 17 more. ship0: cause\nAlso: CertificateExpiring (s2s)";
+    assert_eq!(degraded(&many.conditions), ("True", "PeerUnreachable", message));
+    assert_eq!(MucService::compute_status(&with_problems(&item, None, 9), &many), many, "after a failover");
+
+    let fewer = MucService::compute_status(&with_problems(&item, Some(&problems[15..]), 0), &many);
+    let message = "ship15: cause\nAlso: PeerUnreachable (ship16, ship17, ship18 and 1 more), CertificateExpiring (s2s)";
+    assert_eq!(degraded(&fewer.conditions).2, message);
+    assert!(MucService::transition_events(&observed, &fewer, &many).is_empty(), "merging resolves nothing");
+}
+
+#[test]
+fn room_of_200_sites_counts_all_and_lists_the_unreachable_ones_first() {
+    let item = room(false);
+    let mut observed = observe(&item, Some(PeeringStatus::Joined), 0);
+    for n in 1..200 {
+        let name = format!("ship{n}");
+        observed.view.report.as_mut().unwrap().peerings.push(PeeringReport {
+            peer: format!("tea@{name}").parse().unwrap(),
+            direction: Direction::Downlink,
+            state: if n < 160 { PeeringStatus::Joined } else { PeeringStatus::Unreachable },
+            reason: String::new(),
+        });
+        let peer = PeerOfRoom { domain: name.clone(), name, direction: LinkDirection::Downlink, required: false };
+        observed.unlisted_peers.push(peer);
+    }
+    let status = FederatedRoom::compute_status(&observed, &FederatedRoomStatus::default());
+    assert_eq!(status.peer_summary.as_deref(), Some("160/200"));
+    assert_eq!(status.peers.len(), FederatedRoomStatus::MAX_PEERS);
+    assert!(status.peers[..40].iter().all(|peer| peer.state == PeeringStatus::Unreachable));
+    let message = &get(&status.conditions, n::FEDERATED).unwrap().message;
+    assert!(message.ends_with("\nAlso: ship163, ship164, ship165 and 34 more"), "{message}");
+}

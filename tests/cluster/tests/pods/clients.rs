@@ -22,7 +22,7 @@ use crate::{
 /// The values that select direct clients, as in the quick start.
 const DIRECT: &str = "clients.enabled=true,server.enabled=false";
 const RETENTION: &str = "service.archive.maxAge=365d,service.archive.maxMessages=0,service.archive.maxBytes=1Gi";
-const LOCAL_DATABASE: &str = "database.image=localhost/postgres:1,storage.size=1Gi";
+pub const LOCAL_DATABASE: &str = "database.image=localhost/postgres:1,storage.size=1Gi";
 const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
 
 #[test]

@@ -6,6 +6,7 @@ mod gitops;
 mod lifecycle;
 mod operator;
 mod packages;
+mod pairing;
 mod pods;
 mod release;
 mod server;

@@ -140,6 +140,10 @@ fn production_doc_examples_are_valid() {
     let sites: Vec<&str> =
         blocks.filter(|block| block.contains("\ndomain: ") || block.starts_with("domain: ")).collect();
     assert_eq!(sites.len(), 2);
+    let ship: Value = serde_saphyr::from_str(sites[1]).expect("YAML");
+    let relayed = serde_json::from_value(ship["peers"]["hq"]["vouch"]["domains"].clone()).expect("domains");
+    let relayed = warren_model::Vouch::Domains(relayed);
+    assert!(relayed.covers("hq.example.org") && relayed.covers("another-ship.example.org"));
     let secrets = "{apiVersion: v1, kind: Secret, metadata: {name: warren-tls, namespace: warren-system}, stringData: {tls.crt: c, tls.key: k}}
 ---
 {apiVersion: v1, kind: Secret, metadata: {name: warren-database-app, namespace: warren-system}, stringData: {uri: 'postgres://a@b/c'}}

@@ -65,6 +65,7 @@ fn site_chart_cases() -> Vec<ValueCase> {
         ("replicas", json!(3), &[]),
         ("rooms", json!({"elsinore": {"title": "Castle"}}), &[]),
         ("peers", peers(), &[]),
+        ("pairing.enabled", json!(true), &[DIRECT]),
         ("service", json!({"admins": ["hamlet@denmark.lit"]}), &[]),
         ("serviceType", json!("LoadBalancer"), no_server),
         ("serviceType", json!("LoadBalancer"), &[]),
