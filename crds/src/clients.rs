@@ -142,8 +142,8 @@ pub struct OidcSpec {
     /// How often each user's account and groups are checked with the provider. 1s to 24h. Default 5m.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refresh_interval: Option<DurationText>,
-    /// How long logins stay valid while the provider is unreachable, and how long a rejected refresh token is retried.
-    /// 0s to 24h. Default 1h.
+    /// How long logins and browser sessions stay valid while the provider is unreachable. A rejected refresh token is
+    /// retried for the same time, but at most 24h. 0s to 365d. Default 1h.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outage_grace: Option<DurationText>,
     /// The Secret key that holds at least 32 random bytes, with which the pods encrypt refresh tokens. A change restarts

@@ -16,6 +16,7 @@ use crate::secrets::Secrets;
 use crate::service::MucService;
 
 const LOGIN_TIMEOUT_RANGE_MS: RangeInclusive<u64> = SECOND..=10 * MINUTE;
+const OUTAGE_GRACE_RANGE_MS: RangeInclusive<u64> = 0..=365 * DAY;
 const SESSION_LIFETIME_RANGE_MS: RangeInclusive<u64> = MINUTE..=365 * DAY;
 const REFRESH_INTERVAL_RANGE_MS: RangeInclusive<u64> = SECOND..=DAY;
 /// A token is stored as an unsalted hash, so it must be too long to guess.
@@ -172,7 +173,7 @@ fn oidc(spec: &OidcSpec, ns: &str, secrets: &Secrets, finding: &mut Findings) ->
             &field("outageGrace"),
             spec.outage_grace.as_ref(),
             default.outage_grace,
-            &GRACE_RANGE_MS,
+            &OUTAGE_GRACE_RANGE_MS,
             finding,
         ),
         ..default

@@ -52,7 +52,8 @@ pub(super) async fn start(site: &Website, account: &Account, headers: &HeaderMap
 
 /// Sets the cookie of a new session, and sends the browser to the web client.
 pub(super) fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
-    let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().session_lifetime);
+    // The store decides when the session ends. The cookie must outlast any extension.
+    let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().max_session_lifetime());
     let link = requested_link(headers).unwrap_or_default();
     let response = with_cookie(redirect(&format!("/chat{link}")), &cookie);
     let mut marker = Cookie::build((NEW_LOGIN_COOKIE, "1")).path("/").build();

@@ -13,6 +13,8 @@ use crate::{Accounts, Result, check_active, credentials};
 /// Rejections are a wave if they concern at least this many accounts, and one in [`WAVE_ONE_IN`] of all.
 const MIN_WAVE_ACCOUNTS: u64 = 3;
 const WAVE_ONE_IN: u64 = 4;
+/// How long an extended browser session outlasts the outage. A brief contact during a voyage thus ends no session.
+const EXTENSION_AFTER_OUTAGE: Duration = Duration::from_hours(24);
 
 /// An account that this node must check with the provider.
 pub struct DueRefresh {
@@ -67,7 +69,8 @@ pub enum Refresh {
         /// The time after the first rejection from which a further one discards the token.
         retry_for: Duration,
     },
-    /// The provider gave no usable response. The account stays valid for the time that it has left.
+    /// The provider gave no usable response. The account and its browser sessions stay valid for the time that the
+    /// account has left.
     Unreachable {
         /// The new token, if there is one.
         refresh_token: Option<Vec<u8>>,
@@ -133,6 +136,10 @@ impl Accounts {
                     row.refresh_token = refresh_token.or(row.refresh_token);
                     row.valid_until = Some(now.plus(valid_for));
                     tx.set_rejected_since(&name, None)?;
+                    move_session_expiries(tx, &name, now, |created_at, expires_at| {
+                        let regular = created_at.plus(settings.clients.session_lifetime);
+                        expires_at.min(regular.max(now.plus(EXTENSION_AFTER_OUTAGE)))
+                    })?;
                     Some(now.plus(refresh_in))
                 }
                 Refresh::Rejected { refresh_token, backoff, retry_for } => {
@@ -144,6 +151,10 @@ impl Accounts {
                 }
                 Refresh::Unreachable { refresh_token, backoff } => {
                     row.refresh_token = refresh_token.or(row.refresh_token);
+                    move_session_expiries(tx, &name, now, |created_at, expires_at| {
+                        let latest = created_at.plus(settings.clients.max_session_lifetime());
+                        expires_at.max(latest.min(row.valid_until.unwrap_or(now)))
+                    })?;
                     Some(backoff.next_attempt(rejected_since.or(row.valid_until).unwrap_or(now), now))
                 }
                 Refresh::Skipped { refresh_in } => {
@@ -165,6 +176,26 @@ impl Accounts {
         })
         .await
     }
+}
+
+/// Gives each valid browser session of an account the expiry that `expiry` computes from its creation and its expiry.
+fn move_session_expiries(
+    tx: &mut Transaction<'_>,
+    account: &str,
+    now: UnixMs,
+    expiry: impl Fn(UnixMs, UnixMs) -> UnixMs,
+) -> Result<()> {
+    for mut credential in tx.credentials(account)? {
+        if credential.kind != CredentialKind::Session || !credentials::is_valid(&credential, now) {
+            continue;
+        }
+        let expires_at = credential.expires_at.map(|current| expiry(credential.created_at, current));
+        if expires_at != credential.expires_at {
+            credential.expires_at = expires_at;
+            tx.put_credential(&credential)?;
+        }
+    }
+    Ok(())
 }
 
 /// Suspends an account until its user's next login, and returns its refresh token.

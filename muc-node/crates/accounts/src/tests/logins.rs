@@ -1,6 +1,7 @@
 //! Logins of each kind of account, and their revocation on other nodes.
 
 use warren_model::DeclaredAccount;
+use warren_os::clock;
 
 use super::*;
 
@@ -43,6 +44,42 @@ async fn rejected_token_is_retried_until_the_time_since_its_first_rejection_is_u
     assert!(!node.accounts.has_rejection_wave().await.unwrap(), "one account is no wave");
     assert_eq!(refresh(rejected(GRACE)).await, TokenFate::Discarded(b"1".to_vec()));
     assert!(node.accounts.claim_due_refreshes(HOUR, 9).await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn browser_session_lasts_through_an_outage_of_the_provider() {
+    const VOYAGE: Duration = Duration::from_hours(90 * 24);
+    let site = Site::new();
+    site.configure(|settings| {
+        settings.clients.session_lifetime = HOUR;
+        settings.clients.oidc.as_mut().unwrap().outage_grace = VOYAGE;
+    });
+    let node = site.node();
+    let ann = node.accounts.oidc_login(OidcLogin { valid_for: VOYAGE, ..oidc("1", "ann") }).await.unwrap();
+    let token = node.accounts.create_session(&ann, "current", HOUR).await.unwrap();
+    let expired = node.accounts.create_session(&ann, "expired", Duration::ZERO).await.unwrap();
+    let hours_left_after = async |result| {
+        let due = node.accounts.claim_due_refreshes(HOUR, 9).await.unwrap();
+        node.accounts.finish_refresh(&due[0], result).await.unwrap();
+        let hash = credentials::token_hash(token.expose());
+        let session = node.accounts.read(move |db| Ok(db.session(&hash)?)).await.unwrap();
+        session.map(|session| session.expires_at.unwrap().since(clock::wall()).as_secs().div_ceil(3600))
+    };
+    let backoff = Backoff { first: Duration::ZERO, max: Duration::ZERO };
+    let unreachable = || Refresh::Unreachable { refresh_token: None, backoff };
+    let verified = |valid_for| Refresh::Verified {
+        groups: Vec::new(),
+        refresh_token: None,
+        valid_for,
+        refresh_in: Duration::ZERO,
+    };
+
+    assert_eq!(hours_left_after(verified(VOYAGE)).await, Some(1));
+    assert_eq!(hours_left_after(unreachable()).await, Some(90 * 24));
+    assert_eq!(node.accounts.session(expired.expose()).await, Ok(None));
+    assert_eq!(hours_left_after(verified(2 * VOYAGE)).await, Some(24));
+    assert_eq!(hours_left_after(unreachable()).await.unwrap() / 24, 90, "extensions do not add up");
+    assert_eq!(hours_left_after(rejected(HOUR)).await, None);
 }
 
 #[tokio::test]

@@ -52,6 +52,12 @@ pub struct ClientsConfig {
 }
 
 impl ClientsConfig {
+    /// How long a browser session can last if an outage of the login provider extends it.
+    pub fn max_session_lifetime(&self) -> Duration {
+        self.session_lifetime
+            + self.oidc.as_ref().map_or(Duration::ZERO, |oidc| oidc.refresh_interval + oidc.outage_grace)
+    }
+
     /// The default configuration for the users of `domain`. It has no login method.
     pub fn new(domain: impl Into<Box<str>>) -> Self {
         Self {

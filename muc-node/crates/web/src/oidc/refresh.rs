@@ -25,6 +25,8 @@ const BATCH_SIZE: usize = 16;
 const CLAIM_LEASE: Duration = REQUEST_TIMEOUT.saturating_mul(9);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
 const FIRST_RETRY_DELAY: Duration = Duration::from_secs(30);
+/// Without this limit, former users would add up to a wave of rejections during a long `outageGrace`.
+const MAX_REJECTION_RETRY_TIME: Duration = Duration::from_hours(24);
 const MAX_PROBE_INTERVAL: Duration = Duration::from_mins(1);
 /// How long a node keeps trying to store a result. If it fails, a replaced refresh token is lost and the user must log
 /// in again.
@@ -153,5 +155,5 @@ async fn ask_provider(provider: &Provider, vault: &Vault, account: &DueRefresh) 
         }
     };
     tracing::info!(account = account.username, cause, "the login provider no longer accepts an account");
-    Refresh::Rejected { refresh_token, backoff, retry_for: config.outage_grace }
+    Refresh::Rejected { refresh_token, backoff, retry_for: config.outage_grace.min(MAX_REJECTION_RETRY_TIME) }
 }

@@ -78,3 +78,13 @@ async fn second_login_revokes_the_first_token_and_keeps_a_working_one() {
         assert!(bea.connect(&site).await.is_some());
     }
 }
+
+#[tokio::test]
+async fn session_cookie_outlasts_a_grace_period_of_90_days() {
+    let mock = Mock::start(REVOKING).await;
+    mock.set_user("1", "bea", &[]);
+    let site = mock.start_site(Settings { oidc: "outageGrace: 90d", ..Settings::default() }).await;
+    let login = mock.log_in(&site, "1").await;
+    let cookie = login.header("set-cookie");
+    assert!(cookie.contains(&format!("Max-Age={}", (7 + 90) * 24 * 3600 + 1)), "{cookie}");
+}
