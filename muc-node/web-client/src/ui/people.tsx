@@ -112,9 +112,9 @@ function Fetched({ room, hops, site, search }: { room: Room } & PeopleQuery) {
         <Names nicks={value.sites.flatMap(({ nicks }) => nicks)} />
       ) : (
         <Shortened items={value.sites.filter(({ upstream }) => !upstream)} limit={MAX_LISTED_SITES}>
-          {({ domain, count, nicks }) => (
-            <Group key={domain} name={domain} count={count} open={!!search}>
-              {search ? <Names nicks={nicks} /> : <Fetched room={room} hops={hops} site={domain} />}
+          {({ domain: name, count, nicks }) => (
+            <Group key={name} name={name} count={count} open={!!search}>
+              {search ? <Names nicks={nicks} /> : <Fetched room={room} hops={hops} site={name} />}
             </Group>
           )}
         </Shortened>

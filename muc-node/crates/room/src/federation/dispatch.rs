@@ -30,6 +30,8 @@ impl Federation<'_> {
             && state.is_warren(peer)
             && !state.outages.awaits_synced(peer)
             && !self.room.delivery.is_syncing(peer)
+            // A conversation stays awake until its last acknowledgement.
+            && state.conversation.is_none()
             && is_ack_only(&stanza.content);
         if is_routine {
             self.handle_stanza(stanza, from);
