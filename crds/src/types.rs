@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 pub use crate::deprecated::LabelsSpec;
 use crate::units;
 
+/// The pattern for a [`DOMAIN`] that may start with `*.`.
+pub(crate) const DOMAIN_OR_SUFFIX: &str = r"^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
 /// The pattern for host names and XMPP domains: lower case, in A-label form.
 pub(crate) const DOMAIN: &str = r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
 /// The pattern for localparts. It excludes the ASCII characters that RFC 7622 forbids; validation checks the rest.

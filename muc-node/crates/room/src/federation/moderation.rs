@@ -135,15 +135,20 @@ impl Federation<'_> {
         if stanza.head.kind() != Kind::Presence
             || ![Condition::RegistrationRequired, Condition::Forbidden].contains(&error.condition)
             || !matches!(self.room.federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up))
-            || self.room.occupants.by_jid(&user).is_none()
         {
+            return false;
+        }
+        if self.room.occupants.by_jid(&user).is_none() {
+            if error.condition == Condition::Forbidden {
+                self.record_refused_relay(peer, &user);
+            }
             return false;
         }
         // A Warren peer uses `forbidden` only for a user whom its `vouch` setting does not cover.
         if error.condition == Condition::Forbidden
             && let Some(peering) = self.room.federation.peering_mut(peer).filter(|peering| peering.is_warren())
         {
-            peering.health_mut().refused_by_peer().insert(&user);
+            peering.health_mut().refused_by_peer().insert(&user, None);
         }
         let reason = match error.condition {
             Condition::RegistrationRequired => "That room is members-only",
