@@ -32,6 +32,7 @@ enum Source {
     Resource(Box<str>),
     Creator(BareJid),
     Undeclared,
+    Copy,
 }
 
 impl Catalog {
@@ -69,8 +70,15 @@ impl Catalog {
         for room in page {
             self.rooms.entry(room.jid).or_insert_with(|| {
                 let config = stored_config(&room.config).unwrap_or_default();
-                let creator = config.owners.user_created.and_then(|creation| creation.by);
-                Listed { title: config.title.into(), source: creator.map_or(Source::Undeclared, Source::Creator) }
+                let stays_joined = config.joins_always();
+                let creation = config.owners.user_created.unwrap_or_default();
+                let source = match creation.by {
+                    Some(creator) => Source::Creator(creator),
+                    // A room that has outlived its FederatedRoom keeps its own retention.
+                    None if stays_joined && creation.inherits_retention => Source::Copy,
+                    None => Source::Undeclared,
+                };
+                Listed { title: config.title.into(), source }
             });
         }
         Ok(is_full)
@@ -82,6 +90,7 @@ impl Catalog {
             let (origin, resource, creator) = match source {
                 Source::Resource(resource) => (RoomOrigin::Declared, Some(resource.into()), None),
                 Source::Creator(creator) => (RoomOrigin::UserCreated, None, Some(creator)),
+                Source::Copy => (RoomOrigin::Copy, None, None),
                 Source::Undeclared => (RoomOrigin::Undeclared, None, None),
             };
             let title = title.into();

@@ -6,6 +6,7 @@ site denmark    talk.denmark.lit creation=HomeUsers
 room rabbithole@rooms.wonderland.lit title='Down the rabbit hole'
 room tearoom@rooms.wonderland.lit owner=alice@wonderland.lit
 peer orchard orchard@rooms.verona.lit
+allow wonderland <- denmark rooms=rabbithole,tearoom
 allow denmark <- wonderland their-rooms
 allow denmark <- orchard their-rooms
 user alice alice@wonderland.lit/rabbit

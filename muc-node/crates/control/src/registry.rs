@@ -230,6 +230,15 @@ impl Registry {
         })
     }
 
+    /// Whether the configuration lets `peer` join the local room `room`.
+    pub fn admits(&self, peer: &PeerConfig, room: &BareJid) -> bool {
+        let is_named = room.node().is_some_and(|name| peer.rooms.contains(name.as_str()));
+        match self.room(room).map(|object| &object.body) {
+            Some(BodySummary::Room { downlinks, .. }) => is_named || downlinks.contains(&peer.domain),
+            _ => is_named && peer.rooms != warren_model::PeerRooms::All,
+        }
+    }
+
     /// The declared rooms that have groups, a bookmark or webhooks, sorted by JID.
     pub fn client_rooms(&self) -> impl Iterator<Item = (&BareJid, &Arc<ClientRoom>)> {
         self.addresses.iter().filter_map(|(address, object)| match (address, &object.body) {

@@ -502,6 +502,9 @@ impl Node {
         if self.link.is_up() {
             self.service.poll_peer_rooms(self.config.site(), &mut self.egress, now);
         }
+        if self.link.is_up() && self.cluster.is_leader() {
+            self.service.poll_hubs(self.config.site(), &mut self.egress, now);
+        }
         self.direct.tick(&self.host, now.mono);
         if self.config.uses_s2s() || self.direct.is_enabled() {
             self.cluster.share_room_sizes(&self.host, &mut self.requests);

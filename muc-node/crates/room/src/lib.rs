@@ -40,6 +40,7 @@ pub use feature::{
     non_occupant_error,
 };
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
+pub use federation::sharing::{CopyKind, Retry, copy};
 pub use federation::{
     Gap, GapDirection, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, is_peer_join, received_bytes,
     rejection,

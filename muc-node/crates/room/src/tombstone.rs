@@ -45,7 +45,7 @@ fn owner_hash(room: &BareJid, destroyed_at: UnixMs, owner: &BareJid) -> u64 {
 }
 
 /// An XMPP IRI (RFC 5122) with the `join` action.
-fn join_uri(room: &BareJid) -> String {
+pub fn join_uri(room: &BareJid) -> String {
     let mut uri = "xmpp:".to_owned();
     for c in room.node().iter().flat_map(|node| node.as_str().chars().chain(['@'])) {
         if "#%?[\\]^`{|}".contains(c) {

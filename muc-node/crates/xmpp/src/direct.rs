@@ -8,7 +8,7 @@ use bytes::Bytes;
 use jid::{BareJid, FullJid};
 use warren_model::Incarnation;
 
-use crate::{AckHandle, ChildRef, Stanza, Template, ns};
+use crate::{AckHandle, ChildRef, IqType, PresenceType, Stanza, Template, ns};
 
 /// The digits of a [`SessionAddress`]: Crockford's base 32 in lower case, because some clients fold the case of a JID.
 const DIGITS: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
@@ -226,6 +226,14 @@ pub fn split_stanzas(mut stanzas: &[u8]) -> impl Iterator<Item = &[u8]> {
             }
         }
     })
+}
+
+/// Whether a stanza is one with which clients open a room: a join, or the query for the room's information.
+pub fn opens_room(stanza: &Stanza) -> bool {
+    let Stanza { head, content, .. } = stanza;
+    let is_join = head.type_ == PresenceType::Available && content.has("x", ns::MUC);
+    let is_query = head.type_ == IqType::Get && content.has("query", ns::DISCO_INFO);
+    (is_join || is_query) && head.to.as_ref().is_some_and(|to| to.node().is_some())
 }
 
 #[cfg(test)]

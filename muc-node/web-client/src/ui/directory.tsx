@@ -3,8 +3,8 @@ import { useCallback, useState } from "preact/hooks";
 import { navigate } from "../browser/route";
 import { t } from "../text/catalogue";
 import { matches } from "../text/format";
-import { fetchRoomInfo, fetchRooms, fetchSites, type Named } from "../xmpp/discovery";
-import { failedWith } from "../xmpp/link";
+import { fetchRoomInfo, fetchRooms, fetchSites, locateRoom, type Named } from "../xmpp/discovery";
+import { failedWith, ignoreFailure } from "../xmpp/link";
 import { Avatar } from "./avatar";
 import { Filter, Problem } from "./controls";
 import { Header } from "./header";
@@ -56,7 +56,14 @@ export function Directory() {
     value
       ?.filter(({ jid, name }) => matches(name, filter) || jid.startsWith(address))
       .sort((a, b) => a.name.localeCompare(b.name)) ?? [];
-  if (rooms.length === 0 && address.endsWith(`@${account.roomDomain}`)) rooms.push({ jid: address, name: address });
+  const isUnlistedAddress = rooms.length === 0 && /^[^\s@/]+@[^\s@/]+$/.test(address);
+  const { value: unlisted } = useLoaded(
+    useCallback(
+      async () => (isUnlistedAddress ? locateRoom(link, account.roomDomain, address).catch(ignoreFailure) : undefined),
+      [link, account, address, isUnlistedAddress],
+    ),
+  );
+  if (isUnlistedAddress && unlisted) rooms.push({ jid: unlisted, name: unlisted });
   return (
     <section class="view">
       <Header title={t.browseRooms} />

@@ -1,9 +1,10 @@
 // A room that the user has not joined, or that has refused or removed the user.
-import { useCallback } from "preact/hooks";
+import { useCallback, useEffect } from "preact/hooks";
+import { currentRoute, href } from "../browser/route";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { describe } from "../text/format";
-import { fetchRoomInfo } from "../xmpp/discovery";
+import { fetchRoomInfo, locateRoom } from "../xmpp/discovery";
 import { failedWith } from "../xmpp/link";
 import { localpart } from "../xmpp/stanza";
 import { Form, Input } from "./controls";
@@ -14,10 +15,20 @@ import { Unsent } from "./unsent";
 
 export function Entrance({ jid, room }: { jid: string; room?: Room }) {
   const { client, showDialog } = useShell();
-  const { link, connected } = client;
+  const { link, account, connected } = client;
   const { value: info } = useLoaded(
     useCallback(async () => (connected ? fetchRoomInfo(link, jid) : undefined), [link, connected, jid]),
   );
+  const { value: local } = useLoaded(
+    useCallback(
+      async () => (connected ? locateRoom(link, account.roomDomain, jid) : undefined),
+      [link, account, connected, jid],
+    ),
+  );
+  // A bookmark of another site's address stays on this page, where the user can remove it.
+  useEffect(() => {
+    if (local && local !== jid && !room) location.replace(href({ ...currentRoute(), room: local }));
+  }, [local, jid, room]);
   const refusal = room?.refusal;
   const join = (field: (name: string) => string) =>
     client.join({

@@ -5,6 +5,7 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { splitName } from "../text/commands";
 import { setRights, setTopic } from "../xmpp/administration";
+import { locateRoom } from "../xmpp/discovery";
 import * as ns from "../xmpp/ns";
 import { Help } from "./dialogs/help";
 import { Invite } from "./dialogs/invite";
@@ -48,7 +49,8 @@ async function invite({ client, showDialog, room, rest }: Call) {
 async function join({ client, rest }: Call) {
   if (!rest) return navigate({ page: "directory" });
   const name = rest.replace(/^#/, "").replace(/\s+/g, "-").toLowerCase();
-  const jid = name.includes("@") ? name : `${name}@${client.account.roomDomain}`;
+  const { roomDomain } = client.account;
+  const jid = await locateRoom(client.link, roomDomain, name.includes("@") ? name : `${name}@${roomDomain}`);
   await client.join({ jid });
   navigate({ room: jid });
 }

@@ -17,6 +17,8 @@ export class Failure extends Error {
     readonly condition: string,
     text = "",
     readonly temporary = false,
+    /** The XMPP URI to which a `gone` error refers. */
+    readonly movedTo = "",
   ) {
     super(text);
   }
@@ -24,7 +26,7 @@ export class Failure extends Error {
   static parse(error: Element | undefined) {
     if (error?.getChild("blocked")) return new Failure("blocked");
     const condition = error?.getChildElements()[0]?.name ?? "undefined-condition";
-    return new Failure(condition, childText(error, "text"), attr(error, "type") === "wait");
+    return new Failure(condition, childText(error, "text"), attr(error, "type") === "wait", childText(error, "gone"));
   }
 
   static offline() {

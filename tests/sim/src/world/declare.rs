@@ -11,7 +11,7 @@ use warren_store::{FaultyStore, Incarnation, Model, Work};
 
 use super::World;
 use crate::fault_injection::FaultInjection;
-use crate::names::{Domain, Location, ROOM_NAMES, bare, is_compact_route, room};
+use crate::names::{Domain, Location, ROOM_NAMES, bare, direct_domain, is_compact_route, room};
 
 fn object(kind: ObjectKind, name: &str, body: Body) -> Work {
     let object = Object {
@@ -34,6 +34,7 @@ impl World {
         let clients = self.plan.clients_config(site);
         let direct_domain = clients.as_ref().map(|clients| clients.domain.clone());
         let has_direct_users = clients.is_some();
+        let has_user_rooms = self.invitation.is_some_and(|invitation| invitation.origin == site);
         let service = ServiceConfig {
             domain: Domain::rooms(site).name().into(),
             home_domains: direct_domain.into_iter().chain([Domain::users(site).name().into()]).collect(),
@@ -42,7 +43,7 @@ impl World {
             // Rate limits are off, because a few accounts generate all the load and the checker does not expect stanzas
             // to be rate-limited.
             limits: ServiceLimits::default().without_rate_limits(),
-            room_creation: RoomCreation::Nobody,
+            room_creation: if has_user_rooms { RoomCreation::HomeUsers } else { RoomCreation::Nobody },
             retention: warren_model::Retention::default(),
             archive_disabled: false,
             unset: warren_model::Unset::default(),
@@ -99,15 +100,25 @@ impl World {
         self.sites[site].store = FaultyStore::new(model);
     }
 
+    /// Covers every user, and routes the users of the sites behind `peer` there.
+    fn vouch_with_routes(&self, site: usize, peer: usize) -> Vouch {
+        let tree = &self.plan.tree;
+        let behind = tree.others(site).filter(|other| tree.route(site, *other).first() == Some(&peer));
+        let domains = behind.flat_map(|other| [Domain::users(other).name(), direct_domain(other)]);
+        Vouch::Domains(domains.chain(["*.lit", "*.glass"]).map(Box::from).collect())
+    }
+
     /// The FederationPeer that `site` has for `peer`.
     fn peer_config(&self, site: usize, peer: usize) -> PeerConfig {
         // One stanza per second is low enough that a few active users exceed it.
         let rate_limit = (self.plan.rate_limiting_site == Some(site)).then_some(1);
         let tree = &self.plan.tree;
         let is_upstream = tree.upstream(site) == Some(peer);
+        let is_fleet = tree.sites().len() > 2;
         let config = PeerConfig {
             domain: Domain::rooms(peer).name().into(),
-            vouch: Vouch::Any,
+            vouch: if is_fleet { self.vouch_with_routes(site, peer) } else { Vouch::Any },
+            shares_user_rooms: is_fleet,
             rooms: PeerRooms::Only([ROOM_NAMES[site].into()].into()),
             subscribe: is_upstream && tree.subscribes(site),
             offers_rooms: !is_upstream && tree.subscribes(peer),

@@ -35,6 +35,9 @@ impl World {
             }
             return;
         }
+        if super::invitation::is_participant(to) {
+            return;
+        }
         let live = self.find_client(to).filter(|client| self.clients[*client].alive);
         if let Some(client) = live {
             let at = self.now + self.rng.range(MS / 2, 10 * MS);

@@ -19,6 +19,7 @@ use warren_node::{Input, Node, Outcome, Request, Settings, StoredState, admin};
 use warren_store::{
     Assignment, Backend, Claim, Cluster, ClusterView, CommitError, Incarnation, Join, Memory, Ownership, Reader, Work,
 };
+use warren_xmpp::direct::Delivery;
 use warren_xmpp::{Decoder, Event, Limits, Stanza, ns};
 
 use crate::story::SiteDecl;
@@ -367,6 +368,24 @@ impl MemorySite {
             }
         }
         Ok(None)
+    }
+
+    /// The running nodes.
+    pub fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.running.iter().flat_map(|running| &running.nodes).map(|member| &member.node)
+    }
+
+    /// Drains the output for the direct users of all nodes.
+    pub fn deliveries(&mut self, now: Now) -> Result<Vec<Delivery>> {
+        let mut deliveries = Vec::new();
+        while let Some(running) = &mut self.running
+            && let Some(index) = running.nodes.iter().position(|member| member.node.direct_ready())
+        {
+            let mut requests = Vec::new();
+            deliveries.extend(running.nodes[index].node.write_direct(now, &mut requests));
+            self.execute(index, requests, now)?;
+        }
+        Ok(deliveries)
     }
 
     /// Pings a domain, as the driver does for a peer.

@@ -40,10 +40,13 @@ impl Preloader {
         self.wake_joining(registry, host, now);
     }
 
-    /// Loads this node's rooms that join their upstream room even when empty. Loading such a room starts the join.
+    /// Loads this node's rooms that join their upstream room even when empty, or that offer themselves to a site.
     pub(crate) fn wake_joining(&mut self, registry: &Registry, host: &mut RoomHost, now: Now) {
         self.rejoin_at = now.mono + REJOIN_INTERVAL;
-        for room in registry.always_joining() {
+        let subscribers: Vec<_> = registry.peers().filter(|peer| peer.offers_rooms).collect();
+        let declared = registry.rooms().map(|(room, _)| room);
+        let offered = declared.filter(|room| subscribers.iter().any(|peer| registry.admits(peer, room)));
+        for room in registry.always_joining().chain(offered) {
             if host.owns(Shard::of(room)) && !host.contains(room) {
                 host.wake(room.clone(), now);
             }

@@ -14,7 +14,7 @@ use super::Outcome;
 use super::refresh::StaleEntries;
 use super::writes::{PendingCall, PendingChange};
 use crate::entropy::Entropy;
-use crate::service::wake_stanza;
+use crate::service::{is_offered, wake_stanza};
 use crate::{Frame, Node, inbound, link};
 
 /// Handles the commit of a configuration change that this node wrote. Puts the change into effect, broadcasts it to the
@@ -123,7 +123,7 @@ pub(crate) fn declaration(object: &Object, entropy: &mut Entropy) -> Option<NewR
 }
 
 /// Puts a new or changed configuration object into effect. An unloaded room normally stays unloaded, because it reads
-/// its object on first use. The exception is a federated room that must join its upstream room even while it is empty.
+/// its object on first use. The exceptions are rooms that stay joined while empty, or offer themselves to a site.
 fn take_effect(node: &mut Node, object: &Object, now: Now) {
     match &object.body {
         Body::Room { jid, .. } if node.host.contains(jid) => {
@@ -132,6 +132,9 @@ fn take_effect(node: &mut Node, object: &Object, now: Now) {
             }
         }
         Body::Room { jid, config, .. } if config.joins_always() => node.host.wake(jid.clone(), now),
+        Body::Room { jid, .. } if is_offered(jid, &node.config.registry, &node.config.site) => {
+            node.host.wake(jid.clone(), now);
+        }
         Body::Room { .. } => {}
         _ => update_site(node, now),
     }

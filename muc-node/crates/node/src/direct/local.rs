@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jid::BareJid;
 use warren_egress::recipient_of;
-use warren_xmpp::direct::{ConnectionId, Delivery, SessionAddress};
+use warren_xmpp::direct::{ConnectionId, Delivery, SessionAddress, opens_room};
 use warren_xmpp::{AckHandle, Condition, ErrorType, Stanza, error_reply, escape_attr};
 
 use super::dedup::SeenRows;
@@ -51,6 +51,10 @@ impl LocalGateway {
         stanza.head.from = Some(self.sessions.jid(connection).ok_or(None)?.clone().into());
         let (kind, condition, text, limit) = if stanza.head.to.as_ref().is_none_or(|to| to.domain().as_str() != service)
         {
+            if opens_room(&stanza) {
+                // The service looks for this site's copy of the room.
+                return Ok(stanza);
+            }
             let text = format!("this account can reach only the rooms at {service}");
             (ErrorType::Cancel, Condition::NotAllowed, text, None)
         } else if self.sessions.track_presence(connection, &stanza.head, max_rooms, &mut self.to_rooms) {

@@ -13,7 +13,7 @@ use warren_control::Registry;
 use warren_model::conversation::is_conversation;
 use warren_model::query::RoomSummary;
 use warren_model::{Now, Query, RoomConfig, ServiceLimits, UnixMs};
-use warren_room::{EMPTY_ROOM_TTL, stored_config};
+use warren_room::{CopyKind, EMPTY_ROOM_TTL, Site, copy, stored_config};
 use warren_xmpp::Stanza;
 
 use crate::Request;
@@ -23,6 +23,8 @@ use crate::io::READ_ROOM_LIST;
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of requests that wait for the list to be read.
 const MAX_WAITING_REQUESTS: usize = 1000;
+/// Maximum number of copies of each kind from a peer without `limits.maxRooms`.
+const DEFAULT_MAX_COPIES_PER_PEER: u32 = 1000;
 /// The number of rooms per store query.
 const PAGE_SIZE: usize = 1000;
 
@@ -37,6 +39,8 @@ struct ListEntry {
     creator: Option<BareJid>,
     /// For an empty on-demand room (a local mirror of a peer's room), the time when it became empty.
     empty_since: Option<UnixMs>,
+    /// The room of another site that this one joins.
+    upstream: Option<BareJid>,
 }
 
 impl ListEntry {
@@ -53,6 +57,7 @@ impl ListEntry {
             user_created: creation.is_some(),
             creator,
             empty_since,
+            upstream: config.uplink().map(|uplink| uplink.room.clone()),
         })
     }
 }
@@ -62,6 +67,8 @@ impl ListEntry {
 pub(super) enum ListRequest {
     /// A disco#items query.
     Disco(Stanza),
+    /// A direct user's request to another site's address of a room.
+    Locate(Stanza),
     /// An administrator's command to list all rooms, starting at this address.
     AdminList(Stanza, String),
     /// An administrator's command to destroy this room, with the reason.
@@ -228,6 +235,31 @@ impl RoomList {
 
     pub(super) fn is_user_created(&self, room: &BareJid) -> bool {
         self.entries.get(room).is_some_and(|room| room.user_created)
+    }
+
+    /// Each room of another site that an undeclared room joins, with that local room.
+    pub(super) fn uplinks(&self) -> impl Iterator<Item = (&BareJid, &BareJid)> {
+        let undeclared = self.entries.iter().filter(|(_, room)| room.user_created);
+        undeclared.filter_map(|(jid, room)| Some((room.upstream.as_ref()?, jid)))
+    }
+
+    /// Returns the error text if this site cannot take another copy from the site of `source`. The two kinds count
+    /// separately, so that users cannot crowd out the hub's rooms.
+    pub(super) fn check_copy_quota(&self, source: &BareJid, kind: CopyKind, site: &Site) -> Result<(), String> {
+        let max = site.peers.get(source.domain().as_str()).and_then(|peer| peer.limits.max_rooms);
+        let max = max.unwrap_or(DEFAULT_MAX_COPIES_PER_PEER);
+        let from_peer = self.uplinks().filter(|(upstream, _)| upstream.domain() == source.domain());
+        if from_peer.filter(|(_, room)| copy::kind_at(room, site) == kind).count() >= max as usize {
+            return Err(format!("it has reached its limit of {max} rooms from {} (limits.maxRooms)", source.domain()));
+        }
+        // A withdrawn copy has no upstream room, so only this limit bounds those.
+        let reserve = if kind == CopyKind::Followed { max as usize } else { 0 };
+        if self.entries.values().filter(|room| room.user_created).count()
+            >= site.limits.rooms_of_users as usize + reserve
+        {
+            return Err("it has reached its limit of user-created rooms".to_owned());
+        }
+        Ok(())
     }
 
     /// Returns the error text if creating another room would exceed the user's or the service's quota.

@@ -13,7 +13,7 @@ use crate::room::Room;
 use crate::state::{Affiliations, Nick, Refusal, RoomInfo};
 
 /// The memory limit of a room's affiliation list. It fits 10,000 members with reserved nicks in any script.
-pub(super) const MAX_AFFILIATION_BYTES: usize = 4 << 20;
+pub(crate) const MAX_AFFILIATION_BYTES: usize = 4 << 20;
 
 pub(super) const AFFILIATIONS_FULL: Refusal = (
     ErrorType::Wait,
@@ -31,6 +31,15 @@ pub(super) fn may_set_affiliation(
 ) -> Result<(), Refusal> {
     if actor.affiliation < Affiliation::Admin {
         return Err(FORBIDDEN);
+    }
+    if info.shares().source().is_some()
+        && (value >= Affiliation::Member || affiliations.get(user).is_some_and(|row| row.managed))
+    {
+        return Err((
+            ErrorType::Cancel,
+            Condition::NotAllowed,
+            "this room follows another site: make the change there",
+        ));
     }
     if user.node().is_none() && value >= Affiliation::Admin {
         return Err((
@@ -105,6 +114,7 @@ pub(crate) fn set(
         }
     }
     room.outbox.push(Effect::AffiliationChanged);
+    room.federation.sharing.invalidate();
     room.features.grants.note_change(user);
     if was_banned && value != Affiliation::Outcast {
         room.federation().on_ban_lifted(user, true);

@@ -70,7 +70,7 @@ fn ban(room: &mut Room, user: &BareJid, reason: Option<&str>) -> Result<Impact, 
     let is_current = current.as_ref().is_some_and(|row| {
         // Do not add a reason to a ban that the room's FederatedRoom manifest lists. The next reconciliation with the
         // manifest would remove the reason again.
-        let is_declared = row.managed && room.info.is_declared();
+        let is_declared = row.managed && (room.info.is_declared() || room.info.shares().source().is_some());
         row.value == Affiliation::Outcast && (is_declared || reason.is_none() || reason == row.reason.as_deref())
     });
     if is_current {
@@ -124,6 +124,11 @@ fn unban(room: &mut Room, user: &BareJid) -> Result<Impact, Error> {
     // A domain can be banned both as `domain` and as `*@domain`.
     let matches = |entry: &BareJid| entry == user || is_domain_entry(user) && entry_applies_to(entry, user);
     let entries: Vec<BareJid> = list_bans(room.view()).into_iter().map(|ban| ban.jid).filter(matches).collect();
+    if let Some(source) = room.info.shares().source()
+        && entries.iter().any(|entry| room.affiliations.get(entry).is_some_and(|row| row.managed))
+    {
+        return Err(Error::Invalid(format!("the ban of {user} comes from {source}: lift it on that site")));
+    }
     let is_listed = |entry: &&BareJid| room.info.is_declared() && room.info.config().affiliations.contains_key(*entry);
     if let Some(entry) = entries.iter().find(is_listed) {
         return Err(Error::Invalid(format!(

@@ -20,7 +20,7 @@ pub(crate) fn apply_declaration(room: &mut Room, uid: String, generation: Genera
 }
 
 /// Activates and stores a configuration, and applies its consequences to the occupants and to federation.
-pub(super) fn change(room: &mut Room, config: RoomConfig) {
+pub(crate) fn change(room: &mut Room, config: RoomConfig) {
     let is_new = room.info.is_new() || room.info.is_locked();
     let config = Arc::new(config);
     let old = room.info.replace_config(config.clone(), &room.log, &mut room.outbox);

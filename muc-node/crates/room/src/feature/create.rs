@@ -130,6 +130,9 @@ pub(super) fn unlock(room: &mut Room) {
 /// Destroys the room if it has no local occupants left and is either non-persistent or still locked. An on-demand room,
 /// which mirrors a room of another site, is destroyed only after it has been empty for too long.
 pub(crate) fn destroy_if_abandoned(room: &mut Room) {
+    if room.federation().destroy_ended_copy() {
+        return;
+    }
     if room.features.pending_joins.clients().next().is_some() {
         // A pending join is about to occupy the room.
         return;

@@ -149,10 +149,15 @@ fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
         let text = "the invitee is banned from this room: lift the ban first";
         return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, text);
     }
+    let route = |invitee: &Jid| room.federation().route_invitation(&incoming.from, &invitee.to_bare());
+    let copies: Vec<_> = match invitees.iter().map(route).collect() {
+        Ok(copies) => copies,
+        Err(text) => return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, &text),
+    };
     let non_members =
         invitees.iter().map(Jid::to_bare).filter(|invitee| room.affiliation(invitee) < Affiliation::Member);
     let added_bytes: usize = non_members.map(|invitee| entry_bytes(&invitee, None, None)).sum();
-    if room.info.config().members_only
+    if (room.info.config().members_only || copies.iter().any(Option::is_some))
         && added_bytes > 0
         && room.affiliations.bytes(true) + added_bytes > MAX_AFFILIATION_BYTES
     {
@@ -162,16 +167,27 @@ fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
     let inviter = inviter.clone();
     // Unlock a newly created room, because the invitees could not join it otherwise.
     create::unlock(room);
-    for (invite, invitee) in invites.iter().zip(invitees) {
+    for ((invite, invitee), copy) in invites.iter().zip(invitees).zip(copies) {
         if room.info.config().members_only && room.affiliation(&invitee.to_bare()) < Affiliation::Member {
             affiliation::set(room, &invitee.to_bare(), Affiliation::Member, None, Some(&inviter), false);
+        }
+        if let Some(copy) = copy {
+            let reason = invite.children().find("reason", ns::MUC_USER).map(|reason| reason.text()).unwrap_or_default();
+            room.federation().queue_invitation(&copy, incoming.from.to_bare(), invitee.into_bare(), &reason);
+            continue;
         }
         send_invitation(&room.info, &mut room.outbox, invite, &incoming.from, &invitee);
         room.features.invitations.record(&incoming.from, &invitee);
     }
 }
 
-fn send_invitation(info: &RoomInfo, outbox: &mut Outbox, invite: &ChildRef<'_>, inviter: &Jid, invitee: &Jid) {
+pub(crate) fn send_invitation(
+    info: &RoomInfo,
+    outbox: &mut Outbox,
+    invite: &ChildRef<'_>,
+    inviter: &Jid,
+    invitee: &Jid,
+) {
     let password = info.config().password.as_deref();
     let children = invite.children();
     let reason = children.iter().find(|child| child.name == "reason").map(|child| child.text());

@@ -283,6 +283,10 @@ fn apply_settings_form(room: &mut Room, incoming: &Incoming<'_>, fields: &Conten
             return Err((ErrorType::Cancel, Condition::NotAllowed, text));
         }
     }
+    if let Some(source) = room.info.shares().source().filter(|_| config != *room.info.config()) {
+        let text = format!("this room follows {source}: change the settings there");
+        return Err((ErrorType::Cancel, Condition::NotAllowed, text));
+    }
     if room.info.site().archive_disabled && room.info.config().archive_disabled && !config.archive_disabled {
         return Err((
             ErrorType::Cancel,

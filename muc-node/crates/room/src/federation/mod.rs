@@ -323,6 +323,7 @@ impl<'a> Federation<'a> {
         };
         if state == PathState::Up {
             self.hurry_offers(remote);
+            self.check_source_at(remote);
         }
         // A domain that becomes reachable normally triggers an immediate retry. Skip that for upstream rooms if this
         // room is already joined to one. Otherwise a flapping connection would make this room switch its upstream room

@@ -74,6 +74,9 @@ impl fmt::Display for PeeringReason {
             Self::Cycle => f.write_str("this room left the peer, because the rooms form a cycle"),
             Self::RejectedByPeer(text) if text.is_empty() => f.write_str("the peer rejected the join without a reason"),
             Self::RejectedByPeer(text) => write!(f, "the peer rejected the join: \"{text}\""),
+            Self::Refused(refusal @ (JoinRefusal::OfferRefused(_) | JoinRefusal::OfferRefusedByPeer(_))) => {
+                refusal.fmt(f)
+            }
             Self::Refused(refusal) => write!(f, "this site refused the join: {refusal}"),
             Self::NotVouchedHere(domain) => {
                 write!(
@@ -154,6 +157,10 @@ pub enum JoinRefusal {
     TooManyPeerings,
     /// The peer has reached `limits.maxRooms`.
     TooManyRooms,
+    /// This site keeps no copy of a room that the peer offers, for this reason.
+    OfferRefused(&'static str),
+    /// The peer keeps no copy of a room that this site offers, with this explanation.
+    OfferRefusedByPeer(Arc<str>),
 }
 
 impl JoinRefusal {
@@ -173,6 +180,8 @@ impl JoinRefusal {
             Self::NoMember => "this room is members-only, and none of your users is a member",
             Self::TooFrequent => "your room is joining too often: try again in a minute",
             Self::TooManyPeerings => "this room has reached its limit of ten peerings with rooms of your site",
+            Self::OfferRefused(reason) => reason,
+            Self::OfferRefusedByPeer(reason) => reason,
             Self::TooManyRooms => "your site has reached its limit of joined rooms on this service",
         };
         text.to_owned()
@@ -198,6 +207,8 @@ impl fmt::Display for JoinRefusal {
             Self::NoMember => "the room is members-only, and spec.vouch of the FederationPeer covers no member",
             Self::TooFrequent => "the peer joins too often",
             Self::TooManyPeerings => "the room has reached its limit of ten peerings with that site",
+            Self::OfferRefused(reason) => return write!(f, "this site refused the offered room: {reason}"),
+            Self::OfferRefusedByPeer(reason) => return write!(f, "the peer refused the offered room: \"{reason}\""),
             Self::TooManyRooms => "the peer has reached spec.limits.maxRooms of its FederationPeer",
         })
     }

@@ -241,7 +241,7 @@ impl Federation<'_> {
             return;
         }
         // Adopt the affiliation that the peer reports, so that the leave shows it to the local occupants.
-        if self.room.info.trusts_peers()
+        if self.room.info.trusts(peer)
             && let Some(occupant) = self.room.occupants.get_mut(&known)
             && let Home::Peer { affiliation, .. } = &mut occupant.home
         {

@@ -93,9 +93,10 @@ impl Affiliations {
         Trial { list: self, undo_log: Vec::new() }
     }
 
-    /// The effective affiliation of a user. A service administrator is an owner of every room but conversations.
+    /// The effective affiliation of a user. A service administrator is an owner of every room, except conversations and
+    /// the rooms of other sites' users.
     pub(crate) fn effective(&self, user: &BareJid, info: &RoomInfo) -> Affiliation {
-        if info.site().staff.admins.contains(user) && !is_conversation(info.jid()) {
+        if info.site().staff.admins.contains(user) && !is_conversation(info.jid()) && !info.shares().is_invited_copy() {
             return Affiliation::Owner;
         }
         self.listed_unless_banned(user, info)

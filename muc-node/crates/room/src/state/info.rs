@@ -9,6 +9,7 @@ use warren_model::{
 };
 
 use super::{Outbox, RoomLog};
+use crate::federation::sharing::Shares;
 use crate::ids::Keys;
 use crate::io::{Effect, Site};
 use crate::store_tools::config_to_store;
@@ -22,11 +23,20 @@ pub(crate) struct RoomInfo {
     config: Arc<RoomConfig>,
     site: Arc<Site>,
     epoch: Epoch,
+    shares: Shares,
 }
 
 impl RoomInfo {
     pub(crate) fn new(row: RoomRow, keys: Keys, config: RoomConfig, site: Arc<Site>, epoch: Epoch) -> Self {
-        Self { row, keys, config: Arc::new(config), site, epoch }
+        Self { row, keys, config: Arc::new(config), site, epoch, shares: Shares::default() }
+    }
+
+    pub(crate) fn shares(&self) -> &Shares {
+        &self.shares
+    }
+
+    pub(crate) fn set_shares(&mut self, shares: Shares) {
+        self.shares = shares;
     }
 
     /// The room's key in the store.
@@ -226,6 +236,11 @@ impl RoomInfo {
             // would remove those sites' users and drop their undelivered messages.
             None => self.keys.is_legacy() && self.is_declared(),
         }
+    }
+
+    /// Like [`Self::trusts_peers`], but a copy trusts only its source.
+    pub(crate) fn trusts(&self, peer: &BareJid) -> bool {
+        self.trusts_peers() && self.shares.source().is_none_or(|source| source == peer)
     }
 
     pub(crate) fn is_replica(&self) -> bool {

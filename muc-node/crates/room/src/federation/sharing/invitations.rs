@@ -1,0 +1,213 @@
+//! Invitations for users of other sites. Each site stores an invitation until the next one has confirmed it, and a
+//! failure travels back in the same way.
+
+use std::collections::BTreeSet;
+
+use jid::{BareJid, Jid};
+use warren_model::peer::route_to;
+use warren_model::{Affiliation, PeerConfig, Vouch};
+use warren_xmpp::{ChildRef, Content, El};
+
+use super::terms::{self, Invitation, MAX_INVITATIONS};
+use super::{CopyKind, MAX_REASON_CHARS, copy, signal, truncate};
+use crate::feature::{affiliation, config, invite};
+use crate::federation::Federation;
+use crate::federation::records::Record;
+use crate::io::Site;
+use crate::notice::{self, NoticeKind};
+
+/// The peer through which `user` is reached.
+pub(super) fn next_site<'a>(site: &'a Site, user: &BareJid) -> Option<&'a PeerConfig> {
+    let domain = user.domain().as_str();
+    if site.home_domains.contains(domain) || *domain == *site.domain {
+        return None;
+    }
+    route_to(&site.peers, domain)
+}
+
+impl Federation<'_> {
+    /// The copy that carries a local user's invitation, or `None` if the room sends it straight to the invitee. The
+    /// error is the text for the inviter.
+    pub(crate) fn route_invitation(&self, from: &Jid, to: &BareJid) -> Result<Option<BareJid>, String> {
+        let info = &self.room.info;
+        let site = info.site();
+        if let Some(source) = info.shares().source().filter(|_| info.config().members_only) {
+            return Err(format!("this room comes from {}: ask one of its admins to invite {to}", source.domain()));
+        }
+        let Some(peer) = next_site(site, to) else { return Ok(None) };
+        // Between sites that use XMPP servers, the invitee can receive the invitation and join this room directly.
+        let is_direct = site.direct_domain.as_deref() == Some(from.domain().as_str()) && peer.vouch != Vouch::Any;
+        if !(is_direct || peer.shares_user_rooms || peer.subscribe || peer.offers_rooms) {
+            return Ok(None);
+        }
+        let refusal = |reason: &str| format!("{to} cannot be invited: {reason}");
+        let copy = self.copy_for_invitation(peer).map_err(|reason| refusal(&reason))?;
+        if !site.is_home_user(from) {
+            return Err(refusal("only users of this site may invite people from other sites"));
+        }
+        if copy::kind_at(&copy, site) == CopyKind::Invited {
+            let required =
+                if info.config().owners.members_may_invite { Affiliation::Member } else { Affiliation::Admin };
+            if self.room.affiliation(&from.to_bare()) < required {
+                return Err(refusal("only the room's admins may share it with another site"));
+            }
+            if self.room.affiliation(to) == Affiliation::Outcast {
+                return Err(refusal("lift the ban first"));
+            }
+        }
+        Ok(Some(copy))
+    }
+
+    fn copy_for_invitation(&self, peer: &PeerConfig) -> Result<BareJid, String> {
+        let info = &self.room.info;
+        let here = &info.site().domain;
+        let there = &peer.domain;
+        let address = |kind| copy::address(info.jid(), kind, there, info.site());
+        let is_user_room = info.shares().is_invited_copy() || !info.is_declared() && info.config().uplink().is_none();
+        if info.config().password.is_some() {
+            return Err("a room with a password cannot be shared with another site".to_owned());
+        }
+        if peer.suspended {
+            return Err(format!("the administrator of {here} has suspended the link to {there}"));
+        }
+        if let Some(copy) = address(CopyKind::Followed).filter(|copy| self.is_offered_as(copy)) {
+            return Ok(copy);
+        }
+        if !is_user_room || self.policy().is_shared_by_configuration(peer) {
+            return Err(
+                "administrators decide which sites have this room; people there join it from their own room list"
+                    .to_owned(),
+            );
+        }
+        if !peer.shares_user_rooms {
+            return Err(format!("the administrator of {here} has not allowed users to share rooms with {there}"));
+        }
+        address(CopyKind::Invited).ok_or_else(|| "the room's name is too long".to_owned())
+    }
+
+    /// Adds an invitation to the offer for `copy`, and shares the room with that site if necessary.
+    pub(crate) fn queue_invitation(&mut self, copy: &BareJid, from: BareJid, to: BareJid, reason: &str) {
+        let offers = &self.room.federation.sharing.offers;
+        if offers.get(copy).is_some_and(|offer| offer.invitations.len() >= MAX_INVITATIONS) {
+            return self.fail_invitation(&to, format!("too many invitations are waiting for {}", copy.domain()));
+        }
+        if copy::kind_at(copy, self.room.info.site()) == CopyKind::Invited {
+            if self.room.affiliations.get(&to).is_none_or(|row| row.value == Affiliation::None) {
+                affiliation::set(self.room, &to, Affiliation::Member, None, None, false);
+            }
+            // The invitee may arrive long after the last local occupant has left.
+            let mut config = self.room.info.config().clone();
+            if config.owners.user_created.as_mut().is_some_and(|creation| std::mem::take(&mut creation.temporary)) {
+                config::change(self.room, config);
+            }
+            self.change_shares(|shares| shares.invited.extend([copy.domain().as_str().into()]));
+        }
+        let offer = self.room.federation.sharing.offers.entry(copy.clone()).or_default();
+        // The clock keeps the serial numbers rising after the store has been restored from a backup.
+        offer.invite(Invitation { serial: self.now.wall.0, from, to, reason: truncate(reason, MAX_REASON_CHARS) });
+        offer.retry.start(self.now.mono);
+        offer.save(copy, &mut self.room.outbox);
+        self.room.federation.sharing.invalidate();
+    }
+
+    /// Delivers an invitation from this copy's source, or queues it for the next site.
+    pub(super) fn pass_on_invitation(&mut self, source: &BareJid, invitation: Invitation) {
+        let Invitation { from, to, reason, .. } = invitation;
+        self.change_source(|source| drop(source.undelivered.remove(&to)));
+        let site = self.room.info.site();
+        let required = if self.room.info.config().members_only { Affiliation::Member } else { Affiliation::None };
+        let next = if !self.policy().may_vouch(source, &from) {
+            Err(format!("{} does not accept the users of {}", site.domain, from.domain()))
+        } else if self.room.affiliation(&to) < required {
+            Err(format!("{} does not admit this user to the room", site.domain))
+        } else if site.is_home_user(&to) {
+            let content = Content::empty().with(El::new("invite").child(El::new("reason").text(&reason)));
+            for element in content.iter() {
+                invite::send_invitation(&self.room.info, &mut self.room.outbox, &element, &from, &to);
+            }
+            return;
+        } else {
+            match next_site(site, &to).filter(|peer| *peer.domain != *source.domain().as_str()) {
+                Some(peer) => self.copy_for_invitation(peer),
+                None => Err(format!("{} knows no site for {}", site.domain, to.domain())),
+            }
+        };
+        match next {
+            Ok(copy) => self.queue_invitation(&copy, from, to, &reason),
+            Err(reason) => self.fail_invitation(&to, reason),
+        }
+    }
+
+    /// Reports towards the inviter that an invitation will not arrive.
+    pub(super) fn fail_invitation(&mut self, invitee: &BareJid, reason: String) {
+        if self.room.info.shares().source().is_some() {
+            return self.change_source(|source| {
+                if source.undelivered.len() < MAX_INVITATIONS {
+                    source.undelivered.insert(invitee.clone(), reason);
+                }
+            });
+        }
+        // Without the membership that the invitation has granted, the sites on the route lose their copies.
+        let is_member = self.room.affiliations.get(invitee).is_some_and(|row| row.value == Affiliation::Member);
+        if is_member && !self.room.info.is_declared() {
+            affiliation::set(self.room, invitee, Affiliation::None, None, None, false);
+        }
+        let room = self.room.info.jid().clone();
+        let text = format!("The invitation for {invitee} was not delivered: {reason}.");
+        notice::post(self.room, NoticeKind::Blocked, &room, &text);
+    }
+
+    pub(super) fn send_due_delivery_reports(&mut self) {
+        let source = self.room.info.shares().active_source();
+        let source = source.filter(|it| !it.undelivered.is_empty() && self.policy().is_allowed_peer(&it.room));
+        let Some(source) = source.cloned() else { return self.room.federation.sharing.reports.stop() };
+        let timers = self.policy().peer_timers(&source.room);
+        if self.room.federation.sharing.reports.poll(timers, self.now.mono) {
+            for (invitee, reason) in &source.undelivered {
+                self.send_signal(&source.room, None, signal("undelivered").attr("jid", invitee.as_str()).text(reason));
+            }
+        }
+    }
+
+    pub(super) fn handle_undelivered(&mut self, copy: &BareJid, report: &ChildRef<'_>) {
+        let Some(invitee) = terms::address(report, "jid") else { return };
+        if self.room.federation.sharing.offers.get_mut(copy).is_some_and(|offer| offer.take_invitee(&invitee)) {
+            self.room.federation.sharing.offers[copy].save(copy, &mut self.room.outbox);
+            self.fail_invitation(&invitee, truncate(&report.text(), MAX_REASON_CHARS));
+        }
+        self.send_signal(copy, None, signal("noted").attr("jid", invitee.as_str()));
+    }
+
+    pub(super) fn handle_noted(&mut self, peer: &BareJid, noted: &ChildRef<'_>) {
+        if self.room.info.shares().source() == Some(peer)
+            && let Some(invitee) = terms::address(noted, "jid")
+        {
+            self.change_source(|source| drop(source.undelivered.remove(&invitee)));
+        }
+    }
+
+    /// Stops sharing the room with the sites that lead to no member, and with all sites once it has a password.
+    pub(super) fn end_unused_shares(&mut self) {
+        let info = &self.room.info;
+        if info.shares().invited.is_empty() {
+            return;
+        }
+        let is_shareable = info.config().password.is_none();
+        let members = self.room.affiliations.iter().filter(|row| row.value >= Affiliation::Member);
+        let used: BTreeSet<_> =
+            members.filter_map(|row| Some(next_site(info.site(), &row.jid)?.domain.clone())).collect();
+        self.change_shares(|shares| shares.invited.retain(|domain| is_shareable && used.contains(domain)));
+    }
+
+    /// Deletes the waiting invitations from and to an erased user.
+    pub(crate) fn forget_invitations(&mut self, user: &BareJid) {
+        for (copy, offer) in &mut self.room.federation.sharing.offers {
+            let before = offer.invitations.len();
+            offer.invitations.retain(|invitation| invitation.from != *user && invitation.to != *user);
+            if offer.invitations.len() < before {
+                offer.save(copy, &mut self.room.outbox);
+            }
+        }
+        self.change_source(|source| drop(source.undelivered.remove(user)));
+    }
+}
