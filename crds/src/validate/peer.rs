@@ -9,13 +9,13 @@ use warren_model::{
 };
 
 use super::common::{
-    GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, duration,
-    invalid_host_remedy, limits, localpart,
+    GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, duration, invalid_host_remedy,
+    limits, localpart,
 };
 use super::{ValidationContext, deprecated, name, namespace, pairing};
 use crate::peer::{
-    BacklogSpec, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec, RemoteKick, RemoteModeration,
-    VouchSpec,
+    BacklogSpec, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec, RemoteKick,
+    RemoteModeration, VouchSpec,
 };
 use crate::problem::{Findings, Reason, Resource};
 use crate::service::Mechanism;

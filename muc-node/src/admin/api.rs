@@ -165,7 +165,7 @@ mod tests {
         let args = Args::parse_from(["test", "--socket", path.to_str().unwrap()]);
         let store = StoreUrl::Sqlite { path: dir.path().join("absent.db"), max_pages: None };
         let (control, _never_handled) = control::channel();
-        let api = Api::start(&args.socket, "stuck", &store, Arc::default(), control).unwrap();
+        let api = Api::start(&args.socket, "stuck", &store, None, Arc::default(), control).unwrap();
         api.set_running("rooms.wonderland.lit");
         let reply = Client::unix(path).call(Request::Status).next().await.unwrap().unwrap();
         assert!(matches!(&reply, Reply::Status(status) if status.nodes[0].responded), "{reply:?}");

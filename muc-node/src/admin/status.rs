@@ -142,6 +142,7 @@ pub(crate) fn local(health: &Health, name: &str, store_location: &str) -> Status
     let node = NodeStatus {
         name: name.to_owned(),
         responded: true,
+        supports_fleets: true,
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: warren_admin_cli::build::commit().to_owned(),
         started: timestamp(health.observations().started),

@@ -137,7 +137,7 @@ pub(super) async fn send(io: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io
 /// Asks the authoritative server of `domain` whether it issued a dialback key for an incoming stream (XEP-0220).
 pub(super) async fn verify(shared: &Shared, domain: &str, stream: String, key: String) -> Verdict {
     let purpose = Purpose::Verify { stream, key };
-    match open(shared, &Internet(&shared.resolver), domain, purpose, &AtomicBool::default()).await {
+    match Box::pin(open(shared, &Internet(&shared.resolver), domain, purpose, &AtomicBool::default())).await {
         Ok(Opened::Verified(true)) => Verdict::Valid,
         Ok(_) => Verdict::Invalid,
         Err(error) => {

@@ -344,7 +344,7 @@ impl World {
             self.record_ping_response(at, &stanza);
         } else if stanza.head.type_ == MessageType::Groupchat {
             self.record_arrival(at, &stanza);
-        } else if stanza.content.has("x", warren_xmpp::ns::MUC)
+        } else if stanza.content.has("x", ns::MUC)
             && let Some(client) = head.from.as_ref().and_then(|from| self.find_client(from))
         {
             self.clients[client].is_join_unread = false;

@@ -82,7 +82,7 @@ fn run_seed(seed: u64, replicas: Option<OutagePolicy>, always_join: bool) -> Res
     let mut order = None;
     let expected: BTreeSet<String> =
         (0..sites).map(|site| user(site, 0)).chain(second_user_joined.iter().map(|site| user(*site, 1))).collect();
-    for site in 0..sites {
+    for (site, uplinks) in tree.iter().enumerate() {
         let (log, occupants) = world.log(site);
         let mut times: BTreeMap<usize, usize> = BTreeMap::new();
         let mut last: BTreeMap<String, usize> = BTreeMap::new();
@@ -109,7 +109,7 @@ fn run_seed(seed: u64, replicas: Option<OutagePolicy>, always_join: bool) -> Res
             }
         }
         // User 1 never writes, so a summary may omit that user everywhere but at the root.
-        let may_omit = |user: &String| is_summarised && user.starts_with("u1@") && !tree[site].is_empty();
+        let may_omit = |user: &String| is_summarised && user.starts_with("u1@") && !uplinks.is_empty();
         if !occupants.is_subset(&expected) || !expected.difference(&occupants).all(may_omit) {
             let (missing, ghosts): (Vec<_>, Vec<_>) =
                 (expected.difference(&occupants).collect(), occupants.difference(&expected).collect());

@@ -22,7 +22,7 @@ pub(super) struct PendingCall {
 
 /// A change, with what is needed to put it into effect or to roll it back.
 pub(super) enum PendingChange {
-    Apply { object: Box<Object>, before: Option<ObjectSummary>, needs_loading: bool },
+    Apply { object: Box<Object>, before: Option<Box<ObjectSummary>>, needs_loading: bool },
     Remove { gone: Arc<ObjectSummary> },
 }
 
@@ -48,7 +48,7 @@ impl PendingWrites {
         if let Some(refusal) = check_domain(&object, domain) {
             return Err(Outcome::Refused(refusal));
         }
-        let before = registry.get(&object.uid).cloned();
+        let before = registry.get(&object.uid).cloned().map(Box::new);
         let applied = registry.apply(&*object).map_err(|refused| Outcome::Refused(refused.into()))?;
         if applied == Applied::Unchanged {
             return Err(Outcome::Done(applied));
@@ -126,10 +126,10 @@ fn check_domain(object: &Object, served: &str) -> Option<Refusal> {
 }
 
 /// Restores the registry entry that `object` replaced.
-fn roll_back(registry: &mut Registry, object: &Object, before: Option<ObjectSummary>) {
+fn roll_back(registry: &mut Registry, object: &Object, before: Option<Box<ObjectSummary>>) {
     registry.remove(&object.name, &object.uid);
     if let Some(before) = before {
         // The old version was accepted earlier, so it cannot conflict with another object.
-        let _ = registry.apply(before);
+        let _ = registry.apply(*before);
     }
 }

@@ -5,8 +5,8 @@
 
 mod affiliations;
 mod archive;
-mod declared_presence;
 mod chain;
+mod declared_presence;
 mod erase;
 mod fleet_notices;
 mod foreign_ids;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
 use warren_model::{
     Affiliation, FederationConfig, OwnersConfig, PeeringState, RemoteMembers, RoomConfig, Uplink, UserCreated,
@@ -42,7 +42,7 @@ pub fn address(room: &BareJid, kind: CopyKind, domain: &str, site: &Site) -> Opt
 /// Whether a stanza is an offer, or a part of one.
 pub fn is_offer(stanza: &Stanza) -> bool {
     stanza.head.type_ == PresenceType::Available
-        && stanza.head.from.as_ref().is_some_and(|from| from.is_bare())
+        && stanza.head.from.as_ref().is_some_and(Jid::is_bare)
         && stanza.content.find("fmuc", ns::FMUC).is_some_and(|fmuc| fmuc.children().has("offer", ns::WARREN_FMUC))
 }
 
