@@ -234,8 +234,13 @@ impl Streams {
         }
         self.drain_stream_events();
         let State::Open(open) = &mut self.state else { return };
-        if open.shared.is_some() && !Arc::ptr_eq(&open.site.borrow(), node.site()) {
+        if let Some((shared, _)) = &open.shared
+            && !Arc::ptr_eq(&open.site.borrow(), node.site())
+        {
             for (domain, before) in &open.site.borrow().peers {
+                if !node.site().peers.contains_key(domain) {
+                    shared.peers.record_deletion(before);
+                }
                 if node.site().peers.get(domain).is_none_or(|peer| peer.streams.pairing != before.streams.pairing) {
                     self.failures.forget(domain);
                     open.traffic.set_authentication(domain, None);

@@ -138,7 +138,7 @@ async fn both_sites_rotate_their_keys_and_the_old_ones_stop_working() {
 
 #[tokio::test]
 async fn a_revoked_site_returns_only_with_a_new_code() {
-    let (_dns, hub, mut ship) = two_sites().await;
+    let (_dns, mut hub, mut ship) = two_sites().await;
     ship.join(&hub.invite("ship.lit").await).await;
     let manifest = hub.read("peer-ship.lit.yaml");
     hub.assert_fails("peer revoke ship.lit", "--yes").await;
@@ -146,6 +146,8 @@ async fn a_revoked_site_returns_only_with_a_new_code() {
     let revoked = Instant::now();
     ship.wait_for_log("compact link ended").await;
     assert!(revoked.elapsed() < Duration::from_secs(10));
+    // The hub still has output for the ship, and must not look for it in the DNS.
+    hub.wait_for_log("its FederationPeer was deleted").await;
     ship.wait_for("peer check hub", "the hub has no pairing with this site").await;
 
     hub.write("peer-ship.lit.yaml", &manifest);

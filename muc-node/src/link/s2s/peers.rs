@@ -1,6 +1,7 @@
 //! Gives the S2S connections access to the current stream settings of each FederationPeer.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::watch;
 use warren_model::{PeerConfig, PeerStreams};
@@ -10,48 +11,71 @@ use super::tuning::Tuning;
 
 /// Read access to the configured FederationPeer objects. The event loop keeps them up to date.
 #[derive(Clone)]
-pub(super) struct Peers(watch::Receiver<Arc<Site>>);
+pub(super) struct Peers {
+    site: watch::Receiver<Arc<Site>>,
+    /// The settings of the deleted peers that were trusted by a key or a private CA. Messages for them may still be queued,
+    /// and must not go to whoever has the name in the DNS.
+    deleted: Arc<Mutex<BTreeMap<Box<str>, PeerStreams>>>,
+}
 
 impl Peers {
     /// Creates the view, and the sender through which the event loop updates it.
     pub fn new(site: Arc<Site>) -> (watch::Sender<Arc<Site>>, Self) {
         let (changes, peers) = watch::channel(site);
-        (changes, Self(peers))
+        (changes, Self { site: peers, deleted: Arc::default() })
     }
 
     /// Whether a `FederationPeer` declares the domain.
     pub fn contains(&self, domain: &str) -> bool {
-        self.0.borrow().peers.contains_key(domain)
+        self.site.borrow().peers.contains_key(domain)
     }
 
     /// Whether the domain is a paired peer.
     pub fn is_paired(&self, domain: &str) -> bool {
-        self.0.borrow().peers.get(domain).is_some_and(|peer| peer.streams.pairing.is_some())
+        self.site.borrow().peers.get(domain).is_some_and(|peer| peer.streams.pairing.is_some())
     }
 
     /// Whether any peer is paired.
     pub fn has_paired(&self) -> bool {
-        self.0.borrow().peers.values().any(|peer| peer.streams.pairing.is_some())
+        self.site.borrow().peers.values().any(|peer| peer.streams.pairing.is_some())
     }
 
     /// The stream settings for a domain, or the defaults if it is not a peer.
     pub fn get(&self, domain: &str) -> PeerStreams {
-        self.0.borrow().peers.get(domain).map(|peer| peer.streams.clone()).unwrap_or_default()
+        self.site.borrow().peers.get(domain).map(|peer| peer.streams.clone()).unwrap_or_default()
+    }
+
+    /// Must be called before a peer disappears from the view.
+    pub fn record_deletion(&self, peer: &PeerConfig) {
+        let streams = &peer.streams;
+        if streams.pairing.is_some() || !streams.keys.is_empty() || !streams.authorities.is_empty() {
+            self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.domain.clone(), streams.clone());
+        }
+    }
+
+    /// The settings for an outgoing stream, or `None` if the domain's pairing was revoked.
+    pub fn for_dialling(&self, domain: &str) -> Option<PeerStreams> {
+        if let Some(peer) = self.site.borrow().peers.get(domain) {
+            return Some(peer.streams.clone());
+        }
+        let deleted = self.deleted.lock().unwrap_or_else(PoisonError::into_inner);
+        let streams = deleted.get(domain).cloned().unwrap_or_default();
+        streams.pairing.is_none().then_some(streams)
     }
 
     /// The connection settings for a domain. A domain that is not a peer gets those of an ordinary link.
     pub fn tuning(&self, domain: &str) -> &'static Tuning {
-        Tuning::of(self.0.borrow().peers.get(domain).map(PeerConfig::profile).unwrap_or_default())
+        Tuning::of(self.site.borrow().peers.get(domain).map(PeerConfig::profile).unwrap_or_default())
     }
 
     /// The connection settings of the slowest peer. They apply to an incoming connection until its domain is known.
     pub fn slowest(&self) -> &'static Tuning {
-        Tuning::of(self.0.borrow().peers.values().map(PeerConfig::profile).max().unwrap_or_default())
+        Tuning::of(self.site.borrow().peers.values().map(PeerConfig::profile).max().unwrap_or_default())
     }
 
     /// Completes when the site's configuration changes.
     pub async fn changed(&mut self) {
-        if self.0.changed().await.is_err() {
+        if self.site.changed().await.is_err() {
             std::future::pending::<()>().await;
         }
     }
