@@ -91,6 +91,7 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	$(BUILD)
 	$(OUT)/warren-sim --keep-going --seeds 5000 --from $$(date +%s)000
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --reconfigure
+	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --direct
 	for link in slow hf; do $(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link $$link || exit 1; done
 	SEEDS=300 $(TEST) --test trees
 	PROPTEST_CASES=1000 $(TEST) --test lease

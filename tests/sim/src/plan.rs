@@ -94,7 +94,7 @@ pub struct Plan {
     pub replica: Option<OutagePolicy>,
     /// Each room joins its upstream room (XEP-0289) even while it has no occupants of its own.
     pub always_join: bool,
-    /// The site that accepts only one stanza per second from each peer.
+    /// The site that limits the rate of stanzas from its peers.
     pub rate_limiting_site: Option<usize>,
     /// If set, all sites run in S2S mode, and sites 0 and 1 federate over the compact link.
     pub compact: Option<CompactPlan>,

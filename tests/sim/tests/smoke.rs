@@ -44,9 +44,14 @@ fn seeds_pass_with_direct_users() {
 
 #[test]
 fn seeds_pass_on_trees() {
-    for seed in 0..16 {
+    // In seed 18 a ban overtakes its user's messages, and in seed 165 a relayed withdrawal is lost.
+    for seed in (0..8).chain([18, 165]) {
         let violations = run_plan(Plan::with_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "seed {seed} with --tree: {violations:?}");
+    }
+    for seed in 1..4 {
+        let violations = run_plan(Plan::with_tree(seed).with_direct_users(), None, false).violations;
+        assert!(violations.is_empty(), "seed {seed} with --tree --direct: {violations:?}");
     }
 }
 

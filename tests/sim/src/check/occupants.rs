@@ -78,8 +78,10 @@ fn check_remote_occupants(history: &History, site: usize, findings: &mut Finding
             ghosts.remove(&*occupant.jid);
             // When several sessions share a nick, their site announces only one of them to its peer.
             let mut sessions = local_occupants(history, other).filter(|session| session.nick == occupant.nick);
-            // Every occupant writes at the end of the run, so a site with summarised presence lists them all too.
-            if !sessions.any(|session| shown.contains(&*session.jid)) {
+            // Summarised presence lists those who write. All but the direct users do so at the end of the run.
+            let is_direct = Domain::of(&full(&occupant.jid)).is_none();
+            let may_be_unlisted = is_direct && history.tree.summarises(other, site);
+            if !may_be_unlisted && !sessions.any(|session| shown.contains(&*session.jid)) {
                 findings
                     .add("missing remote occupant", format!("{} is not shown in {}", occupant.jid, site_name(site)));
             }

@@ -110,8 +110,9 @@ impl World {
 
     /// The FederationPeer that `site` has for `peer`.
     fn peer_config(&self, site: usize, peer: usize) -> PeerConfig {
-        // One stanza per second is low enough that a few active users exceed it.
-        let rate_limit = (self.plan.rate_limiting_site == Some(site)).then_some(1);
+        // One stanza per second for each other site is low enough that a few active users exceed it.
+        let rate_limit =
+            (self.plan.rate_limiting_site == Some(site)).then(|| self.plan.tree.others(site).map(|_| 1).sum());
         let tree = &self.plan.tree;
         let is_upstream = tree.upstream(site) == Some(peer);
         let is_fleet = tree.sites().len() > 2;
