@@ -207,7 +207,11 @@ async fn pod_without_the_administration_api_has_no_problems() {
     health.sync(&[(service.clone(), ([endpoint].into(), Security::Plain))].into());
     let services = [service.clone()];
     assert_eq!(health.problems(&services), None);
-    let event = timeout(Duration::from_mins(1), received.recv()).await.unwrap();
-    assert_eq!((event, health.problems(&services)), (Some(PodEvent::ProblemsChanged(service)), Some(Vec::new())));
+    while health.problems(&services).is_none() {
+        let event = timeout(Duration::from_mins(1), received.recv()).await.unwrap();
+        assert_eq!(event, Some(PodEvent::ProblemsChanged(service.clone())));
+    }
+    assert_eq!(health.problems(&services), Some(Vec::new()));
+    assert_eq!(health.supports_fleets(&service), Some(false));
     runtime.shutdown_background();
 }

@@ -107,7 +107,7 @@ fn refusing_an_unknown_site_does_not_degrade_the_service() {
 #[test]
 fn number_of_problems_in_the_status_is_limited() {
     let mut problems: Vec<_> =
-        (0..99).map(|n| problem("DomainUnreachable", ProblemSeverity::Warning, &format!("{n}.lit"))).collect();
+        (0..99).map(|n| problem(&format!("Reason{n}"), ProblemSeverity::Warning, "node")).collect();
     problems.push(problem("StoreFull", ProblemSeverity::Error, "store"));
     let item = service();
     let status = MucService::compute_status(&with_problems(&item, Some(&problems), 0), &MucServiceStatus::default());

@@ -71,7 +71,8 @@ fn refused_contact_request_does_not_look_like_a_refused_join() {
         let error = fixture.send(alice.stream, &format!("<presence to='{to}' type='subscribe'/>"));
         assert!(error.contains("type='error'") && !error.contains(muc), "{error}");
     }
-    assert_contains(&fixture.send(alice.stream, &format!("<presence to='r@other.lit/n'>{muc}</presence>")), muc);
+    let guest = fixture.connect_as(Login { room: Some("r@rooms.lit".parse().unwrap()), ..login("guest-1") });
+    assert_contains(&fixture.send(guest.stream, &format!("<presence to='r@other.lit/n'>{muc}</presence>")), muc);
 }
 
 #[test]

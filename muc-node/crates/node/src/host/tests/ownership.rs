@@ -143,6 +143,9 @@ fn thawed_shard_resumes_with_its_parked_inputs() {
         at(&format!("Replay {{ remote: \"{remote}\", mark: End }}"));
     }
     assert!(world.unacknowledged().is_empty());
+    // The declaration has shared the room with a peer, which the room announces after a pause.
+    world.advance(Duration::from_secs(5));
+    assert!(world.take_output().contains("This room is shared with"));
     assert!(world.host.next_deadline().is_some(), "the room was informed that the path is down");
     world.set_path_state("montague.lit", PathState::Up);
     assert_eq!(world.host.next_deadline(), None);
