@@ -10,14 +10,14 @@ test("people are listed by site, and the summarised ones are fetched on request"
   // A new connection brings the total at once, instead of within a minute.
   await ship.kill();
   await ship.start();
-  const user = await device("yara", ship);
+  const user = await device("petra", ship);
   await user.join(ship.room("operations"));
   await user.waitFor(".facts .site[data-state=reachable]");
   await writer.say(hq.room("operations"), "Who is on watch?");
   await user.press(".people");
   await user.waitFor(".site-group", "Other sites");
   await user.waitFor(".person", "Erin Okafor");
-  assert.deepEqual(await user.texts(".people-list bdi"), ["This site", "yara", "Other sites", "Erin Okafor"]);
+  assert.deepEqual(await user.texts(".people-list bdi"), ["This site", "petra", "Other sites", "Erin Okafor"]);
 
   await user.press(".ask-sites", "List everyone by site");
   await user.press(".site-group", hq.domain);
