@@ -119,14 +119,17 @@ impl Service {
     /// The time that opening a stream to `a.lit` takes.
     async fn open(&self, network: &MockNetwork) -> anyhow::Result<Duration> {
         let start = Instant::now();
-        open(&self.shared, network, "a.lit", Purpose::Stanzas, &AtomicBool::default()).await.map(|_| start.elapsed())
+        Box::pin(open(&self.shared, network, "a.lit", Purpose::Stanzas, &AtomicBool::default()))
+            .await
+            .map(|_| start.elapsed())
     }
 
     /// Tries to open a stream on a network that refuses all connections. Returns the addresses that were tried, and the
     /// resulting error.
     async fn dials(&self, domain: &str, purpose: Purpose, addresses: &[&'static str]) -> (Vec<String>, String) {
         let network = MockNetwork { addresses: addresses.to_vec(), refuses: true, ..MockNetwork::default() };
-        let error = open(&self.shared, &network, domain, purpose, &AtomicBool::default()).await.err().unwrap();
+        let error =
+            Box::pin(open(&self.shared, &network, domain, purpose, &AtomicBool::default())).await.err().unwrap();
         (network.dialled.into_inner().unwrap(), error.to_string())
     }
 }
