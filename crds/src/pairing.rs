@@ -25,12 +25,12 @@ pub fn sha256(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
-/// Finds an entry of `ours` that has a domain in common with `theirs`. Both are lists as in `spec.vouch.domains`.
-pub fn overlap<'a>(ours: &'a [String], theirs: &[String]) -> Option<&'a String> {
+/// Finds an entry of `entries` that has a domain in common with `others`. Both are lists as in `spec.vouch.domains`.
+pub fn overlap<'a>(entries: &'a [String], others: &[String]) -> Option<&'a String> {
     let covers = |entry: &str, other: &str| {
         entry == other || entry.starts_with('*') && Vouch::Domains([entry.into()].into()).covers(other)
     };
-    ours.iter().find(|our| theirs.iter().any(|their| covers(our, their) || covers(their, our)))
+    entries.iter().find(|entry| others.iter().any(|other| covers(entry, other) || covers(other, entry)))
 }
 
 /// Formats a manifest as one YAML document.

@@ -35,7 +35,7 @@ fn local_copy(db: &mut Snapshot<'_>, room: &BareJid) -> Result<LocalCopy, StoreE
     })
 }
 
-/// The name is the whole address, so that nobody takes the user for a namesake on this site.
+/// The display name is the bare JID, which distinguishes the user from a local one with the same name.
 fn new_membership(with: &BareJid) -> Membership {
     Membership { with: Some(with.clone()), name: with.to_string(), ..Membership::default() }
 }
@@ -108,7 +108,7 @@ impl Request {
     }
 }
 
-/// A room's question whether an account takes what has arrived from another site.
+/// A room's request to check whether an account accepts stanzas from another site.
 #[derive(Clone)]
 pub(crate) struct Inquiry {
     room: BareJid,
