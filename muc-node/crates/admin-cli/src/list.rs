@@ -27,7 +27,7 @@ pub async fn peers(
         peerings.sort_by_key(fleet::urgency);
         if !all && fleet::is_large(&peerings) {
             fleet::print_sites(&peerings, now, console)?;
-            return print_authentication(all, service, console).await;
+            return print_authentication(all, &peerings, service, console).await;
         }
     }
     let header = ["ROOM", "PEER", "DIRECTION", "STATE", "SINCE", "BACKLOG", "LAG", "SENT", "RECEIVED", "REASON"];
@@ -50,15 +50,26 @@ pub async fn peers(
         return Ok(());
     }
     print_constrained_links(&peerings, console)?;
-    print_authentication(all, service, console).await
+    print_authentication(all, &peerings, service, console).await
 }
 
 /// Shows how each declared peer has authenticated, including the peers without a peering. Many peers are only counted.
-async fn print_authentication(all: bool, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
+async fn print_authentication(
+    all: bool,
+    peerings: &[Peering],
+    service: &dyn Service,
+    console: &mut Console,
+) -> anyhow::Result<()> {
     let status = Call::start(service, Request::Status).all(console, variant!(Status)).await?;
     let peers = status.iter().flat_map(|status| &status.peers);
+    // The status is sampled once a second, so it can be older than the peerings.
+    let has_responded = |site: &str| {
+        peerings.iter().any(|peering| peering.bytes_received > 0 && peering.peer.domain().as_str() == site)
+    };
     // In component mode, only the XMPP server knows the method.
-    let peers: Vec<_> = peers.filter(|peer| peer.link.is_some() || peer.is_untested()).collect();
+    let peers: Vec<_> = peers
+        .filter(|peer| if peer.is_untested() { !has_responded(&peer.domain) } else { peer.link.is_some() })
+        .collect();
     if peers.is_empty() {
         return Ok(());
     }
@@ -239,6 +250,15 @@ mod tests {
             "ROOM     PEER      DIRECTION   STATE         SINCE   BACKLOG   LAG    SENT      RECEIVED   REASON\n\
              a@here   b@there   Uplink      Unreachable   -       7         1m1s   2.0 KiB   10 B       timed out\n"
         );
+    }
+
+    #[tokio::test]
+    async fn peers_does_not_call_a_site_untested_that_has_just_joined() {
+        let peering = json!({"peering": {"room": "a@here", "peer": "a@ship", "direction": "Uplink", "state": "Joined",
+            "reason": "", "backlog": 0, "lagMillis": 0, "bytesSent": 10, "bytesReceived": 10}});
+        let status = json!({"status": {"peers": [{"domain": "ship"}, {"domain": "office"}]}});
+        let output = Fixture::replying([peering, status]).run("peers").await.output;
+        assert_eq!(output.split_once("\n\n").unwrap().1, "SITE     STATE      AUTHENTICATION\noffice   Untested   -\n");
     }
 
     #[tokio::test]
