@@ -196,6 +196,10 @@ impl Tracker {
         now: Now,
     ) -> Option<Announcement> {
         self.deadline = None;
+        // After the clock was set back, new messages would otherwise count as history.
+        if self.episode.needed_since.is_some_and(|since| since > now.wall) {
+            self.edit().needed_since = Some(now.wall);
+        }
         match connection {
             Connection::Down(fault, since) => self.on_down(fault, since, has_audience, timing, now),
             Connection::Recovering => {
