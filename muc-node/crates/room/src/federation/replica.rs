@@ -285,7 +285,19 @@ impl Federation<'_> {
         }
     }
 
+    /// Whether `message` is a subject, and a newer one has been logged while it was pending. The primary keeps that one.
+    fn is_superseded_subject(&self, message: &PendingMessage) -> bool {
+        let (Some(pending), Some(current)) = (&message.row, self.room.log.subject()) else { return false };
+        message.kind == LogKind::Subject
+            && current.row.seq > pending.seq
+            && current.row.sent_at > message.queued_at.wall
+    }
+
     fn publish_pending_message(&mut self, message: PendingMessage) {
+        if self.is_superseded_subject(&message) {
+            let condition = Condition::RemoteServerTimeout;
+            return self.reject_pending_message(&message, ErrorType::Wait, condition, DELIVERY_UNCONFIRMED);
+        }
         let PendingMessage { stanza, kind, user, nick, downstream, id, row, queued_at, .. } = message;
         persistence::clear_pending_row(&mut self.room.outbox, row);
         if let Some(downstream) = downstream {
