@@ -102,8 +102,9 @@ impl Federation<'_> {
             peering.direction() == Direction::Uplink
                 && matches!(peering.state(), PeeringState::Joining | PeeringState::Syncing)
         };
-        if !self.room.federation.peering(peer).is_some_and(awaited) {
-            return;
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        if !awaited(peering) {
+            return peering.set_in_surplus_response(true);
         }
         let unchanged = match fmuc
             .diff

@@ -89,6 +89,12 @@ impl Federation<'_> {
             // because Openfire does not echo the joining user's presence.
             self.begin_plain_sync(peer);
         }
+        let kind = if subject_only(&stanza.content) { LogKind::Subject } else { LogKind::Message };
+        if kind == LogKind::Subject
+            && let Some(peering) = self.room.federation.peering_mut(peer)
+        {
+            peering.set_in_surplus_response(false);
+        }
         let state = self.room.federation.peering_state(peer);
         if !matches!(state, Some(PeeringState::Syncing | PeeringState::Up | PeeringState::Leaving))
             || !self.accept_sequenced(peer, fmuc)
@@ -102,7 +108,6 @@ impl Federation<'_> {
             peering.record_catch_up(self.now.mono);
         }
         let syncing = state == Some(PeeringState::Syncing);
-        let kind = if subject_only(&stanza.content) { LogKind::Subject } else { LogKind::Message };
         if self.room.federation.is_forwarded_by_replica(peer, fmuc)
             && !is_transient_message(&sanitize_message(&stanza.content))
         {

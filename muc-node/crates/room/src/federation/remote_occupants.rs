@@ -6,8 +6,9 @@ use smallvec::smallvec;
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::{Content, PresenceType, Stanza, ns};
 
+use super::peering::{Event, Peering};
 use super::wire::{Fmuc, MucUser, Privileges};
-use super::{Federation, admission, nicks};
+use super::{Federation, Loss, admission, nicks};
 use crate::feature::{leave, nick, presence, role, sanitize_presence};
 use crate::payload::{Cause, Join, Leave, Payload};
 use crate::render::Reflection;
@@ -49,6 +50,10 @@ impl Federation<'_> {
             return;
         }
         match self.authorize_remote_user(peer, user, nick, MucUser::read(&stanza.content).privileges) {
+            // A response can be overtaken between this site's nodes. Only a new sync shows which list is current.
+            Some(_) if fmuc.id.is_none() && self.contradicts_last_sync(peer, user, nick) => {
+                self.drive_peering(peer, Event::Lost(Loss::Gap));
+            }
             Some(privileges) => self.upsert_remote_occupant(peer, user, nick, stanza, privileges),
             // The user may not enter, but may already be an occupant who was admitted under earlier rules.
             None => {
@@ -57,6 +62,12 @@ impl Federation<'_> {
                 }
             }
         }
+    }
+
+    /// Whether a surplus response to a join lists an occupant whom this room does not know by that nickname.
+    fn contradicts_last_sync(&self, peer: &BareJid, user: &Jid, nick: &ResourceRef) -> bool {
+        self.room.federation.peering(peer).is_some_and(Peering::is_in_surplus_response)
+            && self.room.occupants.by_peer_jid(peer, user).is_none_or(|known| **known.home_nick() != *nick.as_str())
     }
 
     /// Returns a remote user's privileges in this room. If the user may not enter, notifies the peer and returns

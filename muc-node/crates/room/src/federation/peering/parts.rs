@@ -152,6 +152,8 @@ pub(super) struct RosterSync {
     /// Downstream side: the `session` id from the peer's `<resumed/>`, which changes if the peer room is recreated. It
     /// is kept here until the peer's response to the join is complete, and persisted only then.
     pub pending_session: Option<RoomInstance>,
+    /// Downstream side: a further response to a join has started after the sync, and has not ended.
+    pub in_surplus_response: bool,
     /// Downstream side: a compact summary of which of this room's occupants the peer already knows. The peer sends it
     /// in its response to the join.
     pub sketch_received: Option<OccupantSketch>,

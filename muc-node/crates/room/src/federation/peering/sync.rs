@@ -128,10 +128,21 @@ impl Peering {
         true
     }
 
+    /// Downstream side: records the start or the end of a response that this room did not wait for.
+    pub(in crate::federation) fn set_in_surplus_response(&mut self, is_inside: bool) {
+        self.roster.in_surplus_response = is_inside;
+    }
+
+    /// Downstream side: whether an unsequenced presence may be older than the last sync.
+    pub(in crate::federation) fn is_in_surplus_response(&self) -> bool {
+        self.roster.in_surplus_response && self.row.direction == Direction::Uplink
+    }
+
     /// Downstream side: starts receiving the peer's response to a join. The response lists the peer's occupants and the
     /// missed messages, and ends with the subject.
     pub(in crate::federation) fn begin_sync(&mut self, is_resync: bool, stale: BTreeSet<Nick>, now: Now) {
         self.roster.is_resync = is_resync;
+        self.roster.in_surplus_response = false;
         self.roster.stale = stale;
         self.roster.sketch_received = None;
         self.health.recheck_refused_users(now.mono);
