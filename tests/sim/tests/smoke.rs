@@ -134,8 +134,21 @@ fn rare_races_with_direct_users_pass() {
         (1_798_501_707, "two short mesh outages leave output unacknowledged for 20 s"),
         (1_798_700_225, "a former owner refuses a message that the next owner stores"),
         (1_798_802_110, "a delayed self-presence reaches a client whose joins were all lost"),
+        (1_799_001_688, "a replica gives up on a pending subject after a newer one has arrived"),
+        (1_799_001_733, "both clocks are set back to a time before the join"),
     ] {
         let violations = run_plan(Plan::new(seed).with_direct_users(), None, false).violations;
+        assert!(violations.is_empty(), "{race}: {violations:?}");
+    }
+}
+
+#[test]
+fn rare_races_on_trees_pass() {
+    for (seed, race) in [
+        (1_799_100_063, "an old occupant list arrives after a newer sync"),
+        (1_799_100_074, "the acknowledgement of a refused message is lost in a handover"),
+    ] {
+        let violations = run_plan(Plan::with_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");
     }
 }

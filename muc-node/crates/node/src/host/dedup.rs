@@ -9,7 +9,8 @@
 //!
 //! The store holds only the highest number of each source. A deferred stanza or a refused message can be overtaken by
 //! a stanza with a higher number, and is then stored as an exception in the same commit. The room's next owner would
-//! otherwise take it for a duplicate, and acknowledge it.
+//! otherwise take it for a duplicate, and acknowledge it. A refusal that this node sends to the user itself is always
+//! stored first, because the next owner might otherwise accept the resent message.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -111,7 +112,7 @@ impl Dedup {
         *highest = routed.n.max(*highest);
         let overtaken = self.unstored.iter().filter_map(|(source, Unstored { deferred, refused })| {
             let highest = self.written.get(source)?;
-            let overtaken = |numbers: &BTreeSet<u64>| numbers.range(..highest).copied().collect();
+            let overtaken = |numbers: &BTreeSet<u64>| numbers.range(..=highest).copied().collect();
             let unstored = Unstored { deferred: overtaken(deferred), refused: overtaken(refused) };
             (unstored != Unstored::default()).then_some((*source, unstored))
         });

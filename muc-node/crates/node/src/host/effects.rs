@@ -208,12 +208,17 @@ impl HostedRoom {
                 }
             }
         }
+        let mut must_write = !rows.is_empty();
         if rows.is_empty() {
             entry.refusal = take_refusal(&mut entry, &cx.shared.site);
-            if let (Some(routed), Some(_)) = (routed, &entry.refusal) {
-                self.dedup.mark_refused(routed);
+            if let Some(routed) = routed {
+                must_write = find_refusal(&entry).is_some();
+                if must_write || entry.refusal.is_some() {
+                    self.dedup.mark_refused(routed);
+                }
             }
-        } else {
+        }
+        if must_write {
             // This row comes first, because the others may destroy the room.
             if let Some(exceptions) = routed.and_then(|routed| self.dedup.record_write(routed)) {
                 rows.insert(0, exceptions);
@@ -305,16 +310,24 @@ impl HostedRoom {
 
 /// Removes the room's error from the effects of a direct user's message.
 fn take_refusal(entry: &mut Entry, site: &Site) -> Option<Bytes> {
-    let head = &entry.item.as_ref()?.stanza()?.head;
-    let sender = head.from.as_ref().filter(|from| site.direct_domain.as_deref() == Some(from.domain().as_str()))?;
-    let (at, error) = entry.effects.iter().enumerate().find_map(|(at, effect)| match effect {
+    let sender = entry.item.as_ref()?.stanza()?.head.from.as_ref()?;
+    if site.direct_domain.as_deref() != Some(sender.domain().as_str()) {
+        return None;
+    }
+    let (at, error) = find_refusal(entry)?;
+    entry.effects.remove(at);
+    Some(error)
+}
+
+/// The room's error for the sender of a message, and its index in the effects.
+fn find_refusal(entry: &Entry) -> Option<(usize, Bytes)> {
+    let sender = entry.item.as_ref()?.stanza()?.head.from.as_ref()?;
+    entry.effects.iter().enumerate().find_map(|(at, effect)| match effect {
         Effect::Out(Output::Send { to, bytes, .. }) if to == sender && is_message_error(bytes) => {
             Some((at, bytes.clone()))
         }
         _ => None,
-    })?;
-    entry.effects.remove(at);
-    Some(error)
+    })
 }
 
 /// The sender of a stanza, if it is a room of a federated site.
