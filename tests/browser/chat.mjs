@@ -15,6 +15,7 @@ import "./chat/screens.mjs";
 import "./chat/people.mjs";
 import "./chat/economy.mjs";
 import "./chat/outages.mjs";
+import "./chat/delivery.mjs";
 import { runTests } from "./chat/world.mjs";
 
 await runTests();

@@ -7,14 +7,14 @@ export const hasAttention = () => !document.hidden && document.hasFocus();
 
 export const notificationPermission = () => ("Notification" in window ? Notification.permission : "denied");
 
-export function notify({ room, person, title, text }: Alert, sound: boolean) {
+export function notify({ room, person, title, text, urgent }: Alert, sound: boolean) {
   const route = currentRoute();
   if (hasAttention() && route.room === room && route.person === person) return;
   if (sound) chime();
   if (notificationPermission() !== "granted") return;
   const view = href({ room, person });
   // With a tag, several tabs show one notification.
-  const options = { body: text, tag: view + text, data: view, icon: "/static/icon.svg" };
+  const options = { body: text, tag: view + text, data: view, icon: "/static/icon.svg", requireInteraction: urgent };
   try {
     const notification = new Notification(title, options);
     notification.onclick = () => {

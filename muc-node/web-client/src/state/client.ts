@@ -233,10 +233,13 @@ export class Client implements Context {
     const from = attr(stanza, "from") || this.account.jid;
     const type = attr(stanza, "type");
     const room = this.rooms.get(bare(from));
+    const delivery = stanza.getChild("delivery", ns.DELIVERY);
     if (from === this.account.jid) {
       this.#receiveEvent(stanza.getChild("event", ns.PUBSUB_EVENT)?.getChild("items"));
     } else if (stanza.is("presence") || type === "groupchat" || (type === "error" && !resource(from))) {
       if (room) this.#deliver(room, stanza);
+    } else if (delivery && type === "headline" && !resource(from)) {
+      room?.delivery.receive(delivery);
     } else if (!resource(from)) {
       this.#receiveFromService(from, stanza);
     } else if (room) {

@@ -23,6 +23,8 @@ export interface Alert {
   person?: string;
   title: string;
   text: string;
+  /** The notification stays until the user dismisses it. */
+  urgent?: boolean;
 }
 
 export interface Context {

@@ -9,13 +9,15 @@ import { type Entry, parseEntry } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
 import { failedWith, Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
-import { type Draft, message, reactionContent, retractionContent } from "../xmpp/outgoing";
+import { type Draft, message, reactionContent, retractionContent, urgencyHeader } from "../xmpp/outgoing";
 import { statusCodes } from "../xmpp/presence";
 import { attr, type Element, localpart, newId } from "../xmpp/stanza";
 import type { Context } from "./context";
+import { Delivery } from "./delivery";
 import { History } from "./history";
 import { Occupancy } from "./occupancy";
 import { Outbox } from "./outbox";
+import { isRemote } from "./people";
 import { CACHE_PREFIX } from "./store";
 import type { Message } from "./transcript";
 import { Typing } from "./typing";
@@ -39,6 +41,7 @@ export class Room {
   readonly history: History;
   readonly unread: Unread;
   readonly outbox: Outbox;
+  readonly delivery: Delivery;
   readonly typing: Typing;
   state: "waiting" | "entering" | "ready" | "refused" | "left" = "waiting";
   refusal?: Failure;
@@ -50,6 +53,8 @@ export class Room {
   ownId?: string;
   /** A message has put this conversation into the list, and may precede the join. */
   alertsOnEntry = false;
+  /** The newest urgent message from someone else, until the user dismisses it. */
+  pinned?: { id: string; nick: string };
   #needsRecount = false;
   #saved = "";
 
@@ -72,6 +77,7 @@ export class Room {
     this.unread.count = cached?.count ?? 0;
     this.unread.mentions = cached?.mentions ?? 0;
     this.outbox = new Outbox(context, jid);
+    this.delivery = new Delivery(context, jid);
     this.typing = new Typing(context, jid);
   }
 
@@ -85,7 +91,7 @@ export class Room {
   }
 
   /** The number of unread messages that address the user. */
-  get urgent() {
+  get addressed() {
     return this.partner ? this.unread.count : this.unread.mentions;
   }
 
@@ -119,10 +125,32 @@ export class Room {
     return this.isOwner || this.occupancy.self?.affiliation === "admin";
   }
 
+  get maySendUrgent() {
+    const senders = this.info?.urgentSenders;
+    if (senders === "members") return this.isModerator || this.occupancy.self?.affiliation === "member";
+    return senders === "moderators" ? this.isModerator : senders !== "none";
+  }
+
+  unpin() {
+    this.pinned = undefined;
+    this.context.changed();
+  }
+
   /** The people who are in the room or have written recently. */
   get names() {
     const authors = this.history.messages.filter(({ kind }) => kind === "text").map(({ nick }) => nick);
     return [...new Set([...this.occupancy.occupants.keys(), ...authors])];
+  }
+
+  get isShared() {
+    return this.sites.length > 0 || isRemote(this.context.account, this.partner?.jid);
+  }
+
+  /** The user's loaded messages that other sites should have. */
+  get ownMessages() {
+    return this.history.messages.filter(
+      (other) => this.isOwn(other) && other.stored && other.kind !== "topic" && !other.removal,
+    );
   }
 
   get lastOwnMessage() {
@@ -135,6 +163,7 @@ export class Room {
 
   weigh(entry: Entry): Weight {
     if (entry.kind !== "text" || entry.removal || this.isOwn(entry)) return "none";
+    if (entry.urgent) return "mention";
     const { account, preferences } = this.context;
     const uris = [`xmpp:${account.jid}`, mentionUri(this.jid, this.nick)];
     const body = `${entry.reply?.quote ?? ""} ${entry.text}`;
@@ -197,6 +226,7 @@ export class Room {
     if (this.state === "left" || this.state === "refused") return;
     this.occupancy.interrupt();
     this.outbox.rewind();
+    this.delivery.rewind();
     this.history.atEnd = false;
     this.state = cause.temporary ? "waiting" : "refused";
     this.refusal = cause;
@@ -290,6 +320,7 @@ export class Room {
     }
     if (!this.unread.receive(entry.id, this.weigh(entry))) return;
     this.history.receive(entry);
+    if (entry.urgent && this.weigh(entry) !== "none") this.pinned = { id: entry.id, nick: entry.nick };
     if (entry.kind === "notice" && this.info) void this.refreshSites();
     if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
     this.#alert(entry);
@@ -306,7 +337,8 @@ export class Room {
     if (weight !== "none" && (this.notify === "all" || (this.notify === "mentions" && weight === "mention"))) {
       this.alertsOnEntry = false;
       const title = this.partner ? t.privateFrom(this.name) : t.personInRoom(entry.nick, this.name);
-      this.context.alert({ room: this.jid, title, text: entry.text });
+      const alert = { room: this.jid, title, text: entry.text };
+      this.context.alert(entry.urgent ? { ...alert, title: `${t.urgent} · ${title}`, urgent: true } : alert);
     }
   }
 
@@ -338,7 +370,9 @@ export class Room {
   }
 
   retract(target: Message) {
-    this.#amend(retractionContent(target.id));
+    // The deletion of a false alarm must not wait behind the backlog.
+    const header = target.urgent && this.maySendUrgent ? [urgencyHeader()] : [];
+    this.#amend([...retractionContent(target.id), ...header]);
   }
 
   #amend(content: Element[]) {

@@ -14,6 +14,7 @@ export const removedContent = (removal: Removal) => ({
   text: "",
   reply: undefined,
   mentions: undefined,
+  urgent: undefined,
   emojis: undefined,
   removal,
 });

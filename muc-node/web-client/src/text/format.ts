@@ -27,6 +27,13 @@ export function formatEarlier(at: number, later: number) {
   return formatTime(at) === formatTime(later) ? formats.second.format(at) : formatTime(at);
 }
 
+/** Rounds an estimate, given in seconds. */
+export function formatWait(seconds: number) {
+  if (seconds <= 50) return t.about(`${Math.ceil(seconds / 10) * 10} s`);
+  const minutes = Math.round(seconds / 60);
+  return t.about(minutes < 100 ? `${minutes} min` : `${Math.round(minutes / 60)} h`);
+}
+
 /** Turns a text, an error or a stored failure into a sentence. */
 export function describe(problem: unknown) {
   if (typeof problem === "string") return problem;

@@ -12,6 +12,7 @@ import { EmojiPicker } from "./dialogs/emoji-picker";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { commandNames, runCommand } from "./slash-commands";
+import { UrgentLabel } from "./urgent";
 
 /** Even after XML escaping, this fits into the node's default limit for a stanza. */
 const MAX_MESSAGE_CHARACTERS = 50_000;
@@ -36,7 +37,7 @@ interface Props {
   onIntentDone?: () => void;
   onEditLast?: () => void;
   onType?: (text: string) => void;
-  onSend: (text: string) => void;
+  onSend: (text: string, urgent: boolean) => void;
 }
 
 const hasTouchKeyboard = () => matchMedia("(pointer: coarse)").matches;
@@ -59,6 +60,9 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
   /** The `@name` or `/command` that ends at the caret. */
   const [partial, setPartial] = useState<string>();
   const [problem, setProblem] = useState<unknown>();
+  const [markedUrgent, setMarkedUrgent] = useState(false);
+  // A correction must travel as fast as its original.
+  const urgent = !!room?.maySendUrgent && (intent?.kind === "edit" ? !!intent.message.urgent : markedUrgent);
   const text = intent?.kind !== "edit" ? draft : edit?.intent === intent ? edit.text : intent.message.text;
 
   useLayoutEffect(() => {
@@ -104,9 +108,14 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
     if (!canSubmit) return;
     if (text.length > MAX_MESSAGE_CHARACTERS) return setProblem(t.tooLong(MAX_MESSAGE_CHARACTERS));
     if (command) return execute(command);
-    onSend(text.trimEnd());
+    onSend(text.trimEnd(), urgent);
+    if (intent?.kind !== "edit") setMarkedUrgent(false);
     update("");
     onIntentDone?.();
+    ref.current?.focus();
+  };
+  const toggleUrgent = () => {
+    setMarkedUrgent(!markedUrgent);
     ref.current?.focus();
   };
   const handleKey = (event: KeyboardEvent) => {
@@ -121,7 +130,7 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
   };
 
   return (
-    <form class="composer" onSubmit={submit}>
+    <form class={urgent ? "composer urgent" : "composer"} onSubmit={submit}>
       {choices.list}
       <Problem error={problem} />
       {blocked && (
@@ -134,6 +143,12 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
           <b>{intent.kind === "edit" ? t.editing : t.replyingTo(intent.message.nick)}</b>
           <span class="grow">{intent.message.text}</span>
           <IconButton icon="close" label={t.cancel} onClick={() => onIntentDone?.()} />
+        </p>
+      )}
+      {urgent && (
+        <p class="intent" role="status">
+          <UrgentLabel />
+          {t.urgentHint}
         </p>
       )}
       <div class="field">
@@ -149,6 +164,18 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
           onClick={() => setPartial(undefined)}
           onKeyDown={handleKey}
         />
+        {room?.maySendUrgent && intent?.kind !== "edit" && (
+          <button
+            type="button"
+            class="icon"
+            aria-label={t.markUrgent}
+            title={t.markUrgent}
+            aria-pressed={urgent}
+            onClick={toggleUrgent}
+          >
+            <Icon name="urgent" />
+          </button>
+        )}
         <IconButton
           icon="emoji"
           label={t.insertEmoji}

@@ -3,6 +3,7 @@
 const PATHS = {
   back: "M12 4l-6 6 6 6",
   check: "M4 10l4 4 8-8",
+  clock: "M10 2.5a7.5 7.5 0 100 15 7.5 7.5 0 000-15M10 6v4l2.5 2",
   close: "M5 5l10 10M15 5L5 15",
   conversation: "M3 4h14v10H9l-4 3v-3H3z",
   down: "M10 4v12M5 11l5 5 5-5",
@@ -20,6 +21,7 @@ const PATHS = {
   send: "M10 16V4M5 9l5-5 5 5",
   settings: "M3 6h14M3 14h14M7 3v6M13 11v6",
   trash: "M3 6h14M8 6V3h4v3M5 6l1 11h8l1-11",
+  urgent: "M10 3l8 14H2zM10 8.5v3.5M10 14.5v.2",
 };
 
 type Name = keyof typeof PATHS;

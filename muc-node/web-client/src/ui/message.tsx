@@ -7,6 +7,7 @@ import { t } from "../text/catalogue";
 import { formatEarlier, formatMoment, formatTime, isSameDay } from "../text/format";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
+import { DeliveryDialog, DeliveryMark } from "./delivery";
 import { EmojiPicker } from "./dialogs/emoji-picker";
 import { NewConversation } from "./dialogs/new-conversation";
 import { Person } from "./dialogs/person";
@@ -14,12 +15,14 @@ import { DeleteMessage } from "./dialogs/room-actions";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { StyledText } from "./styled";
+import { UrgentLabel } from "./urgent";
 
 const GROUP_INTERVAL_MS = 5 * 60_000;
 
 /** Whether `message` can appear under the heading of the previous one. */
 export function continues(previous: Message | undefined, message: Message) {
   if (previous?.kind !== "text" || previous.writtenAt || message.writtenAt || message.reply) return false;
+  if (previous.urgent || message.urgent) return false;
   return (
     previous.author === message.author &&
     previous.nick === message.nick &&
@@ -88,6 +91,13 @@ function Actions({ room, message, onIntent }: ActionProps) {
         }
       />
       <IconButton icon="reply" label={t.reply} onClick={() => onIntent({ kind: "reply", message })} />
+      {isOwn && room.isShared && (
+        <IconButton
+          icon="info"
+          label={t.deliveryStatus}
+          onClick={() => showDialog(<DeliveryDialog room={room} message={message} />)}
+        />
+      )}
       {isOwn && <IconButton icon="edit" label={t.edit} onClick={() => onIntent({ kind: "edit", message })} />}
       {(isOwn || room.isModerator) && (
         <IconButton
@@ -122,7 +132,8 @@ export function RoomMessage({ room, message, original, grouped, linked, onIntent
   const author = <bdi class="author">{nick}</bdi>;
   // The arrow keys select a message, and Tab then reaches its controls.
   const tabIndex = focused ? 0 : -1;
-  const classes = ["message", grouped && "grouped", linked && "linked", room.weigh(message) === "mention" && "mention"];
+  const emphasis = message.urgent ? "urgent" : room.weigh(message) === "mention" && "mention";
+  const classes = ["message", grouped && "grouped", linked && "linked", emphasis];
   return (
     <article
       class={classes.filter(Boolean).join(" ")}
@@ -148,6 +159,7 @@ export function RoomMessage({ room, message, original, grouped, linked, onIntent
         <a class="time" tabIndex={tabIndex} href={href({ room: room.jid, message: id })} title={formatMoment(at)}>
           {formatTime(at)}
         </a>
+        {message.urgent && <UrgentLabel />}
         {writtenAt && (
           <span class="late" title={formatMoment(writtenAt)}>
             {t.late(formatEarlier(writtenAt, at))}
@@ -162,6 +174,7 @@ export function RoomMessage({ room, message, original, grouped, linked, onIntent
         </a>
       )}
       <MessageText message={message} />
+      {room.isOwn(message) && <DeliveryMark room={room} message={message} tabIndex={tabIndex} />}
       <Reactions room={room} message={message} tabIndex={tabIndex} />
       {(hovered || focused) && !message.removal && <Actions room={room} message={message} onIntent={onIntent} />}
     </article>

@@ -6,6 +6,7 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Composer, type Intent } from "./composer";
 import { ConversationDetails } from "./conversation-details";
+import { useDeliveryStatus } from "./delivery";
 import { Details } from "./details";
 import { Header } from "./header";
 import { useShell } from "./hooks";
@@ -13,6 +14,7 @@ import { Icon, IconButton } from "./icon";
 import { StyledLine } from "./styled";
 import { Transcript } from "./transcript";
 import { jumpToLatest } from "./scrolling";
+import { UrgentBar } from "./urgent";
 
 const SITES_INTERVAL_MS = 15_000;
 const RECOUNT_DELAY_MS = 200;
@@ -70,6 +72,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
   const { blocklist } = useShell().client;
   const { occupancy, typing, partner } = room;
   const ready = room.state === "ready";
+  useDeliveryStatus(room);
 
   useEffect(() => {
     if (!ready) return;
@@ -89,12 +92,12 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     return () => clearTimeout(timer);
   }, [room, listed]);
 
-  const send = (text: string) => {
+  const send = (text: string, urgent: boolean) => {
     if (intent?.kind === "edit") {
       const { target, senderId, reply } = intent.message;
-      room.send({ text, replaces: target ?? senderId, reply: reply && { id: reply.id, nick: "" } });
+      room.send({ text, urgent, replaces: target ?? senderId, reply: reply && { id: reply.id, nick: "" } });
     } else {
-      room.send({ text, reply: intent && { id: intent.message.id, nick: intent.message.nick } });
+      room.send({ text, urgent, reply: intent && { id: intent.message.id, nick: intent.message.nick } });
       jumpToLatest(room);
     }
   };
@@ -127,6 +130,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
           </button>
         </Header>
         {partner ? <ConversationFacts room={room} /> : <Facts room={room} />}
+        <UrgentBar room={room} />
         <Transcript room={room} linked={linked} onIntent={setIntent} />
 
         <Composer

@@ -4,6 +4,7 @@ import { t } from "../text/catalogue";
 import { describe } from "../text/format";
 import { Avatar } from "./avatar";
 import { StyledText } from "./styled";
+import { UrgentLabel } from "./urgent";
 
 export function Unsent({ room }: { room: Room }) {
   const { outbox, state } = room;
@@ -15,6 +16,7 @@ export function Unsent({ room }: { room: Room }) {
           <Avatar name={room.nick} />
           <header>
             <bdi class="author">{room.nick}</bdi>
+            {item.draft.urgent && <UrgentLabel />}
             {!item.held && <small>{progress}</small>}
             {item.held && <button onClick={() => outbox.retry(item)}>{t.sendAgain}</button>}
             {(item.held || state !== "ready") && <button onClick={() => outbox.remove(item.id)}>{t.discard}</button>}

@@ -71,6 +71,7 @@ export async function fetchRoomInfo(link: Link, room: string) {
     showsAddresses: has("muc_nonanonymous"),
     anyoneSetsTopic: isTrue(value("roominfo_changesubject")),
     anyoneInvites: isTrue(value("roomconfig_allowinvites")),
+    urgentSenders: fields.find(({ name }) => name === `{${ns.NOTICE}}urgent-senders`)?.values[0],
   };
 }
 

@@ -27,6 +27,7 @@ export interface Entry {
   target?: string;
   reply?: { id: string; quote: string };
   mentions?: string[];
+  urgent?: true;
   emojis?: string[];
   notice?: string;
   removal?: Removal;
@@ -91,8 +92,20 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
     .getChildren("reference", ns.REFERENCE)
     .filter((reference) => attr(reference, "type") === "mention");
   const mentions = references.map((reference) => attr(reference, "uri"));
-  return { kind: target ? "correction" : "text", target, mentions, ...splitReply(message, text) };
+  return {
+    kind: target ? "correction" : "text",
+    target,
+    mentions,
+    ...(isUrgent(message) && { urgent: true }),
+    ...splitReply(message, text),
+  };
 }
+
+const isUrgent = (message: Element) =>
+  message
+    .getChildren("headers", ns.SHIM)
+    .flatMap((headers) => headers.getChildren("header", ns.SHIM))
+    .some((header) => attr(header, "name") === "Urgency" && header.getText().trim() === "high");
 
 const MAX_REACTIONS_PER_AUTHOR = 20;
 

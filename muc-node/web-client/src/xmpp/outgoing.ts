@@ -11,9 +11,12 @@ export interface Draft {
   /** The `id` attribute of the message that this one corrects. */
   replaces?: string;
   reply?: { id: string; nick: string };
+  urgent?: boolean;
 }
 
 const codePoints = (text: string) => [...text].length;
+
+export const urgencyHeader = () => xml("headers", { xmlns: ns.SHIM }, xml("header", { name: "Urgency" }, "high"));
 
 export function message(type: "groupchat" | "chat", to: string, id: string, content: Element[]) {
   const privateMarker = type === "chat" && xml("x", { xmlns: ns.MUC_USER });
@@ -21,10 +24,11 @@ export function message(type: "groupchat" | "chat", to: string, id: string, cont
 }
 
 /** The result depends only on the arguments, because a room recognises a repeat by its content. */
-export function textContent(room: string, { text, mentions = [], replaces, reply }: Draft) {
+export function textContent(room: string, { text, mentions = [], replaces, reply, urgent }: Draft) {
   // The fallback names the author and quotes nothing, because a quotation would outlive the deletion of its original.
   const prefix = reply?.nick ? `${reply.nick}: ` : "";
   const content = [xml("body", {}, prefix + text)];
+  if (urgent) content.push(urgencyHeader());
   if (replaces) content.push(xml("replace", { xmlns: ns.CORRECT, id: replaces }));
   if (reply)
     content.push(xml("reply", { xmlns: ns.REPLY, id: reply.id, to: reply.nick ? `${room}/${reply.nick}` : undefined }));

@@ -18,7 +18,7 @@ export function Switcher() {
   const { error, run } = useAction();
   const text = filter.trim();
   const rooms = client.sortedRooms.filter((room) => matches(room.name, text));
-  rooms.sort((a, b) => b.urgent - a.urgent || b.unread.count - a.unread.count);
+  rooms.sort((a, b) => b.addressed - a.addressed || b.unread.count - a.unread.count);
   const people = usePeople(text).filter(
     ({ jid }) => canConverse(client.account, jid) && !rooms.some((room) => room.partner?.jid === jid),
   );

@@ -1,0 +1,101 @@
+// On which sites the user's messages are stored. Nothing is cached, so the room is the only source.
+import { MAX_IDS_PER_REQUEST, parseDelivery, type Status, watchDelivery } from "../xmpp/delivery";
+import { ignoreFailure } from "../xmpp/link";
+import type { Element } from "../xmpp/stanza";
+import type { Context } from "./context";
+import type { Message } from "./transcript";
+
+/** A room forgets its watches when it moves to another node. */
+export const RENEW_INTERVAL_MS = 30_000;
+/** A healthy ordinary link confirms a message within this time. */
+export const NORMAL_CONFIRMATION_MS = 8000;
+/** A healthy slow link confirms a message within this time. */
+export const SLOW_CONFIRMATION_MS = 60_000;
+
+export type Mark = "underway" | "delayed" | "failed";
+
+interface Watch {
+  startedAt: number;
+  renewAt: number;
+  status?: Status;
+  mark?: Mark;
+}
+
+/** After an edit, what matters is where the new text is. */
+const newestId = (message: Message) => message.versions.at(-1) ?? message.id;
+
+const isComplete = (status?: Status) =>
+  status && !status.partial && status.sites.every(({ state }) => state === "stored");
+
+/** A site that is idle or cannot report causes no mark, because every message would have one. */
+function markOf({ status, startedAt }: Watch, now: number): Mark | undefined {
+  if (!status) return;
+  const states = new Set(status.sites.map(({ state }) => state));
+  if (states.has("missing") || states.has("withheld")) return "failed";
+  if (states.has("unreachable")) return "delayed";
+  if (!states.has("waiting") && !status.partial) return;
+  const wait = Math.max(now - startedAt, ...status.sites.map(({ waitSeconds }) => waitSeconds * 1000));
+  if (wait >= SLOW_CONFIRMATION_MS) return "delayed";
+  return wait >= NORMAL_CONFIRMATION_MS ? "underway" : undefined;
+}
+
+export class Delivery {
+  /** For the open dialog, which does not render together with the rest of the page. */
+  onChange?: () => void;
+  #watches = new Map<string, Watch>();
+
+  constructor(
+    private readonly context: Context,
+    private readonly room: string,
+  ) {}
+
+  of(message: Message): Pick<Watch, "status" | "mark"> {
+    return this.#watches.get(newestId(message)) ?? {};
+  }
+
+  /** Follows exactly these messages. Call it periodically: each call sends at most one request, for the newest due. */
+  follow(messages: Message[], now = Date.now()) {
+    const ids = messages.map(newestId);
+    this.#watches = new Map(ids.map((id) => [id, this.#watches.get(id) ?? { startedAt: now, renewAt: 0 }]));
+    this.#updateMarks(now);
+    this.onChange?.();
+    const due = [...this.#watches]
+      .filter(([, { status, renewAt }]) => renewAt <= now && !isComplete(status))
+      .slice(-MAX_IDS_PER_REQUEST);
+    if (due.length === 0) return;
+    // Renewals at the same moment share a request and its response.
+    for (const [, watch] of due) watch.renewAt = now - (now % RENEW_INTERVAL_MS) + RENEW_INTERVAL_MS;
+    watchDelivery(
+      this.context.link,
+      this.room,
+      due.map(([id]) => id),
+    ).catch(ignoreFailure);
+  }
+
+  receive(delivery: Element, now = Date.now()) {
+    const { ids, status } = parseDelivery(delivery);
+    for (const id of ids) {
+      const watch = this.#watches.get(id);
+      if (watch) watch.status = status;
+    }
+    this.#updateMarks(now);
+    this.onChange?.();
+  }
+
+  /** Makes all watches due, because they ended with the session. */
+  rewind() {
+    for (const watch of this.#watches.values()) watch.renewAt = 0;
+    this.onChange?.();
+  }
+
+  #updateMarks(now: number) {
+    for (const watch of this.#watches.values()) {
+      let mark = markOf(watch, now);
+      // The end of an outage must not remove the mark before the site has confirmed the message.
+      if (watch.mark === "delayed") mark = markOf({ ...watch, startedAt: -Infinity }, now);
+      if (mark === watch.mark) continue;
+      watch.mark = mark;
+      this.context.changed();
+    }
+  }
+}

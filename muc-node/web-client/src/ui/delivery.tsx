@@ -1,0 +1,113 @@
+// The mark on a message that some site lacks, and the list of sites that it opens.
+import { useEffect, useState } from "preact/hooks";
+import type { Room } from "../state/room";
+import type { Message } from "../state/transcript";
+import { t } from "../text/catalogue";
+import { compareNames, formatWait, matches } from "../text/format";
+import { SITE_STATES, type SiteStatus, type Status } from "../xmpp/delivery";
+import { Filter, Shortened } from "./controls";
+import { Dialog } from "./dialogs/dialog";
+import { useShell } from "./hooks";
+import { Icon } from "./icon";
+
+const FOLLOW_INTERVAL_MS = 1000;
+const MAX_SITES_PER_STATE = 5;
+
+interface Props {
+  room: Room;
+  message: Message;
+}
+
+/** Keeps the status of the user's messages current while the room is on the screen. */
+export function useDeliveryStatus(room: Room) {
+  const isActive = room.state === "ready" && room.isShared;
+  useEffect(() => {
+    if (!isActive) return;
+    const follow = () => document.hidden || room.delivery.follow(room.ownMessages);
+    follow();
+    const timer = setInterval(follow, FOLLOW_INTERVAL_MS);
+    return () => clearInterval(timer);
+  }, [room, isActive]);
+}
+
+function summarise({ sites, partial }: Status) {
+  const failed = sites.filter(({ state }) => state === "missing" || state === "withheld");
+  const waiting = sites.filter(({ state }) => state === "unreachable" || state === "waiting");
+  const name = (some: SiteStatus[]) => (some.length === 1 && some[0] ? some[0].domain : t.siteCount(some.length));
+  const waits = waiting.map(({ waitSeconds }) => waitSeconds);
+  const parts = [];
+  if (failed.length > 0) parts.push(t.notDeliveredTo(name(failed)));
+  if (waiting.length > 0) parts.push(t.waitingFor(name(waiting)));
+  if (waiting.length > 0 && !partial && !waits.includes(0)) parts.push(formatWait(Math.max(...waits)));
+  return parts.join(" · ") || t.awaitingSites;
+}
+
+export function DeliveryMark({ room, message, tabIndex }: Props & { tabIndex: number }) {
+  const { showDialog } = useShell();
+  const { status, mark } = room.delivery.of(message);
+  if (!status || !mark) return null;
+  const label = summarise(status);
+  const open = (event: Event) => {
+    // The mark may be gone when the dialog returns the focus.
+    (event.currentTarget as HTMLElement).closest("article")?.focus();
+    showDialog(<DeliveryDialog room={room} message={message} />);
+  };
+  return (
+    <button class="delivery" data-mark={mark} tabIndex={tabIndex} title={label} aria-haspopup="dialog" onClick={open}>
+      <Icon name={mark === "failed" ? "info" : "clock"} />
+      {mark !== "underway" && label}
+    </button>
+  );
+}
+
+function Group({ state, sites }: { state: string; sites: SiteStatus[] }) {
+  if (sites.length === 0) return null;
+  return (
+    <section class="delivery-group" data-state={state}>
+      <h3>
+        {t.deliveryStates.get(state)} {sites.length > 1 && <span class="badge">{sites.length}</span>}
+      </h3>
+      <small>{t.deliveryHints.get(state)}</small>
+      <Shortened items={sites} limit={MAX_SITES_PER_STATE}>
+        {({ domain, waitSeconds }) => (
+          <p key={domain}>
+            <span class="site">{domain}</span>
+            {waitSeconds > 0 && <small>{formatWait(waitSeconds)}</small>}
+          </p>
+        )}
+      </Shortened>
+    </section>
+  );
+}
+
+export function DeliveryDialog({ room, message }: Props) {
+  const { client } = useShell();
+  const [filter, setFilter] = useState("");
+  const [, setRevision] = useState(0);
+  useEffect(() => {
+    room.delivery.onChange = () => setRevision((revision) => revision + 1);
+    return () => void (room.delivery.onChange = undefined);
+  }, [room]);
+  const { status } = room.delivery.of(message);
+  const own: SiteStatus = { domain: `${client.account.roomDomain} · ${t.thisSite}`, state: "stored", waitSeconds: 0 };
+  const sites = [own, ...[...(status?.sites ?? [])].sort((a, b) => compareNames(a.domain, b.domain))];
+  const shown = sites.filter(({ domain }) => matches(domain, filter));
+  const stored = sites.filter(({ state }) => state === "stored").length;
+  return (
+    <Dialog title={t.deliveryStatus}>
+      <div class="stack">
+        <blockquote class="grow">{message.text}</blockquote>
+        <p role="status">
+          <b>{!status || status.partial ? t.awaitingSites : t.storedOn(stored, sites.length)}</b>
+          {room.state !== "ready" && <small>{t.statusOffline}</small>}
+        </p>
+        {sites.length > MAX_SITES_PER_STATE && <Filter label={t.findSite} onChange={setFilter} />}
+      </div>
+      <div class="stack" data-empty={t.noMatches}>
+        {SITE_STATES.map((state) => (
+          <Group key={state} state={state} sites={shown.filter((site) => site.state === state)} />
+        ))}
+      </div>
+    </Dialog>
+  );
+}

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parse } from "ltx";
+import type { Alert } from "../src/state/context";
+import { NORMAL_CONFIRMATION_MS, RENEW_INTERVAL_MS, SLOW_CONFIRMATION_MS } from "../src/state/delivery";
+import { Failure } from "../src/xmpp/link";
+import * as ns from "../src/xmpp/ns";
+import { urgencyHeader } from "../src/xmpp/outgoing";
+import { attr } from "../src/xmpp/stanza";
+import { groupchat, inRoom, ROOM } from "./support";
+
+const delivery = (site: string) =>
+  `<delivery xmlns='${ns.DELIVERY}'><item id='m0'/><site domain='ship' ${site}/></delivery>`;
+
+async function afterSending(count = 1) {
+  const { link, room } = await inRoom();
+  room.history.atEnd = true;
+  for (let index = 0; index < count; index++) link.deliver(groupchat(`m${index}`, "me", "<body>hi</body>"));
+  link.deliver(groupchat("other", "bob", "<body>hi</body>"));
+  const requests: string[][] = [];
+  link.respond = (payload) => {
+    requests.push(payload.getChildren("item").map((item) => attr(item, "id")));
+    return "<empty/>";
+  };
+  const markAt = (now: number) => {
+    room.delivery.follow(room.ownMessages, now);
+    return room.lastOwnMessage && room.delivery.of(room.lastOwnMessage).mark;
+  };
+  markAt(0);
+  return { link, room, requests, markAt, report: (site: string) => room.delivery.receive(parse(delivery(site)), 0) };
+}
+
+test("the mark shows a fault at once, and an ordinary wait only when it gets long", async () => {
+  for (const [site, expected] of [
+    ["state='waiting'", "none underway delayed"],
+    ["state='waiting' wait='600'", "delayed delayed delayed"],
+    ["state='waiting' link='unreachable'", "delayed delayed delayed"],
+    ["state='withheld'", "failed failed failed"],
+    ["state='waiting' link='idle'", "none none none"],
+    ["state='unknown'", "none none none"],
+    ["state='stored' link='unreachable'", "none none none"],
+  ] as const) {
+    const { report, markAt } = await afterSending();
+    report(site);
+    const marks = [0, NORMAL_CONFIRMATION_MS, SLOW_CONFIRMATION_MS].map((now) => markAt(now) ?? "none");
+    assert.equal(marks.join(" "), expected, site);
+  }
+});
+
+test("the mark outlasts the outage, and only the room can end it", async () => {
+  const { link, report, markAt } = await afterSending();
+  const stored = (from: string) => `<message type='headline' from='${from}'>${delivery("state='stored'")}</message>`;
+  report("state='waiting' link='unreachable'");
+  report("state='waiting'");
+  link.deliver(stored(`${ROOM}/bob`));
+  assert.equal(markAt(1), "delayed");
+  link.deliver(stored(ROOM));
+  assert.equal(markAt(2), undefined);
+});
+
+test("a watch is renewed periodically and after a reconnect, until the newest version is stored", async () => {
+  const { link, room, requests, report, markAt } = await afterSending();
+  markAt(1);
+  markAt(RENEW_INTERVAL_MS);
+  report("state='stored'");
+  markAt(2 * RENEW_INTERVAL_MS);
+  link.deliver(groupchat("edit", "me", `<body>ho</body><replace xmlns='${ns.CORRECT}' id='sent-m0'/>`));
+  markAt(2 * RENEW_INTERVAL_MS);
+  room.interrupt(Failure.offline());
+  markAt(2 * RENEW_INTERVAL_MS);
+  assert.deepEqual(requests, [["m0"], ["m0"], ["edit"], ["edit"]]);
+});
+
+test("messages beyond the limit of one request follow in the next", async () => {
+  const { requests, markAt } = await afterSending(66);
+  markAt(1);
+  assert.deepEqual([requests[0]?.length, requests[1]], [64, ["m0", "m1"]]);
+});
+
+test("an urgent message notifies and counts like a mention", async () => {
+  const { link, client, room } = await inRoom();
+  const alerts: Alert[] = [];
+  client.onAlert = (alert) => alerts.push(alert);
+  link.deliver(
+    groupchat("a", "bob", "<body>Lunch</body>"),
+    groupchat("b", "bob", `<body>Fire</body>${urgencyHeader().toString()}`),
+  );
+  assert.deepEqual(alerts, [{ room: ROOM, title: "Urgent · bob in lobby", text: "Fire", urgent: true }]);
+  assert.deepEqual([room.unread.mentions, room.pinned?.id], [1, "b"]);
+});
