@@ -252,4 +252,13 @@ pub struct WebhookSpec {
     /// The Secret key that holds the token that callers must present: at least 16 random characters. Only a hash of it
     /// is stored in the database.
     pub token_secret_ref: SecretKeyRef,
+    /// Whether every post is urgent, and so passes the backlog between sites. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub urgent: Option<bool>,
+    /// An Alertmanager notification is urgent if the severity label of a firing alert has one of these values, such as
+    /// critical. Cannot be combined with urgent. At most 16 entries. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub urgent_severities: Vec<String>,
 }

@@ -87,6 +87,12 @@ pub struct FederationPeerSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub presence: Option<PeerPresence>,
 
+    /// The order of messages while a backlog crosses the link. InOrder (default): only urgent messages pass the
+    /// backlog. LiveFirst: every new message does, and the backlog arrives behind it, marked as late. LiveFirst applies
+    /// if either of two Warren sites sets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub catch_up: Option<CatchUp>,
+
     /// Timeouts for the peerings with this peer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timers: Option<PeerTimersSpec>,
@@ -177,6 +183,13 @@ pub enum LinkProfile {
 pub enum PeerPresence {
     Full,
     Summary,
+}
+
+/// InOrder: new messages wait behind the backlog, unless they are urgent. LiveFirst: they pass it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum CatchUp {
+    InOrder,
+    LiveFirst,
 }
 
 /// How a peer must authenticate.

@@ -171,6 +171,33 @@ pub struct RoomSettings {
     /// unset, the owners choose in their clients, and the notices are on until they do.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outage_notices: Option<bool>,
+    /// Who may send urgent messages, which pass the backlog between sites. If unset, the owners choose in their
+    /// clients, and the defaults apply until they do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub urgent: Option<UrgentSpec>,
+}
+
+/// Who may send urgent messages, and how.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct UrgentSpec {
+    /// The users of this site who may send them. Participants (default): everyone with voice. Members: members and
+    /// moderators. Moderators: only moderators. Nobody: no user. Each webhook has its own setting.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub senders: Option<UrgentSendersSpec>,
+    /// Whether a message that starts with the word !urgent is urgent, so that any client can send one. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<bool>,
+}
+
+/// The users who may send urgent messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum UrgentSendersSpec {
+    #[default]
+    Participants,
+    Members,
+    Moderators,
+    Nobody,
 }
 
 /// The role of an occupant (XEP-0045 5.1).

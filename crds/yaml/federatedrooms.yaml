@@ -258,6 +258,31 @@ spec:
                     nullable: true
                     type: array
                     x-kubernetes-list-type: set
+                  urgent:
+                    description: |-
+                      Who may send urgent messages, which pass the backlog between sites. If unset, the owners choose in their
+                      clients, and the defaults apply until they do.
+                    nullable: true
+                    properties:
+                      prefix:
+                        description: >-
+                          Whether a message that starts with the word !urgent is urgent, so that any
+                          client can send one. Default false.
+                        nullable: true
+                        type: boolean
+                      senders:
+                        description: |-
+                          The users of this site who may send them. Participants (default): everyone with voice. Members: members and
+                          moderators. Moderators: only moderators. Nobody: no user. Each webhook has its own setting.
+                        enum:
+                        - Participants
+                        - Members
+                        - Moderators
+                        - Nobody
+                        - null
+                        nullable: true
+                        type: string
+                    type: object
                 type: object
               deletionPolicy:
                 default: Retain
@@ -582,6 +607,23 @@ spec:
                       - key
                       - name
                       type: object
+                    urgent:
+                      description: >-
+                        Whether every post is urgent, and so passes the backlog between sites. Default
+                        false.
+                      nullable: true
+                      type: boolean
+                    urgentSeverities:
+                      description: |-
+                        An Alertmanager notification is urgent if the severity label of a firing alert has one of these values, such as
+                        critical. Cannot be combined with urgent. At most 16 entries. Default: none.
+                      items:
+                        maxLength: 63
+                        minLength: 1
+                        type: string
+                      maxItems: 16
+                      type: array
+                      x-kubernetes-list-type: set
                   required:
                   - name
                   - tokenSecretRef

@@ -197,6 +197,17 @@ spec:
                     nullable: true
                     type: integer
                 type: object
+              catchUp:
+                description: |-
+                  The order of messages while a backlog crosses the link. InOrder (default): only urgent messages pass the
+                  backlog. LiveFirst: every new message does, and the backlog arrives behind it, marked as late. LiveFirst applies
+                  if either of two Warren sites sets it.
+                enum:
+                - InOrder
+                - LiveFirst
+                - null
+                nullable: true
+                type: string
               direction:
                 description: |-
                   Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are

@@ -14,7 +14,7 @@ use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 use warren_control::{ApplyOutcome, Refusal};
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
-use warren_model::{Body, Generation, Object, ObjectKind, ObjectName, Vouch};
+use warren_model::{Body, Generation, Object, ObjectKind, ObjectName, PeerConfig, Vouch};
 
 use crate::NAME;
 use crate::api::WriteError;
@@ -147,7 +147,7 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
         return Programmed::Yes;
     }
     if view.reachable
-        && let Some(field) = fleet_field(object)
+        && let Some(field) = recent_field(object)
     {
         match ctx.node_health.supports_fleets(service) {
             Some(true) => {}
@@ -186,10 +186,20 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
     }
 }
 
-/// Returns a field of a peer that a node of an earlier release would ignore. Such a node stores the object's digest
+/// Returns a field that a node of an earlier release would ignore. Such a node stores the object's digest
 /// without the unknown fields, so they would stay lost after its upgrade.
-fn fleet_field(object: &Object) -> Option<&'static str> {
-    let Body::Peer(peer) = &object.body else { return None };
+fn recent_field(object: &Object) -> Option<&'static str> {
+    match &object.body {
+        Body::Peer(peer) => recent_peer_field(peer),
+        Body::Room { config, .. } if config.urgent.is_some() => Some("spec.config.urgent"),
+        Body::Room { config, .. } if config.clients.webhooks.values().any(|webhook| webhook.urgent.is_some()) => {
+            Some("urgent posts in spec.webhooks")
+        }
+        _ => None,
+    }
+}
+
+fn recent_peer_field(peer: &PeerConfig) -> Option<&'static str> {
     let has_suffix = matches!(&peer.vouch, Vouch::Domains(all) if all.iter().any(|domain| domain.starts_with('*')));
     let fields = [
         ("spec.auth.pairing", peer.streams.pairing.is_some()),
@@ -197,6 +207,7 @@ fn fleet_field(object: &Object) -> Option<&'static str> {
         ("spec.offersRooms", peer.offers_rooms),
         ("spec.sharesUserRooms", peer.shares_user_rooms),
         ("spec.presence", peer.presence_summary),
+        ("spec.catchUp", peer.live_first),
         ("spec.vouch.domains", has_suffix),
     ];
     fields.into_iter().find_map(|(field, is_set)| is_set.then_some(field))

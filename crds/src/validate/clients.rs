@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 
 use sha2::{Digest, Sha256};
 use url::{Host, Position, Url};
-use warren_model::{Affiliation, ClientsConfig, Guests, OidcConfig, ProxyConfig, RoomClients, Webhook};
+use warren_model::{Affiliation, ClientsConfig, Guests, OidcConfig, ProxyConfig, RoomClients, UrgentPosts, Webhook};
 
 use super::accounts;
 use super::common::{DAY, GRACE_RANGE_MS, MINUTE, SECOND, domain, duration, limits, networks};
@@ -260,12 +260,24 @@ fn webhooks(specs: &[WebhookSpec], ns: &str, secrets: &Secrets, finding: &mut Fi
             let remedy = "generate one with `openssl rand -hex 24`";
             finding.refuse(field("tokenSecretRef.key"), Reason::InvalidObject, message, remedy);
         }
+        let urgent = urgent_posts(&field("urgent"), spec, finding);
         let (Some(nick), Some(token)) = (nick, token) else { continue };
-        let webhook = Webhook { nick: nick.as_str().into(), token_sha256: Sha256::digest(token).into() };
+        let webhook = Webhook { nick: nick.as_str().into(), token_sha256: Sha256::digest(token).into(), urgent };
         if webhooks.insert(spec.name.as_str().into(), webhook).is_some() {
             let message = format!("{} is listed twice", spec.name);
             finding.refuse(field("name"), Reason::InvalidObject, message, "rename one of them");
         }
     }
     webhooks
+}
+
+fn urgent_posts(field: &str, spec: &WebhookSpec, finding: &mut Findings) -> Option<UrgentPosts> {
+    if spec.urgent_severities.is_empty() {
+        return (spec.urgent == Some(true)).then_some(UrgentPosts::All);
+    }
+    if spec.urgent.is_some() {
+        let message = "urgent applies to every post, so it contradicts urgentSeverities";
+        finding.refuse(field, Reason::InvalidObject, message, "delete one of the two fields");
+    }
+    Some(UrgentPosts::Severities(spec.urgent_severities.iter().cloned().collect()))
 }

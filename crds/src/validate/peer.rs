@@ -14,8 +14,8 @@ use super::common::{
 };
 use super::{ValidationContext, deprecated, name, namespace, pairing};
 use crate::peer::{
-    BacklogSpec, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec, RemoteKick,
-    RemoteModeration, VouchSpec,
+    BacklogSpec, CatchUp, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec,
+    RemoteKick, RemoteModeration, VouchSpec,
 };
 use crate::problem::{Findings, Reason, Resource};
 use crate::service::Mechanism;
@@ -44,7 +44,7 @@ pub(super) fn check(
     };
     let streams = streams(object, context, finding);
     let is_invited = streams.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub());
-    check_sharing(object, finding);
+    check_extensions(object, finding);
     let remote = remote_policy(spec.remote_kick, spec.remote_moderation, None);
     let default_timers = match spec.profile {
         LinkProfile::Normal => PeerTimers::default(),
@@ -69,6 +69,7 @@ pub(super) fn check(
         slow: spec.profile != LinkProfile::Normal,
         hf: spec.profile == LinkProfile::HF,
         presence_summary: spec.presence == Some(PeerPresence::Summary),
+        live_first: spec.catch_up == Some(CatchUp::LiveFirst),
         limits,
         backlog,
         suspended,
@@ -78,13 +79,14 @@ pub(super) fn check(
     })
 }
 
-/// Checks the fields that let one site create rooms on the other.
-fn check_sharing(object: &FederationPeer, finding: &mut Findings) {
+/// Checks the fields that need Warren's extensions on the peer.
+fn check_extensions(object: &FederationPeer, finding: &mut Findings) {
     let spec = &object.spec;
     for (field, value) in [
         ("spec.offersRooms", spec.offers_rooms),
         ("spec.subscribe", spec.subscribe),
         ("spec.sharesUserRooms", spec.shares_user_rooms),
+        ("spec.catchUp", spec.catch_up.map(|order| order == CatchUp::LiveFirst)),
     ] {
         if value == Some(true) && matches!(spec.flavour, FlavourSpec::Openfire | FlavourSpec::Xep) {
             let remedy = "delete the field, or correct spec.flavour";

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jid::BareJid;
 use warren_model::{
     Anonymity, FederationConfig, History, OutagePolicy, OwnersConfig, RemoteMembers, Retention, Role, RoomConfig,
-    Uplink,
+    Uplink, UrgentPolicy, UrgentSenders,
 };
 
 use super::common::{FAILOVER_RANGE_MS, HISTORY_AGE_RANGE_MS, domain, duration, localpart, retention, unset};
@@ -15,7 +15,7 @@ use crate::peer::{FederationPeer, FlavourSpec};
 use crate::problem::{Findings, Reason, Resource};
 use crate::room::{
     AffiliationPolicy, AnonymitySpec, DeletionPolicy, FederatedRoom, FederationSpec, HistorySpec, JoinSpec,
-    RemoteMembersSpec, RoleSpec, UplinkMode, UplinkSpec, WhenCutSpec,
+    RemoteMembersSpec, RoleSpec, UplinkMode, UplinkSpec, UrgentSendersSpec, UrgentSpec, WhenCutSpec,
 };
 use crate::service::MucService;
 
@@ -69,6 +69,7 @@ pub(super) fn check(
         max_occupants,
         presence_broadcast: settings.presence_broadcast.map(|roles| roles.into_iter().map(role).collect()),
         outage_notices: settings.outage_notices,
+        urgent: settings.urgent.map(urgent_policy),
         password,
         history: history(settings.history.as_ref(), &retention, finding),
         retention,
@@ -119,6 +120,16 @@ fn role(spec: RoleSpec) -> Role {
         RoleSpec::Participant => Role::Participant,
         RoleSpec::Visitor => Role::Visitor,
     }
+}
+
+fn urgent_policy(spec: UrgentSpec) -> UrgentPolicy {
+    let senders = match spec.senders.unwrap_or_default() {
+        UrgentSendersSpec::Participants => UrgentSenders::Participants,
+        UrgentSendersSpec::Members => UrgentSenders::Members,
+        UrgentSendersSpec::Moderators => UrgentSenders::Moderators,
+        UrgentSendersSpec::Nobody => UrgentSenders::Nobody,
+    };
+    UrgentPolicy { senders, prefix: spec.prefix.unwrap_or_default() }
 }
 
 fn unreserved_localpart(field: &str, text: &str, finding: &mut Findings) -> Option<String> {

@@ -43,6 +43,10 @@ alice receives
         <option><value>visitor</value></option></field>
       <field var='{urn:warren:fmuc:0}joins' type='text-single'><value/></field>
       <field var='{urn:warren:fmuc:0}outage-notices' type='boolean'><value>1</value></field>
+      <field var='{urn:warren:fmuc:0}urgent-senders' type='list-single'><value>participants</value>
+        <option><value>participants</value></option><option><value>members</value></option>
+        <option><value>moderators</value></option><option><value>none</value></option></field>
+      <field var='{urn:warren:fmuc:0}urgent-prefix' type='boolean'><value>0</value></field>
       <field var='muc#roomconfig_roomadmins' type='jid-multi'/>
       <field var='muc#roomconfig_roomowners' type='jid-multi'><value>alice@wonderland.lit</value></field>
     </x></query></iq>

@@ -142,6 +142,12 @@ fn invalid_room_fields_are_refused() {
             "spec.webhooks[0].tokenSecretRef.key",
         ),
         (json!({"webhooks": [{"name": "a", "nick": " ", "tokenSecretRef": secret("token")}]}), "spec.webhooks[0].nick"),
+        (
+            json!({"webhooks": [
+                {"name": "a", "urgent": true, "urgentSeverities": ["page"], "tokenSecretRef": secret("token")},
+            ]}),
+            "spec.webhooks[0].urgent",
+        ),
     ] {
         assert_eq!(refused_fields(&direct_site(json!({}), room)), [field]);
     }

@@ -6,6 +6,7 @@ mod clients;
 mod federation;
 mod room;
 mod service;
+mod urgent;
 
 pub use clients::{
     ClientLimits, ClientsConfig, DeclaredAccount, Guests, OidcConfig, ProxyConfig, RoomClients, ScramCredentials,
@@ -17,6 +18,7 @@ pub use room::{
     UserCreated,
 };
 pub use service::{ComponentConfig, Contacts, RoomCreation, S2sConfig, ServiceConfig, ServiceTimers, Staff, Transport};
+pub use urgent::{UrgentPolicy, UrgentPosts, UrgentSenders};
 
 /// Printed instead of a secret.
 struct Redacted;

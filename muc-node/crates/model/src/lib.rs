@@ -29,7 +29,7 @@ pub use config::{
     Affiliation, Anonymity, ClientLimits, ClientsConfig, ComponentConfig, Contacts, DeclaredAccount, FederationConfig,
     Guests, Hat, History, OidcConfig, OutagePolicy, OwnersConfig, PrivateMessages, ProxyConfig, RemoteMembers,
     Retention, RoomClients, RoomConfig, RoomCreation, S2sConfig, ScramCredentials, ScramKeys, ServiceConfig,
-    ServiceTimers, Staff, Transport, Uplink, UserCreated, Webhook,
+    ServiceTimers, Staff, Transport, Uplink, UrgentPolicy, UrgentPosts, UrgentSenders, UserCreated, Webhook,
 };
 pub use defaults::{Defaults, Unset};
 pub use groups::{GUEST_PREFIX, Group, Groups};

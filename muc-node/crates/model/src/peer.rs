@@ -51,6 +51,9 @@ pub struct PeerConfig {
     /// of either site is enough.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub presence_summary: bool,
+    /// Whether every new message passes the backlog (`catchUp: LiveFirst`). The setting of either site is enough.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub live_first: bool,
     /// Limits on the peer's traffic.
     #[serde(default)]
     pub limits: PeerLimits,

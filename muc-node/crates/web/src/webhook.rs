@@ -21,6 +21,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use warren_admin::ErrorKind;
+use warren_model::UrgentPosts;
 use warren_model::gcra::{Keyed, Rate};
 use warren_node::admin::{Post, PostOutcome};
 use warren_os::{clock, entropy};
@@ -141,11 +142,13 @@ async fn post(
         let message = format!("this node is already handling {MAX_CONCURRENT_POSTS} posts: try again later");
         Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message)
     })?;
-    let text = read_text(site, request, body).await?;
-
     let (room, name) = webhook;
+    let urgent_posts =
+        site.settings().rooms.get(room).and_then(|room| room.clients.webhooks.get(name.as_str())?.urgent.clone());
+    let (text, urgent) = read_message(site, request, body, urgent_posts.as_ref()).await?;
+
     let id = BASE64URL_NOPAD.encode(&entropy::bytes::<15>()?);
-    let post = Post { webhook: name.clone(), domain: site.clients().domain.to_string(), id: id.clone(), text };
+    let post = Post { webhook: name.clone(), domain: site.clients().domain.to_string(), id: id.clone(), text, urgent };
     let outcome = site.services().host.post(room, post).await.map_err(|error| {
         tracing::warn!(%room, %error, "a webhook's message is not confirmed");
         match error.kind {
@@ -155,18 +158,30 @@ async fn post(
         }
     })?;
     let (status, state) = match outcome {
-        PostOutcome::Stored => (StatusCode::OK, "stored"),
-        PostOutcome::Forwarded => (StatusCode::ACCEPTED, "forwarded"),
+        PostOutcome::Stored | PostOutcome::StoredNotUrgent => (StatusCode::OK, "stored"),
+        PostOutcome::Forwarded | PostOutcome::ForwardedNotUrgent => (StatusCode::ACCEPTED, "forwarded"),
         PostOutcome::PrimaryUnreachable => {
             let message = "the message was not stored, because the room's primary site is unreachable: try again later";
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message));
         }
     };
-    Ok((status, json_line(&json!({ "ok": true, "state": state, "id": id }))).into_response())
+    let mut result = json!({ "ok": true, "state": state, "id": id });
+    if matches!(outcome, PostOutcome::StoredNotUrgent | PostOutcome::ForwardedNotUrgent) {
+        // Alertmanager does not read the response.
+        tracing::warn!(%room, webhook = name.as_str(), "a webhook has exceeded the rate of urgent messages");
+        result["warning"] =
+            json!("this webhook posts too many urgent messages, so this one travels as an ordinary message");
+    }
+    Ok((status, json_line(&result)).into_response())
 }
 
-/// Waits until the node has memory for the body, and reads it.
-async fn read_text(site: &Website, request: &HeaderMap, body: Body) -> Result<String, Refusal> {
+/// Waits until the node has memory for the body, and reads it. Returns the text, and whether it is urgent.
+async fn read_message(
+    site: &Website,
+    request: &HeaderMap,
+    body: Body,
+    urgent_posts: Option<&UrgentPosts>,
+) -> Result<(String, bool), Refusal> {
     let max_bytes = site.clients().limits.webhook_body_bytes;
     let length = body.size_hint().exact().and_then(|length| u32::try_from(length).ok());
     let memory = site.services().webhooks.buffered_bytes.acquire_many(length.unwrap_or(max_bytes).min(max_bytes));
@@ -178,7 +193,9 @@ async fn read_text(site: &Website, request: &HeaderMap, body: Body) -> Result<St
         refusal
     })?;
     let content_type = request.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    payload::to_text(content_type, &body).map_err(|error| Refusal::new(StatusCode::BAD_REQUEST, error.to_string()))
+    let text = payload::to_text(content_type, &body)
+        .map_err(|error| Refusal::new(StatusCode::BAD_REQUEST, error.to_string()))?;
+    Ok((text, urgent_posts.is_some_and(|posts| payload::is_urgent(posts, content_type, &body))))
 }
 
 fn unconfirmed() -> Refusal {

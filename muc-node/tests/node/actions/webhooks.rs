@@ -8,13 +8,21 @@ use super::world::*;
 const MUC: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 
 fn with_webhook(mut config: RoomConfig) -> RoomConfig {
-    config.clients.webhooks.insert("alerts".into(), Webhook { nick: "Alertmanager".into(), token_sha256: [0; 32] });
+    config
+        .clients
+        .webhooks
+        .insert("alerts".into(), Webhook { nick: "Alertmanager".into(), token_sha256: [0; 32], urgent: None });
     config
 }
 
 fn post(world: &mut World, room: &str, id: &str) -> Result<PostOutcome, Error> {
-    let post =
-        Post { webhook: "alerts".into(), domain: "wonderland.lit".into(), id: id.into(), text: "disk <full>".into() };
+    let post = Post {
+        webhook: "alerts".into(),
+        domain: "wonderland.lit".into(),
+        id: id.into(),
+        text: "disk <full>".into(),
+        urgent: false,
+    };
     world.in_room(room, RoomCommand::Post(post)).map(|response| match response {
         Response::Posted(outcome) => outcome,
         other => panic!("{other:?}"),

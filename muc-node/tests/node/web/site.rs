@@ -61,7 +61,9 @@ kind: FederatedRoom
 metadata: {{name: ops}}
 spec:
   serviceRef: {{name: chat}}
-  webhooks: [{{name: alerts, nick: Alertmanager, tokenSecretRef: {{name: secrets, key: token}}}}]
+  webhooks:
+  - {{name: alerts, nick: Alertmanager, tokenSecretRef: {{name: secrets, key: token}}, urgentSeverities: [critical]}}
+  - {{name: siren, tokenSecretRef: {{name: secrets, key: token}}, urgent: true}}
 ---
 apiVersion: v1
 kind: Secret

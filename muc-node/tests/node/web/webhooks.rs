@@ -111,3 +111,38 @@ async fn bodies_of_common_senders_arrive_as_text() {
     }
     assert!(garbled.is_empty(), "{garbled:#?}");
 }
+
+const URGENT: &str = "<header name='Urgency'>high</header>";
+
+#[tokio::test]
+async fn only_a_firing_alert_with_a_listed_severity_is_urgent() {
+    let site = WebSite::on_loopback("").await;
+    let mut ann = site.occupant().await;
+    for (status, severity, is_urgent) in
+        [("firing", "warning", false), ("firing", "critical", true), ("resolved", "critical", false)]
+    {
+        let body = serde_json::json!({"alerts": [
+            {"status": "firing", "labels": {"severity": "info"}},
+            {"status": status, "labels": {"severity": severity}},
+        ]});
+        http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &[], &body.to_string()).await;
+        let message = ann.expect("[FIRING").await;
+        assert_eq!(message.contains(URGENT), is_urgent, "{message}");
+    }
+}
+
+#[tokio::test]
+async fn urgent_post_above_the_limit_is_delivered_normally_with_a_warning() {
+    let site = WebSite::on_loopback("").await;
+    let mut ann = site.occupant().await;
+    // On a slow machine, the allowance partly recovers between the posts.
+    for earlier in 0..20 {
+        let response = http(site.addr, &format!("POST /hooks/ops/siren/{TOKEN}"), &[], "Fire on deck").await;
+        let is_warned = response.json()["warning"].is_string();
+        assert_eq!(ann.expect("Fire on deck").await.contains(URGENT), !is_warned);
+        if is_warned {
+            return assert!(earlier >= 5 && response.status == 200, "{earlier}: {response:?}");
+        }
+    }
+    panic!("the rate limit was never reached");
+}

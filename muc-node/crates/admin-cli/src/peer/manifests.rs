@@ -71,6 +71,7 @@ fn peer(namespace: &str, name: &str, code: &Code, mut spec: Value) -> Value {
     if code.profile != Profile::Normal {
         spec["profile"] = json!(code.profile);
         spec["presence"] = json!("Summary");
+        spec["catchUp"] = json!("LiveFirst");
     }
     json!({
         "apiVersion": format!("{GROUP}/{VERSION}"),

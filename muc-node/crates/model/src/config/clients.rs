@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Affiliation, Redacted};
+use super::{Affiliation, Redacted, UrgentPosts};
 use crate::IpNetwork;
 
 /// `MucService.spec.clients`, with the defaults filled in.
@@ -281,11 +281,18 @@ pub struct Webhook {
     pub nick: Box<str>,
     /// The SHA-256 hash of the token.
     pub token_sha256: [u8; 32],
+    /// The posts that are urgent, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub urgent: Option<UrgentPosts>,
 }
 
 /// Redacts the token's hash.
 impl fmt::Debug for Webhook {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Webhook").field("nick", &self.nick).field("token_sha256", &Redacted).finish()
+        f.debug_struct("Webhook")
+            .field("nick", &self.nick)
+            .field("token_sha256", &Redacted)
+            .field("urgent", &self.urgent)
+            .finish()
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use super::{FederationConfig, Redacted, RoomClients, Uplink};
+use super::{FederationConfig, Redacted, RoomClients, Uplink, UrgentPolicy};
 use crate::defaults::legacy;
 use crate::{Role, UnixMs, Unset};
 
@@ -144,6 +144,9 @@ pub struct RoomConfig {
     /// [`OwnersConfig::outage_notices_disabled`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage_notices: Option<bool>,
+    /// The policy for urgent messages, if the room's `FederatedRoom` sets one. This overrides [`OwnersConfig::urgent`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub urgent: Option<UrgentPolicy>,
     /// The affiliations that the room's `FederatedRoom` lists.
     #[serde(default)]
     pub affiliations: BTreeMap<BareJid, Affiliation>,
@@ -178,6 +181,11 @@ impl RoomConfig {
         self.outage_notices.unwrap_or(!self.owners.outage_notices_disabled)
     }
 
+    /// Who may send urgent messages, and how.
+    pub fn urgent_policy(&self) -> UrgentPolicy {
+        self.urgent.unwrap_or(self.owners.urgent)
+    }
+
     /// The upstream rooms that this room joins, if any.
     pub fn uplink(&self) -> Option<&Uplink> {
         self.federation.as_ref()?.uplink.as_ref()
@@ -207,6 +215,7 @@ impl fmt::Debug for RoomConfig {
             .field("unset", &self.unset)
             .field("presence_broadcast", &self.presence_broadcast)
             .field("outage_notices", &self.outage_notices)
+            .field("urgent", &self.urgent)
             .field("affiliations", &self.affiliations)
             .field("affiliations_authoritative", &self.affiliations_authoritative)
             .field("federation", &self.federation)
@@ -243,6 +252,9 @@ pub struct OwnersConfig {
     /// [`RoomConfig::announces_outages`] to get the effective value.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub outage_notices_disabled: bool,
+    /// The owners' policy for urgent messages. Use [`RoomConfig::urgent_policy`] to get the effective value.
+    #[serde(skip_serializing_if = "UrgentPolicy::is_default")]
+    pub urgent: UrgentPolicy,
     /// The room's language, as an `xml:lang` tag.
     pub language: String,
     /// The room's hats (XEP-0317), keyed by URI.

@@ -164,10 +164,14 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
         flag("muc#roominfo_changesubject", config.participants_may_set_subject),
         flag("muc#roominfo_subjectmod", config.participants_may_set_subject),
     ];
-    // Clients use these two fields to decide which actions to offer.
+    // Clients use these fields to decide which actions to offer.
     let private = (super::private::SETTINGS[0].get)(config);
     fields.push(flag("muc#roomconfig_allowinvites", !config.members_only || config.owners.members_may_invite));
     fields.push(field("muc#roomconfig_allowpm", FieldType::ListSingle, [private]));
+    let urgent = config.urgent_policy();
+    if !urgent.is_default() {
+        fields.push(field(super::urgent::SENDERS_FIELD, FieldType::ListSingle, [urgent.senders.as_str()]));
+    }
     if !title.is_empty() {
         fields.push(text("muc#roomconfig_roomname", title));
     }

@@ -8,7 +8,9 @@ use warren_model::fault::injected;
 use warren_model::{LogKind, Role, UnixMs};
 use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 
-use super::{Feature, Incoming, create, is_reserved_element, is_transient_message, repeats, retract, transient};
+use super::{
+    Feature, Incoming, create, is_reserved_element, is_transient_message, repeats, retract, transient, urgent,
+};
 use crate::payload::{Message, Payload};
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, Entry};
@@ -55,6 +57,10 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
         .filter(|_| injected(room.hooks.faults().wrong_nick))
         .map_or(nick, |first| &first.nick);
     let nick = nick.clone();
+    let role = occupant.role;
+    // A replica merges a repeat into its waiting original, whose urgency is already decided.
+    let is_waiting = digest.is_some_and(|digest| room.federation.awaits_primary(digest));
+    let content = if is_waiting { content } else { urgent::apply_policy(room, &incoming.from, role, content) };
     if kind == LogKind::Message && is_transient_message(&content) {
         return transient::broadcast(room, &nick, head, &content, None);
     }
@@ -91,6 +97,8 @@ pub(crate) fn log_local_message(
                 origin: None,
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
+                early: false,
+                written_at: None,
             }),
         )
     })

@@ -16,7 +16,7 @@ use warren_model::{LogKind, LogRow, Query, QueryResult, RecordRow, Seq};
 use warren_xmpp::{Content, Head, MessageType, StanzaWriter, ns};
 
 use self::digests::Digests;
-use super::sanitize_message;
+use super::{sanitize_message, urgent};
 use crate::ids::MessageDigest;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
@@ -96,10 +96,10 @@ impl Repeats {
 }
 
 /// The digest of a local user's sanitised message. A message without an `origin-id` has none, because a user may
-/// well say the same thing twice.
+/// well say the same thing twice. Headers do not count, because the room may add or remove the one for urgency.
 pub(crate) fn digest(room: &Room, sender: &Jid, content: &Content) -> Option<MessageDigest> {
     let is_filtered = content.has("origin-id", ns::SID) && !injected(room.hooks.faults().repeat_filter_off);
-    is_filtered.then(|| room.info.keys().message_digest(&sender.to_bare(), content.bytes()))
+    is_filtered.then(|| room.info.keys().message_digest(&sender.to_bare(), urgent::without_headers(content).bytes()))
 }
 
 /// What [`digest`] returned when the author sent this row's message, if the author is local.
@@ -109,12 +109,12 @@ fn digest_of_row(logged: &DecodedRow, info: &RoomInfo) -> Option<MessageDigest> 
         return None;
     }
     let author = logged.row.jid.as_ref()?.to_bare();
-    if logged.row.ingress.is_none() {
+    if logged.row.ingress.is_none() && !contains(&message.content, ns::SHIM.as_bytes()) {
         return Some(info.keys().message_digest(&author, &message.content));
     }
-    // The message has come back from the primary room, and may have gained delay elements on the way.
+    // A message that has come back from the primary room may have gained delay elements on the way.
     let content = sanitize_message(&Content::parse(&message.content).ok()?);
-    Some(info.keys().message_digest(&author, content.bytes()))
+    Some(info.keys().message_digest(&author, urgent::without_headers(&content).bytes()))
 }
 
 /// If the log has a message with this digest, answers its repeat and returns true.

@@ -13,7 +13,8 @@ use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 
 use super::admin::{self, Change, max_changes};
 use super::{
-    Feature, Incoming, affiliation, archive, config, destroy, disco, invite, join, presence_broadcast, private, subject,
+    Feature, Incoming, affiliation, archive, config, destroy, disco, invite, join, presence_broadcast, private,
+    subject, urgent,
 };
 use crate::federation::{outage, shared};
 use crate::room::Room;
@@ -33,6 +34,7 @@ const SETTINGS: &[&[Setting]] = &[
     presence_broadcast::SETTINGS,
     shared::SETTINGS,
     outage::SETTINGS,
+    urgent::SETTINGS,
 ];
 
 /// The form fields that edit affiliations instead of settings: name, label and affiliation.

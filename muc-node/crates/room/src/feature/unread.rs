@@ -164,7 +164,8 @@ impl UnreadCount {
             && let Some(body) = notify::new_text(&content)
         {
             self.messages += 1;
-            self.mentions += usize::from(self.reader.is_mentioned(&content, &body, info.jid()));
+            let is_mentioned = self.reader.is_mentioned(&content, &body, info.jid());
+            self.mentions += usize::from(is_mentioned || super::urgent::is_urgent(&content));
         }
     }
 

@@ -7,7 +7,7 @@ use jid::Jid;
 use warren_model::LogKind;
 use warren_xmpp::{Content, El, Head, MessageType, Stanza};
 
-use super::{message, nick};
+use super::{message, nick, urgent};
 use crate::command::{Error, Post, PostOutcome};
 use crate::confusables::skeletons;
 use crate::payload::Payload;
@@ -49,14 +49,22 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
     rename_lookalikes(room, &nick);
 
     let head = Head { id: Some(post.id.as_str().into()), ..Head::new(MessageType::Groupchat) };
-    let content = Content::empty().with(El::new("body").text(&post.text));
+    let mut content = Content::empty().with(El::new("body").text(&post.text));
+    let is_urgent = post.urgent && room.features.urgent_rates.admit(&author.to_bare(), room.outbox.now().mono);
+    if is_urgent {
+        content = urgent::with_header(&content);
+    }
+    let is_downgraded = post.urgent && !is_urgent;
     if room.info.is_replica() {
         room.federation().forward_to_primary(Stanza::new(head, content), &author, &nick, LogKind::Message);
-        return Ok(if is_in_history(room, &author, &post.id) { PostOutcome::Stored } else { PostOutcome::Forwarded });
+        if !is_in_history(room, &author, &post.id) {
+            return Ok(if is_downgraded { PostOutcome::ForwardedNotUrgent } else { PostOutcome::Forwarded });
+        }
+    } else {
+        let logged = message::log_local_message(room, (&head, &content), &author, &nick, LogKind::Message, None, None);
+        message::publish(room, &logged, &content);
     }
-    let logged = message::log_local_message(room, (&head, &content), &author, &nick, LogKind::Message, None, None);
-    message::publish(room, &logged, &content);
-    Ok(PostOutcome::Stored)
+    Ok(if is_downgraded { PostOutcome::StoredNotUrgent } else { PostOutcome::Stored })
 }
 
 /// Whether the post is among the newest messages. A node repeats a post if the room's owner dies before it responds.

@@ -72,8 +72,11 @@ fn registered_type(var: &str) -> &'static str {
         | "persistentroom"
         | "publicroom"
         | "subjectmod"
+        | "{urn:warren:fmuc:0}urgent-prefix"
         | "{urn:warren:fmuc:0}outage-notices" => "boolean",
-        "allowpm" | "maxusers" | "whois" | "{urn:warren:muc:0}notify" => "list-single",
+        "allowpm" | "maxusers" | "whois" | "{urn:warren:muc:0}notify" | "{urn:warren:fmuc:0}urgent-senders" => {
+            "list-single"
+        }
         "getmemberlist" | "presencebroadcast" => "list-multi",
         "roomadmins" | "roomowners" => "jid-multi",
         "roomsecret" => "text-private",

@@ -13,6 +13,7 @@ mod slack;
 mod text;
 
 use serde_json::Value;
+use warren_model::UrgentPosts;
 
 use self::charset::Charset;
 use self::form::Form;
@@ -41,6 +42,15 @@ pub enum Error {
 /// If the body is malformed beyond repair, or has no text.
 pub fn to_text(content_type: &str, body: &[u8]) -> Result<String, Error> {
     text::finish(&extract(content_type, body)?)
+}
+
+/// Whether a body is among a webhook's urgent posts.
+pub(super) fn is_urgent(posts: &UrgentPosts, content_type: &str, body: &[u8]) -> bool {
+    match posts {
+        UrgentPosts::All => true,
+        UrgentPosts::Severities(urgent) => json::parse(&Charset::of(content_type).decode(body))
+            .is_ok_and(|value| alertmanager::firing_severities(&value).any(|severity| urgent.contains(severity))),
+    }
 }
 
 /// `curl -d` labels every body as a form, so the body decides unless it is declared to be plain text or multipart.

@@ -1,7 +1,7 @@
 //! Rooms that follow the hub.
 
 use warren_model::Affiliation::{Member, Outcast, Owner};
-use warren_model::{Affiliation, FederationConfig, PeerRooms, RoomConfig, Uplink};
+use warren_model::{Affiliation, FederationConfig, PeerRooms, RoomConfig, Uplink, UrgentPolicy, UrgentSenders};
 use warren_xmpp::ns;
 
 use super::fleet::{Fleet, HUB, assert_has};
@@ -205,4 +205,17 @@ fn ban_does_not_drop_the_messages_that_the_hub_accepted_before_it() {
     assert_has(&fleet.join((1, "ann"), "ops"), "last words");
     let arrived = &fleet.arrived[1];
     assert!(arrived.find("<outcast").unwrap() < arrived.find("last words").unwrap(), "the ban must arrive first");
+}
+
+#[test]
+fn copy_enforces_the_hubs_policy_for_urgent_messages() {
+    let mut fleet = Fleet::new(1);
+    let urgent = Some(UrgentPolicy { senders: UrgentSenders::Members, prefix: true });
+    let config = RoomConfig { urgent, members_only: false, ..members_only(&[("ann@s1.lit", Member)]) };
+    fleet.declare(HUB, "ops", config);
+    for (user, urgent_so_far, reader) in [("bob", 0, "cyd"), ("ann", 1, "dee")] {
+        fleet.join((1, user), "ops");
+        fleet.say((1, user), "ops", "!urgent Fire");
+        assert_eq!(fleet.join((2, reader), "ops").matches("Urgency").count(), urgent_so_far);
+    }
 }

@@ -3,8 +3,17 @@
 
 use super::{PendingMessage, ReplicaQueue, persistence};
 use crate::feature::repeats;
+use crate::federation::FederationState;
+use crate::ids::MessageDigest;
 use crate::room::Room;
 use crate::state::Outbox;
+
+impl FederationState {
+    /// Whether a message with this digest is pending.
+    pub(crate) fn awaits_primary(&self, digest: MessageDigest) -> bool {
+        self.replica.pending.iter().any(|message| message.digest == Some(digest))
+    }
+}
 
 impl ReplicaQueue {
     /// If `repeat` equals a pending message, makes its session the sender of that message and returns true. That

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_model::{Affiliation, Anonymity, History, PrivateMessages, Role, RoomConfig};
+use warren_model::{Affiliation, Anonymity, History, PrivateMessages, Role, RoomConfig, UrgentPolicy, UrgentSenders};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
 use super::{MAX_REASON_CHARS, signal, truncate};
@@ -68,6 +68,7 @@ pub(super) fn settings_element(config: &RoomConfig) -> El {
     let private_messages = PRIVATE_MESSAGES.iter().find(|(value, _)| *value == config.owners.private_messages);
     let [shown_roles, member_list] = [config.broadcast_roles(), config.owners.member_list.as_ref()]
         .map(|roles| Some(roles?.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(" ")));
+    let urgent = config.urgent_policy();
     El::new("settings")
         .attr_opt("title", text(&config.title, MAX_TITLE_CHARS))
         .attr_opt("lang", text(&config.owners.language, MAX_LANGUAGE_CHARS))
@@ -82,6 +83,8 @@ pub(super) fn settings_element(config: &RoomConfig) -> El {
         .attr_opt("history", (history != History::default().max_messages).then(|| history.to_string()))
         .attr_opt("history-seconds", config.history.max_age.map(|age| age.as_secs().to_string()))
         .attr_opt("private-messages", private_messages.map(|(_, name)| name))
+        .attr_opt("urgent", (urgent.senders != UrgentSenders::default()).then_some(urgent.senders.as_str()))
+        .attr_opt("urgent-prefix", flag(urgent.prefix))
         .attr_opt("shown-roles", shown_roles)
         .attr_opt("member-list", member_list)
         .text(&truncate(&config.description, MAX_DESCRIPTION_CHARS))
@@ -109,6 +112,10 @@ fn apply_settings(settings: &ChildRef<'_>, config: &mut RoomConfig) {
     config.owners.hidden = flag("hidden");
     config.owners.outage_notices_disabled = flag("no-notices");
     config.owners.private_messages = private_messages.map(|(value, _)| *value).unwrap_or_default();
+    config.owners.urgent = UrgentPolicy {
+        senders: settings.attr("urgent").as_deref().map(UrgentSenders::from_name).unwrap_or_default(),
+        prefix: flag("urgent-prefix"),
+    };
     config.owners.shown_roles = roles("shown-roles");
     config.owners.member_list = roles("member-list");
 }

@@ -60,6 +60,12 @@ pub(super) fn to_text(notification: &Value) -> String {
     lines(text)
 }
 
+/// The `severity` label of each alert that is firing.
+pub(super) fn firing_severities(notification: &Value) -> impl Iterator<Item = &str> {
+    let firing = items(&notification["alerts"]).filter(|alert| !is_resolved(alert));
+    firing.filter_map(|alert| alert["labels"]["severity"].as_str())
+}
+
 fn is_resolved(alert: &Value) -> bool {
     alert["status"] == "resolved"
 }
