@@ -23,11 +23,12 @@ pub(crate) use self::reload::reload;
 pub(crate) use self::rooms::post;
 use super::api::{Context, Sink};
 
-/// Handles `Occupants`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce` and `Erase`.
+/// Handles `Occupants`, `Delivery`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce` and `Erase`.
 pub(crate) async fn handle(context: &Arc<Context>, request: Request, out: &Sink) -> Result<(), Error> {
     let given = |reason: Option<String>| reason.filter(|reason| !reason.is_empty());
     let outcome = match request {
         Request::Occupants { room } => return rooms::list_occupants(context, &room, out).await,
+        Request::Delivery { room, id } => return rooms::show_delivery(context, &room, id, out).await,
         Request::Bans { room } => {
             let bans = match &room {
                 Some(room) => rooms::bans(context, room).await?,

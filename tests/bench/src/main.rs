@@ -93,7 +93,7 @@ fn measure() -> Result<Vec<Bound>> {
     known.extend(direct::NAMES);
     known.extend(direct::SEARCH_NAMES);
     known.extend(link::names());
-    known.push("fleet");
+    known.extend(["fleet", fleet::status::NAME]);
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
         bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments", known.join(", "));
     }
@@ -130,6 +130,9 @@ fn measure() -> Result<Vec<Bound>> {
     }
     bounds.extend(direct::bounds(&wanted)?);
     bounds.extend(link::bounds(&names)?);
+    if names.iter().any(|name| name == "link" || name == fleet::status::NAME) {
+        bounds.push(fleet::status::bound()?);
+    }
     if names.iter().any(|name| name == "fleet") {
         bounds.extend(fleet::bounds()?);
     }

@@ -37,11 +37,13 @@ pub enum FaultInjection {
     AckOnReceipt,
     /// A room logs a message again when its sender repeats it with the same `origin-id`.
     RepeatFilterOff,
+    /// The delivery status reports a message as stored as soon as it is sent. It needs `--delivery`.
+    StoredWhenSent,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -57,6 +59,7 @@ impl FaultInjection {
         Self::BanNotStored,
         Self::AckOnReceipt,
         Self::RepeatFilterOff,
+        Self::StoredWhenSent,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -77,6 +80,7 @@ impl FaultInjection {
             Self::BanNotStored => "ban-not-stored",
             Self::AckOnReceipt => "ack-on-receipt",
             Self::RepeatFilterOff => "repeat-filter-off",
+            Self::StoredWhenSent => "stored-when-sent",
         }
     }
 
@@ -97,6 +101,7 @@ impl FaultInjection {
                 wrong_nick: injection == Some(Self::WrongNick),
                 ban_not_stored: injection == Some(Self::BanNotStored),
                 repeat_filter_off: injection == Some(Self::RepeatFilterOff),
+                stored_when_sent: injection == Some(Self::StoredWhenSent),
             },
         }
     }

@@ -111,3 +111,13 @@ fn detects_acknowledgement_before_the_commit() {
 fn detects_disabled_repeat_filter() {
     assert_detected_with_direct_users(FaultInjection::RepeatFilterOff, "direct message logged twice");
 }
+
+#[test]
+fn detects_delivery_status_that_claims_too_much() {
+    let overclaims = |seed, injection| {
+        let outcome = run_plan(Plan::with_tree(seed).with_delivery(), injection, false);
+        outcome.violations.iter().any(|violation| violation.details.contains("which lacks it"))
+    };
+    let seed = (0..MAX_SEEDS).find(|seed| overclaims(*seed, Some(FaultInjection::StoredWhenSent)));
+    assert!(seed.is_some_and(|seed| !overclaims(seed, None)), "{seed:?}");
+}

@@ -74,6 +74,7 @@ pub(crate) async fn complete(service: &dyn Service, mut request: Request) -> Res
             return Ok(Request::Export { jid: complete_room_or_user(service, jid).await? });
         }
         Request::Occupants { room }
+        | Request::Delivery { room, .. }
         | Request::Log { room, .. }
         | Request::Search { room, .. }
         | Request::Destroy { room, .. }
@@ -160,6 +161,7 @@ mod tests {
         let site = || Fixture::replying([json!({"domains": {"rooms": "rooms.lit", "users": "users.lit"}})]);
         for command in [
             "occupants ROOM",
+            "delivery ROOM",
             "log ROOM",
             "bans --room ROOM",
             "kick USER --room ROOM",

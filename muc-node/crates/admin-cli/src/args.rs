@@ -26,6 +26,8 @@ pub enum Command {
     Occupants(OccupantsArgs),
     /// Print the log of a room
     Log(LogArgs),
+    /// Show on which sites a message is stored
+    Delivery(DeliveryArgs),
     /// List the service-wide bans, or the bans of a room
     Bans(BansArgs),
     /// Remove a user from a room or from all rooms; the user may join again
@@ -117,6 +119,18 @@ pub struct OccupantsArgs {
     /// Name or address of the room, such as lobby or lobby@rooms.example.org
     #[arg(value_name = "ROOM", value_parser = parse_room_jid)]
     pub room: BareJid,
+    #[command(flatten)]
+    pub output: Output,
+}
+
+/// The arguments of `delivery`.
+#[derive(Clone, Debug, Args)]
+pub struct DeliveryArgs {
+    /// Name or address of the room, such as lobby or lobby@rooms.example.org
+    #[arg(value_name = "ROOM", value_parser = parse_room_jid)]
+    pub room: BareJid,
+    /// Id of the message, as `log` prints it [default: the newest message from this site]
+    pub id: Option<String>,
     #[command(flatten)]
     pub output: Output,
 }

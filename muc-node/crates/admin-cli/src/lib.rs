@@ -68,6 +68,7 @@ async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Con
         Command::Peers(args) => list::peers(*args, service, console).await,
         Command::Rooms(output) => list::rooms(*output, service, console).await,
         Command::Occupants(args) => list::occupants(args, service, console).await,
+        Command::Delivery(args) => list::delivery(args, service, console).await,
         Command::Bans(args) => list::bans(args, service, console).await,
         Command::Log(args) => log::run(args, service, console).await,
         Command::Export(args) => log::export(args, service, console).await,

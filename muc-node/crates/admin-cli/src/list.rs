@@ -1,14 +1,16 @@
-//! The commands that print a list: `peers`, `rooms`, `occupants` and `bans`.
+//! The commands that print a list: `peers`, `rooms`, `occupants`, `delivery` and `bans`.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use warren_admin::{Authentication, Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service};
+use warren_admin::{
+    Authentication, Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service, SiteDelivery,
+};
 
 use crate::address::shown;
-use crate::args::{BansArgs, OccupantsArgs, Output, OverviewArgs};
+use crate::args::{BansArgs, DeliveryArgs, OccupantsArgs, Output, OverviewArgs};
 use crate::call::{Call, variant};
 use crate::console::Console;
 use crate::fleet;
@@ -153,6 +155,24 @@ pub async fn occupants(args: &OccupantsArgs, service: &dyn Service, console: &mu
         ]
     };
     print(&occupants, header, row, &format!("{} has no occupants", shown(&args.room)), args.output, console)
+}
+
+pub async fn delivery(args: &DeliveryArgs, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
+    let request = Request::Delivery { room: args.room.clone(), id: args.id.clone() };
+    let delivery = Call::start(service, request).one(console, variant!(Delivery)).await?;
+    if args.output.is_json() {
+        return console.json(&delivery);
+    }
+    let row = |site: &SiteDelivery| {
+        let wait = site.wait_seconds.map(|seconds| Age::from_millis(u64::from(seconds) * 1000));
+        [site.site.clone(), site.state.clone(), or_dash(site.link.as_ref()), or_dash(wait)]
+    };
+    let if_empty = format!("the message is stored here, and no other site has joined {}", shown(&args.room));
+    print(&delivery.sites, ["SITE", "STATE", "LINK", "WAIT"], row, &if_empty, args.output, console)?;
+    if delivery.partial {
+        console.note("further sites may not have reported yet: on a slow link, repeat the command in a minute")?;
+    }
+    Ok(())
 }
 
 pub async fn bans(args: &BansArgs, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {

@@ -19,7 +19,9 @@ use futures::stream::BoxStream;
 pub use self::accounts::{Account, AccountRequest, AppPassword, GuestLink, Secret};
 pub use self::error::{Error, ErrorKind};
 pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site};
-pub use self::reply::{Ban, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteErasure};
+pub use self::reply::{
+    Ban, Delivery, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteDelivery, SiteErasure,
+};
 pub use self::request::{Access, Request};
 pub use self::status::{
     Certificate, Connection, Direction, Encoding, NodeStatus, PeerLink, PeerSummary, Peering, PeeringState, Problem,

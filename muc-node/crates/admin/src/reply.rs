@@ -26,6 +26,8 @@ pub enum Reply {
     Room(Room),
     /// One occupant.
     Occupant(Occupant),
+    /// The delivery status of a message.
+    Delivery(Delivery),
     /// One ban.
     Ban(Ban),
     /// One account.
@@ -96,6 +98,32 @@ pub enum RoomOrigin {
     /// A value of a later release.
     #[serde(other)]
     Unknown,
+}
+
+/// The sites on which a message is stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Delivery {
+    /// The message's stanza id.
+    pub id: String,
+    /// The other sites, ordered by domain.
+    pub sites: Vec<SiteDelivery>,
+    /// Whether there may be further sites behind a peer.
+    pub partial: bool,
+}
+
+/// The state of a message on one site.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct SiteDelivery {
+    /// The domain of the site's room service.
+    pub site: String,
+    /// `stored`, `waiting`, `withheld`, `missing` or `unknown`.
+    pub state: String,
+    /// `unreachable` or `idle`, if the message waits for that reason.
+    pub link: Option<String>,
+    /// The estimated wait behind a backlog.
+    pub wait_seconds: Option<u32>,
 }
 
 /// An occupant of a room.

@@ -33,6 +33,13 @@ pub enum Request {
         /// The room's address.
         room: BareJid,
     },
+    /// Shows on which sites a message is stored. Yields one `Delivery`.
+    Delivery {
+        /// The room's address.
+        room: BareJid,
+        /// The message's stanza id. The default is the newest message from this site.
+        id: Option<String>,
+    },
     /// Reads a room log, one `Record` for each entry.
     Log {
         /// The room's address.
@@ -153,6 +160,7 @@ impl Request {
             Self::RotateKey => "peer rotate-key",
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
+            Self::Delivery { .. } => "delivery",
             Self::Log { .. } | Self::Search { .. } => "log",
             Self::Export { .. } => "export",
             Self::Bans { .. } => "bans",
@@ -175,6 +183,7 @@ impl Request {
                 Access::Inspect
             }
             Self::Occupants { .. }
+            | Self::Delivery { .. }
             | Self::Log { .. }
             | Self::Search { .. }
             | Self::Export { .. }

@@ -10,6 +10,7 @@ use warren_model::{Affiliation, Ban, Role};
 
 use crate::erasure::Report;
 pub use crate::feature::erase::EraseStep;
+pub use crate::federation::status::report::{Report as DeliveryReport, State as DeliveryState};
 
 /// An administrator's command to one room.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -41,6 +42,9 @@ pub enum RoomCommand {
     Erase(Box<EraseStep>),
     /// Sends a message as one of the room's webhooks. Results in [`Response::Posted`].
     Post(Post),
+    /// Looks up the message with this stanza id, or the newest one from this site. Results in [`Response::Delivery`].
+    /// The room also asks other sites, so a repetition may report more.
+    Delivery(Option<String>),
 }
 
 /// A message from a webhook whose token the caller has checked.
@@ -54,6 +58,9 @@ pub struct Post {
     pub id: String,
     /// The body.
     pub text: String,
+    /// Whether the message should be urgent.
+    #[serde(default)]
+    pub urgent: bool,
 }
 
 impl Post {
@@ -70,6 +77,10 @@ pub enum PostOutcome {
     Forwarded,
     /// The room is a replica that refuses messages while its primary room is unreachable.
     PrimaryUnreachable,
+    /// Like `Stored`, but as an ordinary message, because the webhook has exceeded the rate of urgent ones.
+    StoredNotUrgent,
+    /// Like `Forwarded`, but as an ordinary message, for the same reason.
+    ForwardedNotUrgent,
 }
 
 /// The result of a command.
@@ -87,6 +98,13 @@ pub enum Response {
     Erased(Report),
     /// The outcome of a webhook's post.
     Posted(PostOutcome),
+    /// Where a message is stored.
+    Delivery {
+        /// The stanza id.
+        id: String,
+        /// `None` while the room reads the message from the store.
+        report: Option<DeliveryReport>,
+    },
 }
 
 /// An occupant, as the administrator sees it.

@@ -6,6 +6,7 @@
 use jid::BareJid;
 use warren_model::{Ban, RoomId};
 use warren_node::admin::{Command, EraseStep, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand};
+use warren_room::command::DeliveryReport;
 use warren_room::erasure::Report;
 
 /// A command of type `C` whose reply has the type `R`.
@@ -35,6 +36,11 @@ fn ban_list<C>(command: C) -> Call<C, Vec<Ban>> {
 pub(super) fn occupants() -> RoomCall<Vec<OccupantSummary>> {
     let decode = |response| if let Response::Occupants(occupants) = response { Some(occupants) } else { None };
     Call { command: RoomCommand::Occupants, decode }
+}
+
+pub(super) fn delivery(id: Option<String>) -> RoomCall<(String, Option<DeliveryReport>)> {
+    let decode = |response| if let Response::Delivery { id, report } = response { Some((id, report)) } else { None };
+    Call { command: RoomCommand::Delivery(id), decode }
 }
 
 pub(super) fn bans() -> RoomCall<Vec<Ban>> {

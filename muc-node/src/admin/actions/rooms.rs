@@ -1,9 +1,10 @@
 //! The requests for one room.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jid::BareJid;
-use warren_admin::{Error, Occupant, Outcome, Reply};
+use warren_admin::{Delivery, Error, ErrorKind, Occupant, Outcome, Reply, SiteDelivery};
 use warren_model::Ban;
 use warren_node::admin::{OccupantSummary, Post, PostOutcome};
 
@@ -11,12 +12,42 @@ use super::execute::in_room;
 use super::{calls, counted, outcome};
 use crate::admin::api::{Context, Sink};
 
+/// Other sites get three seconds to report on a message.
+const DELIVERY_POLLS: u32 = 15;
+const DELIVERY_POLL_INTERVAL: Duration = Duration::from_millis(200);
+
 pub(super) async fn list_occupants(context: &Arc<Context>, room: &BareJid, out: &Sink) -> Result<(), Error> {
     let occupants = in_room(context, room, calls::occupants()).await?;
     for OccupantSummary { nick, sessions, role, affiliation, via } in occupants {
         let (role, affiliation) = (role.as_str().to_owned(), affiliation.as_str().to_owned());
         out.send(Reply::Occupant(Occupant { nick, sessions, role, affiliation, via })).await;
     }
+    Ok(())
+}
+
+pub(super) async fn show_delivery(
+    context: &Arc<Context>,
+    room: &BareJid,
+    id: Option<String>,
+    out: &Sink,
+) -> Result<(), Error> {
+    let (id, mut report) = in_room(context, room, calls::delivery(id)).await?;
+    for _ in 0..DELIVERY_POLLS {
+        tokio::time::sleep(DELIVERY_POLL_INTERVAL).await;
+        report = in_room(context, room, calls::delivery(Some(id.clone()))).await?.1;
+        if report.as_ref().is_some_and(|report| !report.is_provisional()) {
+            break;
+        }
+    }
+    let too_slow = || Error::new(ErrorKind::Unavailable, "the store has not returned the message yet: try again");
+    let report = report.ok_or_else(too_slow)?;
+    let sites = report.sites.iter().map(|(site, state)| SiteDelivery {
+        site: site.to_string(),
+        state: state.name().to_owned(),
+        link: state.link().map(str::to_owned),
+        wait_seconds: state.wait_seconds(),
+    });
+    out.send(Reply::Delivery(Delivery { id, sites: sites.collect(), partial: report.is_partial })).await;
     Ok(())
 }
 

@@ -122,7 +122,10 @@ impl<'a> Arguments<'a> {
             | Request::Rooms
             | Request::Backup
             | Request::Reload => none,
-            Request::Occupants { room } | Request::Log { room, .. } | Request::Search { room, .. } => {
+            Request::Occupants { room }
+            | Request::Delivery { room, .. }
+            | Request::Log { room, .. }
+            | Request::Search { room, .. } => {
                 Self { room: Some(room), ..none }
             }
             Request::Export { jid } => Self { jid: Some(jid), ..none },

@@ -94,6 +94,7 @@ impl Handlers {
             Request::Backup => self.backups.run(context, out).await,
             Request::Accounts(request) => accounts::handle(context, request, out).await,
             Request::Occupants { .. }
+            | Request::Delivery { .. }
             | Request::Bans { .. }
             | Request::Kick { .. }
             | Request::Ban { .. }

@@ -103,6 +103,17 @@ async fn a_change_with_a_store_goes_through_its_node_and_never_through_another()
 }
 
 #[tokio::test]
+async fn delivery_finds_the_newest_message_and_explains_an_unknown_id() {
+    let service = Service::start().await;
+    let newest = json(&service.run(&["delivery", "lobby", "-o", "json"]).await);
+    let id = newest["id"].as_str().unwrap();
+    assert!(service.run(&["log", "lobby"]).await.out.contains(id));
+    assert!(service.run(&["delivery", "lobby", id]).await.err.contains("no other site"));
+    let unknown = service.run(&["delivery", "lobby", "nonsense"]).await;
+    assert!(unknown.code == 1 && unknown.err.contains("`log` lists the ids"), "{}", unknown.err);
+}
+
+#[tokio::test]
 async fn local_room_names_work_with_a_node_and_with_the_store() {
     let service = Service::start().await;
     let store = service.site.store_url();

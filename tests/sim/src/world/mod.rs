@@ -26,6 +26,7 @@ mod s2s_mode;
 mod server;
 mod shutdown;
 mod site;
+mod status;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,6 +53,7 @@ use ledger::Ledger;
 use queue::{ChannelId, Event, Queue};
 use s2s::{Routes, Stream, StreamId};
 use site::Site;
+use status::StatusProbe;
 
 /// The wall-clock time at which every run starts (2026-11-20T12:00:00Z).
 pub(crate) const START_UNIX_MS: u64 = 1_795_176_000_000;
@@ -93,6 +95,7 @@ pub struct World {
     direct: DirectWorld,
     conversation: Option<Conversation>,
     invitation: Option<Invitation>,
+    status: StatusProbe,
     /// The record for the checker.
     pub history: History,
     arrivals: u64,
@@ -136,6 +139,7 @@ impl World {
             direct: DirectWorld::new(&plan),
             conversation: Conversation::plan(&plan),
             invitation: Invitation::plan(&plan),
+            status: StatusProbe::new(&plan),
             history: History { tree: plan.tree.clone(), ..History::default() },
             arrivals: 0,
             forged_stanzas: 0,
@@ -177,6 +181,7 @@ impl World {
         self.record_final_state();
         if self.history.errors.is_empty() {
             self.check_configuration();
+            self.check_final_delivery_status();
         }
     }
 
@@ -219,6 +224,9 @@ impl World {
         }
         if self.invitation.is_some() {
             self.queue.push(self.plan.faults_start, Event::Invitation);
+        }
+        if self.plan.delivery {
+            self.queue.push(self.plan.faults_start, Event::DeliveryStatus);
         }
         if self.plan.forgery_target.is_some() {
             self.queue.push(self.plan.faults_start, Event::Forge);
@@ -264,6 +272,7 @@ impl World {
             Event::Direct(event) => self.dispatch_direct(event),
             Event::Forge => self.send_forgeries(),
             Event::Conversation => self.advance_conversation(),
+            Event::DeliveryStatus => self.poll_delivery_status(),
             Event::Invitation => self.advance_invitation(),
             Event::Respawn(user) => self.respawn(user),
             Event::EndHibernation(client) => self.end_hibernation(client),

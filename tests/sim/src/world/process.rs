@@ -1,6 +1,7 @@
 //! The lifecycle of a node process: starting it, passing it inputs, executing its requests and stopping it.
 
 use warren_model::{Batch, Epoch, RoomWrite};
+use warren_node::admin::Response;
 use warren_node::host::Epochs;
 use warren_node::{Input, Node, Request, Settings, StoredState};
 use warren_store::{Incarnation, LaneQueue, Limits, Ownership, Work};
@@ -147,11 +148,13 @@ impl World {
                 }
                 Request::Trim(paths) => process.trim = Some(paths),
                 Request::CallResult { .. } | Request::Reports { .. } => {}
-                Request::AdminResult { result, .. } => {
-                    if let Ok(response) = *result {
-                        self.continue_erasure(pid, response);
+                Request::AdminResult { result, .. } => match *result {
+                    Ok(Response::Delivery { id, report: Some(report) }) => {
+                        self.check_delivery_report(pid.at.site, &id, report);
                     }
-                }
+                    Ok(response) => self.continue_erasure(pid, response),
+                    Err(_) => {}
+                },
                 Request::Frame(to, frame) => self.send_frame(pid, to, frame),
                 Request::Member(input) => self.feed_member(pid, input),
                 Request::Link(true) => self.schedule_connect(pid),

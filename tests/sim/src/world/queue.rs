@@ -91,6 +91,7 @@ pub(crate) enum Event {
     Direct(DirectEvent),
     Forge,
     Invitation,
+    DeliveryStatus,
     Conversation,
     Respawn(usize),
     EndHibernation(usize),

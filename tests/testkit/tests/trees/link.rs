@@ -47,6 +47,8 @@ pub struct Sites {
     pub sent: [Vec<Stanza>; 2],
     /// The bodies of the users' messages that each site's first user has received.
     pub received: [Vec<String>; 2],
+    /// The content of the last result of an ad-hoc command.
+    pub command_result: String,
 }
 
 impl Sites {
@@ -71,7 +73,7 @@ impl Sites {
             memory
         });
         let (wires, sent, received) = Default::default();
-        Self { sites, now, shape, wires, is_cut: false, muted_room: None, sent, received }
+        Self { sites, now, shape, wires, is_cut: false, muted_room: None, sent, received, command_result: String::new() }
     }
 
     pub fn join(&mut self, site: usize, room: &str, user: usize) {
@@ -87,7 +89,7 @@ impl Sites {
         self.inject(site, &format!("<message type='groupchat' id='m' {addresses}>{children}</message>"));
     }
 
-    fn inject(&mut self, site: usize, xml: &str) {
+    pub fn inject(&mut self, site: usize, xml: &str) {
         self.handle(site, Input::Stanza(Stanza::parse(xml.as_bytes()).unwrap()));
         self.deliver_to_users(site);
     }
@@ -173,7 +175,9 @@ impl Sites {
     fn deliver_to_users(&mut self, site: usize) {
         while let Some(Stanza { head, content, .. }) = self.sites[site].next_output_to(HOMES[site], self.now).unwrap() {
             let to = head.to.clone().unwrap();
-            if head.kind() == Kind::Iq {
+            if content.has("command", ns::COMMANDS) {
+                self.command_result = String::from_utf8_lossy(content.bytes()).into_owned();
+            } else if head.kind() == Kind::Iq {
                 let pong = StanzaWriter::new(IqType::Result).from(to.as_str()).id(head.id.as_deref());
                 self.handle(site, Input::Stanza(Stanza::parse(&pong.finish().to(&head.from.unwrap())).unwrap()));
             } else if to.as_str().starts_with("u0@") && !content.has("notice", ns::WARREN_FMUC) {

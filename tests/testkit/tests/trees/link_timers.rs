@@ -215,3 +215,35 @@ fn catch_up_slows_down_to_the_receivers_rate_limit() {
     assert_eq!(resyncs(&sites), before);
     assert_eq!([UPSTREAM, DOWNSTREAM].map(|site| sites.count_sent(site, "<body")), [700, 700]);
 }
+
+#[test]
+fn delivery_status_estimates_the_wait_behind_a_backlog_and_confirms_an_urgent_message() {
+    const ADDRESSES: &str = "from='u0@verona.lit/r' to='tea@rooms.verona.lit'";
+    let status_of_newest = |sites: &mut Sites| {
+        let command = "<command xmlns='http://jabber.org/protocol/commands' node='urn:warren:delivery:0'>\
+                       <x xmlns='jabber:x:data' type='submit'/></command>";
+        sites.inject(UPSTREAM, &format!("<iq type='set' id='c' {ADDRESSES}>{command}</iq>"));
+        sites.run(4 * SECOND);
+        std::mem::take(&mut sites.command_result)
+    };
+    let mut sites = slow_sites(300, 2, &["tea"]);
+    settle(&mut sites, 1);
+    for number in 1..=100 {
+        sites.send(UPSTREAM, "tea", &number.to_string());
+        sites.run(SECOND / 2);
+    }
+    let waiting = status_of_newest(&mut sites);
+    let (_, seconds) = waiting.split_once("var='wait'><value>").expect(&waiting);
+    let estimate = Duration::from_secs(seconds.split_once('<').unwrap().0.parse().expect(&waiting));
+    let estimated_at = sites.now.mono;
+
+    let header = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
+    sites.inject(UPSTREAM, &format!("<message type='groupchat' {ADDRESSES}><body>fire</body>{header}</message>"));
+    sites.run(15 * SECOND);
+    let urgent = status_of_newest(&mut sites);
+    assert!(urgent.contains("Stored on 2 of 2") && !has_received(DOWNSTREAM, "100")(&sites), "{urgent}");
+
+    sites.run_until(HOUR, has_received(DOWNSTREAM, "100"));
+    let actual = sites.now.mono.saturating_sub(estimated_at);
+    assert!(actual / 2 < estimate && estimate < actual * 2, "{estimate:?} instead of {actual:?}");
+}

@@ -3,3 +3,4 @@
 mod fleet;
 mod followed;
 mod invited;
+mod status;

@@ -5,7 +5,7 @@ use jid::BareJid;
 use warren_model::{Affiliation, Ban, Role};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
-use super::{create, erase, role, service, webhook};
+use super::{create, delivery, erase, role, service, webhook};
 use crate::command::{Error, Impact, OccupantSummary, Response, RoomCommand};
 use crate::room::Room;
 use crate::state::{Nick, Occupant, RoomInfo, RoomView, entry_bytes};
@@ -15,6 +15,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
     let response = match command {
         RoomCommand::Occupants => Response::Occupants(list_occupants(room.view())),
         RoomCommand::Bans => Response::Bans(list_bans(room.view())),
+        RoomCommand::Delivery(id) => delivery::inspect(room, id.as_deref())?,
         RoomCommand::Kick { user, reason } => match kick(room, user, reason.as_deref()) {
             0 => {
                 let room = room.info.jid();

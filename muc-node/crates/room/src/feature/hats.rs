@@ -57,10 +57,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let head = &incoming.stanza.head;
     let is_admin = room.affiliation(&incoming.from.to_bare()) >= Affiliation::Admin;
     if incoming.is(IqType::Get) {
-        // This response lists all of the room's commands, including the one from `notify_preference`.
+        // This response lists all of the room's commands, including those of other features.
         let mut commands = if is_admin { COMMANDS.to_vec() } else { Vec::new() };
         commands
             .extend(preference_row(&room.affiliations, &incoming.from.to_bare()).map(|_| notify_preference::COMMAND));
+        commands.extend(room.federation.peers().next().map(|_| super::delivery::COMMAND));
         let Some(response) = disco_response(incoming.stanza, &commands) else { return false };
         room.outbox.send_result(head, Some(response));
         return true;

@@ -14,6 +14,7 @@ pub(crate) mod command;
 pub(crate) mod config;
 pub mod conversation;
 pub(crate) mod create;
+pub(crate) mod delivery;
 pub(crate) mod destroy;
 mod disco;
 pub(crate) mod erase;
@@ -49,6 +50,7 @@ mod sites;
 mod subject;
 pub(crate) mod transient;
 mod unread;
+pub(crate) mod urgent;
 mod vcard;
 mod voice_request;
 pub(crate) mod webhook;
@@ -89,6 +91,7 @@ pub(crate) struct FeatureState {
     reconnects: fast_reconnect::Reconnects,
     repeats: repeats::Repeats,
     retractions: retract::Retractions,
+    urgent_rates: urgent::UrgentRates,
     vcard: vcard::Vcard,
 }
 
@@ -114,9 +117,10 @@ impl FeatureState {
         self.reconnects.on_append(logged);
     }
 
-    /// The earliest time at which the room can answer a rate-limited join or start a queued archive query.
+    /// The earliest time at which the room can answer a rate-limited join, start a queued archive query or notify of
+    /// late mentions.
     pub(crate) fn deadline(&self, outbox: &Outbox) -> Option<Duration> {
-        self.pending_joins.deadline(outbox).into_iter().chain(self.archive.deadline()).min()
+        self.pending_joins.deadline(outbox).into_iter().chain(self.archive.deadline()).chain(self.notifier.deadline()).min()
     }
 
     /// Whether a join that resumes a session (XEP-0311) is waiting for the store to return the log rows that its client
@@ -127,10 +131,6 @@ impl FeatureState {
 
     pub(crate) fn pending_joins(&self) -> &pending_joins::PendingJoins {
         &self.pending_joins
-    }
-
-    pub(crate) fn private_messages(&mut self) -> &mut private::PrivateMessenger {
-        &mut self.private_messages
     }
 }
 
@@ -206,6 +206,7 @@ pub(crate) const ALL: &[Feature] = &[
     ping::FEATURE,
     sites::FEATURE,
     people::FEATURE,
+    delivery::FEATURE,
     notify_preference::FEATURE,
     hats::FEATURE,
     disco::FEATURE,

@@ -15,6 +15,8 @@ impl Federation<'_> {
         self.maintain_conversation();
         self.maintain_sharing();
         self.continue_erasures();
+        self.forget_early_arrivals();
+        self.maintain_status();
         self.update_awake();
     }
 

@@ -147,6 +147,7 @@ impl Federation<'_> {
             // The replica has not shown the message yet, and returns an error to its author.
             return self.reject_forwarded_message(peer, stanza, fmuc);
         }
+        self.record_refusal(peer, stanza);
         let (Some(author), Some(nick), LogKind::Message) = (&fmuc.from, from.resource(), kind) else { return };
         let bytes = stanza.content.bytes().len() + stanza.head.id.as_deref().map_or(0, str::len);
         let hold = self.room.federation.held.holds.get(peer);

@@ -42,6 +42,7 @@ impl Federation<'_> {
         let peers: Vec<BareJid> =
             self.room.federation.peers().filter(|peer| peer.domain().as_str() == remote).cloned().collect();
         for peer in peers {
+            self.room.federation.status.on_interrupted(&peer);
             self.drive_peering(&peer, Event::Interrupted);
         }
     }

@@ -14,6 +14,8 @@ pub struct FaultInjection {
     pub ban_not_stored: bool,
     /// Logs a local user's message even if it repeats an earlier one.
     pub repeat_filter_off: bool,
+    /// Reports a message as stored on a connected site without waiting for its acknowledgement.
+    pub stored_when_sent: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -28,6 +28,8 @@ pub struct Fleet {
     pub offline: BTreeSet<usize>,
     /// The next stanza between sites that contains this text is lost.
     pub lose: Option<&'static str>,
+    /// This text is removed from the stanzas between sites.
+    pub strip: Option<&'static str>,
     /// The stanzas that each site has received from other sites.
     pub arrived: [String; SITES],
     nodes: usize,
@@ -51,6 +53,7 @@ impl Fleet {
             now: Now { mono: Duration::ZERO, wall: UnixMs(START_UNIX_MS) },
             offline: BTreeSet::new(),
             lose: None,
+            strip: None,
             arrived: Default::default(),
             nodes,
             inboxes: BTreeMap::new(),
@@ -158,6 +161,7 @@ impl Fleet {
             let is_cut = self.offline.contains(&site) || self.offline.contains(&to);
             if !is_cut && self.lose.take_if(|part| xml.contains(*part)).is_none() {
                 self.arrived[to].push_str(&xml);
+                let stanza = self.strip.map_or(stanza, |part| Stanza::parse(xml.replace(part, "").as_bytes()).unwrap());
                 self.sites[to].handle(Input::Stanza(stanza), self.now).unwrap();
             }
         }

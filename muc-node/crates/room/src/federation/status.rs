@@ -1,0 +1,312 @@
+//! Delivery status: the sites on which a message is stored. The status may lag, but never claims too much.
+//!
+//! For a direct peer, the room derives a watermark from acknowledgements. It asks the peer about a message only if
+//! somebody wants the status, and the peer relays to further sites or its acknowledgement proves nothing. The peer
+//! answers in the same way, and then reports changes. `docs/protocol-delivery.md` specifies the exchange.
+//!
+//! - `ledger`: the log positions that a direct peer has stored
+//! - `estimate`: the wait behind a backlog
+//! - `answers`: what a peer has reported
+//! - `messages`: the messages whose status is wanted, and those that this room has refused
+//! - `report`: the status of one message
+//! - `review`: sends the due questions, answers and notifications
+//! - `signal`: the elements between sites
+
+mod answers;
+mod estimate;
+mod ledger;
+mod messages;
+pub(crate) mod report;
+mod review;
+pub(crate) mod signal;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+use warren_model::{Direction, PeeringState, QueryResult, RecordRow, Seq};
+use warren_xmpp::{El, Head, Stanza, ns};
+
+use super::Federation;
+use super::records::Record;
+use super::wire::{self, Fmuc};
+use crate::io::ReadId;
+use crate::state::{DecodedRow, Outbox};
+use answers::Answers;
+use estimate::Progress;
+use ledger::Ledger;
+use messages::{Messages, Refusals};
+use report::{Report, Routes, State};
+use signal::{Answer, Question, Signal};
+
+/// A further message replaces the one that was requested first.
+pub(crate) const MAX_WATCHES_PER_CLIENT: usize = 64;
+const MAX_WATCHES_PER_PEER: usize = 256;
+const MAX_PENDING_COMMANDS: usize = 64;
+/// How long an ad-hoc command waits for the answers of other sites.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A message whose status a client or a peer follows.
+#[derive(Debug)]
+struct Watch {
+    id: Box<str>,
+    since: Duration,
+    /// The [`Report::fingerprint`] of the last status that was sent.
+    sent: Option<u64>,
+}
+
+fn add_watch(watches: &mut VecDeque<Watch>, id: &str, limit: usize, now: Duration) {
+    watches.retain(|watch| *watch.id != *id);
+    if watches.len() >= limit {
+        watches.pop_front();
+    }
+    watches.push_back(Watch { id: id.into(), since: now, sent: None });
+}
+
+#[derive(Debug)]
+struct PendingCommand {
+    request: Head,
+    id: Box<str>,
+    deadline: Duration,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Asked {
+    at: Duration,
+    is_answered: bool,
+}
+
+/// The state for one direct peer.
+#[derive(Debug, Default)]
+struct PeerStatus {
+    ledger: Ledger,
+    progress: Progress,
+    answers: Answers,
+    /// This room's questions since the last sync.
+    asked: BTreeMap<Box<str>, Asked>,
+    next_question_at: Duration,
+    /// The peer's questions since the last sync.
+    watches: VecDeque<Watch>,
+    next_answer_at: Duration,
+    /// The version of this room's site list that the peer has.
+    known_version: Option<String>,
+}
+
+/// All state of the delivery status in one room.
+#[derive(Debug, Default)]
+pub(crate) struct DeliveryStatus {
+    peers: BTreeMap<BareJid, PeerStatus>,
+    messages: Messages,
+    refusals: Refusals,
+    clients: BTreeMap<Jid, VecDeque<Watch>>,
+    commands: Vec<PendingCommand>,
+    schedule: review::Schedule,
+}
+
+impl DeliveryStatus {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        let mut peers = BTreeMap::<_, PeerStatus>::new();
+        for (peer, ledger) in Ledger::restore(rows) {
+            peers.entry(peer).or_default().ledger = ledger;
+        }
+        for (peer, answers) in Answers::restore(rows) {
+            peers.entry(peer).or_default().answers = answers;
+        }
+        let refusals = Refusals::restore(rows).next().map(|(_, refusals)| refusals).unwrap_or_default();
+        Self { peers, refusals, ..Self::default() }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.schedule.due()
+    }
+
+    pub(super) fn is_reading(&self) -> bool {
+        self.messages.is_reading()
+    }
+
+    pub(super) fn has_refused(&self, id: &str) -> bool {
+        self.refusals.contains(id)
+    }
+
+    pub(super) fn forget_peer(&mut self, peer: &BareJid, outbox: &mut Outbox) {
+        if self.peers.remove(peer).is_some() {
+            Ledger::delete(peer, outbox);
+            Answers::delete(peer, outbox);
+        }
+    }
+
+    /// Stores the peer's watermark, because the peer can no longer be asked.
+    pub(super) fn on_disconnected(&mut self, peer: &BareJid, outbox: &mut Outbox) {
+        if let Some(status) = self.peers.get_mut(peer) {
+            status.ledger.save_if_changed(peer, outbox);
+        }
+    }
+
+    /// Repeats the open questions, because a closed connection may have lost them or their answers.
+    pub(super) fn on_interrupted(&mut self, peer: &BareJid) {
+        if let Some(status) = self.peers.get_mut(peer) {
+            status.asked.clear();
+        }
+    }
+
+    /// Records that the sequence to `peer` omits the message at `seq`, so that no acknowledgement covers it.
+    pub(super) fn on_omitted(&mut self, peer: &BareJid, seq: Seq) {
+        if let Some(status) = self.peers.get_mut(peer) {
+            status.ledger.skip_through(seq);
+        }
+    }
+}
+
+impl Federation<'_> {
+    /// Starts a sync in which this room sends all messages after `position`, or only its history if that is `None`.
+    pub(super) fn begin_status(&mut self, peer: &BareJid, fmuc: &Fmuc, position: Option<Seq>) {
+        let peers = &mut self.room.federation.status.peers;
+        if !fmuc.status.is_offered {
+            return self.room.federation.status.forget_peer(peer, &mut self.room.outbox);
+        }
+        let session = fmuc.resumed.as_ref().map_or(fmuc.session, |resumed| resumed.session);
+        let PeerStatus { mut ledger, mut answers, .. } = peers.remove(peer).unwrap_or_default();
+        if !ledger.resume(session, position, self.room.log.head()) {
+            answers = Answers::default();
+            Answers::delete(peer, &mut self.room.outbox);
+        }
+        ledger.save_if_changed(peer, &mut self.room.outbox);
+        peers.insert(peer.clone(), PeerStatus { ledger, answers, ..PeerStatus::default() });
+    }
+
+    /// Starts an `<s/>` that carries an acknowledgement, with the attributes that tell the peer what it proves.
+    pub(super) fn ack_element(&self, peer: &BareJid) -> El {
+        let state = &self.room.federation;
+        let element = El::ns("s", ns::WARREN_FMUC);
+        let refused = state.status.refusals.count();
+        let relays = state.has_uplink_to(peer) && state.peerings().any(|(_, it)| it.direction() == Direction::Downlink);
+        element
+            .attr_opt("refused", (refused > 0).then(|| refused.to_string()))
+            .attr_opt("relays", relays.then_some("true"))
+    }
+
+    /// Advances the peer's watermark. Every peer acknowledges every message, so this must not visit other peers.
+    pub(super) fn record_status_ack(&mut self, peer: &BareJid, seq: Seq, fmuc: &Fmuc) {
+        let in_transit = self.room.federation.peering(peer).map_or(0, super::Peering::unacknowledged);
+        let has_backlog = in_transit >= estimate::MIN_BACKLOG_STANZAS || self.room.delivery.is_syncing(peer);
+        let status = &mut self.room.federation.status;
+        // A join can come from a room that has lost its data, or that has been rolled back to an earlier release.
+        if let Some(known) = status.peers.get_mut(peer)
+            && !fmuc.peering
+        {
+            known.ledger.acknowledge(seq, fmuc.status.refused, fmuc.status.relays);
+            known.progress.record(seq, has_backlog, self.now.mono);
+            status.schedule.on_change(self.now.mono);
+        }
+    }
+
+    /// Records that this room acknowledges a peer's message, but does not show it.
+    pub(super) fn record_refusal(&mut self, peer: &BareJid, stanza: &Stanza) {
+        let id = wire::stanza_id(&stanza.content, peer).map(|(_, id)| id);
+        self.record_refused_id(id.as_deref());
+    }
+
+    pub(super) fn record_refused_id(&mut self, id: Option<&str>) {
+        let refusals = &mut self.room.federation.status.refusals;
+        refusals.add(id);
+        refusals.save(self.room.info.jid(), &mut self.room.outbox);
+    }
+
+    /// Called for each message that is logged from a peer.
+    pub(super) fn record_arrival(&mut self, logged: &DecodedRow) {
+        self.room.federation.status.messages.on_arrival(logged);
+        if messages::is_placeholder(logged) {
+            self.record_refused_id(logged.row.id.as_deref());
+        }
+    }
+
+    pub(super) fn handle_status_signal(&mut self, peer: &BareJid, signal: &Signal) {
+        let state = self.room.federation.peering_state(peer);
+        if matches!(state, Some(PeeringState::Syncing | PeeringState::Up)) {
+            match signal {
+                Signal::Question(question) => self.handle_status_question(peer, question),
+                Signal::Answer(answer) => self.handle_status_answer(peer, answer),
+            }
+        }
+    }
+
+    fn handle_status_question(&mut self, peer: &BareJid, question: &Question) {
+        let Some(known) = self.room.federation.status.peers.get_mut(peer) else { return };
+        known.known_version.clone_from(&question.version);
+        for id in &question.ids {
+            add_watch(&mut known.watches, id, MAX_WATCHES_PER_PEER, self.now.mono);
+        }
+        self.want_status(&question.ids);
+    }
+
+    fn handle_status_answer(&mut self, peer: &BareJid, answer: &Answer) {
+        let passed = report::passed_position(self.room, peer);
+        let state = &self.room.federation;
+        let lasting = answer.items.iter().filter_map(|(id, states)| {
+            let message = state.status.messages.logged(id)?;
+            let is_in_transit = states.own() == Some(State::Missing) && !message.is_passed_by(passed, state);
+            (!is_in_transit).then_some((message.seq, states))
+        });
+        let lasting: Vec<_> = lasting.collect();
+        let Some(known) = self.room.federation.status.peers.get_mut(peer) else { return };
+        if let Some(sites) = &answer.sites {
+            known.answers.set_sites(sites);
+        }
+        if known.answers.version().as_ref() != Some(&answer.version) {
+            // The stanza with the list was lost.
+            return known.asked.clear();
+        }
+        for (id, _) in &answer.items {
+            if let Some(asked) = known.asked.get_mut(id) {
+                asked.is_answered = true;
+            }
+        }
+        for (seq, states) in lasting {
+            known.answers.insert(seq, states.clone());
+        }
+        known.answers.save(peer, &mut self.room.outbox);
+    }
+
+    /// Sends an occupant's client the status of these messages, and then each change.
+    pub(crate) fn watch_delivery(&mut self, client: &Jid, ids: &[Box<str>]) {
+        let watches = self.room.federation.status.clients.entry(client.clone()).or_default();
+        for id in ids {
+            add_watch(watches, id, MAX_WATCHES_PER_CLIENT, self.now.mono);
+        }
+        self.want_status(ids);
+    }
+
+    /// Responds to an ad-hoc command once other sites have had time to answer. Returns false if too many are waiting.
+    pub(crate) fn queue_delivery_command(&mut self, request: &Head, id: &str) -> bool {
+        let commands = &mut self.room.federation.status.commands;
+        if commands.len() >= MAX_PENDING_COMMANDS {
+            return false;
+        }
+        let deadline = self.now.mono + COMMAND_TIMEOUT;
+        commands.push(PendingCommand { request: request.clone(), id: id.into(), deadline });
+        self.poll_delivery(id);
+        true
+    }
+
+    /// Returns what is known about a message, and asks other sites for more. `None` while the store is being read.
+    pub(crate) fn poll_delivery(&mut self, id: &str) -> Option<Report> {
+        self.want_status(&[id.into()]);
+        self.room.federation.status.messages.record_poll(id, self.now.mono);
+        Routes::of(self.room).report(id, None)
+    }
+
+    fn want_status(&mut self, ids: &[Box<str>]) {
+        for id in ids {
+            let key = self.room.federation.lookup_key(id, &self.room.info);
+            self.room.federation.status.messages.want(id, key, &self.room.log, self.now.mono);
+        }
+        let status = &mut self.room.federation.status;
+        status.messages.start_reads(self.room.info.id(), &mut self.room.outbox);
+        status.schedule.activate(self.now.mono);
+    }
+
+    /// Handles the store's result for a wanted message. Returns false if `read` belongs to another query.
+    pub(crate) fn on_status_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
+        self.room.federation.status.messages.on_read(read, answer, self.room.info.id(), &mut self.room.outbox)
+    }
+}

@@ -1,0 +1,282 @@
+//! Combines the watermarks and the answers of all peers into the status of one message.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+use warren_model::fault::injected;
+use warren_model::{Direction, PeeringState, PeeringStatus, Seq};
+
+use super::messages::{Logged, Lookup};
+use super::signal::{MAX_SITE_LIST_BYTES, MAX_SITES, States};
+use super::{DeliveryStatus, PeerStatus};
+use crate::federation::peering::Peering;
+use crate::federation::policy::Policy;
+use crate::room::Room;
+
+/// The state of a message on one site. If several routes lead to the site, the greatest state counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum State {
+    /// The site does not report what it stores, or cannot be asked at present.
+    Unknown,
+    /// The message waits until somebody on the site enters the room.
+    Idle,
+    /// The message waits until the site is reachable.
+    Unreachable,
+    /// The site lacks the message, and will not get it.
+    Missing,
+    /// The message waits behind a backlog, for about this many seconds.
+    Queued(u32),
+    /// The message or its confirmation is on its way.
+    InTransit,
+    /// The site has received the message, but does not show it.
+    Withheld,
+    /// The site has committed the message to its room log.
+    Stored,
+}
+
+impl State {
+    /// The name that clients and administrators see.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown",
+            Self::Idle | Self::Unreachable | Self::Queued(_) | Self::InTransit => "waiting",
+            Self::Missing => "missing",
+            Self::Withheld => "withheld",
+            Self::Stored => "stored",
+        }
+    }
+
+    /// The state of the link, if it keeps the message from being sent.
+    pub fn link(self) -> Option<&'static str> {
+        match self {
+            Self::Idle => Some("idle"),
+            Self::Unreachable => Some("unreachable"),
+            _ => None,
+        }
+    }
+
+    /// The estimated wait.
+    pub fn wait_seconds(self) -> Option<u32> {
+        if let Self::Queued(seconds) = self { Some(seconds) } else { None }
+    }
+}
+
+/// The delivery status of one message.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Report {
+    /// The state on this site. Unless it is `Stored`, no other site is listed.
+    pub local: State,
+    /// The other sites, by the domain of their room service.
+    pub sites: BTreeMap<Arc<str>, State>,
+    /// Whether there may be further sites behind a peer.
+    pub is_partial: bool,
+}
+
+impl Report {
+    /// Whether every site has stored the message.
+    pub fn is_complete(&self) -> bool {
+        self.local == State::Stored && !self.is_partial && self.sites.values().all(|state| *state == State::Stored)
+    }
+
+    /// Whether more is likely to be known in a moment.
+    pub fn is_provisional(&self) -> bool {
+        self.is_partial || self.sites.values().any(|state| *state == State::InTransit)
+    }
+
+    pub(super) fn fingerprint(&self) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        self.hash(&mut hasher);
+        hasher.finish()
+    }
+
+    /// Encodes the states for a peer that has this site list.
+    pub(super) fn to_states(&self, list: &[Arc<str>]) -> States {
+        let behind = list.iter().map(|site| self.sites.get(site).copied().unwrap_or(State::Unknown));
+        States::new([self.local].into_iter().chain(behind), self.is_partial || self.sites.len() > list.len())
+    }
+
+    fn add(&mut self, site: &Arc<str>, state: State) {
+        let known = self.sites.entry(site.clone()).or_insert(state);
+        *known = state.max(*known);
+    }
+}
+
+/// The position up to which no message is queued for the peer or in transit. The peer need not have those messages.
+pub(super) fn passed_position(room: &Room, peer: &BareJid) -> Seq {
+    let Some(peering) = room.federation.peering(peer) else { return Seq(0) };
+    let is_drained =
+        peering.state() == PeeringState::Up && peering.unacknowledged() == 0 && !room.delivery.is_syncing(peer);
+    if is_drained { room.log.head() } else { peering.row().tx_acked }
+}
+
+/// A direct peer, and the sites behind it.
+pub(super) struct Route<'a> {
+    room: &'a Room,
+    pub peer: &'a BareJid,
+    peering: &'a Peering,
+    /// `None` if the peer has not negotiated the extension.
+    pub status: Option<&'a PeerStatus>,
+    site: Arc<str>,
+    /// The peer's site list, with `None` for each site on which its word does not count.
+    behind: Vec<Option<&'a Arc<str>>>,
+    /// Whether the list has a site for which the peer may not speak.
+    has_hidden_sites: bool,
+    passed: Seq,
+}
+
+impl<'a> Route<'a> {
+    /// `connected` holds this site and those that speak for themselves.
+    fn new(room: &'a Room, peer: &'a BareJid, peering: &'a Peering, connected: &BTreeSet<&str>) -> Self {
+        let status = room.federation.status.peers.get(peer);
+        let mut has_hidden_sites = false;
+        let listed = status.and_then(|status| status.answers.sites()).unwrap_or_default();
+        let credible = |site: &'a Arc<str>| {
+            if connected.contains(&**site) {
+                return None;
+            }
+            // As in `<unheard/>`, an upstream room may name any site.
+            let is_credible = peering.direction() == Direction::Uplink
+                || BareJid::new(site).is_ok_and(|site| Policy::of(&room.info).may_relay_ids_of(peer, &site));
+            has_hidden_sites |= !is_credible;
+            is_credible.then_some(site)
+        };
+        let behind = listed.iter().map(credible).collect();
+        let site = peer.domain().as_str().into();
+        Self { room, peer, peering, status, site, behind, has_hidden_sites, passed: passed_position(room, peer) }
+    }
+
+    pub(super) fn is_up(&self) -> bool {
+        self.peering.state() == PeeringState::Up
+    }
+
+    fn relays(&self) -> bool {
+        self.status.is_some_and(|status| self.peering.direction() == Direction::Uplink || status.ledger.relays())
+    }
+
+    fn is_proven(&self, message: &Logged) -> bool {
+        // A replica forwards a message before it logs it. Only a join reveals whether a downstream room is one.
+        let logs_first = self.peering.direction() == Direction::Uplink || self.is_up() && !self.peering.is_replica();
+        let is_from_peer = logs_first && message.ingress.as_ref() == Some(self.peer);
+        let turn = if is_from_peer { Some(message.seq) } else { message.turn(&self.room.federation) };
+        self.status.zip(turn).is_some_and(|(status, turn)| status.ledger.proves(turn, is_from_peer))
+            || self.peering.early.is_stored(message.seq)
+            || injected(self.room.hooks.faults().stored_when_sent) && self.is_up()
+    }
+
+    fn has_passed(&self, message: &Logged) -> bool {
+        message.is_passed_by(self.passed, &self.room.federation)
+    }
+
+    /// Whether the peer can tell more about the message than its acknowledgements do.
+    pub(super) fn is_worth_asking(&self, message: &Logged) -> bool {
+        if self.is_proven(message) {
+            return self.relays();
+        }
+        // A reloaded room has forgotten the receipts for its early copies.
+        self.has_passed(message)
+            || message.seq <= self.room.log.loaded_head() && self.room.federation.early.may_have_sent(message.seq)
+    }
+
+    /// The state of a site that has given no answer about a message.
+    fn unanswered(&self, message: &Logged, has_passed: bool) -> State {
+        match self.peering.status() {
+            _ if has_passed && !(self.is_up() && self.status.is_some()) => State::Unknown,
+            _ if self.is_up() && !has_passed && !(message.is_urgent && self.peering.accepts_early_copies()) => {
+                let wait = self.status.and_then(|status| status.progress.wait_for(message.seq));
+                wait.map_or(State::InTransit, State::Queued)
+            }
+            _ if self.is_up() || self.peering.state() == PeeringState::Syncing => State::InTransit,
+            PeeringStatus::Connecting => State::InTransit,
+            PeeringStatus::Idle => State::Idle,
+            _ => State::Unreachable,
+        }
+    }
+
+    fn add_to(&self, report: &mut Report, message: &Logged) {
+        let is_proven = self.is_proven(message);
+        let has_passed = is_proven || self.has_passed(message) || message.ingress.as_ref() == Some(self.peer);
+        let unanswered = self.unanswered(message, has_passed);
+        let answer = self.status.and_then(|status| status.answers.get(message.seq));
+        let own = if is_proven { State::Stored } else { answer.and_then(States::own).unwrap_or(unanswered) };
+        report.add(&self.site, own);
+        if !self.relays() && answer.is_none() {
+            return;
+        }
+        let mut states = answer.into_iter().flat_map(States::behind);
+        for site in &self.behind {
+            let state = match states.next() {
+                Some(State::InTransit | State::Queued(_)) if !self.is_up() => State::Unknown,
+                state => state.unwrap_or(unanswered),
+            };
+            if let Some(site) = site {
+                report.add(site, state);
+            }
+        }
+        let has_list = self.status.is_some_and(|status| status.answers.sites().is_some());
+        let is_partial = self.has_hidden_sites || answer.map_or(has_passed, States::is_partial);
+        report.is_partial |= is_partial && (self.is_up() || !has_list && !self.is_replaced());
+    }
+
+    /// Whether the peer no longer connects this room to other sites.
+    fn is_replaced(&self) -> bool {
+        self.peering.direction() == Direction::Downlink
+            || self.room.federation.uplinks().any(|uplink| uplink.state() == PeeringState::Up)
+    }
+}
+
+/// A snapshot of all routes.
+pub(super) struct Routes<'a> {
+    status: &'a DeliveryStatus,
+    pub all: Vec<Route<'a>>,
+}
+
+impl<'a> Routes<'a> {
+    pub(super) fn of(room: &'a Room) -> Self {
+        let state = &room.federation;
+        let connected = state.peers().filter(|peer| state.is_up(peer)).chain([room.info.jid()]);
+        let connected = connected.map(|room| room.domain().as_str()).collect();
+        let all = state.peerings().map(|(peer, peering)| Route::new(room, peer, peering, &connected)).collect();
+        Self { status: &state.status, all }
+    }
+
+    /// The status on all sites except those behind `asker`. `None` while the message is being looked up.
+    pub(super) fn report(&self, id: &str, asker: Option<&BareJid>) -> Option<Report> {
+        let mut report = Report { local: State::Stored, sites: BTreeMap::new(), is_partial: false };
+        match &self.status.messages.get(id)?.lookup {
+            Lookup::Queued(_) | Lookup::Reading => return None,
+            Lookup::Absent if !self.status.refusals.contains(id) => report.local = State::Missing,
+            Lookup::Absent | Lookup::Removed => report.local = State::Withheld,
+            Lookup::Found(message) => {
+                for route in self.all.iter().filter(|route| Some(route.peer) != asker) {
+                    route.add_to(&mut report, message);
+                }
+            }
+        }
+        Some(report)
+    }
+
+    /// The sites on which this room reports to `asker`.
+    pub(super) fn site_list(&self, asker: &BareJid) -> Vec<Arc<str>> {
+        let mut sites = BTreeSet::new();
+        for route in self.all.iter().filter(|route| route.peer != asker) {
+            sites.insert(&route.site);
+            if route.relays() {
+                sites.extend(route.behind.iter().flatten().copied());
+            }
+        }
+        let mut bytes = 0;
+        let fits = |site: &&Arc<str>| {
+            bytes += site.len() + 1;
+            bytes <= MAX_SITE_LIST_BYTES
+        };
+        sites.into_iter().take(MAX_SITES).take_while(fits).cloned().collect()
+    }
+
+    /// The number of sites, counted once for each route.
+    pub(super) fn site_count(&self) -> usize {
+        self.all.iter().map(|route| 1 + route.behind.len()).sum()
+    }
+}
