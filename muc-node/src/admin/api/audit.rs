@@ -125,9 +125,7 @@ impl<'a> Arguments<'a> {
             Request::Occupants { room }
             | Request::Delivery { room, .. }
             | Request::Log { room, .. }
-            | Request::Search { room, .. } => {
-                Self { room: Some(room), ..none }
-            }
+            | Request::Search { room, .. } => Self { room: Some(room), ..none },
             Request::Export { jid } => Self { jid: Some(jid), ..none },
             Request::Bans { room } => Self { room: room.as_ref(), ..none },
             Request::Kick { room, user, reason } | Request::Ban { room, user, reason } => {

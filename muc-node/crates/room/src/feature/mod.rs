@@ -120,7 +120,12 @@ impl FeatureState {
     /// The earliest time at which the room can answer a rate-limited join, start a queued archive query or notify of
     /// late mentions.
     pub(crate) fn deadline(&self, outbox: &Outbox) -> Option<Duration> {
-        self.pending_joins.deadline(outbox).into_iter().chain(self.archive.deadline()).chain(self.notifier.deadline()).min()
+        self.pending_joins
+            .deadline(outbox)
+            .into_iter()
+            .chain(self.archive.deadline())
+            .chain(self.notifier.deadline())
+            .min()
     }
 
     /// Whether a join that resumes a session (XEP-0311) is waiting for the store to return the log rows that its client
