@@ -14,18 +14,17 @@ pub(crate) struct FairQueue<T> {
     /// The rooms that have not had a turn since their queue was empty.
     sparse: VecDeque<RoomId>,
     backlogged: VecDeque<RoomId>,
-    len: usize,
 }
 
 impl<T> Default for FairQueue<T> {
     fn default() -> Self {
-        Self { rooms: BTreeMap::new(), sparse: VecDeque::new(), backlogged: VecDeque::new(), len: 0 }
+        Self { rooms: BTreeMap::new(), sparse: VecDeque::new(), backlogged: VecDeque::new() }
     }
 }
 
 impl<T> FairQueue<T> {
-    pub(crate) fn len(&self) -> usize {
-        self.len
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rooms.is_empty()
     }
 
     pub(crate) fn contains(&self, room: RoomId) -> bool {
@@ -38,7 +37,6 @@ impl<T> FairQueue<T> {
             self.sparse.push_back(room);
         }
         queue.push_back(item);
-        self.len += 1;
     }
 
     pub(crate) fn front(&self) -> Option<&T> {
@@ -54,26 +52,10 @@ impl<T> FairQueue<T> {
         } else {
             self.backlogged.push_back(room);
         }
-        self.len -= 1;
         Some(item)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.rooms.values().flatten()
-    }
-
-    /// Removes and returns the items that match `take`.
-    pub(crate) fn extract(&mut self, mut take: impl FnMut(&T) -> bool) -> Vec<T> {
-        let mut taken = Vec::new();
-        for queue in self.rooms.values_mut() {
-            let (matching, kept): (VecDeque<T>, _) = std::mem::take(queue).into_iter().partition(&mut take);
-            *queue = kept;
-            taken.extend(matching);
-        }
-        self.rooms.retain(|_, queue| !queue.is_empty());
-        self.sparse.retain(|room| self.rooms.contains_key(room));
-        self.backlogged.retain(|room| self.rooms.contains_key(room));
-        self.len -= taken.len();
-        taken
     }
 }

@@ -22,7 +22,7 @@
 //! - **A domain that ignores pings** but sends stanzas gets at-most-once delivery (`silence.rs`).
 //! - **A domain from which nothing arrives,** although our S2S stream to it works, is reported as one-way, and its
 //!   occupants are notified (`one_way.rs`, `outage.rs`).
-//! - **Paths to federated sites follow their link** (`peer.rs`), and their rooms take turns (`fair_queue.rs`).
+//! - **Paths to federated sites follow their link** (`peer.rs`), and serve stanzas by class (`peer_queue.rs`).
 //! - **Egress never removes occupants.** It reports a path as [`PathState::Up`], `Suspect` or `Down`, and the rooms act
 //!   on that.
 //!
@@ -61,6 +61,7 @@ mod output;
 mod pacing;
 mod path;
 mod peer;
+mod peer_queue;
 mod queue;
 mod release;
 mod replies;

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use warren_model::{Now, PeerConfig, RoomId};
-use warren_xmpp::broadcast::LinkActivity;
+use warren_xmpp::broadcast::{LinkActivity, PeerClass};
 
 use crate::Event;
 use crate::context::Context;
@@ -145,6 +145,11 @@ impl Egress {
             }
         });
         self.finish_update();
+    }
+
+    /// The class of the next stanza for the peer `remote` apart from control traffic, if it is urgent or live.
+    pub fn overtaking_class(&self, remote: &str) -> Option<PeerClass> {
+        self.table.routes.get(self.table.find(remote)?)?.as_ref()?.queue.overtaking_class()
     }
 
     /// The delays that the link to the peer `remote` imposes on the stanzas of `room`.

@@ -1,6 +1,6 @@
 //! The output queue for one remote domain. It preserves the order of each room's output. A room with large output moves
 //! to a separate bulk queue, so that it does not delay the other rooms. The two queues take turns, even in the middle
-//! of a broadcast. Stanzas for federated rooms have a third queue, in which each room takes its own turns.
+//! of a broadcast. Stanzas for federated rooms have a third queue, which serves them by class.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -9,11 +9,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use jid::BareJid;
 use warren_model::{RoomId, Seq};
-use warren_xmpp::broadcast::{Broadcast, GroupChange};
+use warren_xmpp::broadcast::{Broadcast, GroupChange, PeerClass};
 
 use crate::confirmation::Row;
-use crate::fair_queue::FairQueue;
 use crate::pacing::Pacer;
+use crate::peer_queue::PeerQueue;
 use crate::splice;
 
 /// An item in a path's queue.
@@ -29,7 +29,7 @@ pub(crate) enum Item {
     /// One or more complete stanzas for a single recipient.
     Send { room: RoomId, bytes: Bytes, row: Option<Row> },
     /// One stanza to a federated room.
-    Peer { room: RoomId, bytes: Bytes },
+    Peer { room: RoomId, class: PeerClass, bytes: Bytes },
     /// A change to the room's recipients at this domain, such as a join or a leave. It applies to the broadcasts queued
     /// after it, and not to earlier ones.
     Group {
@@ -137,7 +137,7 @@ pub(crate) struct Queue {
     pacer: Pacer,
     /// The stanzas for federated rooms, and the unlogged stanzas that a room has queued behind them. This queue is
     /// written while the other two are empty.
-    peers: FairQueue<Entry>,
+    peers: PeerQueue<Entry>,
     /// Whether the next item comes from the bulk queue.
     bulk_turn: bool,
     /// The bytes written from `items` since the bulk queue's last turn.
@@ -166,6 +166,10 @@ impl Queue {
         self.peers.len() > 0
     }
 
+    pub(crate) fn overtaking_class(&self) -> Option<PeerClass> {
+        self.peers.overtaking_class()
+    }
+
     pub(crate) fn size(&self) -> Size {
         self.size
     }
@@ -182,9 +186,9 @@ impl Queue {
         let size = Size { wire, memory };
         self.size.add(size);
         match item {
-            Item::Peer { room, .. } => self.peers.push(room, Entry { item, size }),
+            Item::Peer { room, class, .. } => self.peers.push(room, class, bytes, Entry { item, size }),
             Item::Send { room, row: None, .. } if self.peers.contains(room) => {
-                self.peers.push(room, Entry { item, size });
+                self.peers.push(room, PeerClass::Ordered, bytes, Entry { item, size });
             }
             _ => self.items.push_back(Entry { item, size }),
         }

@@ -33,10 +33,10 @@ impl Egress {
             Output::Group { remote, version, change } => {
                 self.change_group(room, jid, &remote, version, change, now.mono);
             }
-            Output::Peer { peer, bytes } => {
+            Output::Peer { peer, class, bytes } => {
                 let slot = self.table.find_or_create(peer.domain().as_str(), now.mono);
                 let len = bytes.len();
-                self.table.push(slot, Item::Peer { room, bytes }, len, now.mono);
+                self.table.push(slot, Item::Peer { room, class, bytes }, len, now.mono);
             }
             Output::Replay { remote, mark } => {
                 if let Some(slot) = self.table.find(&remote) {

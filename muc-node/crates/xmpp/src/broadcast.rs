@@ -37,6 +37,25 @@ pub struct LinkActivity {
     pub blocked_until: Duration,
 }
 
+/// The priority of a stanza on the link to a federated site, highest first.
+///
+/// A room's stanzas of one class keep their order, and no stanza passes an earlier [`Self::Control`] stanza of its room.
+/// Any other order is possible, because the lower classes have a guaranteed share of the link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PeerClass {
+    /// Small stanzas whose meaning does not depend on the room's earlier output, such as acknowledgements.
+    Control,
+    /// Urgent messages that pass the backlog.
+    Urgent,
+    /// Other new messages that pass the backlog.
+    Live,
+    /// The room's ordered stream, which includes the backlog.
+    #[default]
+    Ordered,
+    /// A stanza of the ordered stream that no later stanza of the room may pass, such as a join.
+    Barrier,
+}
+
 /// Identifies one client session of an occupant while the room is in memory. The id is not stored: a reloaded room
 /// assigns new ids, and announces them with [`GroupChange::Reset`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -71,6 +90,8 @@ pub enum Output {
     Peer {
         /// The address of the peer room.
         peer: BareJid,
+        /// The stanza's priority on the link.
+        class: PeerClass,
         /// The complete stanza.
         bytes: Bytes,
     },

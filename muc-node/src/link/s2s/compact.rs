@@ -6,17 +6,18 @@
 //! | [`handshake`] | S2S thread | Authenticates the peer after TLS, or falls back to XML |
 //! | [`connection`] | S2S thread | Reads and writes an established connection |
 //! | [`chunk`], [`window`] | S2S thread | Acknowledgements, flow control and measurements |
-//! | [`links`], [`peer`] | Event loop | Chooses one connection per peer, and relays output between the nodes of a site |
+//! | [`links`], [`peer`] | Event loop | Chooses one connection per peer |
+//! | [`feed`] | Event loop | Passes the output of all nodes of the site to that connection |
 
 mod chunk;
 mod connection;
+mod feed;
 pub(super) mod handshake;
 mod links;
 mod negotiations;
 mod peer;
 mod window;
 
-use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 use warren_model::{FlavourHint, PeerConfig};
 
@@ -54,8 +55,8 @@ pub(super) enum Event {
         /// Whether this site opened the connection.
         dialled: bool,
         /// The event loop either drops this sender to reject the connection, or sends it the channel for output. That
-        /// channel holds at most one buffer of whole stanzas per [`Event::Writable`], and closing it ends the link.
-        adopt: oneshot::Sender<mpsc::UnboundedReceiver<Bytes>>,
+        /// channel is bounded by the rules of [`feed`], and closing it ends the link.
+        adopt: oneshot::Sender<mpsc::UnboundedReceiver<feed::Buffer>>,
     },
     /// The connection takes one buffer with about this many bytes of XML.
     Writable(usize),

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use warren_egress::LinkReport;
 use warren_model::{PeerConfig, PeerTimers};
 use warren_xmpp::broadcast::Output;
+use warren_xmpp::broadcast::PeerClass::{self, Control, Live, Ordered, Urgent};
 
 use crate::world::{World, settings};
 
@@ -18,9 +19,19 @@ impl World {
         world
     }
 
+    fn with_compact_link() -> Self {
+        let mut world = Self::with_slow_peer();
+        world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+        world
+    }
+
     fn send_to_peer(&mut self, room: u64, id: &str) {
+        self.send_to_peer_as(room, Ordered, id);
+    }
+
+    fn send_to_peer_as(&mut self, room: u64, class: PeerClass, id: &str) {
         let bytes = Bytes::from(format!("<message to='r@{PEER}' id='{id}'/>"));
-        self.release(room, None, Output::Peer { peer: format!("r@{PEER}").parse().unwrap(), bytes });
+        self.release(room, None, Output::Peer { peer: format!("r@{PEER}").parse().unwrap(), class, bytes });
     }
 
     /// Writes at most `count` stanzas to the peer, and returns their ids, or the domain for a ping.
@@ -35,8 +46,7 @@ impl World {
 
 #[test]
 fn rooms_take_turns_and_a_room_without_a_backlog_goes_first() {
-    let mut world = World::with_slow_peer();
-    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    let mut world = World::with_compact_link();
     for (room, id) in [(1, "a1"), (1, "a2"), (1, "a3"), (2, "b1"), (2, "b2")] {
         world.send_to_peer(room, id);
     }
@@ -65,8 +75,7 @@ fn slow_xml_stream_gets_no_second_ping_and_keeps_its_queue_while_bytes_move() {
 
 #[test]
 fn idle_compact_link_is_redialled_after_it_closes() {
-    let mut world = World::with_slow_peer();
-    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    let mut world = World::with_compact_link();
     world.wait(3_600_000);
     assert_eq!(world.egress.domains_with_output().count(), 0);
     world.egress.stream_lost(PEER, false, world.now);
@@ -76,8 +85,7 @@ fn idle_compact_link_is_redialled_after_it_closes() {
 
 #[test]
 fn idle_compact_link_to_a_suspended_peer_is_not_redialled() {
-    let mut world = World::with_slow_peer();
-    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    let mut world = World::with_compact_link();
     let peer = PeerConfig { domain: PEER.into(), slow: true, suspended: true, ..PeerConfig::default() };
     world.egress.set_peers([&peer], world.now);
     world.wait(3_600_000);
@@ -88,8 +96,7 @@ fn idle_compact_link_to_a_suspended_peer_is_not_redialled() {
 
 #[test]
 fn failed_connection_reports_the_dropped_stanzas_once() {
-    let mut world = World::with_slow_peer();
-    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    let mut world = World::with_compact_link();
     world.send_to_peer(1, "written");
     assert_eq!(world.write_to_peer(1), ["written"]);
     let report = format!("{PEER} dropped after {:?}", world.now.mono);
@@ -98,5 +105,43 @@ fn failed_connection_reports_the_dropped_stanzas_once() {
     for expected in [1, 0] {
         world.egress.unreachable(PEER, world.now);
         assert_eq!(world.events().iter().filter(|event| **event == report).count(), expected);
+    }
+}
+
+#[test]
+fn classes_are_served_by_priority_across_rooms() {
+    let mut world = World::with_compact_link();
+    for (room, class, id) in
+        [(1, Ordered, "o"), (2, Live, "l"), (1, Urgent, "u1"), (1, Urgent, "u2"), (3, Control, "c")]
+    {
+        world.send_to_peer_as(room, class, id);
+    }
+    assert_eq!(world.egress.overtaking_class(PEER), Some(Urgent));
+    assert_eq!(world.write_to_peer(4), ["c", "u1", "u2", "l"]);
+    assert_eq!(world.egress.overtaking_class(PEER), None);
+    assert_eq!(world.write_to_peer(9), ["o"]);
+}
+
+#[test]
+fn failed_connection_drops_urgent_stanzas_too() {
+    let mut world = World::with_compact_link();
+    world.send_to_peer_as(1, Ordered, "join");
+    world.send_to_peer_as(1, Urgent, "dropped");
+    world.egress.unreachable(PEER, world.now);
+    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    world.send_to_peer_as(1, Urgent, "new");
+    assert_eq!(world.write_to_peer(9), ["new"]);
+}
+
+#[test]
+fn backlog_keeps_a_quarter_of_the_link_under_a_flood() {
+    for class in [Urgent, Live] {
+        let mut world = World::with_compact_link();
+        for _ in 0..600 {
+            world.send_to_peer(1, "old");
+            world.send_to_peer_as(1, class, "new");
+        }
+        let written = world.write_to_peer(700);
+        assert_eq!(written[300..].iter().filter(|id| *id == "old").count(), 100, "{class:?}");
     }
 }

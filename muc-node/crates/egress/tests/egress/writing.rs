@@ -7,7 +7,7 @@ use jid::Jid;
 use smallvec::smallvec;
 use warren_egress::Settings;
 use warren_model::Seq;
-use warren_xmpp::broadcast::{Broadcast, GroupChange, Output};
+use warren_xmpp::broadcast::{Broadcast, GroupChange, Output, PeerClass};
 
 use crate::world::{SERVICE_DOMAIN, World, broadcast, member, room, settings};
 
@@ -147,7 +147,8 @@ fn transient_output_triggers_no_ping() {
     let mut world = World::open(settings(), &["x.lit"]);
     world.broadcast(1, None);
     world.send(1, "u1@x.lit/r", "pm", None);
-    world.release(1, None, Output::Peer { peer: room(1), bytes: Bytes::from_static(b"<message to='p' id='p'/>") });
+    let bytes = Bytes::from_static(b"<message to='p' id='p'/>");
+    world.release(1, None, Output::Peer { peer: room(1), class: PeerClass::Ordered, bytes });
     world.write();
     world.wait(10_000);
     assert!(!world.write().contains(&"ping x.lit".to_owned()));

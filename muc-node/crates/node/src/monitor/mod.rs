@@ -141,7 +141,7 @@ impl Monitor {
     ) {
         for effect in effects {
             match (effect, input) {
-                (Effect::Out(Output::Peer { peer, bytes }), _) => {
+                (Effect::Out(Output::Peer { peer, bytes, .. }), _) => {
                     if let Some(peer) = self.peer(peer.domain().as_str(), site) {
                         peer.traffic.bytes_sent += bytes.len() as u64;
                     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::{Now, Query, Row};
-use warren_xmpp::broadcast::{Audience, Output};
+use warren_xmpp::broadcast::{Audience, Output, PeerClass};
 use warren_xmpp::{Condition, El, ErrorType, Head, error_reply, result_reply};
 
 use super::Occupants;
@@ -76,9 +76,14 @@ impl Outbox {
         self.push(Effect::Out(Output::Send { to: to.clone(), bytes, seq: None }));
     }
 
-    /// Sends a stanza to a peer room.
+    /// Sends a stanza to a peer room, as part of the ordered stream.
     pub(crate) fn send_to_peer(&mut self, peer: &BareJid, bytes: Bytes) {
-        self.push(Effect::Out(Output::Peer { peer: peer.clone(), bytes }));
+        self.send_to_peer_as(peer, PeerClass::Ordered, bytes);
+    }
+
+    /// Sends a stanza to a peer room. It may pass the room's earlier stanzas of a lower class.
+    pub(crate) fn send_to_peer_as(&mut self, peer: &BareJid, class: PeerClass, bytes: Bytes) {
+        self.push(Effect::Out(Output::Peer { peer: peer.clone(), class, bytes }));
     }
 
     /// Replies with an error, unless RFC 6120 8.3.1 forbids a reply to the stanza.
@@ -159,7 +164,7 @@ impl Outbox {
     /// The recipient and the size of each stanza sent to a federated room since [`Self::mark`] returned `mark`.
     pub(crate) fn peer_stanzas_since(&self, mark: usize) -> impl Iterator<Item = (&BareJid, usize)> {
         self.effects.iter().skip(mark).filter_map(|effect| match effect {
-            Effect::Out(Output::Peer { peer, bytes }) => Some((peer, bytes.len())),
+            Effect::Out(Output::Peer { peer, bytes, .. }) => Some((peer, bytes.len())),
             _ => None,
         })
     }

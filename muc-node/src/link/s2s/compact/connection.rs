@@ -4,15 +4,17 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Buf, BytesMut};
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use warren_compact::{Codec, Control, Event as Decoded};
+use warren_mesh::grpc::proto::peer_link::Priority;
 use warren_tls::BoxedIo;
 use warren_xmpp::elements;
 
 use super::chunk::{self, Flags};
+use super::feed::Buffer;
 use super::handshake::{Channel, Established};
 use super::window::Window;
 use super::{End, Event, Rank};
@@ -32,6 +34,8 @@ const ACK_TIMEOUT_ROUND_TRIPS: u32 = 4;
 /// How long an acknowledgement or a partly filled chunk waits for more data to share its record. It is below the
 /// kernel's minimum delay for its own acknowledgement, so that one can share the packet too.
 const LINGER: Duration = Duration::from_millis(20);
+/// The further wait of a partly filled chunk behind a slow segment. It gives a busy event loop time to fill the chunk.
+const SLOW_LINGER: Duration = Duration::from_secs(1);
 /// A low estimate of how much larger XML is than its frames. It converts free space to an amount of output.
 const XML_EXPANSION: usize = 4;
 /// Bounds the decoded stanzas that wait for the event loop, because a small frame can expand to a large stanza.
@@ -66,6 +70,7 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
         ack_at: now,
         frames: BytesMut::new(),
         frames_at: now,
+        overtaking_bytes: 0,
         last_write: now,
         awaits_output: false,
         has_moved: false,
@@ -110,6 +115,8 @@ struct Connection {
     frames: BytesMut,
     /// When those frames are due, although they do not fill a chunk.
     frames_at: Instant,
+    /// The length of `frames` up to the end of the last urgent or live message.
+    overtaking_bytes: usize,
     last_write: Instant,
     /// An [`Event::Writable`] has not been answered yet.
     awaits_output: bool,
@@ -121,7 +128,7 @@ struct Connection {
 
 impl Connection {
     /// Returns why the connection has ended. The value is meaningless if this side had started to close.
-    async fn run(&mut self, io: BoxedIo, mut output: mpsc::UnboundedReceiver<Bytes>) -> End {
+    async fn run(&mut self, io: BoxedIo, mut output: mpsc::UnboundedReceiver<Buffer>) -> End {
         let (mut reader, mut writer) = tokio::io::split(io);
         let (mut input, mut unwritten, mut is_writing) = (vec![0; 16 << 10], BytesMut::new(), false);
         let stanzas = self.shared.stanzas.clone();
@@ -143,8 +150,8 @@ impl Connection {
                     Ok(()) => is_writing = false,
                     Err(error) => break End::Lost(error.to_string()),
                 },
-                xml = output.recv(), if self.closing.is_none() => match xml {
-                    Some(xml) => self.encode(&xml),
+                buffer = output.recv(), if self.closing.is_none() => match buffer {
+                    Some(buffer) => self.encode(&buffer),
                     None => self.close(End::Clean, &Control::Close { condition: String::new(), text: String::new() }),
                 },
                 permit = stanzas.reserve(), if !self.batch.is_empty() => {
@@ -256,21 +263,24 @@ impl Connection {
         self.closing = Some((reason, Instant::now() + CLOSE_TIMEOUT));
     }
 
-    fn encode(&mut self, xml: &[u8]) {
+    fn encode(&mut self, buffer: &Buffer) {
         self.awaits_output = false;
         if self.frames.is_empty() {
             self.frames_at = Instant::now() + LINGER;
         }
         let mut out = Vec::new();
-        for stanza in elements(xml) {
+        for stanza in elements(&buffer.xml) {
             if let Err(error) = self.codec.encode_xml(stanza, &mut out) {
                 tracing::warn!(domain = self.domain, "dropping a stanza for the compact link: {error}");
             }
         }
         self.frames.extend_from_slice(&out);
+        if buffer.priority > Priority::Ordered {
+            self.overtaking_bytes = self.frames.len();
+        }
     }
 
-    /// Asks for output only when it can be sent at once. Other output stays in egress, where rooms take turns.
+    /// Asks for output only when it can be sent at once. Other output stays in egress, which schedules it.
     fn request_output(&mut self) {
         let missing = self.window.chunk_bytes().saturating_sub(self.frames.len());
         if missing > 0 && self.window.is_open() && !self.awaits_output && self.closing.is_none() {
@@ -279,12 +289,16 @@ impl Connection {
         }
     }
 
-    /// When the waiting frames are due. `None` if there are none, or the window is closed.
+    /// When the waiting frames are due. `None` if there are none, or they must wait for the window.
     fn data_at(&self) -> Option<Instant> {
         let is_closing = self.closing.is_some();
-        let is_urgent = is_closing || self.frames.len() >= self.window.chunk_bytes();
-        let due = if is_urgent { self.last_write } else { self.frames_at };
-        (!self.frames.is_empty() && (is_closing || self.window.is_open())).then_some(due)
+        let overtakes = self.overtaking_bytes > 0 && self.window.has_reserve_for(self.overtaking_bytes);
+        let is_forced = is_closing || overtakes && !self.window.is_open();
+        let is_due = is_forced || self.frames.len() >= self.window.chunk_bytes();
+        let may_wait = !overtakes && self.window.has_slow_segment_in_transit();
+        let linger = if may_wait { SLOW_LINGER } else { Duration::ZERO };
+        let due = if is_due { self.last_write } else { self.frames_at + linger };
+        (!self.frames.is_empty() && (is_forced || self.window.is_open())).then_some(due)
     }
 
     fn keepalive_at(&self) -> Option<Instant> {
@@ -301,6 +315,7 @@ impl Connection {
     fn next_chunk(&mut self, now: Instant) -> Option<Vec<u8>> {
         self.next_write_at().filter(|at| now >= *at)?;
         let bytes = if self.data_at().is_some() { self.frames.len().min(self.window.chunk_bytes()) } else { 0 };
+        self.overtaking_bytes = self.overtaking_bytes.saturating_sub(bytes);
         let mut request = bytes > 0 && self.window.send(bytes, now);
         if self.keepalive_at().is_some_and(|at| now >= at) {
             self.window.request(now);

@@ -232,10 +232,7 @@ impl Links {
         let waiting = egress.domains_with_output().chain(egress.domains_with_replies());
         let waiting: BTreeSet<_> = waiting.filter(|domain| self.carries(domain)).cloned().collect();
         self.update_all(|domain, peer| {
-            peer.flush(|max_bytes| {
-                let mut xml = Vec::new();
-                (waiting.contains(domain) && node.write_to(domain, &mut xml, max_bytes, now) > 0).then(|| xml.into())
-            });
+            peer.flush(|demand| if waiting.contains(domain) { demand.take(node, domain, now) } else { None });
         });
     }
 

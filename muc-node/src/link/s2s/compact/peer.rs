@@ -6,14 +6,14 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::sync::mpsc;
-use warren_mesh::grpc::proto::peer_link::{Holding, Output, Released, What};
+use warren_mesh::grpc::proto::peer_link::{Holding, Output, Priority, Released, What};
 use warren_model::Incarnation;
 use warren_node::{Input, LinkReport};
 use warren_stream::{Backoff, CloseReason};
 use warren_xmpp::StreamCondition;
 
+use super::feed::{Buffer, Demand, Feed};
 use super::{End, Rank};
 
 /// A connection that ends within this time counts as a failed attempt.
@@ -76,13 +76,7 @@ struct Local {
     rank: Rank,
     dialled: bool,
     since: Duration,
-    output: mpsc::UnboundedSender<Bytes>,
-    is_writable: bool,
-    write_bytes: usize,
-    /// The output of other nodes, at most one buffer from each.
-    relayed: VecDeque<(Incarnation, Bytes)>,
-    /// This node's own output and relayed output take turns.
-    is_own_turn: bool,
+    feed: Feed,
 }
 
 /// A connection of another node.
@@ -92,8 +86,8 @@ struct Remote {
     rank: Rank,
     dialled: bool,
     write_bytes: usize,
-    /// The size of the buffer that the holder has not passed to the connection yet.
-    unwritten_bytes: usize,
+    /// The priority and size of each buffer that the holder has not passed to the connection yet.
+    unwritten: VecDeque<(Priority, usize)>,
 }
 
 impl Peer {
@@ -173,14 +167,12 @@ impl Peer {
     }
 
     /// Makes a new connection the route, unless a better one is known. Returns the connection's channel for output.
-    pub fn adopt(&mut self, rank: Rank, dialled: bool, now: Duration) -> Option<mpsc::UnboundedReceiver<Bytes>> {
+    pub fn adopt(&mut self, rank: Rank, dialled: bool, now: Duration) -> Option<mpsc::UnboundedReceiver<Buffer>> {
         if self.rank() >= Some(rank) {
             return None;
         }
         let (output, receiver) = mpsc::unbounded_channel();
-        let relayed = VecDeque::new();
-        let local =
-            Local { rank, dialled, since: now, output, is_writable: false, write_bytes: 0, relayed, is_own_turn: true };
+        let local = Local { rank, dialled, since: now, feed: Feed::new(output) };
         self.replace_route(Route::Local(local));
         self.report(LinkReport { compact: true, ..LinkReport::default() });
         // Announce the connection first, so that no other node starts to dial in between.
@@ -192,7 +184,7 @@ impl Peer {
         if let Route::Local(local) = &mut self.route
             && local.rank == rank
         {
-            (local.is_writable, local.write_bytes) = (true, write_bytes);
+            local.feed.on_writable(write_bytes);
         }
     }
 
@@ -229,32 +221,23 @@ impl Peer {
         self.effects.extend(self.holding(report).map(|holding| Effect::Send(None, holding)));
     }
 
-    /// Passes one buffer to the route, if it takes one. `write` returns about the given number of bytes of this node's
-    /// own output.
-    pub fn flush(&mut self, mut write: impl FnMut(usize) -> Option<Bytes>) {
+    /// Passes output to the route as far as it accepts it. `write` returns this node's own output.
+    pub fn flush(&mut self, mut write: impl FnMut(Demand) -> Option<Buffer>) {
         match &mut self.route {
-            Route::Local(local) if local.is_writable => {
-                let own = if local.is_own_turn || local.relayed.is_empty() { write(local.write_bytes) } else { None };
-                local.is_own_turn = own.is_none();
-                let relayed = || {
-                    let (node, xml) = local.relayed.pop_front()?;
+            Route::Local(local) => {
+                for node in local.feed.flush(write) {
                     self.effects.push(Effect::Send(Some(node), What::Written(local.rank.0)));
-                    Some(xml)
-                };
-                if let Some(xml) = own.or_else(relayed) {
-                    local.is_writable = false;
-                    // If the connection has ended, its `Closed` event reports the loss.
-                    drop(local.output.send(xml));
                 }
             }
-            Route::Remote(remote) if remote.unwritten_bytes == 0 => {
-                if let Some(xml) = write(remote.write_bytes.max(1)) {
-                    remote.unwritten_bytes = xml.len();
-                    let output = What::Output(Output { rank: remote.rank.0, xml });
+            Route::Remote(remote) => {
+                let above = remote.unwritten.back().map(|(priority, _)| *priority);
+                if let Some(Buffer { xml, priority }) = write(Demand { bytes: remote.write_bytes, above }) {
+                    remote.unwritten.push_back((priority, xml.len()));
+                    let output = What::Output(Output { rank: remote.rank.0, xml, priority: priority.into() });
                     self.effects.push(Effect::Send(Some(remote.holder), output));
                 }
             }
-            _ => {}
+            Route::None => {}
         }
     }
 
@@ -268,7 +251,7 @@ impl Peer {
     pub fn on_disconnected(&mut self, node: Incarnation, now: Duration) {
         self.diallers.remove(&node);
         match &mut self.route {
-            Route::Local(local) => local.relayed.retain(|(from, _)| *from != node),
+            Route::Local(local) => local.feed.forget(node),
             Route::Remote(remote) if remote.holder == node => self.lose_route(false, Duration::ZERO, now),
             _ => {}
         }
@@ -300,9 +283,11 @@ impl Peer {
                 self.lose_route(released.clean, Duration::from_millis(released.retry_millis.into()), now);
             }
             (What::Output(output), Route::Local(local)) if local.rank.0 == output.rank => {
-                local.relayed.push_back((from, output.xml));
+                local.feed.relay(from, Buffer { priority: output.priority(), xml: output.xml });
             }
-            (What::Written(rank), Route::Remote(remote)) if remote.rank.0 == rank => remote.unwritten_bytes = 0,
+            (What::Written(rank), Route::Remote(remote)) if remote.rank.0 == rank => {
+                remote.unwritten.pop_front();
+            }
             // The message concerns a connection that has ended. Its sender learns of that too, and resynchronises.
             (What::Released(_) | What::Output(_) | What::Written(_), _) => {}
         }
@@ -312,7 +297,7 @@ impl Peer {
     fn follow(&mut self, holder: Incarnation, holding: Holding) {
         let rank = Rank(holding.rank);
         if self.rank() < Some(rank) {
-            let remote = Remote { holder, rank, dialled: holding.dialled, write_bytes: 0, unwritten_bytes: 0 };
+            let remote = Remote { holder, rank, dialled: holding.dialled, write_bytes: 0, unwritten: VecDeque::new() };
             self.replace_route(Route::Remote(remote));
             self.abandon_attempt();
         }
@@ -320,10 +305,11 @@ impl Peer {
             && remote.rank == rank
         {
             remote.write_bytes = holding.write_bytes as usize;
+            let unwritten_bytes: usize = remote.unwritten.iter().map(|(_, bytes)| bytes).sum();
             let report = LinkReport {
                 compact: true,
                 round_trip: Duration::from_millis(holding.round_trip_millis.into()),
-                pending_bytes: holding.pending_bytes as usize + remote.unwritten_bytes,
+                pending_bytes: holding.pending_bytes as usize + unwritten_bytes,
                 receiving: holding.receiving,
                 moved: holding.moved,
             };
@@ -333,13 +319,12 @@ impl Peer {
 
     fn holding(&self, report: LinkReport) -> Option<What> {
         let Route::Local(local) = &self.route else { return None };
-        let relayed_bytes: usize = local.relayed.iter().map(|(_, xml)| xml.len()).sum();
         Some(What::Holding(Holding {
             rank: local.rank.0,
             dialled: local.dialled,
-            write_bytes: saturate(local.write_bytes),
+            write_bytes: saturate(local.feed.write_bytes()),
             round_trip_millis: saturate(report.round_trip.as_millis()),
-            pending_bytes: saturate(report.pending_bytes + relayed_bytes),
+            pending_bytes: saturate(report.pending_bytes + local.feed.relayed_bytes()),
             receiving: report.receiving,
             moved: report.moved,
         }))

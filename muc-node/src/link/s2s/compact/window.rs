@@ -15,10 +15,16 @@ use crate::link::s2s::traffic::Estimate;
 const MAX_WINDOW_BYTES: usize = 1 << 20;
 /// The queueing delay that the window allows is half a round trip, and at least this.
 const MIN_QUEUE_DELAY: Duration = Duration::from_millis(500);
+/// The chunks by which urgent and live messages may exceed the window.
+const RESERVE_CHUNKS: usize = 3;
+/// If one segment occupies the link for this long, a spare segment in its queue delays urgent messages too much.
+const SLOW_SEGMENT_TIME: Duration = Duration::from_secs(4);
 /// Data asks for an acknowledgement at least this often, so that an outage is noticed when it delays a message.
 const REQUEST_INTERVAL: Duration = Duration::from_secs(20);
 /// The bytes of a TCP segment that are not chunk data: TCP timestamps, the TLS record's framing and the chunk header.
 const SEGMENT_OVERHEAD_BYTES: usize = 12 + 22 + 2;
+/// The same with the IP and TCP headers.
+const PACKET_OVERHEAD_BYTES: usize = SEGMENT_OVERHEAD_BYTES + 40;
 
 /// The sending side's view of one connection. All sizes count chunk data.
 #[derive(Debug)]
@@ -35,6 +41,12 @@ pub(super) struct Window {
     delivered: Delivered,
     /// The round trip without queueing.
     base_round_trip: Option<Duration>,
+    /// The data of the request that measured `base_round_trip`.
+    base_bytes: usize,
+    /// The time between the last two acknowledgements of a full window, per segment.
+    last_ack_interval: Duration,
+    /// The time for which a segment occupies the link, if that is at least [`SLOW_SEGMENT_TIME`].
+    slow_segment_time: Option<Duration>,
     smoothed_round_trip: Option<Duration>,
     bytes_per_second: Option<u64>,
 }
@@ -71,6 +83,9 @@ impl Window {
             requested: 0,
             delivered: Delivered { bytes: 0, at: now },
             base_round_trip: None,
+            base_bytes: 0,
+            last_ack_interval: Duration::MAX,
+            slow_segment_time: None,
             smoothed_round_trip: None,
             bytes_per_second: None,
         }
@@ -84,6 +99,16 @@ impl Window {
     /// Whether a further chunk may be sent. Always true while no acknowledgement is expected.
     pub fn is_open(&self) -> bool {
         self.requests.is_empty() || self.requested + self.unrequested < self.size
+    }
+
+    /// Whether `bytes` that end with an urgent or live message may be sent although the window is closed.
+    pub fn has_reserve_for(&self, bytes: usize) -> bool {
+        self.requested + self.unrequested + bytes <= self.size + RESERVE_CHUNKS * self.chunk_bytes()
+    }
+
+    /// Whether a segment that occupies the link for seconds is in transit.
+    pub fn has_slow_segment_in_transit(&self) -> bool {
+        self.slow_segment_time.is_some() && self.requested >= self.min_chunk_bytes / 2
     }
 
     /// The data that outstanding requests cover.
@@ -112,7 +137,8 @@ impl Window {
         }
         self.unrequested += bytes;
         let is_due = self.last_request.is_none_or(|last| now >= last + REQUEST_INTERVAL);
-        let requests = is_due || self.unrequested >= self.chunk_bytes();
+        let takes_last_place = self.slow_segment_time.is_some() && !self.is_open();
+        let requests = is_due || takes_last_place || self.unrequested >= self.chunk_bytes();
         if requests {
             self.request(now);
         }
@@ -137,6 +163,9 @@ impl Window {
     pub fn acknowledge(&mut self, now: Instant) -> Option<usize> {
         let request = self.requests.pop_front()?;
         self.requested -= request.bytes;
+        if request.fills_window && request.bytes >= self.min_chunk_bytes {
+            self.record_ack_interval(now - self.delivered.at.max(request.sent_at), request.bytes);
+        }
         self.delivered = Delivered { bytes: self.delivered.bytes + request.bytes as u64, at: now };
 
         let sample = now - request.sent_at;
@@ -147,6 +176,9 @@ impl Window {
             base => base.unwrap_or(sample).min(sample),
         };
         self.base_round_trip = Some(base);
+        if sample == base {
+            self.base_bytes = request.bytes;
+        }
 
         if request.bytes > 0 {
             let micros = (now - request.delivered_before.at).as_micros().max(1);
@@ -160,9 +192,35 @@ impl Window {
             let target = u128::from(rate) * (base + (base / 2).max(MIN_QUEUE_DELAY)).as_millis() / 1000;
             let max = (2 * self.size).min(MAX_WINDOW_BYTES);
             self.size = usize::try_from(target).unwrap_or(max).clamp(2 * self.min_chunk_bytes, max);
+            self.size = self.size.min(self.slow_link_size(base).unwrap_or(max));
         }
         Some(request.bytes)
     }
+
+    /// Measures a segment's transmission time from the spacing of acknowledgements (packet pair). The shorter of two
+    /// intervals counts, because the link may have been idle during the other.
+    fn record_ack_interval(&mut self, interval: Duration, bytes: usize) {
+        let interval = scale(interval, self.min_chunk_bytes, bytes);
+        let sample = interval.min(std::mem::replace(&mut self.last_ack_interval, interval));
+        let smoothed = self.slow_segment_time.map_or(sample, |before| (before * 3 + sample) / 4);
+        self.slow_segment_time = (smoothed >= SLOW_SEGMENT_TIME).then_some(smoothed);
+    }
+
+    /// If segments are slow, the size that keeps the link busy without a spare segment in its queue.
+    fn slow_link_size(&self, base: Duration) -> Option<usize> {
+        let segment_time = self.slow_segment_time?;
+        let unfilled = self.min_chunk_bytes.saturating_sub(self.base_bytes);
+        let full_round_trip = base + scale(segment_time, unfilled, self.min_chunk_bytes + PACKET_OVERHEAD_BYTES);
+        // Rounds up from a third of a segment, because jitter makes the measured segment time too short.
+        let segments = (full_round_trip + segment_time * 2 / 3).as_millis() / segment_time.as_millis();
+        // Even a short chunk takes the last place, because its headers and acknowledgements also occupy the link.
+        Some((usize::try_from(segments).ok()?.max(2) - 1) * self.min_chunk_bytes + 1)
+    }
+}
+
+fn scale(time: Duration, numerator: usize, denominator: usize) -> Duration {
+    let factor = |bytes: usize| u32::try_from(bytes).unwrap_or(u32::MAX);
+    time * factor(numerator) / factor(denominator)
 }
 
 #[cfg(test)]
@@ -207,7 +265,10 @@ mod tests {
     fn the_window_fills_any_link_and_keeps_its_queue_short() {
         for (segment, rate, round_trip_ms, max_queue_ms) in [
             (256, 7, 30_000, 70_000),
-            (256, 28, 4_000, 12_000),
+            (256, 28, 4_000, 4_000),
+            (256, 28, 6_000, 2_000),
+            (256, 28, 12_000, 4_000),
+            (256, 110, 4_500, 6_000),
             (256, 280, 30_000, 27_000),
             (536, 1_000, 600, 1_500),
             (536, 1_000_000, 1, 600),
@@ -230,6 +291,16 @@ mod tests {
         link.run(1_000, round_trip, Duration::from_mins(5));
         let (used, queue) = link.run(1_000, round_trip, Duration::from_mins(1));
         assert!(used >= 90 && queue < Duration::from_secs(1), "{used} %, {queue:?}");
+    }
+
+    #[test]
+    fn the_window_grows_when_a_very_slow_link_speeds_up() {
+        let mut link = Saturated::new(256);
+        let round_trip = Duration::from_secs(10);
+        link.run(14, round_trip, Duration::from_mins(5));
+        link.run(280, round_trip, Duration::from_mins(3));
+        let (used, _) = link.run(280, round_trip, Duration::from_mins(2));
+        assert!(used >= 90, "{used} %");
     }
 
     #[test]

@@ -25,7 +25,7 @@ struct Side {
     shared: Arc<Shared>,
     events: mpsc::UnboundedReceiver<StreamEvent>,
     stanzas: mpsc::Receiver<Vec<Inbound>>,
-    output: Option<mpsc::UnboundedSender<Bytes>>,
+    output: Option<mpsc::UnboundedSender<Buffer>>,
     _shutdown: watch::Sender<bool>,
 }
 
@@ -70,7 +70,11 @@ impl Side {
     async fn send(&mut self, body: &str) {
         let event = self.next_event().await;
         assert!(matches!(event, Event::Writable(_)), "{event:?}");
-        self.output.as_ref().unwrap().send(message(self.index, body).into()).unwrap();
+        self.push(body, Priority::Ordered);
+    }
+
+    fn push(&self, body: &str, priority: Priority) {
+        self.output.as_ref().unwrap().send(Buffer { xml: message(self.index, body).into(), priority }).unwrap();
     }
 
     async fn receive(&mut self, count: usize) -> String {
@@ -170,6 +174,22 @@ async fn large_stanzas_cross_in_both_directions_at_75_bits_per_second() {
     assert!(there.contains(&body) && back.contains(&body));
     assert!(start.elapsed() > Duration::from_mins(15));
     assert!(matches!(dialler.traffic().estimate().bytes_per_second, Some(6..=10)), "{:?}", dialler.traffic());
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_short_overtaking_message_exceeds_the_window() {
+    for (priority, bytes, is_sent) in
+        [(Priority::Urgent, 64, true), (Priority::Urgent, 4000, false), (Priority::Ordered, 64, false)]
+    {
+        let ([mut dialler, _acceptor], cut) = connect(true, Duration::ZERO).await;
+        cut.store(true, Ordering::Relaxed);
+        dialler.send(&noise(900)).await;
+        sleep(Duration::from_secs(1)).await;
+        let before = dialler.traffic().totals().sent;
+        dialler.push(&noise(bytes), priority);
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(dialler.traffic().totals().sent > before, is_sent, "{priority:?}, {bytes} bytes");
+    }
 }
 
 #[tokio::test(start_paused = true)]

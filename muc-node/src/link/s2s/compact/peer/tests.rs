@@ -49,13 +49,15 @@ impl Nodes {
     }
 
     fn write(&mut self, node: usize, xml: &'static str) -> bool {
-        let mut is_taken = false;
-        self.peers[node].flush(|_| {
-            is_taken = !xml.is_empty();
-            is_taken.then(|| Bytes::from_static(xml.as_bytes()))
-        });
+        self.write_as(node, Priority::Ordered, xml)
+    }
+
+    /// Offers one buffer, and returns whether the route has taken it.
+    fn write_as(&mut self, node: usize, priority: Priority, xml: &'static str) -> bool {
+        let mut buffer = (!xml.is_empty()).then(|| Buffer { xml: xml.into(), priority });
+        self.peers[node].flush(|demand| buffer.take_if(|_| demand.accepts(priority)));
         self.settle();
-        is_taken
+        buffer.is_none()
     }
 }
 
@@ -112,9 +114,33 @@ fn relayed_output_takes_turns_and_waits_for_the_connection() {
         nodes.peers[0].on_writable(rank, 100);
         nodes.write(0, own);
         nodes.write(1, "<b2/>");
-        written.push(output.try_recv().unwrap());
+        written.push(output.try_recv().unwrap().xml);
     }
     assert_eq!(written, ["<a1/>", "<b1/>", "<a2/>", "<b2/>"]);
+}
+
+#[test]
+fn only_a_higher_priority_passes_without_a_request() {
+    let mut nodes = Nodes::new(1);
+    let _output = nodes.peers[0].adopt(Rank::new(1, 0), false, NOW);
+    nodes.peers[0].on_writable(Rank::new(1, 0), 100);
+    for priority in [Priority::Ordered, Priority::Live, Priority::Urgent] {
+        assert!(nodes.write_as(0, priority, "<first/>"));
+        assert!(!nodes.write_as(0, priority, "<second/>"));
+    }
+}
+
+#[test]
+fn relayed_urgent_output_passes_other_nodes_but_not_its_own() {
+    let mut nodes = Nodes::new(3);
+    let mut output = nodes.peers[0].adopt(Rank::new(1, 0), false, NOW).unwrap();
+    nodes.peers[0].on_writable(Rank::new(1, 0), 100);
+    assert!(nodes.write(0, "<a/>") && nodes.write(1, "<b/>") && nodes.write(2, "<join/>"));
+    assert!(nodes.write_as(2, Priority::Urgent, "<urgent/>") && !nodes.write_as(2, Priority::Urgent, "<more/>"));
+    assert!(!nodes.write(0, "<a/>"));
+    let written: Vec<_> = std::iter::from_fn(|| output.try_recv().ok()).map(|buffer| buffer.xml).collect();
+    assert_eq!(written, ["<a/>", "<join/>", "<urgent/>"]);
+    assert!(nodes.write(2, "<c/>"), "the holder has confirmed both buffers");
 }
 
 #[test]
