@@ -231,6 +231,10 @@ pub struct Entry {
     pub at: u64,
     /// The timestamp shown to clients, in Unix milliseconds.
     pub sent_at: u64,
+    /// That time on this site's clock, if the room has corrected it.
+    pub written_at: Option<u64>,
+    /// The message arrived with a delay element.
+    pub is_resent: bool,
     /// The entry originated in another site's room.
     pub remote: bool,
     /// The message was sent to this room, which is a replica. The room forwarded it to the primary room, and logged it
@@ -310,6 +314,10 @@ pub struct History {
     pub replica: Option<OutagePolicy>,
     /// The timers of sites 0 and 1 for each other. All other peerings have the default timers.
     pub peer_timers: PeerTimers,
+    /// The pairs of a site and a peer for which it has `catchUp: LiveFirst`.
+    pub live_first: BTreeSet<(usize, usize)>,
+    /// The messages that their senders marked as urgent.
+    pub urgent: BTreeSet<Token>,
     /// The messages that clients sent, indexed by token.
     pub sent: Vec<SentMessage>,
     /// The final state of every client session.

@@ -45,6 +45,12 @@ pub fn user_message(from: &Jid, room: &BareJid, token: Token, kind: &MessageKind
     build(type_, from, &to, Some(&text), Content::from_iter([El::new(name).text(&text)]))
 }
 
+/// Adds the header `Urgency: high` (XEP-0131).
+pub fn mark_urgent(stanza: Stanza) -> Stanza {
+    let header = El::new("header").attr("name", "Urgency").text("high");
+    Stanza::new(stanza.head, stanza.content.with(El::ns("headers", ns::SHIM).child(header)))
+}
+
 /// Extra content that a misbehaving user adds to a message.
 #[derive(Clone, Debug)]
 pub enum Tampering {
@@ -195,8 +201,9 @@ pub fn message_token(content: &Content) -> Option<Token> {
 pub fn parse_notice(content: &Content) -> Option<Notice> {
     let marker = content.find("notice", ns::WARREN_FMUC)?;
     let text = content.find("body", ns::CLIENT).map(|body| body.text()).unwrap_or_default();
-    // The sentence has the form "3 messages written between…".
-    let late = text.split_once(" written ").and_then(|(start, _)| start.rsplit(' ').nth(1)?.parse().ok());
+    // The sentence has the form "3 messages written between…". The one about outgoing messages follows it.
+    let incoming = text.split_once(" written ").filter(|(_, rest)| !rest.starts_with("here "));
+    let late = incoming.and_then(|(start, _)| start.rsplit(' ').nth(1)?.parse().ok());
     let attr = |name| marker.attr(name).unwrap_or_default().into_owned();
     Some(Notice { type_: attr("type"), peer: attr("peer"), late: late.unwrap_or_default() })
 }

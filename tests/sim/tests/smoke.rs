@@ -147,6 +147,8 @@ fn rare_races_on_trees_pass() {
     for (seed, race) in [
         (1_799_100_063, "an old occupant list arrives after a newer sync"),
         (1_799_100_074, "the acknowledgement of a refused message is lost in a handover"),
+        (1_799_200_627, "the report that ends an outage is lost"),
+        (1_799_202_640, "a second response to a join replaces one that reported an outage"),
     ] {
         let violations = run_plan(Plan::with_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");
@@ -172,4 +174,17 @@ fn configuration_changes_reach_rooms_that_are_loading_or_moving() {
         let outcome = run_plan(plan, None, false);
         assert!(outcome.violations.is_empty(), "seed {seed} with --reconfigure: {:?}", outcome.violations);
     }
+}
+
+#[test]
+fn messages_that_overtake_are_logged_once_on_each_site() {
+    let mut overtakings = 0;
+    for seed in 0..4 {
+        for plan in [Plan::with_tree(seed), Plan::new(seed).with_link(LinkProfile::Slow)] {
+            let outcome = run_plan(plan.with_delivery(), None, false);
+            assert!(outcome.violations.is_empty(), "seed {seed} with --delivery: {:?}", outcome.violations);
+            overtakings += outcome.overtakings;
+        }
+    }
+    assert!(overtakings > 0);
 }

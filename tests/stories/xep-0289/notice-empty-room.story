@@ -46,7 +46,7 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m2'><body>Still there?</body></message>
 heal wonderland denmark
 time 5m
-alice is told 'talk.denmark.lit is reachable again. No messages arrived late.'
+alice is told 'talk.denmark.lit is reachable again. No messages from there arrived late. 1 message written here {*}'
 ophelia joins elsinore@talk.denmark.lit as Ophelia
 ophelia is told 'rooms.wonderland.lit has been unreachable since {*}'
 ophelia is told 'rooms.wonderland.lit is reachable again. No messages arrived late.'

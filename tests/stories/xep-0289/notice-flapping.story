@@ -15,7 +15,7 @@ time 40s
 heal wonderland denmark
 time 2m
 alice is told 'talk.denmark.lit has been unreachable since {*}'
-alice is told 'talk.denmark.lit is reachable again. No messages arrived late.'
+alice is told 'talk.denmark.lit is reachable again. No messages from there arrived late. 1 message written here {*}'
 
 cut wonderland denmark
 hamlet sends

@@ -26,8 +26,8 @@ alice sends
 time 37s
 heal wonderland denmark
 time 2m
-alice is told 'talk.denmark.lit is reachable again. 1 message written at 12:01:10 UTC arrived late. It may appear above, but nobody here had seen it at that time.'
-hamlet is told 'rooms.wonderland.lit is reachable again. 2 messages written between 12:01:00 and 12:01:50 UTC arrived late. They may appear above, but nobody here had seen them at that time.'
+alice is told 'talk.denmark.lit is reachable again. 1 message written at 12:01:10 UTC arrived late. It may appear above, but nobody here had seen it at that time. 2 messages written here between 12:01:00 and 12:01:50 UTC had to wait, so users there may not have seen them at that time.'
+hamlet is told 'rooms.wonderland.lit is reachable again. 2 messages written between 12:01:00 and 12:01:50 UTC arrived late. They may appear above, but nobody here had seen them at that time. 1 message written here at 12:01:10 UTC {*}'
 time 11m
 alice is told nothing
 

@@ -17,5 +17,5 @@ alice is told 'talk.denmark.lit has been unreachable since {*}'
 hamlet is told 'rooms.wonderland.lit has been unreachable since {*} Meanwhile, this room accepts no messages, and you do not see those written there.'
 heal wonderland denmark
 time 2m
-alice is told 'talk.denmark.lit is reachable again. No messages arrived late.'
+alice is told 'talk.denmark.lit is reachable again. No messages from there arrived late. 1 message written here {*}'
 hamlet is told 'rooms.wonderland.lit is reachable again. 1 message {*}'

@@ -226,6 +226,13 @@ groups:
     annotations:
       summary: Messages for a federated site wait longer than its link profile allows.
       runbook_url: docs/troubleshooting.md#peerlagging
+  - alert: WarrenPeerClockSkew
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PeerClockSkew"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The clock of a federated site differs from this site's.
+      runbook_url: docs/troubleshooting.md#peerclockskew
 
   # ---- Certificates ----
   - alert: WarrenCertificateNameMismatch

@@ -29,6 +29,19 @@ pub enum Payload {
     /// `LogKind::Waiting`: a message that the primary room did not confirm. This room has reported the failure to the
     /// author.
     GivenUp(Message),
+    /// `LogKind::Waiting`: the place, in its origin's order, of a message that arrived early.
+    Turn(Turn),
+}
+
+/// Refers to a message that overtook older ones. Federated rooms get that message at the position of this entry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Turn {
+    /// The position of the message.
+    pub seq: warren_model::Seq,
+    /// The room that assigned the message's stanza id.
+    pub origin: jid::BareJid,
+    /// The stanza id.
+    pub id: Box<str>,
 }
 
 /// A groupchat message or subject.
@@ -50,6 +63,13 @@ pub struct Message {
     /// moderated the message and this room is configured to hide such messages without deleting them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retracted: Option<ByteBuf>,
+    /// The message overtook older ones on its way from another site. A [`Turn`] follows when those have arrived.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub early: bool,
+    /// When the message was written according to this site's clock, if a site on its route has a different time. The
+    /// row keeps the origin's time, to which an erasure refers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub written_at: Option<UnixMs>,
 }
 
 /// A session joined.

@@ -202,10 +202,10 @@ impl RoomView<'_> {
             .id(message.id.as_deref())
             .lang(message.lang.as_deref());
         let has_remote_delay = row.ingress.is_some() && contains(&message.content, ns::DELAY.as_bytes());
-        if history || has_remote_delay || self.now.wall.since(row.sent_at) > DELAY_THRESHOLD {
+        if history || has_remote_delay || self.now.wall.since(logged.written_at()) > DELAY_THRESHOLD {
             // Put this room's `<delay/>` first, and keep the one that the message's original site added. Clients differ
             // in which of the two they use.
-            writer = writer.el(delay(self.info.jid().as_str(), row.sent_at));
+            writer = writer.el(delay(self.info.jid().as_str(), logged.written_at()));
         }
         writer = writer.raw(&message.content).leaf(
             "stanza-id",

@@ -193,7 +193,9 @@ impl Room {
                     && !self.federation().on_read(read, &mut answer)
                     && !self.federation().on_held_page(read, &mut answer)
                     && !self.federation().on_erasure_page(read, &mut answer)
+                    && !self.federation().on_status_read(read, &mut answer)
                     && !fast_reconnect::on_read(self, read, &mut answer)
+                    && !self.federation().on_early_read(read, &mut answer)
                 {
                     catchup::on_page(self, read, answer);
                 }
@@ -205,6 +207,7 @@ impl Room {
                 grace::expire_down_domains(self);
                 pending_joins::answer_due(self);
                 archive::start_queued_queries(self);
+                feature::notify::send_late_mentions(self);
                 self.federation().tick();
                 create::unlock_if_due(self);
                 self.federation().end_if_upstream_unavailable();

@@ -19,6 +19,8 @@ use crate::link::Link;
 
 /// A peer is reported as lagging if it has left a room log entry unacknowledged for this many times its `ackTimeout`.
 const LAG_ACK_TIMEOUTS: u32 = 3;
+/// A peer's clock is reported if it differs by more than this.
+const MAX_CLOCK_OFFSET_MS: u64 = 10_000;
 const PAIRED_OUTAGE_REMEDY: &str = "On the invited site, run `peer join` if it has not joined yet, and then `peer check`. \
                                     Both sites keep their messages, and exchange them after the outage.";
 const PAIRING_REMEDY: &str = "Unless the intended site is connected, run `peer invite --replace` at the hub and \
@@ -125,6 +127,8 @@ pub(super) struct Tally<'a> {
     config: &'a PeerConfig,
     sample: PeerSample,
     worst: Option<PeeringHealth<'a>>,
+    /// The largest offset that a room has measured.
+    clock_offset_ms: i64,
     affected: BTreeMap<Reason, Affected<'a>>,
 }
 
@@ -139,7 +143,8 @@ struct Affected<'a> {
 impl<'a> Tally<'a> {
     pub(super) fn new(config: &'a PeerConfig) -> Self {
         let summary = PeerSummary { domain: config.domain.to_string(), ..PeerSummary::default() };
-        Self { config, sample: PeerSample { summary, ..PeerSample::default() }, worst: None, affected: BTreeMap::new() }
+        let sample = PeerSample { summary, ..PeerSample::default() };
+        Self { config, sample, worst: None, clock_offset_ms: 0, affected: BTreeMap::new() }
     }
 
     pub(super) fn add(&mut self, peering: PeeringHealth<'a>, site: &Site, now: Duration) {
@@ -149,6 +154,9 @@ impl<'a> Tally<'a> {
         summary.backlog += peering.backlog;
         summary.lag_millis = summary.lag_millis.max(millis(lag));
         *self.sample.states.entry(state).or_default() += 1;
+        if peering.clock_offset_ms.abs() > self.clock_offset_ms.abs() {
+            self.clock_offset_ms = peering.clock_offset_ms;
+        }
         let rank = |peering: &PeeringHealth<'_>| (state_of(peering), !peering.reason.is_healthy());
         if self.worst.is_none_or(|worst| rank(&peering) > rank(&worst)) {
             self.worst = Some(peering);
@@ -196,7 +204,7 @@ impl<'a> Tally<'a> {
     /// Returns the totals and the problems of the peer site. `outage` is set if the peer's domain is unreachable.
     /// `authentication_error` is the latest authentication failure of an S2S stream to or from that domain.
     pub(super) fn finish(self, outage: Option<&Outage>, authentication_error: Option<&str>) -> PeerSample {
-        let Self { config, mut sample, worst, mut affected } = self;
+        let Self { config, mut sample, worst, clock_offset_ms, mut affected } = self;
         let (domain, summary) = (&*config.domain, &mut sample.summary);
         if let Some(worst) = worst {
             (summary.state, summary.reason) = (state_of(&worst), worst.reason.to_string());
@@ -226,6 +234,13 @@ impl<'a> Tally<'a> {
             // A site that its hub refuses has no shared rooms yet that could show the failure.
             let is_severe = users_affected || pairing.is_some_and(Pairing::is_hub) && summary.peerings == 0;
             sample.findings.push(Finding::error(reason, domain, message, remedy).error_if(is_severe));
+        }
+        if clock_offset_ms.unsigned_abs() > MAX_CLOCK_OFFSET_MS {
+            let seconds = clock_offset_ms.unsigned_abs().div_ceil(1000);
+            let direction = if clock_offset_ms > 0 { "ahead of" } else { "behind" };
+            let message = format!("the clock of {domain} is about {seconds} s {direction} this node's");
+            let reason = Reason::PeerClockSkew;
+            sample.findings.push(Finding::warning(reason, domain, message, remedy(reason)));
         }
         for (reason, Affected { example, is_severe, has_others }) in affected {
             let cause = match reason {
@@ -263,6 +278,10 @@ fn remedy(reason: Reason) -> &'static str {
         Reason::UsersNotVouched => {
             "On the site that refuses the users, add their domain to spec.vouch.domains of the FederationPeer. For \
              the sites behind a hub, add a suffix such as *.fleet.example."
+        }
+        Reason::PeerClockSkew => {
+            "Synchronise the clocks of both sites, for example with NTP. Until then, an older subject can replace a \
+             newer one."
         }
         Reason::PeerLagging => {
             "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow or HF on both sites."

@@ -67,6 +67,7 @@ reasons! {
     JoinRefused,
     UsersNotVouched,
     PeerLagging,
+    PeerClockSkew,
 }
 
 impl Reason {

@@ -122,6 +122,7 @@ fn peer_status(
             waiting_since: (*state == PeeringStatus::Degraded).then_some(Duration::ZERO),
             bytes_sent: 0,
             bytes_received: 0,
+            clock_offset_ms: 0,
         };
         tally.add(peering, &site, Duration::from_mins(1));
     }
@@ -153,6 +154,33 @@ fn each_cause_of_a_peering_has_its_problem_and_severity() {
         let (_, problems) = peer_status(&[(Joined, R::Healthy), (state, reason.clone())], None, None);
         let expected = Vec::from_iter(expected.map(|(name, severity)| (name, severity, PEER)));
         assert_eq!(summarise(&problems), expected, "{reason:?}");
+    }
+}
+
+#[test]
+fn peer_clock_is_reported_if_it_differs_by_more_than_ten_seconds() {
+    let config = PeerConfig { domain: PEER.into(), ..PeerConfig::default() };
+    let room = BareJid::new("elsinore@talk.denmark.lit").unwrap();
+    for (clock_offset_ms, is_reported) in [(10_000, false), (600_000, true), (-600_000, true)] {
+        let peering = PeeringHealth {
+            room: &room,
+            peer: &room,
+            direction: Direction::Uplink,
+            state: PeeringStatus::Joined,
+            reason: &PeeringReason::Healthy,
+            since: UnixMs(0),
+            backlog: 0,
+            waiting_since: None,
+            bytes_sent: 0,
+            bytes_received: 0,
+            clock_offset_ms,
+        };
+        let mut tally = Tally::new(&config);
+        tally.add(peering, &Site::default(), Duration::ZERO);
+        let health = ready();
+        health.observations().set_sample(Sample { peers: vec![tally.finish(None, None)], ..Sample::default() });
+        let expected = Vec::from_iter(is_reported.then_some(("PeerClockSkew", Severity::Warning, PEER)));
+        assert_eq!(summarise(&lasting_problems(&health)), expected);
     }
 }
 

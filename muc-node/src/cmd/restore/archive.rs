@@ -223,6 +223,8 @@ impl ExportedMessage {
             lang: self.lang,
             content: content.bytes().to_vec().into(),
             retracted: tombstone.map(|tombstone| tombstone.bytes().to_vec().into()),
+            early: false,
+            written_at: None,
             origin,
         });
         let (jid, id, payload) = (header.jid, Some(self.id), payload.encode());

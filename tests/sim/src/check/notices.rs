@@ -27,6 +27,7 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
                 by_peer.entry(&notice.peer).or_default().push((entry, notice));
             }
         }
+        check_corrections(history, site, findings);
         for notices in by_peer.values() {
             check_sequence(history, site, notices, findings);
         }
@@ -36,11 +37,27 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
     }
 }
 
+/// The largest difference between the clocks of a site during the run, in milliseconds.
+fn clock_range(history: &History, site: usize) -> u64 {
+    let (slowest, fastest) = history.sites[site].clock_skew;
+    fastest.abs_diff(slowest)
+}
+
+/// Checks that a room never hides a delay by taking it for the offset of a clock.
+fn check_corrections(history: &History, site: usize, findings: &mut Findings) {
+    // A relaying site takes part in two measurements.
+    let limit: u64 = history.tree.sites().map(|other| 2 * clock_range(history, other)).sum();
+    for entry in &history.sites[site].log {
+        if entry.written_at.is_some_and(|at| limit == 0 || at.saturating_sub(entry.sent_at) > limit) {
+            findings.add("delay taken for clock skew", format!("row {} of {}", entry.seq, site_name(site)));
+        }
+    }
+}
+
 /// Checks the rate and the order of a room's notices about one peer.
 fn check_sequence(history: &History, site: usize, notices: &[(&Entry, &Notice)], findings: &mut Findings) {
     // The nodes of a site measure the window with different clocks.
-    let (slowest, fastest) = history.sites[site].clock_skew;
-    let window = FLOOD_WINDOW_MS.saturating_sub(fastest.abs_diff(slowest));
+    let window = FLOOD_WINDOW_MS.saturating_sub(clock_range(history, site));
     for burst in notices.windows(MAX_NOTICES_PER_WINDOW + 1) {
         let (first, last) = (burst[0].0, burst[MAX_NOTICES_PER_WINDOW].0);
         if last.at < first.at + window {
@@ -97,8 +114,12 @@ fn check_completeness(
     // A downstream room receives the messages from before its users joined as history.
     let since = if history.tree.upstream(site) == Some(peer) { occupied_since(log) } else { 0 };
     let threshold = if is_compact_route(site, peer) { history.peer_timers } else { PeerTimers::default() }.ack_timeout;
-    let is_late =
-        |entry: &&Entry| entry.sent_at > since && entry.at > UnixMs(entry.sent_at).plus(threshold).0 + LATE_MARGIN_MS;
+    let is_late = |entry: &&Entry| {
+        let written_at = entry.written_at.unwrap_or(entry.sent_at);
+        // A new message can be the first sign that a clock has jumped. The room measures the jump after logging it.
+        let jump = if entry.is_resent { 0 } else { clock_range(history, site) + clock_range(history, peer) };
+        written_at > since && entry.at > UnixMs(written_at).plus(threshold).0 + LATE_MARGIN_MS + jump
+    };
     if let Some(entry) = remote_messages().filter(is_late).find(|entry| entry.seq > announced) {
         findings.add("late message not announced", format!("row {} of {}", entry.seq, site_name(site)));
     }
@@ -140,6 +161,8 @@ mod tests {
                 nick: String::new(),
                 at,
                 sent_at: at - 60_000,
+                written_at: None,
+                is_resent: remote,
                 remote,
                 returned: false,
             });

@@ -38,8 +38,10 @@ fn check_received_messages_are_logged(
             findings.add("delivered message not logged", format!("{} saw m{}", client.jid, receipt.token));
             continue;
         };
-        let matches_receipt =
-            |entry: &Entry| entry.nick == receipt.nick && receipt.stamp.is_none_or(|stamp| stamp == entry.sent_at);
+        let matches_receipt = |entry: &Entry| {
+            entry.nick == receipt.nick
+                && receipt.stamp.is_none_or(|stamp| stamp == entry.written_at.unwrap_or(entry.sent_at))
+        };
         // If a database failover lost this entry, the other site sends the message again. The author may have changed
         // nick by then, and the client may have seen either version.
         let has_same_id = |entry: &&Entry| entry.id == receipt.id;

@@ -26,6 +26,8 @@ fn entry(seq: u64, id: &str, kind: EntryKind, jid: &str, remote: bool) -> Entry 
         nick,
         at: START_UNIX_MS,
         sent_at: START_UNIX_MS,
+        written_at: None,
+        is_resent: false,
         remote,
         returned: false,
     }

@@ -193,8 +193,14 @@ pub(super) fn read_log(store: &Model, site: usize) -> Vec<Entry> {
         row.ingress.is_some()
             && matches!(Payload::decode(&row.payload), Some(Payload::Message(message)) if message.origin == Some(room(site)))
     };
+    let message = |row: &LogRow| match Payload::decode(&row.payload) {
+        Some(Payload::Message(message)) => Some(message),
+        _ => None,
+    };
     all.into_iter()
         .map(|row| Entry {
+            written_at: message(&row).and_then(|message| message.written_at).map(|at| at.0),
+            is_resent: message(&row).is_some_and(|it| String::from_utf8_lossy(&it.content).contains("<delay ")),
             returned: returned(&row),
             remote: row.ingress.is_some() && !returned(&row),
             seq: row.seq.0,

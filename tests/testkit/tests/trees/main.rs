@@ -7,8 +7,10 @@
 
 #![allow(clippy::unwrap_used)] // Clippy exempts only `#[test]` functions, not their helpers.
 
+mod duplex;
 mod link;
 mod link_timers;
+mod overtaking;
 mod sharing;
 mod summary;
 mod world;

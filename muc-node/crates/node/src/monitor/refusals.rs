@@ -38,6 +38,7 @@ impl Refusal {
             since: self.since,
             backlog: 0,
             waiting_since: None,
+            clock_offset_ms: 0,
             bytes_sent: 0,
             bytes_received: 0,
         }

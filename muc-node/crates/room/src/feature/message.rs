@@ -15,7 +15,7 @@ use crate::payload::{Message, Payload};
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, Entry};
 
-pub(super) const FEATURE: Feature = Feature { vars: &[ns::SID, ns::STABLE_ID, ns::OCCUPANT_ID], handle };
+pub(super) const FEATURE: Feature = Feature { vars: &[ns::SID, ns::STABLE_ID, ns::OCCUPANT_ID, ns::SHIM], handle };
 
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if !incoming.is(MessageType::Groupchat) || incoming.nick.is_some() {

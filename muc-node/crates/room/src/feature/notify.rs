@@ -1,6 +1,8 @@
 //! Notifies absent users of messages that mention them (XEP-0452) or, if they choose, of all messages. The user's own
 //! server stores the notifications and pushes them to devices. `docs/design/0007-notifications.md` explains the format.
 
+mod late;
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -18,6 +20,8 @@ use crate::payload::{Message, Payload};
 use crate::render::DELAY_THRESHOLD;
 use crate::state::{Affiliations, DecodedRow, Occupants, Outbox, RoomInfo, RoomView, mention_key};
 
+pub(crate) use late::send_late_mentions;
+
 /// The maximum number of mentioned users that one message notifies.
 const MAX_MENTIONED: usize = 100;
 /// The rate limit for notifications from one room to one user.
@@ -30,7 +34,7 @@ const MAX_FORWARDED_BYTES: usize = 16 << 10;
 /// The maximum length of the last-used nick that the room remembers for a member, in order to detect mentions. The nick
 /// is stored in the affiliation list, so this limits the growth of that list.
 const MAX_LAST_NICK_BYTES: usize = 128;
-/// A message older than this triggers no notifications. Such messages arrive from other sites after an outage.
+/// A message older than this notifies only the users whom it mentions, together with other such messages.
 const MAX_MESSAGE_AGE: Duration = Duration::from_mins(10);
 
 /// Sends notifications within the rate limits for each user and for the room.
@@ -38,9 +42,14 @@ const MAX_MESSAGE_AGE: Duration = Duration::from_mins(10);
 pub(super) struct Notifier {
     user_limiters: Keyed<BareJid>,
     room_limiter: Gcra,
+    late: late::LateMentions,
 }
 
 impl Notifier {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.late.deadline()
+    }
+
     /// Notifies absent users of a message that has been logged and broadcast.
     pub(super) fn notify_absent_users(
         &mut self,
@@ -55,12 +64,11 @@ impl Notifier {
         if view.affiliations.is_empty() && view.affiliations.mentions().subscribers().is_empty() {
             return;
         }
-        let age = view.now.wall.since(logged.row.sent_at);
+        let age = view.now.wall.since(logged.written_at());
         // Federated sites may resend old messages after an outage. The room detects duplicates by their stanza id, and
-        // drops them before this point. A message without a stanza id may be an undetected duplicate, so it gets a much
-        // lower age limit to avoid repeated notifications.
-        let is_stale = age > MAX_MESSAGE_AGE || age > DELAY_THRESHOLD && logged.row.id.is_none();
-        if is_stale {
+        // drops them before this point. A message without a stanza id may be an undetected duplicate, so it gets an age
+        // limit to avoid repeated notifications.
+        if age > DELAY_THRESHOLD && logged.row.id.is_none() {
             return;
         }
         let Some(body) = &new_text(content) else { return };
@@ -70,19 +78,17 @@ impl Notifier {
         if mentioned.is_empty() && subscribers.is_empty() {
             return;
         }
-        // Notify only users who could read the message in the archive.
-        let may_read = |user: &BareJid| {
-            user.node().is_some()
-                && activity::may_read_while_absent(view, user)
-                && !Topology::new(view.info, federation, view.occupants).is_banned_remotely(user, view.now)
-        };
-        let is_absent_reader = |user: &&BareJid| !is_present(view.occupants, pending_joins, user) && may_read(user);
+        let is_absent_reader = |user: &&BareJid| is_absent_reader(view, federation, pending_joins, user);
         let mentioned: Vec<BareJid> = mentioned.iter().filter(is_absent_reader).take(MAX_MENTIONED).cloned().collect();
+        if age > MAX_MESSAGE_AGE {
+            return self.late.add(mentioned, logged, view.now.mono);
+        }
         let others: Vec<BareJid> =
             subscribers.iter().filter(|user| !mentioned.contains(user)).filter(is_absent_reader).cloned().collect();
         for (users, is_mention) in [(mentioned, true), (others, false)] {
             if !users.is_empty() {
-                let notification = render_notification(view, logged, message, body, is_mention);
+                let text = format!("{}: {body}", logged.row.nick);
+                let notification = render_notification(view, logged, message, &text, is_mention);
                 self.send(&users, &notification, view.info, outbox);
             }
         }
@@ -103,7 +109,7 @@ impl Notifier {
     /// would exceed either.
     fn charge(&mut self, user: &BareJid, info: &RoomInfo, now: Now) -> bool {
         let (now, room_rate) = (now.mono, Rate::per_minute(info.site().limits.notifications_per_minute.into()));
-        let Self { user_limiters, room_limiter } = self;
+        let Self { user_limiters, room_limiter, .. } = self;
         let fits = user_limiters.get(user).fits_at(1, USER_RATE).max(room_limiter.fits_at(1, room_rate)) <= now;
         if fits {
             user_limiters.update(user, now, |limiter| limiter.charge(1, USER_RATE, now));
@@ -111,6 +117,14 @@ impl Notifier {
         }
         fits
     }
+}
+
+/// Whether a user is absent, and could read the room's messages in the archive.
+fn is_absent_reader(view: RoomView<'_>, federation: &FederationState, joins: &PendingJoins, user: &BareJid) -> bool {
+    !is_present(view.occupants, joins, user)
+        && user.node().is_some()
+        && activity::may_read_while_absent(view, user)
+        && !Topology::new(view.info, federation, view.occupants).is_banned_remotely(user, view.now)
 }
 
 /// Records the nick that a member used before leaving, so that later mentions of that nick notify the member.
@@ -207,7 +221,7 @@ fn render_notification(
         .from(view.info.jid().as_str())
         .id(Some(&id))
         .lang(message.lang.as_deref())
-        .el(El::new("body").text(&format!("{}: {body}", logged.row.nick)));
+        .el(El::new("body").text(body));
     if is_mention && message.content.len() <= MAX_FORWARDED_BYTES {
         text = text
             .el(El::ns("mentions", ns::MENTIONS).child(archive::render_forwarded(view, &id, logged, message, false)));

@@ -10,7 +10,7 @@ use super::message::sanitize_message;
 use super::settings::{ControlledBy, Kind as Values, Setting};
 use super::{Feature, Incoming};
 use crate::room::Room;
-use crate::state::{Home, Nick, Occupants, Outbox, RoomInfo};
+use crate::state::{Nick, Occupants, Outbox, Refusal, RoomInfo};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
@@ -49,7 +49,7 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
     },
 }];
 
-/// A private message from a local or remote occupant to the local occupant `to`.
+/// A private message from a local or remote occupant to the occupant `to`.
 #[derive(Clone, Copy)]
 pub(crate) struct PrivateMessage<'a> {
     pub author: &'a Jid,
@@ -109,13 +109,7 @@ impl PrivateMessenger {
     }
 
     /// Delivers a private message to all sessions of a local occupant.
-    pub(crate) fn deliver(
-        &mut self,
-        message: PrivateMessage<'_>,
-        info: &RoomInfo,
-        occupants: &Occupants,
-        outbox: &mut Outbox,
-    ) {
+    fn deliver(&mut self, message: PrivateMessage<'_>, info: &RoomInfo, occupants: &Occupants, outbox: &mut Outbox) {
         let PrivateMessage { author, author_nick, to, head, content } = message;
         let Some(target) = occupants.get(to) else { return };
 
@@ -171,30 +165,28 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, NOT_ALLOWED);
         return true;
     }
-    let Some(target) = room.occupants.get(to) else {
-        room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "no occupant has this nick");
-        return true;
-    };
     let content = sanitize_message(&incoming.stanza.content);
-    if let Home::Peer { room: peer, nick, .. } = &target.home {
-        let (peer, nick, recipient) = (peer.clone(), nick.clone(), target.bare());
-        room.federation().send_private_to_peer(&peer, &nick, &recipient, sender, incoming, &content);
-        return true;
-    }
-    let unreachable = target.sessions.iter().any(|s| !room.delivery.path_is_up(s.jid.domain().as_str()));
-    if unreachable {
-        // Private messages are not resent after an outage, so return an error instead of losing this one silently.
-        room.outbox.refuse(
-            head,
-            ErrorType::Wait,
-            Condition::RecipientUnavailable,
-            "this occupant's server cannot be reached now",
-        );
-        return true;
-    }
     let message = PrivateMessage { author: &incoming.from, author_nick: sender, to, head, content: &content };
-    room.features.private_messages.deliver(message, &room.info, &room.occupants, &mut room.outbox);
+    if let Err((kind, condition, text)) = route(room, message) {
+        room.outbox.refuse(head, kind, condition, text);
+    }
     true
+}
+
+/// Delivers a private message, or sends it towards the recipient's site (XEP-0289 5.6).
+pub(crate) fn route(room: &mut Room, message: PrivateMessage<'_>) -> Result<(), Refusal> {
+    let Some(target) = room.occupants.get(message.to) else {
+        return Err((ErrorType::Cancel, Condition::ItemNotFound, "no occupant has this nick"));
+    };
+    if !target.is_local() {
+        return room.federation().send_private_to_peer(message);
+    }
+    if target.sessions.iter().any(|s| !room.delivery.path_is_up(s.jid.domain().as_str())) {
+        // Private messages are not resent after an outage, so return an error instead of losing this one silently.
+        return Err((ErrorType::Wait, Condition::RecipientUnavailable, "this occupant's server cannot be reached now"));
+    }
+    room.features.private_messages.deliver(message, &room.info, &room.occupants, &mut room.outbox);
+    Ok(())
 }
 
 /// Whether the occupant's role permits private messages.

@@ -4,6 +4,7 @@ use jid::{BareJid, Jid};
 use warren_model::PeeringState;
 use warren_xmpp::{Kind, PresenceType, Stanza};
 
+use super::early::EarlySignal;
 use super::peering::Event;
 use super::wire::{Fmuc, is_ack_only};
 use super::{Federation, GapDirection, JoinRefusal, is_join, openfire, received_bytes};
@@ -13,6 +14,10 @@ impl Federation<'_> {
     pub(crate) fn handle_stanza(&mut self, stanza: &Stanza, from: &Jid) {
         let peer = from.to_bare();
         self.dispatch(&peer, stanza, from);
+        // An acknowledgement states whether messages were refused, so it must follow that decision.
+        if self.room.federation.peering(&peer).is_some_and(super::Peering::owes_ack_now) {
+            self.send_ack_to_peer(&peer);
+        }
         // Count the stanza afterwards, because a join creates the peering.
         if let Some(peering) = self.room.federation.peering_mut(&peer) {
             peering.health_mut().count_received(received_bytes(stanza));
@@ -143,6 +148,12 @@ impl Federation<'_> {
             self.handle_total(peer, fmuc.total);
         } else if fmuc.synced {
             self.handle_synced(peer, fmuc);
+        } else if fmuc.backlog {
+            self.handle_backlog(peer, fmuc);
+        } else if let Some(signal) = fmuc.clock {
+            self.handle_clock(peer, signal);
+        } else if let Some(number) = fmuc.receipt {
+            self.room.federation.receipts.confirm(peer, number);
         } else if fmuc.gone {
             self.drive_peering(peer, Event::DownstreamEmpty);
         } else if fmuc.truncated {
@@ -153,6 +164,10 @@ impl Federation<'_> {
             self.handle_outage_report(peer, rooms);
         } else if let Some(signal) = &fmuc.erase {
             self.handle_erase_signal(peer, signal, fmuc.p.as_deref());
+        } else if let Some(EarlySignal::Receipt { id, is_stored }) = &fmuc.early {
+            self.handle_early_receipt(peer, id, *is_stored);
+        } else if let Some(signal) = &fmuc.status.signal {
+            self.handle_status_signal(peer, signal);
         } else if let Some(report) = &fmuc.unheard {
             self.handle_unheard(peer, report);
         } else if let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) {

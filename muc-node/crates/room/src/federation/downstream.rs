@@ -57,8 +57,11 @@ impl Federation<'_> {
                 .attr("mode", mode)
                 .attr("node", self.room.info.instance().to_string())
                 .attr_opt("summary", self.topology().summary_offer(peer).map(SummaryOffer::as_str))
+                .attr_opt("early", self.early_offer(peer))
+                .attr("status", "true")
                 .attr_opt("always", always.then_some("true"))
                 .attr_opt("all", full_archive.then_some("true"));
+            let peering = self.offered_extensions(peer).add_to(peering);
             fmuc = fmuc.child(wire::session_element(self.room.info.instance(), None)).child(peering).child(state);
             if relayed {
                 fmuc = fmuc.child(El::ns("relayed", ns::WARREN_FMUC));
@@ -97,12 +100,17 @@ impl Federation<'_> {
     /// Handles `<resumed/>`, which starts the upstream room's response to this room's join. The rest of the response
     /// consists of the upstream room's occupants, the missed messages and finally the subject.
     pub(super) fn handle_resumed(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
+        self.room.federation.outages.on_join_response(peer, self.now);
         let seen = &fmuc.seen;
         let awaited = |peering: &Peering| {
             peering.direction() == Direction::Uplink
                 && matches!(peering.state(), PeeringState::Joining | PeeringState::Syncing)
         };
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        if peering.awaits_backlog() {
+            // The peer has abandoned its first response, which would have reported the leaves since its occupant list.
+            return self.drive_peering(peer, Event::Lost(Loss::Gap));
+        }
         if !awaited(peering) {
             return peering.set_in_surplus_response(true);
         }
@@ -130,7 +138,10 @@ impl Federation<'_> {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         let resume_point = (resumed.session, resumed.p.as_deref());
         if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
+            self.begin_status(peer, fmuc, position);
             self.handle_total(peer, fmuc.total);
+            self.negotiate_early_copies(peer, fmuc);
+            self.adopt_extensions(peer, fmuc.extensions);
             self.room.federation.save(peer, &mut self.room.outbox);
         } else {
             self.drive_peering(peer, Event::Lost(Loss::Gap));
@@ -140,6 +151,7 @@ impl Federation<'_> {
     /// Starts receiving the response to this room's join from a peer without Warren's extensions. Such a peer sends no
     /// `<resumed/>` to mark the start.
     pub(super) fn begin_plain_sync(&mut self, peer: &BareJid) {
+        self.room.federation.status.forget_peer(peer, &mut self.room.outbox);
         self.switch_uplink(peer);
         let (stale, now) = (self.room.occupants.nicks_of_peer(peer), self.now);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
@@ -148,18 +160,34 @@ impl Federation<'_> {
         }
     }
 
-    /// Handles the `<subject/>` message that ends the upstream room's response to a join. This room then sends its own
-    /// occupants and the messages that the upstream room has missed.
+    /// Handles `<backlog/>`, after which this room need not wait for the rest of the response to its join.
+    pub(super) fn handle_backlog(&mut self, peer: &BareJid, fmuc: &Fmuc) {
+        let Some(peering) = self.room.federation.peering(peer) else { return };
+        if peering.awaits_backlog() {
+            // The `<resumed/>` of a second response was lost.
+            self.drive_peering(peer, Event::Lost(Loss::Gap));
+        } else if peering.state() == PeeringState::Syncing
+            && peering.extensions.duplex
+            && self.offered_extensions(peer).duplex
+        {
+            self.with_bulk_transfer(peer, |this| this.end_upstream_sync(peer, fmuc));
+        }
+    }
+
+    /// Handles the subject or the `<backlog/>` that ends the upstream room's part of a sync. This room then sends its
+    /// own occupants and the messages that the upstream room has missed.
     pub(super) fn end_upstream_sync(&mut self, peer: &BareJid, fmuc: &Fmuc) {
         if openfire::is_openfire_join_stale(self.topology(), peer) {
             return self.drive_peering(peer, Event::RejoinRequested);
         }
         let now = self.now;
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        let (stale, resync_after) = peering.end_sync(fmuc.id.clone(), now);
+        let (stale, resync_after) = peering.end_sync(fmuc, now);
         self.remove_stale_occupants(peer, stale);
         self.room.federation.save(peer, &mut self.room.outbox);
-        self.schedule_ack(peer);
+        if !fmuc.backlog {
+            self.schedule_ack(peer);
+        }
         if self.room.federation.is_warren(peer) {
             self.flush_pending_leaves(peer, false);
         }
@@ -171,6 +199,7 @@ impl Federation<'_> {
             &self.room.log,
             &mut self.room.outbox,
         );
+        self.start_early_copies(peer);
         self.announce_path_to_root();
         self.announce_maintenance_to(peer);
     }

@@ -36,6 +36,8 @@ pub struct PeeringHealth<'a> {
     pub bytes_sent: u64,
     /// The approximate size of the stanzas received from the remote room since the local room was loaded.
     pub bytes_received: u64,
+    /// How far the clock of the remote room is ahead. It is 0 unless the rooms are connected and have measured it.
+    pub clock_offset_ms: i64,
 }
 
 /// An event that concerns the federation with one remote room.

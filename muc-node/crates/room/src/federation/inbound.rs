@@ -50,12 +50,11 @@ impl Federation<'_> {
         }
     }
 
-    /// Schedules the acknowledgement of a stanza from the peer. Sends it immediately if many stanzas are waiting for
-    /// one.
+    /// Schedules the acknowledgement of a stanza from the peer.
     pub(super) fn schedule_ack(&mut self, peer: &BareJid) {
         let (timers, now) = (self.policy().peer_timers(peer), self.now.mono);
-        if self.room.federation.peering_mut(peer).is_some_and(|peering| peering.schedule_ack(timers, now)) {
-            self.send_ack_to_peer(peer);
+        if let Some(peering) = self.room.federation.peering_mut(peer) {
+            peering.schedule_ack(timers, now);
         }
     }
 
@@ -70,6 +69,7 @@ impl Federation<'_> {
         if has_advanced && fmuc.id.is_none() {
             self.room.federation.save(peer, &mut self.room.outbox);
         }
+        self.record_status_ack(peer, seq, fmuc);
         self.resume_peer_catchup(peer);
     }
 
@@ -79,6 +79,9 @@ impl Federation<'_> {
             return self.handle_peer_private_message(peer, stanza, fmuc);
         }
         self.handle_peer_ack(peer, fmuc);
+        if fmuc.early.is_some() {
+            return self.handle_early_message(peer, from, stanza, fmuc);
+        }
         let plain = fmuc.id.is_none() && !self.room.federation.is_warren(peer);
         if self.room.federation.peering_state(peer) == Some(PeeringState::Joining)
             && plain
@@ -107,7 +110,10 @@ impl Federation<'_> {
         {
             peering.record_catch_up(self.now.mono);
         }
-        let syncing = state == Some(PeeringState::Syncing);
+        if !stanza.content.has("delay", ns::DELAY) {
+            self.check_clock(peer, fmuc);
+        }
+        let syncing = self.room.federation.peering(peer).is_some_and(Peering::is_receiving_response);
         if self.room.federation.is_forwarded_by_replica(peer, fmuc)
             && !is_transient_message(&sanitize_message(&stanza.content))
         {
@@ -128,8 +134,10 @@ impl Federation<'_> {
             let rejoined = syncing && self.room.federation.peering(peer).is_some_and(Peering::has_synced_as_plain);
             let local_subject = self.room.log.subject().cloned().filter(|_| rejoined);
             self.handle_peer_subject(peer, from, stanza, fmuc, syncing);
-            if syncing {
+            if state == Some(PeeringState::Syncing) {
                 self.with_bulk_transfer(peer, |this| this.end_upstream_sync(peer, fmuc));
+            } else if syncing && let Some(peering) = self.room.federation.peering_mut(peer) {
+                peering.end_backlog();
             } else {
                 self.reannounce_to_openfire(peer);
             }
@@ -249,9 +257,11 @@ impl Federation<'_> {
             (Some(nick), _) => Some(nick),
             (None, Some(remote_nick)) => {
                 // A message that is not delayed implies that its author is present, even if the author's join never
-                // arrived. In a conversation, members also write without joining.
+                // arrived. In a conversation, members also write without joining. An early copy may arrive after its
+                // author's leave.
                 if let Some(user) = user.filter(|_| !syncing && wire::delay_stamp(&stanza.content).is_none())
                     && self.room.federation.conversation.is_none()
+                    && fmuc.early.is_none()
                 {
                     self.add_remote_occupant(peer, user, remote_nick, &Content::empty(), privileges);
                 }
@@ -315,14 +325,14 @@ impl Federation<'_> {
             None => digest(head_id, &content),
         };
         if let Some((by, id)) = &stanza_id
-            && self.room.federation.seen.contains_message(id, by, digest)
+            && (self.room.federation.seen.contains_message(id, by, digest) || self.take_turn(peer, by, id, digest))
             && !is_reordered
             && !injected(self.room.hooks.faults().dedup_off)
         {
             return;
         }
         if !self.admits_conversation_entry(kind) {
-            return;
+            return self.record_refusal(peer, stanza);
         }
         let reflected_author = stanza_id
             .as_ref()
@@ -336,6 +346,10 @@ impl Federation<'_> {
             (Some(Cow::Owned(user)), nick)
         } else {
             let Some(nick) = self.resolve_remote_author(peer, from, stanza, fmuc, kind, syncing) else {
+                if fmuc.early.is_some() {
+                    // The message is held or dropped at its turn.
+                    return;
+                }
                 return self.hold_or_drop(peer, from, stanza, fmuc, kind);
             };
             (fmuc.from.as_ref().filter(|user| user.to_bare() != *peer).map(Cow::Borrowed), nick)
@@ -345,8 +359,11 @@ impl Federation<'_> {
         // Keep the message's original stanza-id only if the id is unused in this room and its claimed issuer (the `by`
         // attribute) is plausible. Otherwise this room assigns a new id.
         let is_valid_id = |by: &BareJid, id: &str| self.policy().may_relay_ids_of(peer, by) && may_be_issued_by(id, by);
-        let is_in_use =
-            |id: &str| self.room.info.keys().decode(id).is_some() || self.room.federation.seen.contains_id(id);
+        let is_in_use = |id: &str| {
+            self.room.info.keys().decode(id).is_some()
+                || self.room.federation.seen.contains_id(id)
+                || self.room.federation.early.awaits_turn(id)
+        };
         // A local user's subject that is logged again gets a new id, but keeps this room as its origin.
         let local_origin =
             stanza_id.as_ref().map(|(by, _)| by).filter(|by| is_reordered && *by == self.room.info.jid()).cloned();
@@ -367,14 +384,23 @@ impl Federation<'_> {
                 origin: origin.clone(),
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
+                early: fmuc.early.is_some(),
+                // All sites must compare subjects by the same time.
+                written_at: if kind == LogKind::Message { self.local_written_at(peer, fmuc) } else { None },
             }),
         };
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
+        self.record_arrival(&logged);
         if let (Some(origin), Some(id)) = (origin, id) {
             let row = FmucKeyRow { origin, id, digest, seq: logged.row.seq, at: logged.row.at };
-            self.room.federation.seen.insert(&row);
-            self.room.outbox.persist(Row::FmucKey(row));
+            if fmuc.early.is_some() {
+                self.record_early_arrival(peer, row);
+            } else {
+                self.room.federation.seen.insert(&row);
+                self.room.outbox.persist(Row::FmucKey(row));
+            }
         }
+        self.withdraw_retracted(&content);
         if full_archive && fmuc.archive_only {
             // The peer is transferring its whole archive and has marked this message as old. Relay it to other peers,
             // but do not show it to occupants.
@@ -384,10 +410,11 @@ impl Federation<'_> {
         // The history that a room receives when it joins is old by design, and says nothing about the peering's lag.
         let is_history = syncing && !self.room.federation.peering(peer).is_some_and(Peering::is_recovering);
         if kind == LogKind::Message && fmuc.t.is_some() && !is_history {
-            self.room.outbox.push(Effect::PeerMessageLogged { sent_at });
+            self.room.outbox.push(Effect::PeerMessageLogged { sent_at: logged.written_at() });
         }
         if !is_reflection && moderation.is_none() {
-            self.count_if_late(peer, &logged, &content);
+            let is_resent = !is_from_webhook && wire::delay_stamp(&stanza.content).is_some();
+            self.count_if_late(peer, &logged, &content, is_resent);
         }
         message::publish(self.room, &logged, &content);
     }

@@ -19,10 +19,13 @@
 //! - `policy`: which rooms may join, and which users a peer may vouch for
 //! - `admission`: the privileges of remote users, and their refusal
 //! - `downstream`, `upstream`: the two sides of a join
+//! - `extensions`: negotiation in a join
+//! - `clock`: the offset of a peer's clock
 //! - `uplinks`: selection of the upstream room, and failover
 //! - `tree`: cycle detection, and occupants whose route changes
 //! - `outbound`, `inbound`: sending and receiving log entries
 //! - `resync`: resending the entries that a peer has missed
+//! - `early`: messages that overtake a backlog
 //! - `gap`: reports of messages that were deleted before a peer received them
 //! - `link`: delays and interruptions of the link to a peer's site
 //! - `render`: serialisation of entries and occupants for peers
@@ -34,9 +37,11 @@
 //! - `replica`: primary-replica mode
 //! - `nicks`: nickname conflicts
 //! - `unlogged`: private messages and kicks, which bypass the room log
+//! - `receipts`: errors for private messages that a peer has not confirmed
 //! - `moderation`: kicks, bans and message moderation across sites
 //! - `remote_bans`: the remembered bans of other sites
 //! - `held`, `unheard`: messages that this room refuses, and the notification of their authors
+//! - `status`: the sites on which a message is stored
 //! - `outage`: notices about outages and late messages
 //! - `disclosure`: the statement of the sites with which the room is shared
 //! - `records`: storage for the state of `remote_bans`, `held`, `outage` and `disclosure`
@@ -53,11 +58,14 @@
 
 mod admission;
 mod awake;
+mod clock;
 pub(crate) mod conversation;
 pub(crate) mod disclosure;
 mod dispatch;
 mod downstream;
+mod early;
 pub(crate) mod erasures;
+mod extensions;
 mod gap;
 mod health;
 mod held;
@@ -73,6 +81,7 @@ mod outbound;
 mod peering;
 mod policy;
 mod reason;
+mod receipts;
 mod reconcile;
 mod records;
 mod remote_bans;
@@ -85,6 +94,7 @@ pub(crate) mod shared;
 pub(crate) mod sharing;
 mod sketch;
 mod state;
+pub(crate) mod status;
 mod summary;
 mod throttle;
 mod topology;
@@ -197,6 +207,7 @@ impl<'a> Federation<'a> {
                 Action::SendLeft => self.send_left(peer),
                 Action::StopCatchUp => self.room.delivery.stop_catchup(&Target::Peer(peer.clone())),
                 Action::ContinueCatchUp => self.resume_peer_catchup(peer),
+                Action::MeasureClock => self.send_clock(peer, None, false),
                 Action::PostGapNotices => self.post_gap_notices(peer),
                 Action::ShowAway => self.show_peer_occupants_away(peer),
                 Action::RemoveOccupants(cause) => self.remove_peer_occupants(peer, cause),
@@ -207,6 +218,7 @@ impl<'a> Federation<'a> {
             && let Some(peering) = self.room.federation.peering(peer).filter(|peering| peering.state() != before)
         {
             peering.save_rows_in_transit(&mut self.room.outbox);
+            self.room.federation.status.on_disconnected(peer, &mut self.room.outbox);
         }
         if direction == Direction::Uplink && self.room.federation.peering_state(peer) != Some(before) {
             self.select_uplink();
@@ -233,6 +245,7 @@ impl<'a> Federation<'a> {
     pub(crate) fn tick(&mut self) {
         self.drive_all_peerings(Event::Tick);
         self.replica_tick();
+        self.expire_private_messages();
         self.send_due_offers();
         self.send_due_totals();
         self.select_uplink();
@@ -242,6 +255,11 @@ impl<'a> Federation<'a> {
     /// this room is a replica, it also recovers the messages that it had sent to its primary room and that still await
     /// confirmation.
     pub(crate) fn resume(&mut self) {
+        if self.room.federation.has_peers() {
+            for logged in self.room.log.history().iter() {
+                self.room.federation.outages.outgoing.record(logged);
+            }
+        }
         self.drive_all_peerings(Event::Loaded);
         self.select_uplink();
         self.recover_pending_messages();

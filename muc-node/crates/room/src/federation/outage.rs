@@ -3,10 +3,12 @@
 //! - `tracker`: when a notice is due
 //! - `text`: the wording
 //! - `digest`: one notice for many sites
+//! - `outgoing`: this site's own messages that an outage delays
 //! - `reports`: outages elsewhere in a tree of rooms
 //! - `sites`: the current state of each site, for clients
 
 mod digest;
+mod outgoing;
 mod reports;
 mod sites;
 mod text;
@@ -16,11 +18,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{Direction, LogKind, Now, PeeringState, PeeringStatus, RecordRow, UnixMs};
+use warren_model::{Direction, LogKind, Now, PeerTimers, PeeringState, PeeringStatus, RecordRow, UnixMs};
 use warren_xmpp::form::is_true;
 use warren_xmpp::{Content, ns};
 
 use digest::{Change, Digest};
+use outgoing::Outgoing;
 use reports::{Pace, Reports};
 use tracker::{Announcement, Connection, Episode, Fault, Timing, Tracker};
 
@@ -67,6 +70,7 @@ pub(super) struct Outages {
     /// Keyed by the peer. An entry lasts until the peering is lost.
     sessions: BTreeMap<BareJid, Session>,
     digest: Digest,
+    pub outgoing: Outgoing,
     /// The earliest time of the next review.
     paused_until: Duration,
     /// The latest time of the next review.
@@ -106,6 +110,13 @@ impl Outages {
         self.sessions.insert(peer.clone(), Session { awaits_synced: is_warren, ..Session::default() });
     }
 
+    /// Called for each response to a join, even a repeated one. The upstream peer reports its outages afresh.
+    pub(super) fn on_join_response(&mut self, peer: &BareJid, now: Now) {
+        if let Some(session) = self.sessions.get_mut(peer) {
+            session.reports.receive(BTreeSet::new(), now.mono);
+        }
+    }
+
     pub(super) fn awaits_synced(&self, peer: &BareJid) -> bool {
         self.sessions.get(peer).is_some_and(|session| session.awaits_synced)
     }
@@ -114,6 +125,13 @@ impl Outages {
     pub(super) fn on_synced(&mut self, peer: &BareJid) {
         if let Some(session) = self.sessions.get_mut(peer) {
             session.awaits_synced = false;
+        }
+    }
+
+    /// Called when the clock of `peer` turns out to be further behind than this room had assumed.
+    pub(super) fn on_clock_setback(&mut self, peer: &BareJid, by: Duration, timers: PeerTimers) {
+        if let Some(tracker) = self.trackers.get_mut(peer) {
+            tracker.on_clock_setback(by, Timing::of(timers));
         }
     }
 
@@ -144,6 +162,7 @@ impl Federation<'_> {
         }
         let mut outages = std::mem::take(&mut self.room.federation.outages);
         self.track_peers(&mut outages);
+        self.count_outgoing(&mut outages);
         // A separate notice must not overtake older news in the digest.
         let combines = outages.has_many_sites() || !outages.digest.is_empty();
         let Outages { trackers, sessions, digest, .. } = &mut outages;
@@ -184,6 +203,23 @@ impl Federation<'_> {
                 }
             }
         }
+    }
+
+    /// Counts the local messages that wait for the end of an outage. Only Warren peers acknowledge messages.
+    fn count_outgoing(&self, outages: &mut Outages) {
+        let mut settled = self.room.log.head();
+        for (peer, peering) in self.room.federation.peerings() {
+            if !peering.is_warren() || peering.state() == PeeringState::Idle {
+                continue;
+            }
+            let Some(tracker) = outages.trackers.get_mut(peer) else { continue };
+            let position = peering.row().tx_acked.max(tracker.episode().counted_through);
+            settled = settled.min(position);
+            if peering.state() != PeeringState::Up {
+                tracker.record_outgoing(outages.outgoing.after(position));
+            }
+        }
+        outages.outgoing.forget_through(settled);
     }
 
     /// Updates the tracker of one remote room, and posts its notice if one is due. Returns false if the tracker is no
@@ -228,6 +264,9 @@ impl Federation<'_> {
         if let Some(announcement) = tracker.advance(connection, has_audience, timing, self.now) {
             self.post_outage_notice(remote, tracker.episode(), Some(announcement), digest);
         }
+        if matches!(connection, Connection::Up | Connection::Unused) {
+            tracker.forget_outgoing_if_calm();
+        }
         if is_reported && tracker.is_dormant(timing, self.now) {
             Episode::delete(remote, &mut self.room.outbox);
             return false;
@@ -258,6 +297,8 @@ impl Federation<'_> {
                 || peering.is_some_and(|peering| peering.is_plain_downlink() || peering.has_synced_as_plain()),
             replica: self.room.info.outage_policy().filter(|_| self.topology().is_primary(remote)),
             maintenance_until: peering.map(|peering| peering.row().away_until).filter(|until| *until > self.now.wall),
+            outgoing: episode.outgoing,
+            is_sending: self.room.delivery.is_syncing(remote),
             now: self.now.wall,
         };
         // The loss of the upstream room cuts users off from all sites, and a possible loss of messages needs its warning.
@@ -313,7 +354,7 @@ impl Federation<'_> {
     }
 
     /// Counts a message from `peer` if it is late and has a body. Reactions and the like do not mislead a reader.
-    pub(super) fn count_if_late(&mut self, peer: &BareJid, logged: &DecodedRow, content: &Content) {
+    pub(super) fn count_if_late(&mut self, peer: &BareJid, logged: &DecodedRow, content: &Content, is_resent: bool) {
         let (Payload::Message(message), LogKind::Message) = (&logged.payload, logged.row.kind) else { return };
         if !self.room.info.config().announces_outages() || !content.has("body", ns::CLIENT) {
             return;
@@ -325,7 +366,7 @@ impl Federation<'_> {
             && outages
                 .trackers
                 .get(peer)
-                .is_some_and(|it| it.is_delayed_elsewhere(logged.row.sent_at, timing, self.now))
+                .is_some_and(|it| it.is_delayed_elsewhere(logged.written_at(), timing, self.now))
         {
             self.room.federation.outages.track_behind(peer, &message.origin, self.now);
         }
@@ -336,7 +377,7 @@ impl Federation<'_> {
         if let Some(tracker) = trackers.get_mut(remote) {
             // Readers compare the entry's own timestamps, and those stay ahead of a clock that was set back.
             let arrival = Now { wall: logged.row.at, ..self.now };
-            tracker.record_message(logged.row.sent_at, content.has("delay", ns::DELAY), timing, arrival);
+            tracker.record_message(logged.written_at(), is_resent, timing, arrival);
             if let Some(episode) = tracker.take_unsaved() {
                 episode.save(remote, &mut self.room.outbox);
             }
@@ -373,10 +414,10 @@ fn connection_of(room: &Room, peering: &Peering, awaits_synced: bool, now: Now) 
     {
         return Connection::Down(Fault::Unreachable, now.wall);
     }
-    // A downstream room sends its missed messages only after it has received this room's.
+    // A downstream room may send its missed messages only after it has received this room's.
     let is_sending = || peering.unacknowledged() > 0 || room.delivery.is_syncing(health.peer);
     match (peering.state(), peering.direction()) {
-        (PeeringState::Up, _) if awaits_synced && is_sending() => Connection::Recovering,
+        (PeeringState::Up, _) if awaits_synced && is_sending() || peering.awaits_backlog() => Connection::Recovering,
         // A downlink becomes idle only when its peer reports that it is empty, which shows that the peer is reachable.
         (PeeringState::Up | PeeringState::Leaving, _) | (PeeringState::Idle, Direction::Downlink) => Connection::Up,
         (PeeringState::Idle, Direction::Uplink) if !awaits_rejoin(room) => Connection::Unused,

@@ -22,6 +22,10 @@ impl Federation<'_> {
     /// Sends a new log entry to every peer that is connected and up to date, except the peer that it came from.
     pub(crate) fn federate_row(&mut self, logged: &Arc<DecodedRow>) {
         self.room.federation.record_own_message_id(logged, &self.room.info);
+        if self.room.federation.has_peers() {
+            self.room.federation.outages.outgoing.record(logged);
+        }
+        self.offer_early_copies(logged);
         let may_need_uplink = logged.row.kind == LogKind::Join
             && !logged.row.ingress.as_ref().is_some_and(|from| self.room.federation.has_uplink_to(from));
         for peer in self.room.federation.live_peers(None, &self.room.delivery) {
@@ -75,6 +79,7 @@ impl Federation<'_> {
         }
         match (&logged.payload, &row.jid) {
             (Payload::Message(message), _) => self.send_message_to_peer(peer, logged, message, false),
+            (Payload::Turn(turn), _) => self.send_turn(peer, logged, turn),
             (Payload::Join(_) | Payload::Leave(_) | Payload::Nick(_) | Payload::Role(_), Some(user))
                 if self.room.federation.withholds(peer, user) => {}
             (Payload::Join(join), Some(user)) if !join.again => {
@@ -93,12 +98,12 @@ impl Federation<'_> {
 
     /// Adds the stanza's sequence id, its predecessor's id and an acknowledgement to `fmuc`, and records the stanza as
     /// sent. For a peer without Warren's extensions, returns `fmuc` unchanged.
-    fn add_sequence_ids(&mut self, peer: &BareJid, logged: &DecodedRow, id: &str, fmuc: El) -> El {
+    pub(super) fn add_sequence_ids(&mut self, peer: &BareJid, logged: &DecodedRow, id: &str, fmuc: El) -> El {
         let Some((p, h)) = self.room.federation.peering_mut(peer).and_then(|peering| peering.advance_sequence(id))
         else {
             return fmuc;
         };
-        let mut s = El::ns("s", ns::WARREN_FMUC).attr_opt("p", p).attr_opt("h", h);
+        let mut s = self.ack_element(peer).attr_opt("p", p).attr_opt("h", h);
         if matches!(logged.row.kind, LogKind::Message | LogKind::Subject) {
             s = s.attr("t", logged.row.sent_at.to_string());
         }
@@ -108,7 +113,7 @@ impl Federation<'_> {
     }
 
     /// Sends a logged message to the peer room's bare JID (XEP-0289 listing 6).
-    pub(super) fn send_message_to_peer(
+    pub(super) fn send_whole_message(
         &mut self,
         peer: &BareJid,
         logged: &DecodedRow,
@@ -123,7 +128,10 @@ impl Federation<'_> {
             let warren = self.room.federation.is_warren(peer);
             warren && Content::parse(&message.content).is_ok_and(|content| Moderation::parse(&content).is_some())
         };
-        if message.retracted.is_some() || !is_federated {
+        if message.retracted.is_some() {
+            return self.room.federation.status.on_omitted(peer, row.seq);
+        }
+        if !is_federated {
             return;
         }
         let user = render::author_jid(&self.room.info, &self.room.occupants, logged);
@@ -161,7 +169,7 @@ impl Federation<'_> {
         let mut fmuc = wire::user_element(&user.unwrap_or_else(|| Jid::from(self.room.info.jid().clone())));
         let head = self.room.log.head();
         if let Some((p, h)) = self.room.federation.peering_mut(peer).and_then(|peering| peering.advance_sequence(&id)) {
-            let s = El::ns("s", ns::WARREN_FMUC).attr_opt("p", p).attr_opt("h", h);
+            let s = self.ack_element(peer).attr_opt("p", p).attr_opt("h", h);
             fmuc = fmuc.child(wire::session_element(self.room.info.instance(), Some(&id))).child(s);
             self.record_sent_to_peer(peer, head);
         }
@@ -361,7 +369,11 @@ impl Federation<'_> {
     /// traffic to carry it.
     pub(super) fn send_ack_to_peer(&mut self, peer: &BareJid) {
         let Some(h) = self.room.federation.peering_mut(peer).and_then(Peering::take_ack) else { return };
-        let fmuc = wire::control_element().child(El::ns("s", ns::WARREN_FMUC).attr("h", h));
-        self.send_control(peer, fmuc);
+        let fmuc = wire::control_element().child(self.ack_element(peer).attr("h", h));
+        if self.room.federation.peering(peer).is_some_and(Peering::acks_overtake) {
+            self.send_priority_control(peer, fmuc);
+        } else {
+            self.send_control(peer, fmuc);
+        }
     }
 }

@@ -6,6 +6,7 @@
 
 mod deadlines;
 mod deletions;
+mod duplex;
 mod event;
 mod gaps;
 mod health;
@@ -29,6 +30,9 @@ use warren_xmpp::broadcast::LinkActivity;
 use health::Health;
 use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
 
+use crate::federation::clock::PeerClock;
+use crate::federation::early::EarlyCopies;
+use crate::federation::extensions::Extensions;
 use crate::federation::reason::Loss;
 use crate::federation::summary::Summary;
 use crate::payload::Cause;
@@ -64,6 +68,9 @@ pub(super) struct Peering {
     link: LinkActivity,
     gaps: Gaps,
     pub(super) summary: Summary,
+    pub(super) early: EarlyCopies,
+    pub(super) extensions: Extensions,
+    pub(super) clock: PeerClock,
     /// The chain of upstream rooms up to the root of the federation tree, as listed in the last `<path/>` element
     /// exchanged with the peer. An upstream room sends that element, and a downstream room receives it.
     path_to_root: Vec<BareJid>,
@@ -108,6 +115,9 @@ impl Peering {
             link: LinkActivity::default(),
             gaps: Gaps::default(),
             summary: Summary::default(),
+            early: EarlyCopies::default(),
+            extensions: Extensions::default(),
+            clock: PeerClock::default(),
             path_to_root: Vec::new(),
             echo_times: VecDeque::new(),
             notified_blocked_users: BTreeMap::new(),
@@ -219,9 +229,9 @@ impl Peering {
         self.health.record_loss(loss);
         let was_connecting = match self.row.state {
             PeeringState::Idle | PeeringState::Down | PeeringState::Rejected => return,
-            state => matches!(state, PeeringState::Joining | PeeringState::Syncing),
+            state => state == PeeringState::Joining || self.is_receiving_response(),
         };
-        if self.row.state == PeeringState::Up {
+        if self.row.state == PeeringState::Up && !was_connecting {
             self.reconnect.was_stable =
                 has_elapsed(self.state_entered_at, context.timers.peering_grace, context.now.mono);
         }
@@ -311,6 +321,9 @@ impl Peering {
             actions.push(Action::Acknowledge);
         }
         self.poll_next_page(now, actions);
+        if self.clock_deadline(timers).is_some_and(|at| at <= now) {
+            actions.push(Action::MeasureClock);
+        }
         if self.gap_deadline().is_some_and(|at| at <= now) {
             actions.push(Action::PostGapNotices);
         }
@@ -386,6 +399,7 @@ impl Peering {
 
     fn set_state(&mut self, state: PeeringState, now: Now) {
         self.state_entered_at = now.mono;
+        self.end_backlog();
         if matches!(state, PeeringState::Up | PeeringState::Idle) {
             self.reconnect.retry_at = None;
         }

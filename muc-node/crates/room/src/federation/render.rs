@@ -20,12 +20,13 @@ pub(super) fn message(
     delayed: bool,
 ) -> Bytes {
     let (row, origin) = (&logged.row, message.origin.as_ref().unwrap_or(info.jid()));
+    let written = message.written_at.map(|at| El::ns("written", ns::WARREN_FMUC).attr("t", at.to_string()));
     let mut writer = StanzaWriter::new(MessageType::Groupchat)
         .from(if row.nick.is_empty() { info.jid().to_string() } else { info.occupant_jid(&row.nick) })
         .id(message.id.as_deref())
         .lang(message.lang.as_deref())
         .raw(&message.content)
-        .el(fmuc)
+        .el(fmuc.children(written))
         .el(El::ns("stanza-id", ns::SID).attr("by", origin.as_str()).attr("id", info.id_of(row)));
     if delayed {
         writer = writer.el(delay(info.jid().as_str(), row.sent_at));

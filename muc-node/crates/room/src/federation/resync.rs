@@ -34,7 +34,16 @@ impl Federation<'_> {
         {
             self.report_outbound_gap(peer, gap);
         }
+        let is_first_page = catchup.rows_sent() == 0 && !catchup.is_throttled_output;
+        if let Some(deleted) = deleted {
+            self.room.federation.status.on_omitted(peer, deleted.last_seq);
+        }
         let has_more = catchup.advance(&page);
+        let is_owed =
+            |row: &LogRow| row.kind == LogKind::Message && !row.nick.is_empty() && row.ingress.as_ref() != Some(peer);
+        if is_first_page && (has_more || self.room.info.has_slow_link(peer) && page.iter().any(is_owed)) {
+            self.announce_backlog(peer);
+        }
         catchup.skip_through(deleted.map_or(cursor, |deleted| deleted.last_seq));
         for logged in page.into_iter().filter_map(DecodedRow::decode) {
             self.send_resync_row(peer, &catchup, &logged);
@@ -55,6 +64,14 @@ impl Federation<'_> {
         }
     }
 
+    /// Lets a downstream room start its own catch-up, instead of waiting for the end of this room's.
+    fn announce_backlog(&mut self, peer: &BareJid) {
+        let Some(peering) = self.room.federation.peering(peer) else { return };
+        if peering.direction() == Direction::Downlink && peering.extensions.duplex && !peering.wants_full_archive() {
+            self.send_control(peer, wire::control_element().child(El::ns("backlog", ns::WARREN_FMUC)));
+        }
+    }
+
     /// Sends a new log entry to a peer that is up to date. If a slow link has fallen too far behind, leaves this entry
     /// and the later ones in the store for a catch-up instead.
     pub(super) fn send_live_row(&mut self, peer: &BareJid, logged: &Arc<DecodedRow>) {
@@ -67,7 +84,9 @@ impl Federation<'_> {
         if peering.release_sent_rows(seq) {
             self.room.federation.save(peer, &mut self.room.outbox);
         }
-        self.send_row_to_peer(peer, logged);
+        if !self.defer_turn(peer, logged) {
+            self.send_row_to_peer(peer, logged);
+        }
     }
 
     /// Continues resending missed log entries to the peer by requesting the next page from the store. Does nothing
@@ -103,6 +122,7 @@ impl Federation<'_> {
                 self.send_message_to_peer(peer, logged, message, true);
             }
             (Payload::Message(_), _) => {}
+            (Payload::Turn(turn), _) => self.send_turn(peer, logged, turn),
             _ if after_list => self.send_row_to_peer(peer, logged),
             _ => {}
         }
@@ -128,7 +148,7 @@ impl Federation<'_> {
             .and_then(|nick| self.room.occupants.get(&nick))
             .map(|o| o.sessions[0].jid.to_string());
         let synced = El::ns("synced", ns::WARREN_FMUC).attr_opt("with", with);
-        let s = El::ns("s", ns::WARREN_FMUC).attr_opt("p", p).attr_opt("h", h);
+        let s = self.ack_element(peer).attr_opt("p", p).attr_opt("h", h);
         let diff = self.room.federation.peering_mut(peer).and_then(Peering::take_occupant_diff);
         let fmuc = wire::control_element().child(synced).child(s);
         self.send_control(peer, diff.iter().fold(fmuc, |fmuc, diff| fmuc.child(wire::diff_element(diff))));

@@ -14,17 +14,20 @@ use warren_xmpp::{El, ns};
 
 use super::conversation::Conversation;
 use super::disclosure::Disclosure;
+use super::early::Overtaking;
 use super::erasures::Erasures;
 use super::health::PeeringHealth;
 use super::held::HeldMessages;
 use super::outage::Outages;
 use super::peering::{Gaps, Peering};
 use super::policy::Policy;
+use super::receipts::Receipts;
 use super::records::Record;
 use super::remote_bans::RemoteBans;
 use super::replica::ReplicaQueue;
 use super::seen::SeenMessages;
 use super::sharing::Sharing;
+use super::status::DeliveryStatus;
 use super::unheard::RecentReports;
 use super::wire::{self, Fmuc};
 use crate::payload::Payload;
@@ -38,7 +41,9 @@ pub(crate) struct FederationState {
     pub(super) seen: SeenMessages,
     /// The messages that this room, as a replica, has sent to its primary and that await confirmation.
     pub(super) replica: ReplicaQueue,
+    pub(super) early: Overtaking,
     pub(super) outages: Outages,
+    pub(super) receipts: Receipts,
     pub(super) remote_bans: RemoteBans,
     pub(super) held: HeldMessages,
     pub(super) unheard: RecentReports,
@@ -49,6 +54,7 @@ pub(crate) struct FederationState {
     /// Set in a private conversation between users of different sites.
     pub(super) conversation: Option<Box<Conversation>>,
     pub(super) erasures: Erasures,
+    pub(super) status: DeliveryStatus,
     /// Whether the record [`RecordRow::AWAKE`] exists.
     pub(super) is_awake: bool,
     upstream_deadline: Option<Duration>,
@@ -61,6 +67,7 @@ impl FederationState {
         let mut state = Self {
             peerings,
             replica: ReplicaQueue::restore(records),
+            early: Overtaking::restore(records),
             outages: Outages::restore(records, now),
             remote_bans: RemoteBans::restore(records),
             sharing: Sharing::restore(records),
@@ -68,6 +75,7 @@ impl FederationState {
             disclosure: Disclosure::restore(records),
             conversation: Conversation::restore(records),
             erasures: Erasures::restore(records),
+            status: DeliveryStatus::restore(records),
             is_awake: records.iter().any(|record| &*record.key == RecordRow::AWAKE),
             ..Self::default()
         };
@@ -155,13 +163,14 @@ impl FederationState {
             peering.delete_gaps(outbox);
         }
         self.remote_bans.forget_peer(peer, outbox);
+        self.status.forget_peer(peer, outbox);
         self.held.forget_peer(peer, outbox);
         self.held.forget_idle_erasures(outbox);
     }
 
-    /// Whether the room is reading held messages, or entries to erase, from the store.
+    /// Whether the room is reading held messages, entries to erase, or a message for its status from the store.
     pub(crate) fn is_reading(&self) -> bool {
-        self.held.is_scanning() || self.erasures.is_scanning()
+        self.held.is_scanning() || self.erasures.is_scanning() || self.status.is_reading()
     }
 
     /// The time by which the upstream room must answer this room's first join. Set only in a new on-demand room, which

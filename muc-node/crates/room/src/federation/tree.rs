@@ -6,7 +6,7 @@ use warren_model::{Direction, PeeringState};
 use warren_xmpp::{El, PresenceType, Stanza, ns};
 
 use super::wire::{self, Fmuc};
-use super::{Federation, PeeringReason, is_join};
+use super::{Federation, PeeringReason, inbound, is_join};
 use crate::payload::Cause;
 
 impl Federation<'_> {
@@ -93,8 +93,9 @@ impl Federation<'_> {
         }
         // The user is already an occupant here by another route. Reassign the user to `peer` only if `peer` knew of
         // that join when it sent this presence. Otherwise the presence may be outdated.
-        let informed = fmuc.id.is_none()
-            || self.room.federation.peering(peer).is_some_and(|known| known.row().tx_acked >= join_seq);
+        // Only the presence's own acknowledgement shows that, because a separate one may have overtaken it.
+        let acked = fmuc.h.as_deref().and_then(|h| inbound::acked_position(&self.room.info, &self.room.log, h));
+        let informed = fmuc.id.is_none() || acked >= Some(join_seq);
         let moves = informed
             && is_join(stanza)
             && !self.room.federation.has_uplink_to(peer)

@@ -1,102 +1,86 @@
 //! Federation traffic that bypasses the room log: private messages (XEP-0289 5.6) and kicks (5.5).
 
 use jid::{BareJid, Jid};
-use warren_xmpp::{Condition, Content, El, ErrorType, Kind, MessageType, Stanza, StanzaError, StanzaWriter, ns};
+use warren_model::PeeringState;
+use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
+use super::Federation;
 use super::downstream::peer_occupant_jid;
-use super::state::FederationState;
+use super::receipts::Envelope;
 use super::wire::{self, Fmuc};
-use super::{Federation, nicks};
 use crate::feature::private::{self, PrivateMessage};
-use crate::feature::{Incoming, NO_PRIVATE_MESSAGES, sanitize_message};
+use crate::feature::{NO_PRIVATE_MESSAGES, sanitize_message};
 use crate::payload::Leave;
 use crate::state::{Home, Nick, Occupant, Refusal};
 
+const NO_SUCH_OCCUPANT: Refusal = (ErrorType::Cancel, Condition::ItemNotFound, "no occupant has this nickname");
+const TOO_MANY_UNCONFIRMED: Refusal =
+    (ErrorType::Wait, Condition::ResourceConstraint, "too many private messages wait for that site: try again later");
+
 impl Federation<'_> {
-    /// Sends a private message to a remote occupant (XEP-0289 listing 11). That occupant is the user `recipient`, and
-    /// has the nickname `nick` in the room `peer`.
-    pub(crate) fn send_private_to_peer(
-        &mut self,
-        peer: &BareJid,
-        nick: &str,
-        recipient: &BareJid,
-        sender: &Nick,
-        incoming: &Incoming<'_>,
-        content: &Content,
-    ) {
-        let head = &incoming.stanza.head;
-        if self.topology().is_openfire(peer) {
+    /// Sends a private message towards the site of a remote occupant (XEP-0289 listing 11).
+    pub(crate) fn send_private_to_peer(&mut self, message: PrivateMessage<'_>) -> Result<(), Refusal> {
+        let PrivateMessage { author, author_nick, to, head, content } = message;
+        let target = self.room.occupants.get(to).ok_or(NO_SUCH_OCCUPANT)?;
+        let Home::Peer { room: peer, nick, .. } = target.home.clone() else { return Err(NO_SUCH_OCCUPANT) };
+        if self.topology().is_openfire(&peer) {
             // Openfire would show the message to all occupants.
             let text = "this occupant's site does not accept private messages from other sites";
-            return self.room.outbox.refuse(head, ErrorType::Cancel, Condition::FeatureNotImplemented, text);
+            return Err((ErrorType::Cancel, Condition::FeatureNotImplemented, text));
         }
-        if !self.room.federation.is_up(peer) {
-            return self.room.outbox.refuse(
-                head,
-                ErrorType::Wait,
-                Condition::RecipientUnavailable,
-                "this occupant's site is unreachable",
-            );
+        if !self.room.federation.is_up(&peer) {
+            return Err((ErrorType::Wait, Condition::RecipientUnavailable, "this occupant's site is unreachable"));
         }
-        self.introduce(peer, sender);
+        // With `<for/>`, the peer refuses the message if another user has taken the recipient's nickname.
+        let mut recipient = El::ns("for", ns::WARREN_FMUC).text(target.bare().as_str());
+        // The loss of a typing notification or a read marker needs no error.
+        let has_text = content.iter().any(|child| matches!(child.name, "body" | "encrypted"));
+        if has_text && self.room.federation.peering(&peer).is_some_and(|peering| peering.extensions.receipts) {
+            let envelope = Envelope { peer: peer.clone(), author: author.clone(), to: to.into(), id: head.id.clone() };
+            let number = self.room.federation.receipts.request(envelope, self.now.mono).ok_or(TOO_MANY_UNCONFIRMED)?;
+            recipient = recipient.attr("n", number.to_string());
+        }
+        // Peers identify an occupant with several clients by the JID of the first one.
+        let known_as = self.room.occupants.get(author_nick).map_or(author, |occupant| &occupant.sessions[0].jid);
         let bytes = StanzaWriter::from_head(head)
-            .from(self.room.info.occupant_jid(sender))
+            .from(self.room.info.occupant_jid(author_nick))
             .raw(content.bytes())
-            .el(private_message_element(&self.room.federation, peer, recipient, &incoming.from))
+            .el(wire::user_element(known_as).children(self.room.federation.is_warren(&peer).then_some(recipient)))
             .finish()
-            .to(&peer_occupant_jid(peer, nick));
-        self.room.outbox.send_to_peer(peer, bytes);
+            .to(&peer_occupant_jid(&peer, &nick));
+        self.introduce(&peer, author_nick);
+        self.room.outbox.send_to_peer(&peer, bytes);
+        Ok(())
     }
 
-    /// Delivers or forwards a private message from a remote occupant.
+    /// Delivers or forwards a private message from a remote occupant. A message that is ignored gets no receipt.
     pub(super) fn handle_peer_private_message(&mut self, peer: &BareJid, stanza: &Stanza, fmuc: &Fmuc) {
-        let Some(user) = &fmuc.from else { return };
+        let Some(author) = &fmuc.from else { return };
         let Some(to) = stanza.head.to.as_ref().and_then(|to| to.resource()) else { return };
-        if !self.room.federation.is_up(peer) {
+        if !matches!(self.room.federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up)) {
             return;
         }
-        let Some(sender) = self.room.occupants.by_peer_jid(peer, user).map(|occupant| occupant.nick.clone()) else {
+        let Some(sender) = self.room.occupants.by_peer_jid(peer, author).map(|occupant| occupant.nick.clone()) else {
             return;
         };
-        if !private::may_send_private(&self.room.info, &self.room.occupants, &sender) {
-            return self.refuse_remote_message(
-                stanza,
-                user,
-                (ErrorType::Auth, Condition::Forbidden, NO_PRIVATE_MESSAGES),
-            );
-        }
         let content = sanitize_message(&stanza.content);
-        let head = &stanza.head;
+        let message =
+            PrivateMessage { author, author_nick: &sender, to: to.as_str(), head: &stanza.head, content: &content };
         let is_recipient =
             |target: &&Occupant| fmuc.recipient.as_ref().is_none_or(|recipient| *recipient == target.bare());
-        match self.room.occupants.get(to.as_str()).filter(is_recipient) {
-            Some(target) if target.is_local() => {
-                let message =
-                    PrivateMessage { author: user, author_nick: &sender, to: to.as_str(), head, content: &content };
-                self.room.features.private_messages().deliver(
-                    message,
-                    &self.room.info,
-                    &self.room.occupants,
-                    &mut self.room.outbox,
-                );
+        let result = match self.room.occupants.get(to.as_str()).filter(is_recipient).map(Occupant::peer) {
+            _ if !private::may_send_private(&self.room.info, &self.room.occupants, &sender) => {
+                Err((ErrorType::Auth, Condition::Forbidden, NO_PRIVATE_MESSAGES))
             }
-            // XEP-0289 5.6: each room forwards the message towards the recipient's site.
-            Some(target) => {
-                let Some(next) = target.peer().filter(|next| *next != peer).cloned() else { return };
-                let Home::Peer { nick, .. } = target.home.clone() else { return };
-                let bytes = StanzaWriter::from_head(head)
-                    .from(self.room.info.occupant_jid(&sender))
-                    .raw(content.bytes())
-                    .el(private_message_element(&self.room.federation, &next, &target.bare(), user))
-                    .finish()
-                    .to(&peer_occupant_jid(&next, &nick));
-                self.introduce(&next, &sender);
-                self.room.outbox.send_to_peer(&next, bytes);
-            }
-            None => {
-                let refusal = (ErrorType::Cancel, Condition::ItemNotFound, "no occupant has this nickname");
-                self.refuse_remote_message(stanza, user, refusal);
-            }
+            None => Err(NO_SUCH_OCCUPANT),
+            Some(Some(next)) if next == peer => return,
+            Some(_) => private::route(self.room, message),
+        };
+        if let Err(refusal) = result {
+            self.refuse_remote_message(stanza, author, refusal);
+        } else if let Some(number) = fmuc.receipt_request {
+            let receipt = El::ns("received", ns::WARREN_FMUC).attr("n", number.to_string());
+            self.send_priority_control(peer, wire::control_element().child(receipt));
         }
     }
 
@@ -114,25 +98,6 @@ impl Federation<'_> {
         self.room.outbox.send_to_peer(&to.to_bare(), bytes);
     }
 
-    /// Passes a peer's error for a private message on to the author. Returns false if the error concerns something
-    /// else.
-    pub(super) fn handle_peer_private_error(&mut self, peer: &BareJid, stanza: &Stanza, error: &StanzaError) -> bool {
-        let Some(author) = Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.from) else { return false };
-        let remote_nick = stanza.head.from.as_ref().and_then(|from| from.resource());
-        let (Kind::Message, Some(remote_nick)) = (stanza.head.kind(), remote_nick) else { return false };
-        let nick = nicks::local_nick_for(self.room.view(), peer, None, remote_nick);
-        if self.room.occupants.nick_of(&author).is_some() {
-            let bytes = StanzaWriter::new(MessageType::Error)
-                .from(self.room.info.occupant_jid(&nick))
-                .id(stanza.head.id.as_deref())
-                .el(error.redacted())
-                .finish()
-                .to(&author);
-            self.room.outbox.send(&author, bytes);
-        }
-        true
-    }
-
     /// Notifies a remote occupant's peer that the occupant was removed from this room, and why.
     pub(crate) fn send_kick_to_peer(&mut self, nick: &Nick, leave: &Leave) {
         let Some(occupant) = self.room.occupants.get(nick) else { return };
@@ -146,11 +111,4 @@ impl Federation<'_> {
             }
         }
     }
-}
-
-/// Builds the `<fmuc/>` element of a private message. For a Warren peer, `<for/>` names the intended recipient, so that
-/// the peer refuses the message if another user has taken the recipient's nickname.
-fn private_message_element(federation: &FederationState, peer: &BareJid, recipient: &BareJid, author: &Jid) -> El {
-    let recipient = federation.is_warren(peer).then(|| El::ns("for", ns::WARREN_FMUC).text(recipient.as_str()));
-    wire::user_element(author).children(recipient)
 }

@@ -3,6 +3,7 @@
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_model::{Direction, Flavour, Now, PeeringState, Seq};
+use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::peering::{Event, JoinRequest, Peering};
@@ -14,7 +15,6 @@ use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, JoinRefusal, Loss, admission, inbound, seen};
 use crate::notice;
 use crate::payload::HistoryLimits;
-use crate::payload::Payload;
 use crate::state::{RoomInfo, RoomLog, RoomView, Target};
 
 /// The maximum number of log entries sent to a peer that requests the whole archive. The newest ones are sent.
@@ -68,7 +68,9 @@ impl Federation<'_> {
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         let rx_last = peering.accept_join(join, now);
         let warren = peering.is_warren();
+        self.begin_status(peer, fmuc, position);
         self.negotiate_summary(peer, fmuc.summary);
+        self.negotiate_early_copies(peer, fmuc);
         self.room.federation.outages.on_peer_join(peer, warren);
         self.room.delivery.stop_catchup(&Target::Peer(peer.clone()));
         self.room.federation.save(peer, &mut self.room.outbox);
@@ -83,10 +85,14 @@ impl Federation<'_> {
         if warren {
             let resumed = El::ns("resumed", ns::WARREN_FMUC)
                 .attr("session", self.room.info.instance().to_string())
+                .attr_opt("early", fmuc.early_offer.and(self.early_offer(peer)))
+                .attr_opt("status", fmuc.status.is_offered.then_some("true"))
                 .attr_opt("h", rx_last.as_deref())
                 .attr_opt("p", h);
+            let resumed = fmuc.extensions.accept(now.wall).add_to(resumed);
             self.send_resumed(peer, resumed, fmuc, diff.as_ref());
         }
+        self.adopt_extensions(peer, fmuc.extensions);
         // XEP-0289 listing 4: the existing occupants come first and the joining user last, as in a local join.
         for nick in nicks {
             self.announce_occupant(peer, &nick, false);
@@ -107,19 +113,21 @@ impl Federation<'_> {
             }
         }
         if let Some(seq) = position {
-            return self.room.delivery.start_catchup(
+            self.room.delivery.start_catchup(
                 Target::Peer(peer.clone()),
                 seq,
                 &self.room.info,
                 &self.room.log,
                 &mut self.room.outbox,
             );
+            return self.start_early_copies(peer);
         }
         // Openfire gets no history, because it would either discard it or show it as new messages.
         if !self.topology().is_openfire(peer) {
             self.send_history_to_peer(peer, stanza);
         }
         self.send_subject_to_peer(peer);
+        self.start_early_copies(peer);
     }
 
     /// Starts the response to a Warren peer's join with `<resumed/>` and this room's chain of upstream rooms.
@@ -173,11 +181,7 @@ impl Federation<'_> {
             .take(limits.max_stanzas())
             .cloned()
             .collect();
-        for logged in rows.iter().rev() {
-            if let Payload::Message(message) = &logged.payload {
-                self.send_message_to_peer(peer, logged, message, true);
-            }
-        }
+        self.send_in_turn_order(peer, &rows);
     }
 
     /// Handles `<synced/>`, which the downstream room sends after its occupant list and missed messages. Removes the
@@ -244,12 +248,18 @@ impl Federation<'_> {
 
     /// Sends a control stanza: an available presence between the bare room JIDs.
     pub(super) fn send_control(&mut self, peer: &BareJid, fmuc: El) {
-        let bytes = StanzaWriter::new(PresenceType::Available)
-            .from(self.room.info.jid().as_str())
-            .el(fmuc.children(self.conversation_delivery(peer)))
-            .finish()
-            .to(&Jid::from(peer.clone()));
-        self.room.outbox.send_to_peer(peer, bytes);
+        let fmuc = fmuc.children(self.conversation_delivery(peer));
+        self.send_control_as(peer, PeerClass::Ordered, fmuc);
+    }
+
+    /// Sends a control stanza that passes the room's queued stanzas.
+    pub(super) fn send_priority_control(&mut self, peer: &BareJid, fmuc: El) {
+        self.send_control_as(peer, PeerClass::Control, fmuc);
+    }
+
+    pub(super) fn send_control_as(&mut self, peer: &BareJid, class: PeerClass, fmuc: El) {
+        let presence = StanzaWriter::new(PresenceType::Available).from(self.room.info.jid().as_str()).el(fmuc);
+        self.room.outbox.send_to_peer_as(peer, class, presence.finish().to(&Jid::from(peer.clone())));
     }
 }
 

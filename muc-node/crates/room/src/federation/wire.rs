@@ -9,13 +9,17 @@ use jid::{BareJid, Jid, ResourcePart};
 use warren_model::{Affiliation, Role, RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
+use super::clock::ClockSignal;
 use super::conversation::signal::{Delivery, parse_members};
+use super::early::{EarlyOffer, EarlySignal};
 use super::erasures::EraseSignal;
+use super::extensions::Extensions;
 use super::gap::Gap;
 use super::outage::MAX_REPORTED_ROOMS;
 use super::reconcile::{OccupantDiff, OccupantSketch};
 use super::remote_bans::BanSignal;
 use super::sketch::Sketch;
+use super::status::signal::StatusParts;
 use super::summary::SummaryOffer;
 use super::unheard::Unheard;
 
@@ -53,6 +57,15 @@ pub(super) struct Fmuc {
     /// The number of people in the room, except those who take part through the receiver.
     pub total: Option<u32>,
     pub resumed: Option<Resumed>,
+    pub extensions: Extensions,
+    /// The upstream room has listed its occupants, and the missed messages follow.
+    pub backlog: bool,
+    pub clock: Option<ClockSignal>,
+    /// When the message was written according to the sender's clock, if that differs from `t`.
+    pub written_at: Option<UnixMs>,
+    /// The number by which the receiver confirms this private message.
+    pub receipt_request: Option<u64>,
+    pub receipt: Option<u64>,
     pub resync: bool,
     pub synced: bool,
     /// Set in `<synced/>`, which ends the sender's occupant list. Confirms that the user on whose behalf the sending
@@ -87,7 +100,10 @@ pub(super) struct Fmuc {
     pub removal_ignored: bool,
     /// The rooms that the sender cannot reach, directly or through its other peers.
     pub unreachable: Option<Vec<BareJid>>,
+    pub early_offer: Option<EarlyOffer>,
+    pub early: Option<EarlySignal>,
     pub ban: Option<BanSignal>,
+    pub status: StatusParts,
     pub unheard: Option<Unheard>,
     pub erase: Option<EraseSignal>,
     /// The members of a private conversation whose copy the receiver may create.
@@ -132,6 +148,7 @@ impl Fmuc {
         let mut parsed = Self { from: fmuc.attr("from").and_then(|jid| Jid::new(&jid).ok()), ..Self::default() };
         for child in fmuc.children().iter() {
             let text = |name: &str| child.attr(name).map(|value| Box::from(value.as_ref()));
+            parsed.status.read(&child);
             match (child.name, child.ns) {
                 ("reject", ns::FMUC) => parsed.reject = Some(child.text()),
                 ("left", ns::FMUC) => parsed.left = true,
@@ -147,13 +164,17 @@ impl Fmuc {
                     parsed.session = read_session(&child).or(parsed.session);
                 }
                 ("peering", ns::WARREN_FMUC) => {
+                    parsed.early_offer = EarlyOffer::read(&child);
                     parsed.peering = true;
+                    parsed.extensions = Extensions::read(&child);
                     parsed.summary = child.attr("summary").and_then(|offer| SummaryOffer::parse(&offer));
                     parsed.replica = text("mode").as_deref() == Some("replica");
                     parsed.always = text("always").as_deref() == Some("true");
                     parsed.wants_full_archive = text("all").as_deref() == Some("true");
                 }
                 ("resumed", ns::WARREN_FMUC) => {
+                    parsed.early_offer = EarlyOffer::read(&child);
+                    parsed.extensions = Extensions::read(&child);
                     parsed.resumed = Some(Resumed { session: read_session(&child), h: text("h"), p: text("p") });
                 }
                 ("total", ns::WARREN_FMUC) => parsed.total = child.attr("n").and_then(|n| n.parse().ok()),
@@ -165,7 +186,14 @@ impl Fmuc {
                 ("gap", ns::WARREN_FMUC) => parsed.gap = Gap::read(&child),
                 ("successor", ns::WARREN_FMUC) => parsed.successor = Jid::new(&child.text()).ok(),
                 ("gone", ns::WARREN_FMUC) => parsed.gone = true,
-                ("for", ns::WARREN_FMUC) => parsed.recipient = BareJid::new(&child.text()).ok(),
+                ("for", ns::WARREN_FMUC) => {
+                    parsed.recipient = BareJid::new(&child.text()).ok();
+                    parsed.receipt_request = child.attr("n").and_then(|n| n.parse().ok());
+                }
+                ("received", ns::WARREN_FMUC) => parsed.receipt = child.attr("n").and_then(|n| n.parse().ok()),
+                ("backlog", ns::WARREN_FMUC) => parsed.backlog = true,
+                ("clock", ns::WARREN_FMUC) => parsed.clock = ClockSignal::parse(&child),
+                ("written", ns::WARREN_FMUC) => parsed.written_at = child.attr("t").and_then(|t| t.parse().ok()),
                 ("away", ns::WARREN_FMUC) => {
                     parsed.away_until = child.attr("until").and_then(|until| until.parse().ok());
                 }
@@ -187,6 +215,7 @@ impl Fmuc {
                 ("erase" | "erased", ns::WARREN_FMUC) => parsed.erase = EraseSignal::parse(&child),
                 ("conversation", ns::WARREN_FMUC) => parsed.conversation = parse_members(&child),
                 ("delivery", ns::WARREN_FMUC) => parsed.delivery = Some(Delivery::parse(&child)),
+                ("early", ns::WARREN_FMUC) => parsed.early = EarlySignal::parse(&child),
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,
                 ("people", ns::WARREN_FMUC) => {

@@ -53,6 +53,14 @@ impl DecodedRow {
         Some(Arc::new(Self { row, payload }))
     }
 
+    /// When the row's author wrote it, according to this site's clock.
+    pub fn written_at(&self) -> UnixMs {
+        match &self.payload {
+            Payload::Message(Message { written_at: Some(at), .. }) => *at,
+            _ => self.row.sent_at,
+        }
+    }
+
     /// The federated room through which the row's author joined, or `None` for a local author. `room` is this room's
     /// address.
     ///

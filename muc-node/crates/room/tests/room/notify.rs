@@ -114,7 +114,7 @@ fn long_message_is_truncated_in_the_notification() {
 }
 
 #[test]
-fn delayed_peer_message_notifies_only_if_recent_and_new() {
+fn delayed_peer_message_notifies_at_once_only_if_recent_and_new() {
     let mut harness = room_with_absent_users(1, "mentions");
     let fmuc = "<fmuc xmlns='http://isode.com/protocol/fmuc' from='juliet@verona.lit/b'/>";
     let x = "<x xmlns='http://jabber.org/protocol/muc'/>";

@@ -78,7 +78,8 @@ fn cases() -> Vec<Case> {
     let errors = "NoService EventLoopHung MeshDisconnected StoreUnavailable StoreFull PeerRejected JoinRefused \
                   CertificateNameMismatch CertificateExpired WebListenerDown ClientListenerDown LoginProviderFailing";
     let warnings = "ReloadFailed WeakPassword StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring \
-                    CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing";
+                    CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing \
+                    PeerClockSkew";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
         (errors, "error", "critical"),

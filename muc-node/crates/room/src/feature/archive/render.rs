@@ -34,8 +34,8 @@ pub(crate) fn render_forwarded(view: RoomView<'_>, id: &str, logged: &DecodedRow
         .attr("type", "groupchat")
         .attr_opt("id", message.id.as_deref())
         .attr_opt("xml:lang", message.lang.as_deref());
-    if row.at.since(row.sent_at) > DELAY_THRESHOLD {
-        stanza = stanza.child(delay(view.info.jid().as_str(), row.sent_at));
+    if row.at.since(logged.written_at()) > DELAY_THRESHOLD {
+        stanza = stanza.child(delay(view.info.jid().as_str(), logged.written_at()));
     }
     stanza = stanza
         .raw(message.retracted.as_ref().unwrap_or(&message.content))

@@ -42,6 +42,7 @@ pub(crate) fn site_states(room: &Room) -> BTreeMap<&str, SiteState> {
         let state = match connection_of(room, peering, false, room.outbox.now()) {
             Connection::Down(Fault::Unreachable, _) => SiteState::Unreachable,
             Connection::Down(Fault::Refused, _) => SiteState::Refused,
+            Connection::Recovering if peering.awaits_backlog() => SiteState::Reachable,
             // An attempt to reconnect does not end the outage.
             Connection::Recovering if was_unreachable => SiteState::Unreachable,
             Connection::Recovering => SiteState::Connecting,

@@ -22,6 +22,10 @@ pub(super) struct Context<'a> {
     pub replica: Option<OutagePolicy>,
     /// The end of the maintenance that the remote site has announced.
     pub maintenance_until: Option<UnixMs>,
+    /// The local messages that have waited for the remote room.
+    pub outgoing: Option<LateMessages>,
+    /// This room is still sending its backlog.
+    pub is_sending: bool,
     pub now: UnixMs,
 }
 
@@ -94,9 +98,26 @@ impl Context<'_> {
         let late = late.map(|late| late_messages(late, self.now));
         if self.is_lossy {
             format!("{} Some messages may have been lost.", late.unwrap_or_default())
+        } else if let Some(outgoing) = self.outgoing_messages() {
+            late.unwrap_or_else(|| " No messages from there arrived late.".to_owned()) + &outgoing
         } else {
             late.unwrap_or_else(|| " No messages arrived late.".to_owned())
         }
+    }
+
+    fn outgoing_messages(&self) -> Option<String> {
+        if self.via.is_some() {
+            // Only the remote room's own peer knows which messages it lacked.
+            return Some(" Any messages written here meanwhile had to wait.".to_owned());
+        }
+        let LateMessages { count, first, last } = self.outgoing?;
+        Some(format!(
+            " {} written here {} had to wait, so users there may not have seen {} at that time.{}",
+            notice::count_messages(count),
+            notice::period(first, last, self.now),
+            if count == 1 { "it" } else { "them" },
+            if self.is_sending { " Sending is still in progress." } else { "" }
+        ))
     }
 }
 

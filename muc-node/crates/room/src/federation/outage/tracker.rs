@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_model::{Now, PeerTimers, UnixMs};
+use warren_model::{Now, PeerTimers, Seq, UnixMs};
 
 use crate::federation::records::Record;
 use crate::render::DELAY_THRESHOLD;
@@ -70,6 +70,11 @@ pub(super) struct LateMessages {
 }
 
 impl LateMessages {
+    fn add(known: &mut Option<Self>, at: UnixMs) {
+        let one = Self { count: 1, first: at, last: at };
+        *known = Some(known.map_or(one, |known| known.merge(one)));
+    }
+
     pub(super) fn merge(self, other: Self) -> Self {
         Self { count: self.count + other.count, first: self.first.min(other.first), last: self.last.max(other.last) }
     }
@@ -106,6 +111,10 @@ pub(super) struct Episode {
     pub unreachable: bool,
     pub opening: Option<Opening>,
     pub late: Option<LateMessages>,
+    /// The local messages that the remote room had not acknowledged during the outage.
+    pub outgoing: Option<LateMessages>,
+    /// The log position of the newest message that `outgoing` has counted.
+    pub counted_through: Seq,
     /// When the previous episode ended.
     pub ended_at: UnixMs,
     /// For an upstream room, the time from which this room has needed its messages. Earlier ones are history.
@@ -129,6 +138,10 @@ pub(super) struct Tracker {
     late_since: Option<Duration>,
     /// The end of the last outage, or the arrival of the last late message.
     disturbed_at: Duration,
+    /// The longest delay of the episode's late messages, if only their timestamps show that they are late.
+    apparent_delay: Option<Duration>,
+    /// The history from before `needed_since` has arrived, so whatever is resent from now on was missed.
+    has_history: bool,
     deadline: Option<Duration>,
 }
 
@@ -176,14 +189,51 @@ impl Tracker {
         let Episode { unreachable, opening, late, needed_since, .. } = self.episode;
         // Count every message of a catch-up, so that the period extends to the end of the outage.
         let is_catching_up = unreachable || late.is_some() && opening != Some(Opening::Unstable);
-        let is_late = now.wall.since(sent_at) > timing.late_after || is_resent && is_catching_up;
-        if !is_late || needed_since.is_some_and(|since| sent_at < since) {
+        let is_missed = is_resent && is_catching_up;
+        let is_history = needed_since.is_some_and(|since| sent_at < since) && !(is_missed && self.has_history);
+        let delay = now.wall.since(sent_at);
+        if is_history || !is_missed && delay <= timing.late_after {
             return;
         }
-        let late = self.edit().late.get_or_insert(LateMessages { count: 0, first: sent_at, last: sent_at });
-        *late = LateMessages { count: late.count + 1, first: late.first.min(sent_at), last: late.last.max(sent_at) };
+        self.apparent_delay = match late {
+            _ if is_resent => None,
+            None => Some(delay),
+            Some(_) => self.apparent_delay.map(|longest| longest.max(delay)),
+        };
+        LateMessages::add(&mut self.edit().late, sent_at);
         self.late_since.get_or_insert(now.mono);
         (self.up_since, self.disturbed_at) = (None, now.mono);
+    }
+
+    /// Forgets the unannounced late messages if they only seemed late, because the remote clock was behind `by` more.
+    pub(super) fn on_clock_setback(&mut self, by: Duration, timing: Timing) {
+        if self.episode.opening.is_none()
+            && self.apparent_delay.take_if(|delay| *delay <= by + timing.late_after).is_some()
+        {
+            self.edit().late = None;
+            self.late_since = None;
+        }
+    }
+
+    /// Whether an outage or an episode is in progress.
+    fn is_disturbed(&self) -> bool {
+        let Episode { unreachable, opening, late, .. } = self.episode;
+        unreachable || opening.is_some() || late.is_some() || self.down_since.is_some()
+    }
+
+    pub(super) fn record_outgoing(&mut self, messages: impl Iterator<Item = (Seq, UnixMs)>) {
+        for (seq, at) in messages {
+            let episode = self.edit();
+            LateMessages::add(&mut episode.outgoing, at);
+            episode.counted_through = seq;
+        }
+    }
+
+    /// Forgets the outgoing messages after their notice, or after an outage that was too short for one.
+    pub(super) fn forget_outgoing_if_calm(&mut self) {
+        if self.episode.outgoing.is_some() && !self.is_disturbed() {
+            self.edit().outgoing = None;
+        }
     }
 
     /// Applies the current state of the connection, and returns the notice that is due, if any. An outage is announced
@@ -206,7 +256,10 @@ impl Tracker {
                 self.up_since = None;
                 self.open_if_still_late(timing, now)
             }
-            Connection::Up => self.on_up(timing, now),
+            Connection::Up => {
+                self.has_history = true;
+                self.on_up(timing, now)
+            }
             Connection::Unused => self.on_unused(timing, now),
         }
     }
@@ -247,7 +300,7 @@ impl Tracker {
 
     fn on_up(&mut self, timing: Timing, now: Now) -> Option<Announcement> {
         let Episode { unreachable, opening, late, .. } = self.episode;
-        if !unreachable && opening.is_none() && late.is_none() && self.down_since.is_none() {
+        if !self.is_disturbed() {
             return None;
         }
         let up_since = *self.up_since.get_or_insert(now.mono);
@@ -274,6 +327,7 @@ impl Tracker {
     /// An announced outage stays open, because only the next join shows whether it has ended.
     fn on_unused(&mut self, timing: Timing, now: Now) -> Option<Announcement> {
         (self.down_since, self.up_since) = (None, None);
+        self.has_history = false;
         if self.episode.unreachable {
             self.edit().unreachable = false;
         }
@@ -330,97 +384,4 @@ impl Tracker {
 }
 
 #[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    const START: UnixMs = UnixMs(1 << 40);
-
-    /// Drives a tracker as a room does: after each change, and at each deadline.
-    struct Driver {
-        tracker: Tracker,
-        timing: Timing,
-        now: Now,
-        posted: Vec<(Duration, Announcement)>,
-    }
-
-    impl Driver {
-        fn new(timers: PeerTimers) -> Self {
-            let now = Now { mono: Duration::ZERO, wall: START };
-            Self { tracker: Tracker::new(Episode::default(), now), timing: Timing::of(timers), now, posted: Vec::new() }
-        }
-
-        fn run(&mut self, connection: Connection, time: Duration) {
-            let end = self.now.mono + time;
-            loop {
-                let due = self.tracker.advance(connection, true, self.timing, self.now);
-                self.posted.extend(due.map(|announcement| (self.now.mono, announcement)));
-                let deadline = self.tracker.deadline().filter(|at| *at <= end);
-                assert!(deadline.is_none_or(|at| at > self.now.mono), "the deadline must lie in the future");
-                let mono = deadline.unwrap_or(end);
-                self.now = Now { mono, wall: START.plus(mono) };
-                if deadline.is_none() {
-                    return;
-                }
-            }
-        }
-    }
-
-    fn connection() -> impl Strategy<Value = Connection> {
-        prop_oneof![
-            4 => Just(Connection::Down(Fault::Unreachable, START)),
-            1 => Just(Connection::Down(Fault::Refused, START)),
-            2 => Just(Connection::Recovering),
-            6 => Just(Connection::Up),
-            1 => Just(Connection::Unused),
-        ]
-    }
-
-    fn seconds() -> impl Strategy<Value = u64> {
-        prop_oneof![0..40_u64, 0..900_u64]
-    }
-
-    #[test]
-    fn thresholds_grow_with_the_timers_of_a_slow_link() {
-        let mut driver = Driver::new(PeerTimers::SLOW);
-        driver.tracker.record_message(UnixMs(START.0 - 59_000), false, driver.timing, driver.now);
-        driver.run(Connection::Down(Fault::Unreachable, START), Duration::from_secs(119));
-        driver.run(Connection::Up, Duration::from_hours(1));
-        assert_eq!(driver.posted, []);
-        driver.run(Connection::Down(Fault::Unreachable, START), Duration::from_mins(2));
-        assert_eq!(driver.posted.len(), 1);
-    }
-
-    proptest! {
-        #[test]
-        fn notices_are_rare_and_account_for_every_late_message(
-            steps in prop::collection::vec((connection(), seconds(), 0..3_u8, 0..20_u8), 0..200),
-        ) {
-            let mut driver = Driver::new(PeerTimers::default());
-            let mut late_messages = 0;
-            for (connection, seconds, late, restart) in steps {
-                if restart == 0 {
-                    driver.tracker = Tracker::new(driver.tracker.episode().clone(), driver.now);
-                }
-                if late == 0 && matches!(connection, Connection::Up | Connection::Recovering) {
-                    driver.tracker.record_message(UnixMs(START.0 - 60_000), true, driver.timing, driver.now);
-                    late_messages += 1;
-                }
-                driver.run(connection, Duration::from_secs(seconds));
-            }
-            driver.run(Connection::Up, Duration::from_hours(1));
-
-            for window in driver.posted.windows(6) {
-                prop_assert!(window[0].0 + driver.timing.stable_after <= window[5].0, "a flood: {window:?}");
-            }
-            let reported = driver.posted.iter().filter_map(|(_, announcement)| match announcement {
-                Announcement::Ended(_, late) => late.map(|late| late.count),
-                _ => None,
-            });
-            prop_assert_eq!(reported.sum::<u64>(), late_messages);
-            let is_closed = driver.posted.last().is_none_or(|(_, last)| matches!(last, Announcement::Ended(..)));
-            prop_assert!(is_closed);
-        }
-    }
-}
+mod tests;

@@ -21,8 +21,13 @@ impl Peering {
         timeouts
             .into_iter()
             .chain([self.receive.ack_at, self.send.next_page_at, self.gap_deadline(), deferred, refusal])
+            .chain([self.clock_deadline(timers)])
             .flatten()
             .min()
+    }
+
+    pub(super) fn clock_deadline(&self, timers: PeerTimers) -> Option<Duration> {
+        if self.row.state == PeeringState::Up { self.clock.deadline(timers) } else { None }
     }
 
     /// When the oldest unacknowledged stanza counts as lost.
@@ -68,7 +73,7 @@ impl Peering {
             // number its stanzas, so only this timeout reveals that the final stanza of the sync was lost. Later
             // traffic must not restart it.
             PeeringState::Syncing if !self.is_warren() => Some(self.state_entered_at),
-            PeeringState::Syncing => Some(self.receive.last_at.max(self.state_entered_at)),
+            _ if self.is_receiving_response() => Some(self.receive.last_at.max(self.state_entered_at)),
             _ => self
                 .awaits_occupant_list()
                 .then(|| self.receive.last_at.max(self.state_entered_at).max(self.send.bulk_transfer.idle_at())),

@@ -57,6 +57,8 @@ pub(in crate::federation) enum Action {
     StopCatchUp,
     /// Send the next page of missed log entries to the peer.
     ContinueCatchUp,
+    /// Measure the offset of the peer's clock again.
+    MeasureClock,
     /// Post the notices about deleted messages that have waited for their rate limit.
     PostGapNotices,
     /// Answer the peer's join, which had been postponed by the rate limit on large transfers.

@@ -9,6 +9,7 @@ use jid::BareJid;
 use warren_model::{Direction, Now, PeerTimers, PeeringRow, PeeringState, PeeringStatus, Seq, UnixMs};
 
 use super::Peering;
+use super::duplex::Backlog;
 use super::unvouched::Unvouched;
 use crate::federation::health::{PeeringEvent, PeeringHealth};
 use crate::federation::policy::Policy;
@@ -162,13 +163,14 @@ impl Peering {
             waiting_since,
             bytes_sent,
             bytes_received,
+            clock_offset_ms: if self.row.state == PeeringState::Up { self.clock.offset_ms() } else { 0 },
         }
     }
 
     /// Whether the rooms are exchanging the messages that they missed during an outage. False while they exchange the
     /// history at a first join.
     pub(in crate::federation) fn is_recovering(&self) -> bool {
-        self.reconnect.lost_since.is_some() && self.roster.is_resync
+        self.reconnect.lost_since.is_some() && self.roster.is_resync || self.roster.backlog == Some(Backlog::Outage)
     }
 
     /// Recomputes the health. Returns an event if the state or its cause has changed.

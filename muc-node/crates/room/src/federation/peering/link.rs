@@ -59,13 +59,13 @@ impl Peering {
     /// starts again, because the peer room did not cause the failure, and the link has a backoff of its own.
     pub(super) fn on_interrupted(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         match self.row.state {
-            PeeringState::Up if !self.send.unacked.is_empty() || self.awaiting_progress_since().is_some() => {
-                self.on_lost(Loss::Gap, context, actions);
-            }
-            PeeringState::Syncing => {
+            _ if self.is_receiving_response() => {
                 self.on_lost(Loss::Gap, context, actions);
                 self.reconnect.reset_backoff();
                 self.retry(context, actions);
+            }
+            PeeringState::Up if !self.send.unacked.is_empty() || self.awaiting_progress_since().is_some() => {
+                self.on_lost(Loss::Gap, context, actions);
             }
             PeeringState::Joining | PeeringState::Down => {
                 self.reconnect.reset_backoff();

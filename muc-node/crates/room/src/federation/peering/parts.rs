@@ -7,6 +7,7 @@ use jid::Jid;
 use warren_model::gcra::{Expiring, Gcra};
 use warren_model::{RoomInstance, Seq};
 
+use super::duplex::Backlog;
 use super::event::PeeringContext;
 use crate::federation::reconcile::{OccupantDiff, OccupantSketch};
 use crate::federation::throttle::DeferredResponse;
@@ -119,6 +120,8 @@ pub(super) struct ReceiveState {
     pub accepted_since_ack: u32,
     /// When to send a standalone acknowledgement, unless other traffic carries one first.
     pub ack_at: Option<Duration>,
+    /// The link is slow, and the peer accepts acknowledgements that have passed other stanzas.
+    pub has_priority_acks: bool,
     /// The stanza-id of the last message that the peer has forwarded since it joined. Only a replica forwards messages,
     /// so that this room decides their order. The next message must name this id as its predecessor. If it does not, a
     /// message was lost.
@@ -142,6 +145,8 @@ pub(super) struct RosterSync {
     /// Whether the peer resumes an earlier peering, and so sends only the entries after the last one that this room
     /// received. False if the peer starts over.
     pub is_resync: bool,
+    /// Downstream side: set from `<backlog/>` until the subject.
+    pub backlog: Option<Backlog>,
     /// Downstream side: the JID and nickname of the user on whose behalf this room sent its last join.
     pub join_user: Option<(Jid, Nick)>,
     /// The number of joins that this room has sent since it last finished exchanging occupants and missed messages with

@@ -35,7 +35,8 @@ impl Peering {
     /// Checks a stanza with the sequence id `id`, whose predecessor is `p`. If it is the next one expected from the
     /// peer, records `id` as the last one received.
     pub(in crate::federation) fn accept(&mut self, id: &str, p: Option<&str>) -> SequenceCheck {
-        if self.row.rx_last.as_deref() == Some(id) && self.row.state == PeeringState::Up {
+        // The subject that ends a backlog can have the id of the last message.
+        if self.row.rx_last.as_deref() == Some(id) && self.row.state == PeeringState::Up && !self.awaits_backlog() {
             return SequenceCheck::Duplicate;
         }
         if p != self.row.rx_last.as_deref() {
@@ -56,10 +57,14 @@ impl Peering {
         next
     }
 
-    /// Schedules the acknowledgement of an accepted stanza. Returns true if it must be sent immediately.
-    pub(in crate::federation) fn schedule_ack(&mut self, timers: PeerTimers, now: Duration) -> bool {
+    /// Schedules the acknowledgement of an accepted stanza.
+    pub(in crate::federation) fn schedule_ack(&mut self, timers: PeerTimers, now: Duration) {
         self.receive.accepted_since_ack += 1;
         self.receive.ack_at.get_or_insert(now + MAX_ACK_DELAY.min(timers.ack_timeout / 4));
+    }
+
+    /// Whether so many stanzas await an acknowledgement that it must be sent immediately.
+    pub(in crate::federation) fn owes_ack_now(&self) -> bool {
         self.receive.accepted_since_ack >= ACK_EVERY_STANZAS
     }
 
@@ -72,13 +77,20 @@ impl Peering {
     /// Records a sent stanza. Returns false if too many stanzas are unacknowledged.
     pub(in crate::federation) fn record_sent(&mut self, seq: Seq, now: Duration) -> bool {
         self.send.unacked.push_back((seq, now));
-        self.receive.cancel_ack();
+        if !self.acks_overtake() {
+            self.receive.cancel_ack();
+        }
         self.send.unacked.len() <= MAX_UNACKED
     }
 
     /// The number of sent stanzas that the peer has not acknowledged.
     pub(in crate::federation) fn unacknowledged(&self) -> usize {
         self.send.unacked.len()
+    }
+
+    /// The log position and the send time of each unacknowledged stanza, oldest first.
+    pub(in crate::federation) fn unacknowledged_entries(&self) -> impl Iterator<Item = (Seq, Duration)> {
+        self.send.unacked.iter().copied()
     }
 
     /// The last id sent (`p`) and the last id received (`h`). A downstream room reports both in `<synced/>`, after it

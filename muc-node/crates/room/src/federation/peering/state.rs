@@ -67,6 +67,7 @@ impl Peering {
         let lost = self.reconnect.lost_since.is_some();
         match self.row.state {
             PeeringState::Idle => PeeringStatus::Idle,
+            PeeringState::Up if self.awaits_backlog() => PeeringStatus::Degraded,
             PeeringState::Up | PeeringState::Leaving => PeeringStatus::Joined,
             PeeringState::Syncing if lost || self.roster.is_resync => PeeringStatus::Degraded,
             PeeringState::Joining if lost => PeeringStatus::Unreachable,

@@ -7,7 +7,9 @@ use jid::Jid;
 use warren_model::{Direction, Flavour, Now, PeeringState, RoomInstance, Seq};
 
 use super::Peering;
+use super::duplex::Backlog;
 use crate::federation::reconcile::{OccupantDiff, OccupantSketch};
+use crate::federation::wire::Fmuc;
 use crate::state::Nick;
 
 /// The session id that is stored for a peer without Warren's extensions, which sends none. A Warren peer sends its own
@@ -151,9 +153,9 @@ impl Peering {
 
     /// Downstream side: handles the end of the peer's response to a join. Returns the peer's former occupants whom the
     /// response did not list, and the last position in this room's log that the peer has.
-    pub(in crate::federation) fn end_sync(&mut self, id: Option<Box<str>>, now: Now) -> (BTreeSet<Nick>, Seq) {
-        if id.is_some() {
-            self.row.rx_last = id;
+    pub(in crate::federation) fn end_sync(&mut self, fmuc: &Fmuc, now: Now) -> (BTreeSet<Nick>, Seq) {
+        if fmuc.id.is_some() {
+            self.row.rx_last.clone_from(&fmuc.id);
         }
         // This room sends its occupant list next. The list normally omits `join_user`, because the join already
         // announced that user. After several joins, this room cannot know which one the peer received, so the list must
@@ -162,7 +164,9 @@ impl Peering {
             self.roster.join_user = None;
         }
         self.row.peer_session = if self.is_warren() { self.roster.pending_session } else { Some(PLAIN_SESSION) };
+        let backlog = if self.is_recovering() { Backlog::Outage } else { Backlog::History };
         self.set_state(PeeringState::Up, now);
+        self.roster.backlog = fmuc.backlog.then_some(backlog);
         (std::mem::take(&mut self.roster.stale), self.send.resync_after)
     }
 
@@ -227,7 +231,7 @@ impl Peering {
     /// must choose the newer one too.
     pub(in crate::federation) fn overrides_local_subject(&self, seq: Seq) -> bool {
         let first = if self.is_warren() { seq <= self.send.resync_after } else { !self.has_synced_as_plain() };
-        self.row.state == PeeringState::Syncing && !self.roster.is_resync && first
+        self.is_receiving_response() && !self.roster.is_resync && first
     }
 
     /// Downstream side: whether the peer lacks Warren's extensions and has fully responded to an earlier join of this

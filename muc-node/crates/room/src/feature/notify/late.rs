@@ -1,0 +1,86 @@
+//! Combines the mentions that arrive long after they were written, so that a backlog does not flood a user's phone.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{Seq, UnixMs};
+use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template};
+
+use super::{accepts_notifications, is_absent_reader, new_text, render_notification};
+use crate::notice;
+use crate::payload::Payload;
+use crate::room::{Parts, Room};
+use crate::state::{DecodedRow, RoomView};
+
+/// How long the first late mention waits for others.
+const GATHER_PERIOD: Duration = Duration::from_secs(10);
+/// The shortest interval between two rounds of notifications. A backlog can take hours on a slow link.
+const MIN_INTERVAL: Duration = Duration::from_mins(5);
+
+/// The late mentions of one user.
+#[derive(Debug)]
+struct Mentions {
+    count: u64,
+    first: UnixMs,
+    last: UnixMs,
+    newest: Seq,
+}
+
+/// The late mentions that await their notification. Only users in the affiliation list have an entry.
+#[derive(Debug, Default)]
+pub(super) struct LateMentions {
+    users: BTreeMap<BareJid, Mentions>,
+    due: Option<Duration>,
+    not_before: Duration,
+}
+
+impl LateMentions {
+    pub(super) fn add(&mut self, users: Vec<BareJid>, logged: &DecodedRow, now: Duration) {
+        let at = logged.written_at();
+        let newest = logged.row.seq;
+        for user in users {
+            let known = self.users.entry(user).or_insert(Mentions { count: 0, first: at, last: at, newest });
+            *known = Mentions { count: known.count + 1, first: known.first.min(at), last: known.last.max(at), newest };
+            self.due.get_or_insert(self.not_before.max(now + GATHER_PERIOD));
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.due
+    }
+}
+
+/// Sends the notifications of late mentions, if they are due.
+pub(crate) fn send_late_mentions(room: &mut Room) {
+    let Parts { view, federation, features, outbox } = room.split();
+    let late = &mut features.notifier.late;
+    if late.due.take_if(|due| *due <= view.now.mono).is_none() {
+        return;
+    }
+    late.not_before = view.now.mono + MIN_INTERVAL;
+    for (user, mentions) in std::mem::take(&mut late.users) {
+        if view.affiliations.get(&user).is_some_and(|row| accepts_notifications(view.info, row))
+            && is_absent_reader(view, federation, &features.pending_joins, &user)
+        {
+            features.notifier.send(&[user], &render(view, &mentions), view.info, outbox);
+        }
+    }
+}
+
+fn render(view: RoomView<'_>, mentions: &Mentions) -> Template {
+    let summary = format!(
+        "You were mentioned in {} that arrived late, written {}.",
+        notice::count_messages(mentions.count),
+        notice::period(mentions.first, mentions.last, view.now.wall)
+    );
+    // The text comes from the join history, which drops a message that has been retracted or erased meanwhile.
+    if let Some(logged) = view.log.history().iter().find(|logged| logged.row.seq == mentions.newest)
+        && let Payload::Message(message) = &logged.payload
+        && let Some(body) = Content::parse(&message.content).ok().as_ref().and_then(new_text)
+    {
+        return render_notification(view, logged, message, &format!("{summary} {}: {body}", logged.row.nick), true);
+    }
+    let stanza = StanzaWriter::new(MessageType::Unspecified).from(view.info.jid().as_str());
+    stanza.el(El::new("body").text(&summary)).finish()
+}

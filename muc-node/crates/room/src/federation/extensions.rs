@@ -1,0 +1,62 @@
+//! The extensions that each side offers in `<peering/>` or `<resumed/>`, and that apply if both do.
+
+use jid::BareJid;
+use warren_model::UnixMs;
+use warren_xmpp::{ChildRef, El};
+
+use super::Federation;
+
+/// One side's offer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Extensions {
+    /// Both directions catch up at once.
+    pub duplex: bool,
+    /// Private messages are confirmed.
+    pub receipts: bool,
+    /// The sender's time, if it takes part in measuring the clocks.
+    pub time: Option<UnixMs>,
+}
+
+impl Extensions {
+    pub(super) fn read(element: &ChildRef<'_>) -> Self {
+        let flag = |name| element.attr(name).is_some_and(|value| value == "true");
+        Self {
+            duplex: flag("duplex"),
+            receipts: flag("receipts"),
+            time: element.attr("t").and_then(|t| t.parse().ok()),
+        }
+    }
+
+    /// The response that accepts this offer at the time `now`.
+    pub(super) fn accept(self, now: UnixMs) -> Self {
+        Self { time: self.time.and(Some(now)), ..self }
+    }
+
+    pub(super) fn add_to(self, element: El) -> El {
+        element
+            .attr_opt("duplex", self.duplex.then_some("true"))
+            .attr_opt("receipts", self.receipts.then_some("true"))
+            .attr_opt("t", self.time.map(|time| time.to_string()))
+    }
+}
+
+impl Federation<'_> {
+    /// What this room offers in a join of `peer`.
+    pub(super) fn offered_extensions(&self, peer: &BareJid) -> Extensions {
+        // A replica's messages would time out behind the backlog, and an archive transfer lists the occupants last.
+        let duplex = !self.room.info.is_replica() && !self.topology().requests_full_archive(peer);
+        Extensions { duplex, receipts: true, time: Some(self.now.wall) }
+    }
+
+    /// Applies the extensions of the peer's join, or of its response to a join.
+    pub(super) fn adopt_extensions(&mut self, peer: &BareJid, extensions: Extensions) {
+        // In a conversation, each acknowledgement also carries the latest delivery state.
+        let has_priority_acks =
+            extensions.duplex && self.room.info.has_slow_link(peer) && self.room.federation.conversation.is_none();
+        if let Some(peering) = self.room.federation.peering_mut(peer) {
+            peering.extensions = extensions;
+            peering.set_priority_acks(has_priority_acks);
+        }
+        self.compare_clocks(peer, extensions.time);
+    }
+}
