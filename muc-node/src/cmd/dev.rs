@@ -2,11 +2,14 @@
 //!
 //! Each site is an ordinary `serve` on a thread of this process, with generated manifests.
 
+mod console;
 mod data;
+mod link;
 mod site;
 
 use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -19,6 +22,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use warren_web::{HOW_TO_INSTALL, WebClient};
 
 use self::data::DataDirectory;
+use self::link::Link;
 use self::site::{DevSite, ROOM};
 use super::serve;
 use crate::admin::logging::{self, LogArgs};
@@ -58,7 +62,8 @@ pub struct DevArgs {
 /// # Errors
 /// If a port is in use, or a site cannot start or fails.
 pub fn run(args: &DevArgs, log: &LogArgs, out: &mut impl Write) -> anyhow::Result<()> {
-    let sites = DevSite::plan(args)?;
+    let link = Arc::new(Link::new().context("cannot start a thread")?);
+    let sites: Arc<[DevSite]> = DevSite::plan(args, &link)?.into();
     let data = DataDirectory::open(args.data.as_deref())?;
     logging::start_in_file(log, &data.log_file())?;
     if io::stdout().is_terminal() {
@@ -77,6 +82,12 @@ pub fn run(args: &DevArgs, log: &LogArgs, out: &mut impl Write) -> anyhow::Resul
     }
     drop(report);
     print_addresses(args, &sites, &data, out)?;
+    if args.two_sites {
+        let link = link.clone();
+        let sites = sites.clone();
+        let run = move || console::run(&link, &sites[0]);
+        thread::Builder::new().name("console".to_owned()).spawn(run).context("cannot start a thread")?;
+    }
     let mut stopped = 0;
     for result in results {
         result?;
@@ -137,6 +148,9 @@ fn print_addresses(
     writeln!(out, "XMPP clients log in anonymously, without TLS:\n")?;
     for site in sites {
         writeln!(out, "  {}   domain {}, room {}", site.xmpp_addr(), site.domain(), site.room())?;
+    }
+    if args.two_sites {
+        writeln!(out, "\n{}", console::HELP)?;
     }
     let fate = if args.data.is_some() { "" } else { " (deleted at exit)" };
     writeln!(out, "\nManifests, database and log: {}{fate}", data.path().display())?;

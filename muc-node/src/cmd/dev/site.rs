@@ -3,21 +3,23 @@
 use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, ensure};
 use clap::{Args, Command, FromArgMatches};
+use data_encoding::HEXLOWER;
+use rcgen::{CertificateParams, KeyPair, PublicKeyData};
+use sha2::{Digest, Sha256};
 
 use super::DevArgs;
+use super::link::Link;
 use crate::cmd::serve::ServeArgs;
 
 /// The localpart of the room that every guest enters.
 pub(super) const ROOM: &str = "lobby";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// An S2S listener needs a CA bundle even if it uses no TLS. These are its places on common distributions.
-const CA_BUNDLES: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 
 pub(super) struct DevSite {
     domain: String,
@@ -30,14 +32,32 @@ pub(super) struct DevSite {
 /// A site's part in a pair of sites.
 struct Federation {
     s2s: SocketAddr,
+    identity: Identity,
     peer_domain: String,
     peer_s2s: SocketAddr,
+    peer_pin: String,
     joins_peer: bool,
+}
+
+/// A self-signed certificate for the compact link, which needs TLS.
+struct Identity {
+    /// The certificate and its private key.
+    pem: String,
+    pin: String,
+}
+
+impl Identity {
+    fn generate(domain: &str) -> anyhow::Result<Self> {
+        let key = KeyPair::generate()?;
+        let certificate = CertificateParams::new([domain.to_owned()])?.self_signed(&key)?;
+        let pin = HEXLOWER.encode(&Sha256::digest(key.subject_public_key_info()));
+        Ok(Self { pem: certificate.pem() + &key.serialize_pem(), pin })
+    }
 }
 
 impl DevSite {
     /// Chooses the addresses of the sites, and checks that they are free.
-    pub fn plan(args: &DevArgs) -> anyhow::Result<Vec<Self>> {
+    pub fn plan(args: &DevArgs, link: &Link) -> anyhow::Result<Vec<Self>> {
         // The listeners stay open until all addresses are known, so that no address is used twice.
         let mut listeners = Vec::new();
         let mut reserve = |port: u16, flag: &str| {
@@ -67,14 +87,25 @@ impl DevSite {
         }
         let (mut hq, mut ship) = (site(format!("hq.{}", args.domain), 0)?, site(format!("ship.{}", args.domain), 1)?);
         let (hq_s2s, ship_s2s) = (reserve(0, "--two-sites")?, reserve(0, "--two-sites")?);
-        let federation = |s2s, peer: &Self, peer_s2s, joins_peer| Federation {
-            s2s,
-            peer_domain: peer.domain.clone(),
-            peer_s2s,
-            joins_peer,
-        };
-        hq.federation = Some(federation(hq_s2s, &ship, ship_s2s, false));
-        ship.federation = Some(federation(ship_s2s, &hq, hq_s2s, true));
+        let hq_identity = Identity::generate(&hq.room_domain)?;
+        let ship_identity = Identity::generate(&ship.room_domain)?;
+        let hq_pin = hq_identity.pin.clone();
+        hq.federation = Some(Federation {
+            s2s: hq_s2s,
+            identity: hq_identity,
+            peer_domain: ship.domain.clone(),
+            peer_s2s: link.route_to(ship_s2s)?,
+            peer_pin: ship_identity.pin.clone(),
+            joins_peer: false,
+        });
+        ship.federation = Some(Federation {
+            s2s: ship_s2s,
+            identity: ship_identity,
+            peer_domain: hq.domain.clone(),
+            peer_s2s: link.route_to(hq_s2s)?,
+            peer_pin: hq_pin,
+            joins_peer: true,
+        });
         Ok(vec![hq, ship])
     }
 
@@ -125,9 +156,12 @@ impl DevSite {
         ];
         flags.extend(web_client.map(|directory| format!("--web-client={}", directory.display())));
         if let Some(federation) = &self.federation {
-            let bundle = CA_BUNDLES.iter().find(|bundle| Path::new(bundle).is_file());
-            let bundle = bundle.context("the system has no CA certificates: install the package ca-certificates")?;
-            flags.extend([format!("--s2s={}", federation.s2s), format!("--s2s-ca={bundle}")]);
+            let path = directory.join("s2s.pem");
+            let file = fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(&path);
+            file.and_then(|mut file| file.write_all(federation.identity.pem.as_bytes()))
+                .with_context(|| format!("cannot write {}", path.display()))?;
+            flags.extend(["cert", "key", "ca"].map(|flag| format!("--s2s-{flag}={}", path.display())));
+            flags.extend([format!("--s2s={}", federation.s2s), "--reconnect-max=1s".to_owned()]);
         }
         // Variables that are meant for `serve` must not open a listener or select a database here.
         let command = ServeArgs::augment_args(Command::new("serve")).no_binary_name(true).mut_args(|arg| arg.env(None));
@@ -174,8 +208,6 @@ spec:
 /// The endpoint of the peer is exempt from `deniedNetworks`, so the site can connect to nothing else.
 const TRANSPORT: &str = "  transport:
     s2s:
-      requireTls: false
-      mechanisms: [Dialback]
       deniedNetworks: [0.0.0.0/0, \"::/0\"]
 ";
 
@@ -194,6 +226,7 @@ const UPLINK: &str = "  federation:
 impl Federation {
     fn manifest(&self) -> String {
         let (domain, port) = (&self.peer_domain, self.peer_s2s.port());
+        let pin = &self.peer_pin;
         format!(
             "---
 apiVersion: warren.chat/v1alpha1
@@ -205,7 +238,10 @@ spec:
   sharesArchive: true
   vouch: {{domains: [{domain:?}]}}
   rooms: {{localparts: [{ROOM}]}}
-  endpoints: [{{host: 127.0.0.1, port: {port}}}]
+  endpoints: [{{host: 127.0.0.1, port: {port}, directTls: true}}]
+  auth: {{pinnedSha256: [{pin:?}]}}
+  profile: Slow
+  timers: {{ackTimeout: 10s, retry: 5s}}
 "
         )
     }

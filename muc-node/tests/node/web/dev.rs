@@ -3,9 +3,10 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Stdio;
 
+use minidom::Element;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt, BufReader, Lines};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 use warren_testkit::direct::Connector;
@@ -33,7 +34,7 @@ impl Dev {
         command.args(["dev", "--http-port=0", "--xmpp-port=0"]).args(flags).env("TMPDIR", temp.path());
         // `serve` would refuse this variable together with manifests.
         command.env("WARREN_CONTROL", "127.0.0.1:0");
-        let mut child = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
         let (mut output, mut sites) = (BufReader::new(child.stdout.take().unwrap()).lines(), Vec::new());
         let mut xmpp = Vec::new();
         loop {
@@ -46,6 +47,13 @@ impl Dev {
                 return Self { child, sites, xmpp, temp, output };
             }
         }
+    }
+
+    /// Types a command, and checks the response.
+    async fn enter(&mut self, command: &str, expected: &str) {
+        self.child.stdin.as_mut().unwrap().write_all(format!("{command}\n").as_bytes()).await.unwrap();
+        let response = timeout(TIMEOUT * 2, self.output.next_line()).await.unwrap().unwrap().unwrap();
+        assert!(response.contains(expected), "{command}: {response}");
     }
 
     /// Presses Ctrl-C, and checks that the process ends cleanly and leaves no files behind.
@@ -79,6 +87,35 @@ async fn two_sites_share_the_lobby_until_ctrl_c() {
         .await;
     assert!(alice.expect("ahoy").await.contains("/Bob"));
     dev.stop().await;
+}
+
+#[tokio::test]
+async fn urgent_message_passes_the_backlog_after_the_link_was_cut_and_slowed() -> anyhow::Result<()> {
+    const HQ_ROOM: &str = "lobby@rooms.hq.localhost";
+    let mut dev = Dev::start(&["--two-sites"]).await;
+    let mut alice = Connector::plain(dev.xmpp[0], "hq.localhost").guest().await?;
+    let mut bob = Connector::plain(dev.xmpp[1], "ship.localhost").guest().await?;
+    alice.join(HQ_ROOM, "Alice").await?;
+    bob.join("lobby@rooms.ship.localhost", "Bob").await?;
+    alice.send_groupchat(HQ_ROOM, "ahoy").await?;
+    bob.expect_body("ahoy").await?;
+
+    dev.enter("sever", "Type cut, slow").await;
+    dev.enter("cut", "The link is cut").await;
+    dev.enter("backlog", "Posted 200 messages").await;
+    let header = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
+    alice.send(&format!("<message type='groupchat' to='{HQ_ROOM}'><body>Mayday</body>{header}</message>")).await?;
+    alice.expect_body("Mayday").await?;
+    dev.enter("slow", "2400 bit/s").await;
+    let is_awaited =
+        |stanza: &Element| ["Mayday", "report 200 of"].iter().any(|text| String::from(stanza).contains(text));
+    let first = String::from(&bob.expect("the urgent message", is_awaited).await?);
+    assert!(first.contains("Mayday"), "{first}");
+    dev.enter("restore", "full speed").await;
+    let second = String::from(&bob.expect("the end of the backlog", is_awaited).await?);
+    assert!(second.contains("report 200 of"), "{second}");
+    dev.stop().await;
+    Ok(())
 }
 
 #[tokio::test]
