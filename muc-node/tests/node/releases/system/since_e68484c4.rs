@@ -1,5 +1,7 @@
 //! Upgrade tests of direct clients and the compact link, which release 18bf57b does not have.
 
+mod overtaking;
+
 use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
