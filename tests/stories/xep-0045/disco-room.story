@@ -14,6 +14,7 @@ hatter receives
       <feature var='http://jabber.org/protocol/muc'/>
       <feature var='urn:xmpp:presence-session:0'/>
       <feature var='http://jabber.org/protocol/muc#stable_id'/>
+      <feature var='http://jabber.org/protocol/shim'/>
       <feature var='http://jabber.org/protocol/muc#self-ping-optimization'/>
       <feature var='urn:xmpp:sid:0'/>
       <feature var='urn:xmpp:occupant-id:0'/>

@@ -1,4 +1,4 @@
-# XEP-0131 5: the prefix marks a message as urgent only if the room enables it
+# XEP-0131 5.6: the prefix marks a message as urgent only if the room enables it
 level core
 site wonderland rooms.wonderland.lit
 room rabbithole@rooms.wonderland.lit owner=alice@wonderland.lit

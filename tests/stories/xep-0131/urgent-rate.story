@@ -1,4 +1,4 @@
-# XEP-0131 5: an urgent message above the rate limit travels as an ordinary one
+# XEP-0131 5.6: an urgent message above the rate limit travels as an ordinary one
 level core
 site wonderland rooms.wonderland.lit
 room rabbithole@rooms.wonderland.lit owner=alice@wonderland.lit

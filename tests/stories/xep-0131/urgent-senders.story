@@ -1,4 +1,4 @@
-# XEP-0131 5: a sender without the right is told, and the message keeps its other headers
+# XEP-0131 5.6: a sender without the right is told, and the message keeps its other headers
 level core
 site wonderland rooms.wonderland.lit
 room rabbithole@rooms.wonderland.lit owner=alice@wonderland.lit member=hatter@wonderland.lit

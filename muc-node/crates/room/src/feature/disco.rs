@@ -100,6 +100,10 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             let result =
                 DiscoInfoResult { node: Some(node.into()), identities, features: [].into(), extensions: Vec::new() };
             room.outbox.send_result(head, Some(El::typed(result)));
+        } else if info && node == ns::SHIM {
+            // The supported headers (XEP-0131 3.2).
+            let urgency = El::new("feature").attr("var", format!("{}#Urgency", ns::SHIM));
+            room.outbox.send_result(head, Some(El::ns("query", ns::DISCO_INFO).attr("node", ns::SHIM).child(urgency)));
         } else {
             room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "the room has no such node");
         }

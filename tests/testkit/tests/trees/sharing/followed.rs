@@ -213,9 +213,9 @@ fn copy_enforces_the_hubs_policy_for_urgent_messages() {
     let urgent = Some(UrgentPolicy { senders: UrgentSenders::Members, prefix: true });
     let config = RoomConfig { urgent, members_only: false, ..members_only(&[("ann@s1.lit", Member)]) };
     fleet.declare(HUB, "ops", config);
-    for (user, urgent_so_far, reader) in [("bob", 0, "cyd"), ("ann", 1, "dee")] {
+    for (user, urgent_so_far) in [("bob", 0), ("ann", 1)] {
         fleet.join((1, user), "ops");
         fleet.say((1, user), "ops", "!urgent Fire");
-        assert_eq!(fleet.join((2, reader), "ops").matches("Urgency").count(), urgent_so_far);
+        assert_eq!(fleet.join((2, user), "ops").matches("Urgency").count(), urgent_so_far);
     }
 }
