@@ -46,6 +46,8 @@ pub(crate) enum NoticeKind {
     Shared,
     /// A message from the site's administrator.
     Announcement,
+    /// The recipient's message was sent without the urgency that it requested.
+    NotUrgent,
 }
 
 impl NoticeKind {
@@ -63,6 +65,7 @@ impl NoticeKind {
             Self::Blocked => "blocked",
             Self::Shared => "shared",
             Self::Announcement => "announcement",
+            Self::NotUrgent => "not-urgent",
         }
     }
 }
