@@ -93,6 +93,7 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --reconfigure
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --direct
 	for link in slow hf; do $(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link $$link || exit 1; done
+	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --link slow --delivery
 	SEEDS=300 $(TEST) --test trees
 	PROPTEST_CASES=1000 $(TEST) --test lease
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
@@ -142,7 +143,7 @@ bench-fleet:     ## Run a hub and SHIPS paired nodes (100) through outages; meas
 	$(BUILD)
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench fleet
 
-bench-link:      ## Measure bytes and delays between two sites over shaped links (as root; ONLY=link-bytes, link-300, link-75 or link-outage)
+bench-link:      ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one)
 	@./tests/install-servers iproute2
 	$(BUILD)
 	$(OUT)/warren-bench $(or $(ONLY),link)
@@ -153,7 +154,7 @@ bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms
 
 sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees)
 	$(BUILD)
-	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree)
+	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery)
 
 fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }

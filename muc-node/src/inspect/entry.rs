@@ -119,7 +119,7 @@ impl Entry {
                 self.reason = change.reason;
             }
             Payload::Config(change) => self.codes = change.codes,
-            Payload::Waiting(_) | Payload::GivenUp(_) => {}
+            Payload::Waiting(_) | Payload::GivenUp(_) | Payload::Turn(_) => {}
         }
     }
 }

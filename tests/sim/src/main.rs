@@ -19,6 +19,8 @@ use warren_sim::{FaultInjection, Outcome, run_plan};
 const MIN_FAULT_COUNT: u64 = 40;
 /// Minimum occurrences of each user action in a run of 1,000 seeds or more.
 const MIN_ACTION_COUNT: u64 = 100;
+/// Minimum number of messages that overtake in a run of 1,000 seeds or more with `--delivery`.
+const MIN_OVERTAKINGS: usize = 100;
 /// Minimum number of cuts inside a frame in a run of 1,000 seeds or more over the compact link.
 const MIN_CUTS_INSIDE_FRAME: u64 = 500;
 
@@ -77,6 +79,9 @@ struct Args {
     /// Change the MucService and the FederationPeer while the room is loading or moving.
     #[arg(long)]
     reconfigure: bool,
+    /// Add urgent messages, and set `catchUp: LiveFirst` on random links.
+    #[arg(long)]
+    delivery: bool,
     /// With --seed, print the full trace.
     #[arg(long)]
     verbose: bool,
@@ -97,7 +102,8 @@ struct Args {
 impl Args {
     fn plan(&self, seed: u64) -> Plan {
         let plan = if self.tree { Plan::with_tree(seed) } else { Plan::new(seed) };
-        let plan = Plan { reconfigures: self.reconfigure, ..plan.with_link(self.link.profile()) };
+        let plan =
+            Plan { reconfigures: self.reconfigure, delivery: self.delivery, ..plan.with_link(self.link.profile()) };
         if self.direct { plan.with_direct_users() } else { plan }
     }
 }
@@ -114,6 +120,7 @@ struct Totals {
     excused: usize,
     outdated_views: usize,
     late_deliveries: usize,
+    overtakings: usize,
     /// The wrapping sum of all trace hashes, which does not depend on the order in which the runs finish.
     traces: u64,
     fault_counts: FaultCounts,
@@ -133,6 +140,7 @@ impl Totals {
         self.excused += outcome.excused;
         self.outdated_views += outcome.outdated_views;
         self.late_deliveries += outcome.late_deliveries;
+        self.overtakings += outcome.overtakings;
         self.traces = self.traces.wrapping_add(outcome.hash);
         self.fault_counts.add(&outcome.fault_counts);
         self.action_counts.add(&outcome.action_counts);
@@ -218,9 +226,10 @@ fn report_failure(outcome: &Outcome, args: &Args, injection: Option<FaultInjecti
     let injection = injection.map_or_else(String::new, |injection| format!(" --breakage {}", injection.name()));
     let reconfigure = if args.reconfigure { " --reconfigure" } else { "" };
     let tree = if args.tree { " --tree" } else { "" };
+    let delivery = if args.delivery { " --delivery" } else { "" };
     let options =
         format!("{tree}{}{}{reconfigure}{injection}", args.link.option(), if args.direct { " --direct" } else { "" });
-    println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{options}", outcome.seed);
+    println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{options}{delivery}", outcome.seed);
 }
 
 #[allow(clippy::cast_precision_loss)] // the rate is only displayed
@@ -249,6 +258,13 @@ fn summarize(totals: &Totals, args: &Args, seconds: f64) -> ExitCode {
     let direct = totals.direct.named();
     if args.direct {
         println!("direct users: {}", direct.map(|(name, count)| format!("{name} {count}")).join(", "));
+    }
+    if args.delivery {
+        println!("delivery: {} messages overtook an older one", totals.overtakings);
+        if args.seeds >= 1000 && totals.overtakings < MIN_OVERTAKINGS {
+            println!("error: insufficient coverage: fewer than {MIN_OVERTAKINGS} messages overtook");
+            return ExitCode::FAILURE;
+        }
     }
     if totals.failed > 0 {
         return ExitCode::FAILURE;

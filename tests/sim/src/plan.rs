@@ -102,6 +102,8 @@ pub struct Plan {
     pub direct_users: Vec<DirectUserPlan>,
     /// The MucService and the FederationPeer change while the room is loading or moving.
     pub reconfigures: bool,
+    /// Some messages are urgent, and some links have `catchUp: LiveFirst`.
+    pub delivery: bool,
 }
 
 /// The parameters of the compact link between the sites.
@@ -168,6 +170,7 @@ impl Plan {
             compact: None,
             direct_users: Vec::new(),
             reconfigures: false,
+            delivery: false,
         }
         .with_replica()
     }
@@ -209,6 +212,22 @@ impl Plan {
         }
         self.tail_loss = None;
         self
+    }
+
+    /// Lets messages overtake a backlog.
+    #[must_use]
+    pub fn with_delivery(self) -> Self {
+        Self { delivery: true, ..self }
+    }
+
+    /// Whether the sender of the message with this token marks it as urgent.
+    pub fn is_urgent(&self, token: usize) -> bool {
+        self.delivery && Rng::new(self.seed ^ 0x5_05a1 ^ ((token as u64) << 40)).percent(20)
+    }
+
+    /// Whether `site` has `catchUp: LiveFirst` for `peer`.
+    pub fn is_live_first(&self, site: usize, peer: usize) -> bool {
+        self.delivery && Rng::new(self.seed ^ 0x11_7ef1 ^ (((site * MAX_SITES + peer) as u64) << 40)).percent(30)
     }
 
     /// The value of `spec.clients` on a site.

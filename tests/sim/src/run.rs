@@ -35,6 +35,8 @@ pub struct Outcome {
     pub outdated_views: usize,
     /// Number of messages that first reached a client after a later one, because a fault affected their delivery.
     pub late_deliveries: usize,
+    /// Number of times that a site logged a message before an older one of the same origin, where that is allowed.
+    pub overtakings: usize,
     /// Occurrences of each fault at each step.
     pub fault_counts: FaultCounts,
     /// Occurrences of each user action.
@@ -80,6 +82,7 @@ pub fn run_plan(plan: Plan, injection: Option<FaultInjection>, verbose: bool) ->
         excused: findings.excused,
         outdated_views: findings.outdated_views,
         late_deliveries: findings.late_deliveries,
+        overtakings: findings.overtakings,
         cuts: world.cuts(),
         direct: world.history.direct.counts,
         hash: world.trace.hash(),

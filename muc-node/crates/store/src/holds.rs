@@ -4,9 +4,9 @@
 
 use warren_model::backlog::{BacklogLimits, Owed};
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{Direction, PeeringRow, PeeringState, RoomId, Seq, UnixMs};
+use warren_model::{Direction, PeeringRow, PeeringState, Seq, UnixMs};
 
-use crate::{Reader, RowSize, StoreError};
+use crate::{LoadLimits, Reader, RoomSummary, RowSize, StoreError};
 
 /// Returns the backlog limits of a peer's domain, or `None` if this site no longer federates with that domain.
 pub type BacklogLookup = Box<dyn Fn(&str) -> Option<BacklogLimits> + Send>;
@@ -40,16 +40,18 @@ pub(crate) struct Holds(Vec<Hold>);
 impl Holds {
     pub(crate) fn read(
         reader: &mut dyn Reader,
-        room: RoomId,
+        room: &RoomSummary,
         log: LogExtent,
         lookup: &BacklogLookup,
         now: UnixMs,
     ) -> Result<Self, StoreError> {
         let mut holds = Vec::new();
-        for peering in reader.peerings(room)?.iter().filter(|peering| is_owed_messages(peering)) {
+        let peerings = reader.peerings(room.id)?;
+        let before_early = if peerings.len() > 1 { position_before_early_copies(reader, room)? } else { None };
+        for peering in peerings.iter().filter(|peering| is_owed_messages(peering)) {
             let Some(limits) = lookup(peering.peer.domain().as_str()) else { continue };
-            let acked = peering.tx_acked.max(log.trimmed);
-            let mut owed = |after: u64, through: u64| reader.owed(room, &peering.peer, Seq(after), Seq(through));
+            let acked = peering.tx_acked.min(before_early.unwrap_or(peering.tx_acked)).max(log.trimmed);
+            let mut owed = |after: u64, through: u64| reader.owed(room.id, &peering.peer, Seq(after), Seq(through));
             let after = match log.head {
                 Some(head) if !has_owed(&mut owed, acked.0, head.0)? => continue,
                 Some(head) if exceeds(log.total, limits) => Seq(last_excess(&mut owed, acked.0, head.0, limits)?),
@@ -64,6 +66,15 @@ impl Holds {
     pub(crate) fn contains(&self, row: &RowSize) -> bool {
         self.0.iter().any(|hold| row.seq > hold.after && row.at >= hold.since)
     }
+}
+
+/// A room relays a message that has overtaken others only after those, so a peer may acknowledge its position and still
+/// need it. The room keeps a record with the key `early POSITION` for that time.
+fn position_before_early_copies(reader: &mut dyn Reader, room: &RoomSummary) -> Result<Option<Seq>, StoreError> {
+    let rows = reader.load_room(&room.jid, LoadLimits { messages: 0, bytes: 0, keys: 0 })?;
+    let records = rows.iter().flat_map(|rows| &rows.records);
+    let oldest = records.filter_map(|record| record.key.strip_prefix("early ")?.parse::<u64>().ok()).min();
+    Ok(oldest.map(|position| Seq(position.saturating_sub(1))))
 }
 
 /// A downstream room that has left is owed nothing. An idle upstream room is, because this room's last occupant may

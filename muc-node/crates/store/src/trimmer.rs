@@ -169,7 +169,7 @@ impl<W: Fn(Duration) -> Result<(), Stopped>> Worker<W> {
     ) -> Result<(), Stopped> {
         let mut holds = None;
         while let Ok(TrimStep { log, keys, deleted, more }) =
-            stats.next_step(&mut *self.reader, room.id, retention, (&mut holds, &self.backlogs), (self.clock)())
+            stats.next_step(&mut *self.reader, room, retention, (&mut holds, &self.backlogs), (self.clock)())
         {
             if log > Seq(0) || keys > Seq(0) {
                 while self.submitter.backlog() > MAX_WRITER_BACKLOG_BYTES {
@@ -253,11 +253,12 @@ impl LogStats {
     fn next_step(
         &mut self,
         reader: &mut dyn Reader,
-        room: RoomId,
+        summary: &RoomSummary,
         retention: &Retention,
         (holds, backlogs): (&mut Option<Holds>, &BacklogLookup),
         now: UnixMs,
     ) -> Result<TrimStep, StoreError> {
+        let room = summary.id;
         let rows = if self.unread { reader.row_sizes(room, self.counted, COUNT_PAGE_ROWS)? } else { Vec::new() };
         self.unread = rows.len() == COUNT_PAGE_ROWS;
         for row in &rows {
@@ -276,7 +277,7 @@ impl LogStats {
         if self.exceeds(retention) && holds.is_none() {
             let total = Owed { messages: self.messages, bytes: self.bytes };
             let log = LogExtent { trimmed: self.trimmed, head: (!self.unread).then_some(self.counted), total };
-            *holds = Some(Holds::read(reader, room, log, backlogs, now)?);
+            *holds = Some(Holds::read(reader, summary, log, backlogs, now)?);
         }
         if self.exceeds(retention) || self.oldest < cutoff {
             let rows = reader.row_sizes(room, self.trimmed, ROWS_PER_STEP)?;

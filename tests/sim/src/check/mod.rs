@@ -49,6 +49,8 @@ pub struct Findings {
     pub outdated_views: usize,
     /// Number of messages that first reached a client after a later one, because a fault affected their delivery.
     pub late_deliveries: usize,
+    /// Number of times that a site logged a message before an older one of the same origin, where that is allowed.
+    pub overtakings: usize,
 }
 
 impl Findings {

@@ -116,6 +116,10 @@ impl World {
         let (token, heads) = (self.history.sent.len(), self.log_heads());
         let session = &self.clients[client];
         let mut stanza = user_message(&session.jid, &session.room, token, &kind);
+        if matches!(kind, MessageKind::Groupchat) && self.plan.is_urgent(token) {
+            stanza = crate::stanza::mark_urgent(stanza);
+            self.history.urgent.insert(token);
+        }
         if let Some(tampering) = tampering {
             stanza = tamper(stanza, &tampering);
         }

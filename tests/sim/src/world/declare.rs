@@ -77,6 +77,7 @@ impl World {
             objects.push(object(ObjectKind::FederatedRoom, "room", body));
         }
         for peer in self.plan.tree.peers(site) {
+            self.history.live_first.extend(self.plan.is_live_first(site, peer).then_some((site, peer)));
             objects.push(object(
                 ObjectKind::FederationPeer,
                 &format!("peer{peer}"),
@@ -125,6 +126,7 @@ impl World {
             offers_rooms: !is_upstream && tree.subscribes(peer),
             presence_summary: is_upstream && tree.summarises(peer, site),
             flavour: FlavourHint::Warren,
+            live_first: self.plan.is_live_first(site, peer),
             shares_archive: self.plan.always_join,
             limits: PeerLimits { stanzas_per_second: rate_limit, ..PeerLimits::default() },
             ..PeerConfig::default()

@@ -192,7 +192,11 @@ impl Reconnects {
                 Payload::Leave(_) | Payload::Nick(_) | Payload::Role(_) => {
                     missed.departed.insert((&*row.nick).into());
                 }
-                Payload::Message(_) | Payload::Join(_) | Payload::Waiting(_) | Payload::GivenUp(_) => {}
+                Payload::Message(_)
+                | Payload::Join(_)
+                | Payload::Waiting(_)
+                | Payload::GivenUp(_)
+                | Payload::Turn(_) => {}
             }
         }
         let own = join.head.to.as_ref().and_then(|to| to.resource());

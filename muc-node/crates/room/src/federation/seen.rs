@@ -52,6 +52,11 @@ impl SeenMessages {
         self.ids.contains_key(id)
     }
 
+    /// The log position of the message with this id, or that of its turn if the message arrived early.
+    pub(super) fn logged_at(&self, id: &str) -> Option<Seq> {
+        self.ids.get(id).map(|(.., seq)| *seq)
+    }
+
     /// Whether the log has the message with this id, origin and digest.
     pub(super) fn contains_message(&self, id: &str, by: &BareJid, digest: u64) -> bool {
         let found = self.find(id, Some(by)).map(|(_, entry)| entry);

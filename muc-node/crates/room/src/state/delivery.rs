@@ -189,6 +189,11 @@ impl Delivery {
         self.catchups.push(Catchup { is_throttled_output: true, last_page_rows: SLOW_LINK_PAGE_ROWS, ..catchup });
     }
 
+    /// The catch-up that waits for this read.
+    pub(crate) fn catchup_reading(&self, read: ReadId) -> Option<&Catchup> {
+        self.catchups.iter().find(|catchup| catchup.read == Some(read))
+    }
+
     /// Removes and returns the catch-up that waits for this read.
     pub(crate) fn take_catchup(&mut self, read: ReadId) -> Option<Catchup> {
         let at = self.catchups.iter().position(|catchup| catchup.read == Some(read))?;

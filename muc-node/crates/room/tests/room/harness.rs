@@ -210,7 +210,8 @@ impl RoomHarness {
 
     /// The stored room log.
     pub fn log(&self) -> Vec<LogRow> {
-        self.store.page(self.room.id(), Seq(0), usize::MAX)
+        let page = |after| self.store.page(self.room.id(), after, usize::MAX);
+        std::iter::successors(Some(page(Seq(0))), |rows| Some(page(rows.last()?.seq))).flatten().collect()
     }
 
     /// The keys of the room's stored records.

@@ -18,6 +18,7 @@ mod joins;
 mod legacy_addresses;
 mod notify;
 mod openfire;
+mod overtaking;
 mod peer_throttle;
 mod peering_health;
 mod properties;

@@ -179,6 +179,19 @@ impl Store {
 }
 
 #[test]
+fn early_copy_is_retained_until_the_room_has_relayed_it() {
+    let mut store = Store::new(Memory::new(), 1);
+    let peers = ["a@far.example", "b@far.example"].map(|jid| PeeringRow { tx_acked: Seq(100), ..peering(jid) });
+    let record = Row::Record(warren_model::RecordRow { key: "early 40".into(), body: Vec::new() });
+    write(&store, (1..=100).map(|seq| Row::Log(message(seq))).chain(peers.map(Row::Peering)).chain([record]));
+    store.confirm_delivery();
+    store.expect_retained(messages(10), Some(BacklogLimits::default()), 40);
+    write(&store, [Row::RecordGone("early 40".into())]);
+    store.expect_retained(messages(10), Some(BacklogLimits::default()), 91);
+    store.writer.stop().unwrap();
+}
+
+#[test]
 fn backlog_of_a_peer_is_retained_up_to_its_own_limits() {
     let (mut store, _dir) = store_with_backlog(Direction::Downlink, PeeringState::Down);
     let limits = BacklogLimits::default();

@@ -1,0 +1,258 @@
+//! Sends early copies to a peer for which older messages are waiting. A window of unanswered copies keeps a flood out
+//! of the link's queue.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+use warren_model::{Query, QueryResult, RoomInstance, Seq};
+use warren_xmpp::broadcast::PeerClass;
+use warren_xmpp::{El, ns};
+
+use super::arrivals::MAX_ARRIVALS;
+use super::candidates::{Candidate, Priority};
+use super::{EarlyOffer, EarlySignal};
+use crate::federation::peering::Peering;
+use crate::federation::records::Record;
+use crate::federation::{Federation, render, wire};
+use crate::io::ReadId;
+use crate::payload::Payload;
+use crate::state::DecodedRow;
+
+/// The unanswered early copies of one priority.
+const WINDOW_COPIES: usize = 16;
+/// The same for live chat on a slow link, where a new message waits for these copies.
+const SLOW_LIVE_WINDOW_COPIES: usize = 4;
+/// If more live messages wait for the window, all but the newest join the backlog.
+const MAX_LIVE_QUEUE: usize = 16;
+/// Passing fewer stanzas does not justify a second copy, except of an urgent message on a slow link.
+const MIN_PASSED_STANZAS: usize = 4;
+/// A peer that keeps up acknowledges before this many stanzas, or this time, have passed.
+const MAX_HEALTHY_UNACKED: usize = 96;
+const MAX_HEALTHY_ACK_DELAY: Duration = Duration::from_secs(45);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Progress {
+    /// The copy is in transit, lost or refused.
+    Tried,
+    Stored,
+    /// The sequence has named the stored copy. A resync forgets this, in case the peer has lost that copy.
+    Named,
+}
+
+#[derive(Clone, Debug)]
+struct Unanswered {
+    seq: Seq,
+    id: Box<str>,
+    priority: Priority,
+    since: Duration,
+    /// Set while the message is being read from the store.
+    read: Option<ReadId>,
+}
+
+/// The early copies that one peer was sent.
+#[derive(Clone, Debug, Default)]
+pub(in crate::federation) struct EarlyCopies {
+    offer: Option<EarlyOffer>,
+    session: Option<RoomInstance>,
+    /// The range of positions that the peer lacked at the last sync.
+    backlog_after: Seq,
+    backlog_through: Seq,
+    /// Ordinary messages up to this position belong to the backlog.
+    live_after: Seq,
+    progress: BTreeMap<Seq, Progress>,
+    unanswered: Vec<Unanswered>,
+}
+
+impl EarlyCopies {
+    pub(super) fn negotiate(&mut self, offer: Option<EarlyOffer>, session: Option<RoomInstance>) {
+        let is_same_room = offer.is_some() && session == self.session;
+        self.progress.retain(|_, progress| is_same_room && *progress == Progress::Stored);
+        self.unanswered.clear();
+        self.offer = offer;
+        self.session = session;
+        // Nothing goes early until the peer's position is known.
+        self.backlog_after = Seq(u64::MAX);
+    }
+
+    /// Whether the peer has confirmed that it has stored an early copy of the message at `seq`.
+    pub(in crate::federation) fn is_stored(&self, seq: Seq) -> bool {
+        self.progress.get(&seq).is_some_and(|progress| *progress != Progress::Tried)
+    }
+
+    pub(super) fn record_named(&mut self, seq: Seq) {
+        self.progress.insert(seq, Progress::Named);
+    }
+}
+
+impl Peering {
+    pub(in crate::federation) fn accepts_early_copies(&self) -> bool {
+        self.is_warren() && self.early.offer.is_some()
+    }
+}
+
+impl Federation<'_> {
+    pub(super) fn is_live_first(&self, peer: &BareJid) -> bool {
+        let offer = self.room.federation.peering(peer).and_then(|peering| peering.early.offer);
+        offer.is_some_and(|offer| offer == EarlyOffer::All || self.prefers_live_first(peer))
+    }
+
+    /// Called in a sync, when the room has started to send the entries that the peer lacks.
+    pub(in crate::federation) fn start_early_copies(&mut self, peer: &BareJid) {
+        let head = self.room.log.head();
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        peering.early.backlog_after = self.room.delivery.sent_to_peer_through(peer).unwrap_or(head);
+        peering.early.backlog_through = head;
+        peering.early.live_after = head;
+        self.send_early_copies(peer);
+    }
+
+    pub(in crate::federation) fn handle_early_receipt(&mut self, peer: &BareJid, id: &str, is_stored: bool) {
+        let Some(copies) = self.room.federation.peering_mut(peer).map(|peering| &mut peering.early) else { return };
+        let Some(at) = copies.unanswered.iter().position(|copy| *copy.id == *id) else { return };
+        let seq = copies.unanswered.remove(at).seq;
+        if is_stored {
+            copies.progress.insert(seq, Progress::Stored);
+        }
+        self.send_early_copies(peer);
+    }
+
+    /// Fills the peer's windows.
+    pub(super) fn send_early_copies(&mut self, peer: &BareJid) {
+        if !self.room.federation.is_up(peer) || !self.supports_overtaking() {
+            return;
+        }
+        let timeout = self.policy().peer_timers(peer).ack_timeout;
+        let oldest_arrival = self.room.federation.early.arrivals.oldest().map(|(seq, _)| seq);
+        let Some(peering) = self.room.federation.peering_mut(peer).filter(|it| it.accepts_early_copies()) else {
+            return;
+        };
+        let needed_from = peering.row().tx_acked.min(oldest_arrival.unwrap_or(Seq(u64::MAX)));
+        let copies = &mut peering.early;
+        copies.unanswered.retain(|copy| self.now.mono < copy.since + timeout);
+        while copies.progress.len() > MAX_ARRIVALS
+            || copies.progress.first_key_value().is_some_and(|(seq, _)| *seq < needed_from)
+        {
+            copies.progress.pop_first();
+        }
+        for priority in [Priority::Urgent, Priority::Live] {
+            for (seq, id) in self.select_candidates(peer, priority) {
+                self.begin_early_copy(peer, Unanswered { seq, id, priority, since: self.now.mono, read: None });
+            }
+        }
+    }
+
+    fn select_candidates(&mut self, peer: &BareJid, priority: Priority) -> Vec<(Seq, Box<str>)> {
+        let Some(peering) = self.room.federation.peering(peer) else { return Vec::new() };
+        let copies = &peering.early;
+        let is_slow_chat = priority == Priority::Live && self.room.info.has_slow_link(peer);
+        let window = if is_slow_chat { SLOW_LIVE_WINDOW_COPIES } else { WINDOW_COPIES };
+        let free = window.saturating_sub(copies.unanswered.iter().filter(|copy| copy.priority == priority).count());
+        if free == 0 {
+            return Vec::new();
+        }
+        let early = &self.room.federation.early;
+        let position = peering.row().tx_acked.max(copies.backlog_after);
+        let is_delivered =
+            |it: &Candidate| it.ingress.as_ref() == Some(peer) || it.turn.is_some_and(|at| at <= position);
+        let peer_has = |seq: Seq| copies.is_stored(seq) || early.candidates.get(seq).is_some_and(is_delivered);
+        let is_live_first = self.is_live_first(peer);
+        let would_wait = |seq: Seq, candidate: &Candidate| {
+            // A message that has overtaken on an earlier link would otherwise wait here for that link's backlog.
+            let Some(turn) = candidate.turn else { return early.arrivals.get(seq).is_some() };
+            let may_pass = priority == Priority::Urgent || is_live_first && seq > copies.live_after;
+            may_pass && self.has_backlog_before(peer, peering, turn, priority)
+        };
+        let due: Vec<_> = early
+            .candidates
+            .with_priority(priority)
+            .iter()
+            .filter(|(seq, candidate)| !is_delivered(candidate) && !copies.progress.contains_key(*seq))
+            .filter(|(seq, candidate)| candidate.follows.is_none_or(peer_has) && would_wait(**seq, candidate))
+            .map(|(seq, candidate)| (*seq, candidate.id.clone()))
+            .collect();
+        let is_overloaded = priority == Priority::Live && due.len() > MAX_LIVE_QUEUE;
+        let skipped = if is_overloaded { due.len().saturating_sub(free) } else { 0 };
+        if let Some((last_skipped, _)) = due[..skipped].last()
+            && let Some(peering) = self.room.federation.peering_mut(peer)
+        {
+            peering.early.live_after = peering.early.live_after.max(*last_skipped);
+        }
+        due.into_iter().skip(skipped).take(free).collect()
+    }
+
+    /// Whether entries before the position `turn` are waiting, in the store or in the link's queue.
+    fn has_backlog_before(&self, peer: &BareJid, peering: &Peering, turn: Seq, priority: Priority) -> bool {
+        if self.room.delivery.sent_to_peer_through(peer).is_some_and(|sent| sent.next() < turn) {
+            return true;
+        }
+        let mut ahead = peering.unacknowledged_entries().take_while(|(seq, _)| *seq < turn);
+        if priority == Priority::Urgent {
+            let needed = if self.room.info.has_slow_link(peer) { 1 } else { MIN_PASSED_STANZAS };
+            return ahead.nth(needed - 1).is_some();
+        }
+        // Second copies do not count. They would otherwise sustain the queue that justifies them.
+        let mut ahead = ahead.filter(|(seq, _)| !peering.early.progress.contains_key(seq)).peekable();
+        let is_overdue = ahead.peek().is_some_and(|(seq, sent_at)| {
+            *seq <= peering.early.backlog_through || *sent_at + MAX_HEALTHY_ACK_DELAY < self.now.mono
+        });
+        let needed = if is_overdue { MIN_PASSED_STANZAS } else { MAX_HEALTHY_UNACKED };
+        ahead.nth(needed - 1).is_some()
+    }
+
+    fn begin_early_copy(&mut self, peer: &BareJid, mut copy: Unanswered) {
+        let Unanswered { seq, priority, .. } = copy;
+        let recent = self.recent_message(seq);
+        let Some(copies) = self.room.federation.peering_mut(peer).map(|peering| &mut peering.early) else { return };
+        // A message from memory must not pass an earlier one that is being read.
+        let recent = if copies.unanswered.iter().any(|earlier| earlier.read.is_some()) { None } else { recent };
+        if recent.is_none() {
+            let query = Query::Page { room: self.room.info.id(), after: Seq(seq.0.saturating_sub(1)), max: 1 };
+            copy.read = Some(self.room.outbox.query_store(query));
+        }
+        copies.progress.insert(seq, Progress::Tried);
+        copies.unanswered.push(copy);
+        if let Some(logged) = recent {
+            self.send_early_copy(peer, &logged, priority);
+        }
+    }
+
+    pub(super) fn on_candidate_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
+        let found = self.room.federation.peerings_mut().find_map(|(peer, peering)| {
+            let copy = peering.early.unanswered.iter_mut().find(|copy| copy.read == Some(read))?;
+            copy.read = None;
+            Some((peer.clone(), copy.clone()))
+        });
+        let Some((peer, copy)) = found else { return false };
+        let row = if let QueryResult::Log(rows) = answer { rows.pop() } else { None };
+        let logged = row.filter(|row| row.seq == copy.seq).and_then(DecodedRow::decode);
+        let is_sent = self.room.federation.is_up(&peer)
+            && logged.is_some_and(|logged| self.send_early_copy(&peer, &logged, copy.priority));
+        if !is_sent {
+            self.handle_early_receipt(&peer, &copy.id, false);
+        }
+        true
+    }
+
+    /// Returns false if the message has been retracted.
+    fn send_early_copy(&mut self, peer: &BareJid, logged: &DecodedRow, priority: Priority) -> bool {
+        let Payload::Message(message) = &logged.payload else { return false };
+        if message.retracted.is_some() {
+            return false;
+        }
+        let info = &self.room.info;
+        let durable = &mut self.room.federation.early.durable;
+        if durable.sent_through < logged.row.seq {
+            durable.sent_through = logged.row.seq;
+            durable.save(info.jid(), &mut self.room.outbox);
+        }
+        let author = render::author_jid(info, &self.room.occupants, logged);
+        let fmuc = wire::user_element(&author.unwrap_or_else(|| Jid::from(info.jid().clone())))
+            .child(El::ns("s", ns::WARREN_FMUC).attr("t", logged.row.sent_at.to_string()))
+            .child(EarlySignal::Copy.to_element());
+        let is_late = self.room.federation.peering(peer).is_some_and(|it| logged.row.seq <= it.early.backlog_through);
+        let class = if priority == Priority::Urgent { PeerClass::Urgent } else { PeerClass::Live };
+        self.room.outbox.send_to_peer_as(peer, class, render::message(info, peer, logged, message, fmuc, is_late));
+        true
+    }
+}

@@ -1,0 +1,398 @@
+//! Early copies between a hub and two ships, over links that can hold back the ordered stream.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use warren_model::query::MAX_FOREIGN_IDS;
+use warren_model::{
+    FederationConfig, FmucKeyRow, History, LogKind, OutagePolicy, PeerConfig, RoomConfig, RoomInstance, Row, Secret,
+    Uplink, Vouch,
+};
+use warren_room::payload::Payload;
+use warren_room::{Effect, Input, NewRoom, Site};
+use warren_xmpp::broadcast::{Output, PeerClass};
+use warren_xmpp::{Content, ns};
+
+use crate::harness::{Effects, NOW, RoomHarness, declared, incoming, peer, site};
+
+const HUB: usize = 0;
+const A: usize = 1;
+const B: usize = 2;
+/// More than the two pages that a catch-up has in transit.
+const BACKLOG: usize = 150;
+const URGENT: &str = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
+
+fn address(at: usize) -> String {
+    format!("ops@rooms.s{at}.lit")
+}
+
+fn user(at: usize) -> String {
+    format!("user@s{at}.lit/r")
+}
+
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Link {
+    #[default]
+    Clear,
+    /// The ordered stream stops at its first message.
+    Congested,
+    /// The ordered stream passes the early copies.
+    OrderedOnly,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Options {
+    /// Only the hub has the setting.
+    live_first: bool,
+    /// Ship B does not negotiate early copies.
+    is_b_old: bool,
+    is_b_replica: bool,
+}
+
+#[derive(Default)]
+struct Fleet {
+    options: Options,
+    rooms: Vec<RoomHarness>,
+    queues: BTreeMap<(usize, usize), VecDeque<(PeerClass, String)>>,
+    /// The state of the link from ship A to the hub.
+    link: Link,
+    /// This site's stanzas are lost in both directions.
+    cut: Option<usize>,
+    /// The stanzas that each site has received.
+    received: [Vec<String>; 3],
+}
+
+impl Fleet {
+    fn new(options: Options) -> Self {
+        let mut fleet = Self { options, ..Self::default() };
+        for (at, seed) in [(HUB, 1), (A, 2), (B, 3)] {
+            let replica = (at == B && options.is_b_replica).then_some(OutagePolicy::Refuse);
+            let uplink = (at != HUB).then(|| Uplink { replica, ..Uplink::to(address(HUB).parse().unwrap()) });
+            let config = RoomConfig {
+                // Most messages must then be read from the store.
+                history: History { max_messages: 3, max_age: None },
+                federation: Some(FederationConfig { uplink, ..FederationConfig::default() }),
+                ..RoomConfig::default()
+            };
+            let instance = RoomInstance(u128::from(seed) << 100);
+            let room = NewRoom { instance, secret: Secret([seed; 32]), ..declared(&address(at), config) };
+            fleet.rooms.push(RoomHarness::create(room, fleet.site(at, &Vouch::Any), NOW));
+            fleet.act(at, |room| room.join(&user(at), &format!("user{at}")));
+        }
+        fleet.wait(40);
+        fleet
+    }
+
+    fn site(&self, at: usize, vouch: &Vouch) -> Site {
+        let peers = [HUB, A, B].into_iter().filter(|to| (*to == HUB) != (at == HUB)).map(|to| PeerConfig {
+            vouch: vouch.clone(),
+            slow: true,
+            live_first: at == HUB && self.options.live_first,
+            ..peer(&format!("rooms.s{to}.lit"), &[])
+        });
+        Site { home_domains: [format!("s{at}.lit").into()].into(), ..site(&format!("rooms.s{at}.lit"), peers) }
+    }
+
+    fn collect(&mut self, from: usize, effects: &Effects) {
+        for effect in effects.iter() {
+            let Effect::Out(Output::Peer { peer, class, bytes }) = effect else { continue };
+            let to = (0..3).find(|to| address(*to) == peer.as_str()).unwrap();
+            let mut xml = String::from_utf8_lossy(bytes).into_owned();
+            if from == B && self.options.is_b_old {
+                xml = xml.replace(" early='urgent'", "");
+            }
+            if self.cut != Some(from) && self.cut != Some(to) {
+                self.queues.entry((from, to)).or_default().push_back((*class, xml));
+            }
+        }
+    }
+
+    fn next_stanza(&mut self) -> Option<(usize, String)> {
+        self.queues.iter_mut().find_map(|(&(from, to), queue)| {
+            let link = if from == A { self.link } else { Link::Clear };
+            let at = match link {
+                Link::OrderedOnly => queue.iter().position(|(class, _)| *class == PeerClass::Ordered)?,
+                Link::Congested if queue.front()?.1.starts_with("<message") => {
+                    queue.iter().position(|(class, _)| *class != PeerClass::Ordered)?
+                }
+                _ => 0,
+            };
+            Some((to, queue.remove(at)?.1))
+        })
+    }
+
+    /// Passes an input to a room, and delivers everything that the links let through.
+    fn act(&mut self, at: usize, input: impl FnOnce(&mut RoomHarness) -> Effects) {
+        let effects = input(&mut self.rooms[at]);
+        self.collect(at, &effects);
+        while let Some((to, xml)) = self.next_stanza() {
+            let effects = self.rooms[to].handle(incoming(&xml));
+            self.received[to].push(xml);
+            self.collect(to, &effects);
+        }
+    }
+
+    fn wait(&mut self, seconds: usize) {
+        for at in [HUB, A, B].repeat(seconds) {
+            self.act(at, |room| room.advance(Duration::from_secs(1)));
+        }
+    }
+
+    /// Writes on ship A. The text is also the message's `id`.
+    fn write(&mut self, text: &str, extra: &str) {
+        let addresses = format!("from='{}' to='{}'", user(A), address(A));
+        let xml = format!("<message type='groupchat' id='{text}' {addresses}><body>{text}</body>{extra}</message>");
+        self.act(A, |room| room.stanza(&xml));
+    }
+
+    fn write_backlog(&mut self, messages: usize) {
+        self.link = Link::Congested;
+        for n in 0..messages {
+            self.write(&format!("old{n}"), "");
+        }
+    }
+
+    fn retract(&mut self, id: &str) {
+        self.write("retraction", &format!("<retract xmlns='{}' id='{id}'/>", ns::RETRACT));
+    }
+
+    fn correct(&mut self, id: &str, text: &str, extra: &str) {
+        self.write(text, &format!("<replace xmlns='{}' id='{id}'/>{extra}", ns::CORRECT));
+    }
+
+    /// Restarts a site, and waits for its second attempt to connect, because the harness drops the first.
+    fn restart(&mut self, at: usize) {
+        self.cut = None;
+        self.queues.retain(|(from, to), _| *from != at && *to != at);
+        self.rooms[at].restart();
+        self.act(at, RoomHarness::complete_reads);
+        self.wait(12);
+    }
+
+    fn drain(&mut self) {
+        self.link = Link::Clear;
+        self.wait(120);
+    }
+
+    /// The texts of the users' messages in a site's log.
+    fn texts(&self, at: usize) -> Vec<String> {
+        let rows = self.rooms[at].log().into_iter().filter(|row| row.kind == LogKind::Message && !row.nick.is_empty());
+        rows.filter_map(|row| {
+            let Payload::Message(message) = Payload::decode(&row.payload)? else { return None };
+            Some(Content::parse(&message.content).ok()?.find("body", ns::CLIENT)?.text())
+        })
+        .collect()
+    }
+
+    fn count_received(&self, at: usize, text: &str) -> usize {
+        self.received[at].iter().filter(|xml| xml.contains(text)).count()
+    }
+
+    /// Checks that a site has logged `early`, and then ship A's other messages in their order.
+    #[track_caller]
+    fn assert_complete(&self, at: usize, early: &[&str]) {
+        let rest = self.texts(A).into_iter().filter(|text| !early.contains(&text.as_str()));
+        assert_eq!(self.texts(at), early.iter().map(ToString::to_string).chain(rest).collect::<Vec<_>>());
+    }
+}
+
+/// Ship A writes a backlog during an outage, followed by `last`. It then restarts, and connects over a congested link.
+fn after_outage(options: Options, last: impl FnOnce(&mut Fleet)) -> Fleet {
+    let mut fleet = Fleet::new(options);
+    fleet.cut = Some(A);
+    fleet.write_backlog(BACKLOG);
+    last(&mut fleet);
+    fleet.restart(A);
+    fleet
+}
+
+#[test]
+fn urgent_message_of_an_outage_goes_first_on_both_links_and_its_text_travels_once() {
+    let mut fleet = after_outage(Options::default(), |fleet| {
+        fleet.write("mayday", URGENT);
+        for text in ["a", "b", "c", "d"] {
+            fleet.write(text, "");
+        }
+    });
+    fleet.write("ordinary", "");
+    assert_eq!(fleet.texts(B), ["mayday"]);
+    fleet.drain();
+    fleet.act(HUB, |room| room.handle(Input::Tick));
+    for at in [HUB, B] {
+        fleet.assert_complete(at, &["mayday"]);
+        assert_eq!(fleet.count_received(at, "<body>mayday"), 1);
+        assert!(!fleet.rooms[at].record_keys().iter().any(|key| key.starts_with("early ")));
+    }
+}
+
+#[test]
+fn nothing_goes_early_on_an_idle_link() {
+    let mut fleet = Fleet::new(Options { live_first: true, ..Options::default() });
+    fleet.write("mayday", URGENT);
+    for n in 0..BACKLOG {
+        fleet.write(&format!("chat{n}"), "");
+    }
+    fleet.assert_complete(B, &[]);
+    assert_eq!([HUB, B].map(|at| fleet.count_received(at, "<early")), [0, 0]);
+}
+
+#[test]
+fn live_first_of_either_site_lets_new_messages_pass_a_backlog_that_is_marked_late() {
+    let mut fleet = after_outage(Options { live_first: true, ..Options::default() }, |_| {});
+    fleet.write("one", "");
+    fleet.write("reaction", &format!("<reactions xmlns='{}' id='x'/>", ns::REACTIONS));
+    fleet.write("two", "");
+    assert_eq!(fleet.texts(B), ["one", "two"]);
+    fleet.drain();
+    fleet.assert_complete(B, &["one", "two"]);
+    let is_late = |text| fleet.received[B].iter().any(|xml| xml.contains(text) && xml.contains(ns::DELAY));
+    assert!(is_late("<body>old149") && !is_late("<body>one"));
+}
+
+#[test]
+fn flood_of_live_messages_queues_only_a_window_of_early_copies() {
+    let mut fleet = after_outage(Options { live_first: true, ..Options::default() }, |_| {});
+    for n in 0..100 {
+        let effects = fleet.rooms[A].send_message(&user(A), &format!("<body>flood{n}</body>"));
+        fleet.collect(A, &effects);
+    }
+    assert_eq!(fleet.queues[&(A, HUB)].iter().filter(|(class, _)| *class == PeerClass::Live).count(), 4);
+    fleet.wait(1);
+    assert_eq!(fleet.texts(HUB), ["flood0", "flood1", "flood2", "flood3", "flood99"]);
+    fleet.drain();
+    let [mut sent, mut logged] = [A, B].map(|at| fleet.texts(at));
+    sent.sort();
+    logged.sort();
+    assert_eq!(logged, sent);
+}
+
+#[test]
+fn peer_without_the_extension_gets_the_order_of_the_origin() {
+    for cut in [None, Some(B)] {
+        let options = Options { is_b_old: true, ..Options::default() };
+        let mut fleet = after_outage(options, |fleet| fleet.write("mayday", URGENT));
+        fleet.write("last", "");
+        assert_eq!(fleet.texts(HUB), ["mayday"]);
+        assert!(fleet.rooms[HUB].record_keys().iter().any(|key| key.starts_with("early ")));
+        fleet.cut = cut;
+        fleet.drain();
+        fleet.restart(HUB);
+        fleet.drain();
+        fleet.assert_complete(B, &[]);
+        assert_eq!(fleet.count_received(B, "<early"), 0);
+    }
+}
+
+#[test]
+fn replica_keeps_the_order_of_its_primary() {
+    let options = Options { is_b_replica: true, ..Options::default() };
+    let mut fleet = after_outage(options, |fleet| fleet.write("mayday", URGENT));
+    fleet.restart(HUB);
+    fleet.drain();
+    fleet.assert_complete(HUB, &[]);
+    fleet.assert_complete(B, &[]);
+}
+
+#[test]
+fn record_of_an_early_copy_outlives_restarts_retention_and_the_recent_ids() {
+    let mut fleet = Fleet::new(Options::default());
+    fleet.act(B, |room| room.leave(&user(B), "user2"));
+    fleet.write_backlog(BACKLOG);
+    fleet.write("mayday", URGENT);
+    assert_eq!(fleet.texts(HUB), ["mayday"]);
+    let position = fleet.rooms[HUB].room.head();
+    fleet.rooms[HUB].trim_log(position);
+    let origin: jid::BareJid = address(B).parse().unwrap();
+    let key = |n: usize| FmucKeyRow {
+        origin: origin.clone(),
+        id: n.to_string().into(),
+        digest: 0,
+        seq: position,
+        at: NOW.wall,
+    };
+    fleet.rooms[HUB].commit((0..MAX_FOREIGN_IDS).map(key).map(Row::FmucKey).collect());
+    fleet.restart(HUB);
+    fleet.restart(A);
+    fleet.drain();
+    assert_eq!(fleet.texts(HUB), fleet.texts(A).split_last().unwrap().1);
+}
+
+#[test]
+fn urgent_message_that_is_retracted_during_the_outage_is_never_sent() {
+    let mut fleet = after_outage(Options::default(), |fleet| {
+        fleet.write("mayday", URGENT);
+        fleet.retract("mayday");
+    });
+    fleet.drain();
+    fleet.assert_complete(B, &[]);
+    assert_eq!(fleet.count_received(HUB, "<body>mayday"), 0);
+}
+
+#[test]
+fn retraction_follows_an_early_copy_at_once() {
+    let options = Options { is_b_old: true, ..Options::default() };
+    let mut fleet = after_outage(options, |fleet| fleet.write("mayday", URGENT));
+    fleet.retract("mayday");
+    assert_eq!(fleet.texts(HUB), ["retraction"]);
+    fleet.drain();
+    fleet.assert_complete(B, &[]);
+    assert_eq!(fleet.count_received(B, "<body>mayday"), 0);
+}
+
+#[test]
+fn early_copy_that_arrives_after_its_retraction_is_refused() {
+    let mut fleet = after_outage(Options::default(), |_| {});
+    let retract = format!("<retract xmlns='{}' id='1'/>", ns::RETRACT);
+    for children in [format!("<body>mayday</body>{URGENT}"), retract] {
+        let effects = fleet.rooms[A].send_message(&user(A), &children);
+        fleet.collect(A, &effects);
+    }
+    fleet.link = Link::OrderedOnly;
+    fleet.wait(5);
+    fleet.drain();
+    assert_eq!(fleet.count_received(HUB, "<body>mayday"), 1);
+    fleet.assert_complete(HUB, &[]);
+}
+
+#[test]
+fn correction_overtakes_only_behind_every_earlier_version() {
+    let mut fleet = after_outage(Options::default(), |fleet| {
+        fleet.correct("old149", "of-backlog", URGENT);
+        fleet.write("v1", URGENT);
+        fleet.correct("v1", "v2", URGENT);
+        fleet.correct("v1", "v3", "");
+    });
+    fleet.correct("v1", "v4", URGENT);
+    fleet.drain();
+    fleet.assert_complete(B, &["v1", "v2"]);
+}
+
+#[test]
+fn early_copy_does_not_make_its_author_an_occupant() {
+    let fleet = after_outage(Options::default(), |fleet| {
+        fleet.act(A, |room| room.join("guest@s1.lit/r", "guest"));
+        fleet.act(A, |room| room.send_message("guest@s1.lit/r", &format!("<body>mayday</body>{URGENT}")));
+        fleet.act(A, |room| room.leave("guest@s1.lit/r", "guest"));
+    });
+    assert_eq!(fleet.texts(B), ["mayday"]);
+    assert!(fleet.rooms.iter().all(|it| it.room.roster().iter().all(|(nick, ..)| nick != "guest")));
+}
+
+#[test]
+fn early_copy_of_an_unvouched_author_is_refused_and_held_at_its_turn() {
+    let mut fleet = Fleet::new(Options::default());
+    let vouch = |fleet: &mut Fleet, vouch: Vouch| {
+        let site = Arc::new(fleet.site(HUB, &vouch));
+        fleet.act(HUB, |room| room.handle(Input::Site(site)));
+    };
+    vouch(&mut fleet, Vouch::Domains(["s1.lit".into(), "s2.lit".into()].into()));
+    fleet.act(A, |room| room.join("guest@other.lit/r", "guest"));
+    fleet.write_backlog(5);
+    fleet.act(A, |room| room.send_message("guest@other.lit/r", &format!("<body>mayday</body>{URGENT}")));
+    assert_eq!(fleet.count_received(A, "type='refused'"), 1);
+    assert!(!fleet.rooms[HUB].log_contains("mayday"));
+    fleet.drain();
+    vouch(&mut fleet, Vouch::Any);
+    fleet.assert_complete(HUB, &[]);
+}
