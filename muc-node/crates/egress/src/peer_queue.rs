@@ -31,7 +31,7 @@ impl<T> Queued<T> {
             PeerClass::Control => CONTROL,
             PeerClass::Urgent => URGENT,
             PeerClass::Live => LIVE,
-            PeerClass::Ordered | PeerClass::Barrier => ORDERED,
+            PeerClass::Ordered => ORDERED,
         }
     }
 }

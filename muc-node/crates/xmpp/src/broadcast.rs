@@ -52,8 +52,6 @@ pub enum PeerClass {
     /// The room's ordered stream, which includes the backlog.
     #[default]
     Ordered,
-    /// A stanza of the ordered stream that no later stanza of the room may pass, such as a join.
-    Barrier,
 }
 
 /// Identifies one client session of an occupant while the room is in memory. The id is not stored: a reloaded room
