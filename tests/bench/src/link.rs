@@ -1,9 +1,10 @@
-//! Measures the bytes and delays of a federated room between two nodes, over links from 75 bit/s to 10 Mbit/s.
+//! Measures the bytes and delays of a federated room between sites, over links from 75 bit/s to 10 Mbit/s.
 //!
 //! The nodes run in network namespaces, and use TLS over a [`ShapedLink`]. The figures depend on the link and not on
 //! the machine, so their bounds are absolute. The measurements mostly wait, and therefore all run at the same time.
 
-mod pair;
+mod overtaking;
+mod sites;
 mod users;
 
 use std::thread::{self, sleep};
@@ -12,20 +13,25 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use warren_test_netns::{Shape, ShapedLink, Traffic};
 
-use self::pair::{Pair, Profile};
+use self::sites::{Profile, Sites};
 use self::users::Text;
 use crate::{Bound, Limit};
 
 /// The name that selects all measurements.
 const ALL: &str = "link";
 type Measurement = fn() -> Result<Vec<Bound>>;
-const MEASUREMENTS: [(&str, Measurement); 6] = [
+const MEASUREMENTS: [(&str, Measurement); 11] = [
     ("link-bytes", compact_bytes),
     ("link-bytes", xml_bytes),
     ("link-300", at_300_bits_per_second),
     ("link-75", at_75_bits_per_second),
     ("link-outage", outage_of_ordinary_link),
     ("link-outage", outage_of_compact_link),
+    ("link-urgent", overtaking::urgent),
+    ("link-live", overtaking::live_first),
+    ("link-burst", overtaking::live_first_after_burst),
+    ("link-duplex", overtaking::against_backlog),
+    ("link-hub", overtaking::through_hub),
 ];
 
 /// A link that is fast enough for TCP to retransmit nothing.
@@ -71,17 +77,17 @@ struct Bytes {
 
 impl Bytes {
     fn measure(profile: Profile) -> Result<Self> {
-        let mut pair = Pair::start(profile, FAST)?;
-        pair.join(USERS_PER_SITE, Duration::from_mins(5))?;
-        let cold_start = pair.link().traffic();
+        let mut sites = Sites::start(2, profile, FAST)?;
+        sites.join(USERS_PER_SITE, Duration::from_mins(5))?;
+        let cold_start = sites.link().traffic();
         sleep(SETTLE_TIME);
-        let beyond_prose = bytes_beyond_text(&mut pair, Text::Prose)?;
-        let beyond_random_text = bytes_beyond_text(&mut pair, Text::Random)?;
-        let before = pair.link().traffic();
+        let beyond_prose = bytes_beyond_text(&mut sites, Text::Prose)?;
+        let beyond_random_text = bytes_beyond_text(&mut sites, Text::Random)?;
+        let before = sites.link().traffic();
         sleep(Duration::from_mins(IDLE_MINUTES.into()));
-        let idle = pair.link().traffic().since(before);
+        let idle = sites.link().traffic().since(before);
         // A link that had been closed meanwhile would also be silent.
-        pair.converse(2, Duration::ZERO, Text::Prose, Duration::from_secs(10)).context("after the idle period")?;
+        sites.converse(2, Duration::ZERO, Text::Prose, Duration::from_secs(10)).context("after the idle period")?;
         Ok(Self { cold_start, beyond_prose, beyond_random_text, idle })
     }
 
@@ -91,12 +97,12 @@ impl Bytes {
 }
 
 /// Sends one message a second, and returns the payload per message that exceeds the length of its text.
-fn bytes_beyond_text(pair: &mut Pair, text: Text) -> Result<f64> {
+fn bytes_beyond_text(sites: &mut Sites, text: Text) -> Result<f64> {
     const MESSAGES: u32 = 80;
-    let before = pair.link().traffic();
-    let conversation = pair.converse(MESSAGES, Duration::from_secs(1), text, Duration::from_mins(1))?;
+    let before = sites.link().traffic();
+    let conversation = sites.converse(MESSAGES, Duration::from_secs(1), text, Duration::from_mins(1))?;
     sleep(SETTLE_TIME);
-    let payload = pair.link().traffic().since(before).payload_bytes;
+    let payload = sites.link().traffic().since(before).payload_bytes;
     Ok((f64::from(payload) - f64::from(conversation.text_bytes)) / f64::from(MESSAGES))
 }
 
@@ -122,10 +128,10 @@ fn xml_bytes() -> Result<Vec<Bound>> {
 }
 
 fn at_300_bits_per_second() -> Result<Vec<Bound>> {
-    let mut pair = Pair::start(Profile::Hf, Shape { bits_per_second: 300, round_trip: Duration::from_secs(4) })?;
-    let join = pair.join(USERS_PER_SITE, Duration::from_mins(10))?;
-    let traffic = pair.link().traffic();
-    let talk = pair.converse(21, Duration::from_secs(15), Text::Prose, Duration::from_mins(3))?;
+    let mut sites = Sites::start(2, Profile::Hf, Shape { bits_per_second: 300, round_trip: Duration::from_secs(4) })?;
+    let join = sites.join(USERS_PER_SITE, Duration::from_mins(10))?;
+    let traffic = sites.link().traffic();
+    let talk = sites.converse(21, Duration::from_secs(15), Text::Prose, Duration::from_mins(3))?;
     Ok(vec![
         at_most("300 bit/s: seconds to join", join.as_secs_f64(), 300.0, describe(traffic)),
         at_most("300 bit/s: median delay in seconds", talk.median().as_secs_f64(), 10.0, talk.describe()),
@@ -133,10 +139,10 @@ fn at_300_bits_per_second() -> Result<Vec<Bound>> {
 }
 
 fn at_75_bits_per_second() -> Result<Vec<Bound>> {
-    let mut pair = Pair::start(Profile::Hf, Shape { bits_per_second: 75, round_trip: Duration::from_secs(20) })?;
-    let join = pair.join(5, Duration::from_mins(30))?;
-    let traffic = pair.link().traffic();
-    let talk = pair.converse(5, Duration::from_mins(1), Text::Prose, Duration::from_mins(10))?;
+    let mut sites = Sites::start(2, Profile::Hf, Shape { bits_per_second: 75, round_trip: Duration::from_secs(20) })?;
+    let join = sites.join(5, Duration::from_mins(30))?;
+    let traffic = sites.link().traffic();
+    let talk = sites.converse(5, Duration::from_mins(1), Text::Prose, Duration::from_mins(10))?;
     Ok(vec![
         information("75 bit/s: seconds to join", join.as_secs_f64(), describe(traffic)),
         information("75 bit/s: median delay in seconds", talk.median().as_secs_f64(), talk.describe()),
@@ -161,20 +167,20 @@ fn recovery(profile: Profile) -> Result<(f64, String)> {
         Ok(seconds) => Duration::from_secs(seconds.parse().context("OUTAGE_SECONDS must be a whole number")?),
         Err(_) => Duration::from_mins(10),
     };
-    let mut pair = Pair::start(profile, FAST)?;
-    pair.join(USERS_PER_SITE, Duration::from_mins(5))?;
-    pair.converse(2, Duration::ZERO, Text::Prose, Duration::from_secs(30))?;
-    pair.link().cut();
+    let mut sites = Sites::start(2, profile, FAST)?;
+    sites.join(USERS_PER_SITE, Duration::from_mins(5))?;
+    sites.converse(2, Duration::ZERO, Text::Prose, Duration::from_secs(30))?;
+    sites.link().cut();
     let mut late = Vec::new();
     for _ in 0..MESSAGES_PER_SITE {
-        late.push([pair.send(0, Text::Prose)?, pair.send(1, Text::Prose)?]);
+        late.push([sites.send(0, Text::Prose)?, sites.send(1, Text::Prose)?]);
         sleep(outage / MESSAGES_PER_SITE);
     }
-    pair.link().restore();
+    sites.link().restore();
     let restored_at = Instant::now();
     let mut delays = Vec::new();
     for messages in &late {
-        let [down, up] = messages.each_ref().map(|message| pair.wait_for(message, Duration::from_mins(5)));
+        let [down, up] = messages.each_ref().map(|message| sites.wait_for(message, Duration::from_mins(5)));
         delays.push(down?.max(up?) - restored_at);
     }
     let last = delays.iter().max().context("no message was sent")?;
@@ -201,10 +207,11 @@ mod system {
     /// Retransmitted segments count as payload, so the limit also shows that the kernel sends few duplicates.
     #[test]
     fn two_sites_join_and_talk_at_2400_bits_per_second() -> Result<()> {
-        let mut pair = Pair::start(Profile::Hf, Shape { bits_per_second: 2400, round_trip: Duration::from_secs(1) })?;
-        pair.join(5, Duration::from_mins(2))?;
-        pair.converse(2, Duration::ZERO, Text::Prose, Duration::from_mins(1))?;
-        let traffic = pair.link().traffic();
+        let mut sites =
+            Sites::start(2, Profile::Hf, Shape { bits_per_second: 2400, round_trip: Duration::from_secs(1) })?;
+        sites.join(5, Duration::from_mins(2))?;
+        sites.converse(2, Duration::ZERO, Text::Prose, Duration::from_mins(1))?;
+        let traffic = sites.link().traffic();
         anyhow::ensure!(traffic.payload_bytes <= 6000, "{}", describe(traffic));
         Ok(())
     }

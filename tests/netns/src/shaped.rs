@@ -17,9 +17,6 @@ use tun_rs::{DeviceBuilder, SyncDevice};
 
 use crate::{Host, ip};
 
-const DEVICE: &str = "shaped0";
-/// The addresses of the two ends, from the documentation range (RFC 5737). They exist only inside the two namespaces.
-const ADDRESSES: [Ipv4Addr; 2] = [Ipv4Addr::new(192, 0, 2, 1), Ipv4Addr::new(192, 0, 2, 2)];
 /// The buffer in front of each direction, as in a modem. Packets that do not fit are dropped.
 const MAX_QUEUED_BYTES: u32 = 64 << 10;
 /// How often the relay threads check whether the link has been dropped.
@@ -72,6 +69,7 @@ pub struct ShapedLink(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     shape: Shape,
+    addresses: [Ipv4Addr; 2],
     created_at: Instant,
     traffic: Mutex<Traffic>,
     is_cut: AtomicBool,
@@ -85,15 +83,28 @@ impl ShapedLink {
     /// The largest IP packet, in bytes.
     pub const MTU: u16 = 1500;
 
-    /// Connects two hosts. A host can have only one such link.
+    /// Connects two hosts. Further links of either host need [`Self::numbered`].
     ///
     /// # Errors
     /// Fails if the rate is zero or a TUN device cannot be created.
     pub fn new(hosts: [&Host; 2], shape: Shape) -> Result<Self> {
+        Self::numbered(0, hosts, shape)
+    }
+
+    /// Like [`Self::new`]. The links of one host need different numbers, below 64.
+    ///
+    /// # Errors
+    /// Also fails if the number is too large or in use.
+    pub fn numbered(number: u8, hosts: [&Host; 2], shape: Shape) -> Result<Self> {
+        let subnet = number.checked_mul(4).context("the number of a link must be below 64")?;
+        // The documentation range (RFC 5737). These addresses exist only inside the two namespaces.
+        let addresses = [1, 2].map(|end| Ipv4Addr::new(192, 0, 2, subnet + end));
+        let name = format!("shaped{number}");
         ensure!(shape.bits_per_second > 0, "the rate of a link must be positive");
-        let devices = [create_device(hosts[0], ADDRESSES[0])?, create_device(hosts[1], ADDRESSES[1])?];
+        let devices = [create_device(hosts[0], &name, addresses[0])?, create_device(hosts[1], &name, addresses[1])?];
         let link = Self(Arc::new(Shared {
             shape,
+            addresses,
             created_at: Instant::now(),
             traffic: Mutex::default(),
             is_cut: AtomicBool::new(false),
@@ -111,7 +122,7 @@ impl ShapedLink {
 
     /// The address of the first (0) or second (1) host on this link.
     pub fn addr(&self, end: usize) -> Ipv4Addr {
-        ADDRESSES[end]
+        self.0.addresses[end]
     }
 
     /// Drops all packets silently, including those in flight, until [`ShapedLink::restore`] is called.
@@ -190,12 +201,12 @@ impl Shared {
     }
 }
 
-fn create_device(host: &Host, addr: Ipv4Addr) -> Result<Arc<SyncDevice>> {
-    let device = host.run(|| DeviceBuilder::new().name(DEVICE).build_sync())?;
+fn create_device(host: &Host, name: &str, addr: Ipv4Addr) -> Result<Arc<SyncDevice>> {
+    let device = host.run(|| DeviceBuilder::new().name(name).build_sync())?;
     let device = device.context("cannot create a TUN device: this needs /dev/net/tun")?;
     let (namespace, mtu) = (&host.0.name, ShapedLink::MTU.to_string());
-    ip(&["-n", namespace, "addr", "add", &format!("{addr}/30"), "dev", DEVICE])?;
-    ip(&["-n", namespace, "link", "set", "dev", DEVICE, "mtu", &mtu, "up"])?;
+    ip(&["-n", namespace, "addr", "add", &format!("{addr}/30"), "dev", name])?;
+    ip(&["-n", namespace, "link", "set", "dev", name, "mtu", &mtu, "up"])?;
     Ok(Arc::new(device))
 }
 

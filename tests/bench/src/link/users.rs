@@ -13,13 +13,13 @@ pub struct Cast {
     pub service: &'static str,
     /// The localpart of the federated room.
     pub room: &'static str,
-    /// The users' nicknames. No nickname occurs at both sites.
+    /// The users' nicknames. No nickname occurs at two sites.
     pub nicks: [&'static str; 20],
 }
 
-/// The upstream site and the downstream site.
+/// The upstream site and the downstream sites.
 #[rustfmt::skip]
-pub const CASTS: [Cast; 2] = [
+pub const CASTS: [Cast; 3] = [
     Cast {
         home: "wonderland.lit",
         service: "rooms.wonderland.lit",
@@ -37,6 +37,15 @@ pub const CASTS: [Cast; 2] = [
             "Hamlet", "Ophelia", "Horatio", "Gertrude", "Claudius", "Polonius", "Laertes", "Rosencrantz",
             "Guildenstern", "Osric", "Marcellus", "Barnardo", "Francisco", "Reynaldo", "Fortinbras", "Voltemand",
             "Cornelius", "Yorick", "Ghost", "Lucianus",
+        ],
+    },
+    Cast {
+        home: "verona.lit",
+        service: "rooms.verona.lit",
+        room: "tower",
+        nicks: [
+            "Romeo", "Juliet", "Mercutio", "Tybalt", "Benvolio", "Nurse", "Laurence", "Paris", "Escalus", "Capulet",
+            "Montague", "Balthasar", "Sampson", "Gregory", "Abram", "Peter", "Rosaline", "John", "Anthony", "Potpan",
         ],
     },
 ];
@@ -62,11 +71,16 @@ const SENTENCES: [&str; 10] = [
     "Antenna realigned, signal is much cleaner on our end",
 ];
 
+const URGENT_HEADER: &str =
+    "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
+
 /// The kind of text in a message.
 #[derive(Clone, Copy)]
 pub enum Text {
     /// An English sentence.
     Prose,
+    /// The same, marked as urgent.
+    Urgent,
     /// Random printable characters, which compression cannot shorten.
     Random,
 }
@@ -99,17 +113,18 @@ impl Cast {
     pub fn message(&self, user: usize, number: usize, text: Text) -> Message {
         let id = self.uuid("message", number);
         let body = match text {
-            Text::Prose => SENTENCES[number % SENTENCES.len()].to_owned(),
+            Text::Prose | Text::Urgent => SENTENCES[number % SENTENCES.len()].to_owned(),
             Text::Random => {
                 let alphabet: Vec<char> = ('!'..='~').filter(|c| !"<>&'\"".contains(*c)).collect();
                 let noise = ["a", "b", "c"].into_iter().flat_map(|part| self.noise(part, number));
                 noise.take(50).map(|byte| alphabet[usize::from(byte) % alphabet.len()]).collect()
             }
         };
+        let header = if matches!(text, Text::Urgent) { URGENT_HEADER } else { "" };
         let stanza = format!(
             "<message from='{}' to='{}@{}' type='groupchat' id='{id}'><body>{body}</body>\
              <origin-id xmlns='urn:xmpp:sid:0' id='{id}'/><active xmlns='http://jabber.org/protocol/chatstates'/>\
-             </message>",
+             {header}</message>",
             self.jid(user),
             self.room,
             self.service,

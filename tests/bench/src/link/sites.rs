@@ -1,4 +1,4 @@
-//! Two sites that share a room over a shaped link. Each has one node, and a mock XMPP server for its users.
+//! Sites that share a room over shaped links. Each has one node, and a mock XMPP server for its users.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -23,12 +23,14 @@ const ADMIN_PORT: u16 = 9090;
 const LOCAL_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The value of `FederationPeer.spec.profile` at both sites.
+/// The value of `FederationPeer.spec.profile` at all sites.
 #[derive(Clone, Copy)]
 pub enum Profile {
     Default,
     Slow,
     Hf,
+    /// `HF` with `catchUp: LiveFirst`.
+    HfLiveFirst,
 }
 
 /// What the users of one site have received.
@@ -76,10 +78,10 @@ pub struct Sent {
     site: usize,
     id: String,
     text_bytes: usize,
-    at: Instant,
+    pub at: Instant,
 }
 
-/// The result of [`Pair::converse`].
+/// The result of [`Sites::converse`].
 pub struct Conversation {
     /// The time that each message took to reach the other site's users, in the order of sending.
     delays: Vec<Duration>,
@@ -100,10 +102,10 @@ impl Conversation {
     }
 }
 
-/// The upstream site (0) and the downstream site (1).
-pub struct Pair {
-    sites: Vec<Site>,
-    link: ShapedLink,
+/// The upstream site (0), and the downstream sites with one link each.
+pub struct Sites {
+    members: Vec<Site>,
+    links: Vec<ShapedLink>,
     users_per_site: usize,
     messages_sent: usize,
     started_at: Instant,
@@ -112,13 +114,15 @@ pub struct Pair {
     _dir: TempDir,
 }
 
-impl Pair {
-    /// Starts both nodes on empty stores. Needs root.
-    pub fn start(profile: Profile, shape: Shape) -> Result<Self> {
+impl Sites {
+    /// Starts `count` nodes on empty stores. Needs root.
+    pub fn start(count: usize, profile: Profile, shape: Shape) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let (dir, lan) = (tempfile::tempdir()?, Lan::new()?);
-        let hosts = [lan.add_host()?, lan.add_host()?];
-        let link = ShapedLink::new(hosts.each_ref(), shape)?;
+        let hosts = (0..count).map(|_| lan.add_host()).collect::<Result<Vec<_>>>()?;
+        let links =
+            hosts[1..].iter().zip(0..).map(|(host, number)| ShapedLink::numbered(number, [&hosts[0], host], shape));
+        let links = links.collect::<Result<Vec<_>>>()?;
         let ca = Ca::new(&dir.path().join("certs"))?;
         let dns = runtime.block_on(Dns::start_at(lan.addr()))?;
         runtime.block_on(dns.address("servers.lit", lan.addr()))?;
@@ -129,7 +133,7 @@ impl Pair {
             runtime.block_on(dns.srv_to("xmpps-server", cast.home, "servers.lit", &[listener.local_addr()?.port()]))?;
             let dir = dir.path().join(cast.home);
             std::fs::create_dir_all(dir.join("manifests"))?;
-            std::fs::write(dir.join("manifests/site.yaml"), manifests(index, profile, link.addr(1 - index)))?;
+            std::fs::write(dir.join("manifests/site.yaml"), manifests(index, profile, &links))?;
             started_at = Instant::now();
             let node = runtime.block_on(start_node(&host, &dir, cast, dns.addr(), &ca))?;
             let screen = Arc::<Mutex<Screen>>::default();
@@ -140,8 +144,8 @@ impl Pair {
             sites.push(Site { node, server, screen, _host: host });
         }
         Ok(Self {
-            sites,
-            link,
+            members: sites,
+            links,
             users_per_site: 0,
             messages_sent: 0,
             started_at,
@@ -151,24 +155,29 @@ impl Pair {
         })
     }
 
+    /// The link to site 1.
     pub fn link(&self) -> &ShapedLink {
-        &self.link
+        &self.links[0]
     }
 
-    /// Joins the users of both sites. Returns the time from the start of the second node until each site shows all
-    /// users of the other.
+    /// Joins the users of all sites. Returns the time from the start of the last node until each site shows all
+    /// users of the others.
     pub fn join(&mut self, users_per_site: usize, timeout: Duration) -> Result<Duration> {
         self.users_per_site = users_per_site;
         let shows = |site: &Site, cast: &Cast| {
             let screen = site.screen();
             cast.nicks[..users_per_site].iter().all(|nick| screen.nicks.contains(*nick))
         };
-        for (site, cast) in self.sites.iter().zip(&CASTS) {
+        for (site, cast) in self.members.iter().zip(&CASTS) {
             site.send((0..users_per_site).map(|user| cast.join(user)).collect())?;
             self.wait("the local users have joined", LOCAL_TIMEOUT, || shows(site, cast).then_some(()))?;
         }
-        self.wait("both sites show all users", timeout, || {
-            (shows(&self.sites[0], &CASTS[1]) && shows(&self.sites[1], &CASTS[0])).then(|| self.started_at.elapsed())
+        self.wait("all sites show all users", timeout, || {
+            let casts = &CASTS[..self.members.len()];
+            self.members
+                .iter()
+                .all(|site| casts.iter().all(|cast| shows(site, cast)))
+                .then(|| self.started_at.elapsed())
         })
     }
 
@@ -177,14 +186,22 @@ impl Pair {
         let number = self.messages_sent;
         self.messages_sent += 1;
         let message = CASTS[site].message(number / 2 % self.users_per_site, number, text);
-        self.sites[site].send(message.stanza)?;
+        self.members[site].send(message.stanza)?;
         Ok(Sent { site, id: message.id, text_bytes: message.text_bytes, at: Instant::now() })
     }
 
     /// Waits for a message to reach the other site's users, and returns the time of its arrival.
     pub fn wait_for(&self, message: &Sent, timeout: Duration) -> Result<Instant> {
-        let arrival = || self.sites[1 - message.site].screen().messages.get(&message.id).copied();
-        self.wait("a message has reached the other site", timeout, arrival)
+        self.wait_at(1 - message.site, message, timeout)
+    }
+
+    /// Like [`Self::wait_for`], for the users of `site`.
+    pub fn wait_at(&self, site: usize, message: &Sent, timeout: Duration) -> Result<Instant> {
+        self.wait(&format!("a message has reached site {site}"), timeout, || self.arrival(site, message))
+    }
+
+    pub fn arrival(&self, site: usize, message: &Sent) -> Option<Instant> {
+        self.members[site].screen().messages.get(&message.id).copied()
     }
 
     /// Sends `messages` from the two sites in turn, one every `interval`, and waits until all have arrived.
@@ -218,11 +235,11 @@ impl Pair {
     }
 
     fn report(&self) -> String {
-        self.sites.iter().map(|site| site.node.report()).collect()
+        self.members.iter().map(|site| site.node.report()).collect()
     }
 }
 
-impl Drop for Pair {
+impl Drop for Sites {
     fn drop(&mut self) {
         if std::env::var_os("WARREN_LINK_TRACE").is_some() {
             eprintln!("{}", self.report());
@@ -230,17 +247,41 @@ impl Drop for Pair {
     }
 }
 
-/// The manifests of one site. All timers and limits have their defaults.
-fn manifests(site: usize, profile: Profile, peer_addr: Ipv4Addr) -> String {
-    let (Cast { home, service, room, .. }, peer) = (&CASTS[site], &CASTS[1 - site]);
+/// The manifests of one site. All timers have their defaults. The rate limits let a user post a backlog at once.
+fn manifests(site: usize, profile: Profile, links: &[ShapedLink]) -> String {
+    let Cast { home, service, room, .. } = &CASTS[site];
     let profile = match profile {
         Profile::Default => "",
         Profile::Slow => "profile: Slow",
         Profile::Hf => "profile: HF",
+        Profile::HfLiveFirst => "profile: HF\n  catchUp: LiveFirst",
+    };
+    let peer = |peer: usize, addr: Ipv4Addr| {
+        let behind = (1..=links.len()).filter(|other| peer == 0 && *other != site);
+        let behind = behind.flat_map(|other| [CASTS[other].home, CASTS[other].service]);
+        let vouched: Vec<_> = behind.chain([CASTS[peer].home]).collect();
+        format!(
+            "---
+apiVersion: warren.chat/v1alpha1
+kind: FederationPeer
+metadata: {{name: site{peer}}}
+spec:
+  domain: {}
+  vouch: {{domains: {vouched:?}}}
+  rooms: {{localparts: [{room}]}}
+  endpoints: [{{host: {addr}, port: {S2S_PORT}, directTls: true}}]
+  {profile}
+",
+            CASTS[peer].service
+        )
+    };
+    let peers: String = match site {
+        0 => links.iter().enumerate().map(|(index, link)| peer(index + 1, link.addr(1))).collect(),
+        _ => peer(0, links[site - 1].addr(0)),
     };
     let uplink = match site {
         0 => String::new(),
-        _ => format!("uplink: {{candidates: [{{peer: other, room: {}}}]}}", peer.room),
+        _ => format!("uplink: {{candidates: [{{peer: site0, room: {}}}]}}", CASTS[0].room),
     };
     format!(
         "apiVersion: warren.chat/v1alpha1
@@ -250,17 +291,8 @@ spec:
   domain: {service}
   homeDomains: [{home}]
   transport: {{s2s: {{}}}}
----
-apiVersion: warren.chat/v1alpha1
-kind: FederationPeer
-metadata: {{name: other}}
-spec:
-  domain: {}
-  vouch: {{domains: [{}]}}
-  rooms: {{localparts: [{room}]}}
-  endpoints: [{{host: {peer_addr}, port: {S2S_PORT}, directTls: true}}]
-  {profile}
----
+  limits: {{messagesPerSecond: 1000, stanzasPerSecond: 1000, bytesPerSecond: 1000000, sentBytesPerSecond: 100000000}}
+{peers}---
 apiVersion: warren.chat/v1alpha1
 kind: FederatedRoom
 metadata: {{name: {room}}}
@@ -269,8 +301,7 @@ spec:
   federation:
     jidExposure: Real
     {uplink}
-",
-        peer.service, peer.home
+"
     )
 }
 
