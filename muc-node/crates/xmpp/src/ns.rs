@@ -139,6 +139,8 @@ pub const FULLTEXT: &str = "urn:xmpp:fulltext:0";
 pub const FORWARD: &str = parsers::FORWARD;
 /// Carbons (XEP-0280): the element `private`.
 pub const CARBONS: &str = parsers::CARBONS;
+/// Stanza headers, such as `Urgency` (XEP-0131).
+pub const SHIM: &str = "http://jabber.org/protocol/shim";
 /// Processing hints (XEP-0334).
 pub const HINTS: &str = "urn:xmpp:hints";
 /// Chat state notifications (XEP-0085).

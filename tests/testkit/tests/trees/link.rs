@@ -73,7 +73,17 @@ impl Sites {
             memory
         });
         let (wires, sent, received) = Default::default();
-        Self { sites, now, shape, wires, is_cut: false, muted_room: None, sent, received, command_result: String::new() }
+        Self {
+            sites,
+            now,
+            shape,
+            wires,
+            is_cut: false,
+            muted_room: None,
+            sent,
+            received,
+            command_result: String::new(),
+        }
     }
 
     pub fn join(&mut self, site: usize, room: &str, user: usize) {
