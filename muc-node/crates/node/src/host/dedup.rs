@@ -12,7 +12,7 @@
 //! otherwise take it for a duplicate, and acknowledge it. A refusal that this node sends to the user itself is always
 //! stored first, because the next owner might otherwise accept the resent message.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 use warren_model::{Incarnation, RecordRow, RoomRows, Routed, Row};
@@ -56,6 +56,8 @@ pub(super) struct Dedup {
     unstored: BTreeMap<Incarnation, Unstored>,
     /// The exceptions that the store holds once the pending writes are committed.
     exceptions: BTreeMap<Incarnation, Unstored>,
+    /// The latest refusals that the room has sent to the users itself since it was loaded.
+    reported: VecDeque<Routed>,
 }
 
 impl Dedup {
@@ -67,7 +69,7 @@ impl Dedup {
         }
         match self.status(routed) {
             Status::New | Status::Deferred => is_new,
-            Status::Refused => true,
+            Status::Refused => !self.reported.contains(&routed),
             Status::Stored => false,
         }
     }
@@ -105,6 +107,15 @@ impl Dedup {
         }
     }
 
+    /// Like [`Self::mark_refused`], but a duplicate needs no error while the room stays loaded.
+    pub(super) fn mark_reported(&mut self, routed: Routed) {
+        self.mark_refused(routed);
+        if self.reported.len() == MAX_REFUSED_MESSAGES {
+            self.reported.pop_front();
+        }
+        self.reported.push_back(routed);
+    }
+
     /// Records a write that stores the number `routed`. Returns the row that the write must include if it changes the
     /// exceptions.
     pub(super) fn record_write(&mut self, routed: Routed) -> Option<Row> {
@@ -131,6 +142,7 @@ impl Dedup {
     pub(super) fn restore(&mut self, rows: &RoomRows) {
         self.stored = rows.routed.iter().map(|row| (row.source, row.n)).collect();
         self.written = self.stored.clone();
+        self.reported.clear();
         let record = rows.records.iter().find(|record| &*record.key == RECORD_KEY);
         self.exceptions = record.and_then(|record| ciborium::from_reader(&record.body[..]).ok()).unwrap_or_default();
         // The store deletes the numbers of a source that has left the cluster.

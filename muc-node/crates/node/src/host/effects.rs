@@ -213,7 +213,9 @@ impl HostedRoom {
             entry.refusal = take_refusal(&mut entry, &cx.shared.site);
             if let Some(routed) = routed {
                 must_write = find_refusal(&entry).is_some();
-                if must_write || entry.refusal.is_some() {
+                if must_write {
+                    self.dedup.mark_reported(routed);
+                } else if entry.refusal.is_some() {
                     self.dedup.mark_refused(routed);
                 }
             }
