@@ -183,7 +183,11 @@ impl Cluster {
                 self.sessions.insert(node);
                 self.peer_link_events.push(PeerLinkEvent::Connected(node));
                 self.member.notify(MemberInput::Ready(self.sessions.clone()));
-                Some(Input::Connected(node))
+                Some(if self.peers.supports_overtaking(node) {
+                    Input::Connected(node)
+                } else {
+                    Input::ConnectedToOlder(node)
+                })
             }
             Event::Disconnected(node) => {
                 self.sessions.remove(&node);

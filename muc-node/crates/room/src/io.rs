@@ -44,6 +44,8 @@ pub struct Site {
     pub direct_domain: Option<Box<str>>,
     /// The groups of the direct users. While this is `None`, rooms keep the affiliations that groups have granted.
     pub groups: Option<Arc<Groups>>,
+    /// Whether a room may move to a node that would store an overtaking message a second time.
+    pub has_older_nodes: bool,
 }
 
 impl Site {

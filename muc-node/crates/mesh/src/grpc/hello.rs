@@ -61,6 +61,7 @@ impl Identity {
                 site: self.site.clone(),
                 to: to_bytes(to),
                 batches: true,
+                overtaking: true,
             })),
         }
     }

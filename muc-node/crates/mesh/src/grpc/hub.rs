@@ -23,6 +23,7 @@ use super::{MAX_FRAME_BYTES, MAX_UNREAD_BYTES, Outbox, batch};
 /// An event on the session with another node of the cluster (a *peer*). The [`Incarnation`] identifies the peer's
 /// process.
 #[derive(Clone, Debug, PartialEq)]
+#[expect(clippy::large_enum_variant, reason = "almost every event is a frame")]
 pub enum Event {
     /// A session with the peer has started.
     Connected(Incarnation),
@@ -93,6 +94,7 @@ struct Session {
     node: String,
     /// Whether the peer accepts several frames packed into one gRPC message.
     batches: bool,
+    overtaking: bool,
 }
 
 struct QueuedEvent {
@@ -300,7 +302,7 @@ impl Hub {
         flow: Arc<Flow>,
         cut: CloseHandle,
     ) -> Option<u64> {
-        let proto::Hello { node, batches, .. } = hello;
+        let proto::Hello { node, batches, overtaking, .. } = hello;
         let mut state = self.lock();
         if state.stopping || !state.wanted.contains_key(&peer) {
             return None;
@@ -309,7 +311,7 @@ impl Hub {
         let id = state.next_session_id;
         state.next_session_id += 1;
         tracing::debug!(%peer, node, "mesh session established");
-        state.live.insert(peer, Session { id, sender: Some(sender), flow, cut, node, batches });
+        state.live.insert(peer, Session { id, sender: Some(sender), flow, cut, node, batches, overtaking });
         state.emit(id, Event::Connected(peer));
         Some(id)
     }
@@ -374,6 +376,10 @@ impl Hub {
             tracing::warn!(peer = %to, queued, max = self.max_queued, "mesh send queue is full; the node reads too slowly");
             self.finish(&mut state, to, "the send queue is full");
         }
+    }
+
+    pub fn supports_overtaking(&self, peer: Incarnation) -> bool {
+        self.lock().live.get(&peer).is_some_and(|live| live.overtaking)
     }
 
     /// The size of the peer's send queue, in bytes.

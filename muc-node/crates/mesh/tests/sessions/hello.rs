@@ -28,6 +28,7 @@ fn hello(me: Incarnation, to: Incarnation) -> proto::Hello {
         site: SITE.to_owned(),
         to: bytes(to),
         batches: false,
+        overtaking: false,
     }
 }
 
@@ -158,6 +159,17 @@ async fn batches_are_sent_only_if_the_hello_requests_them() {
         for message in expected {
             assert_eq!(timeout(TIMEOUT, inbound.message()).await.unwrap().unwrap().as_ref(), Some(message));
         }
+    }
+}
+
+#[tokio::test]
+async fn support_for_overtaking_follows_the_hello() {
+    for overtaking in [false, true] {
+        let mut node = start(HIGH);
+        let _listener = expect_low(&node);
+        let _session = dial(&node, hello_frame(proto::Hello { overtaking, ..hello(LOW, HIGH) })).await.unwrap();
+        node.expect_connected(LOW).await;
+        assert_eq!(node.peers.supports_overtaking(LOW), overtaking);
     }
 }
 

@@ -49,6 +49,8 @@ pub(crate) struct ClusterState {
     /// Nodes whose address refuses connections. They are still cluster members, because no other node has taken over
     /// their shards yet.
     not_listening: BTreeSet<Incarnation>,
+    /// The members that run an older release, whether or not they are still connected.
+    older: BTreeSet<Incarnation>,
     /// The sizes of this node's large rooms, as last broadcast.
     local_sizes: RoomSizes,
     remote_sizes: BTreeMap<Incarnation, RoomSizes>,
@@ -70,6 +72,7 @@ impl ClusterState {
             view_requested: false,
             sessions: BTreeSet::new(),
             not_listening: BTreeSet::new(),
+            older: BTreeSet::new(),
             local_sizes: RoomSizes::new(),
             remote_sizes: BTreeMap::new(),
             handover: Handover::default(),
@@ -89,6 +92,10 @@ impl ClusterState {
     /// address hashes to.
     pub(crate) fn leader(&self) -> Option<Incarnation> {
         self.owner(self.leader_shard?).node
+    }
+
+    pub(crate) fn has_older_nodes(&self) -> bool {
+        !self.older.is_empty()
     }
 
     pub(crate) fn is_leader(&self) -> bool {
@@ -211,6 +218,7 @@ impl ClusterState {
     fn merge_view(&mut self, view: &ClusterView) {
         self.view_requested = false;
         self.table.merge_view(view);
+        self.older.retain(|node| self.table.is_open(*node));
         self.not_listening.retain(|node| self.table.is_open(*node));
     }
 }

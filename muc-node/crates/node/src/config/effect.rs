@@ -166,6 +166,14 @@ pub(crate) fn set_groups(node: &mut Node, groups: Arc<Groups>, now: Now) {
     }
 }
 
+/// Tells the rooms when the first node of an older release has joined the cluster, or the last one has left it.
+pub(crate) fn update_older_nodes(node: &mut Node, now: Now) {
+    if node.config.site.has_older_nodes != node.cluster.has_older_nodes() {
+        Arc::make_mut(&mut node.config.site).has_older_nodes = node.cluster.has_older_nodes();
+        node.host.set_site(&node.config.site, now);
+    }
+}
+
 /// Installs a new site configuration after a change to the service or a peer.
 fn update_site(node: &mut Node, now: Now) {
     let previous = node.config.rebuild_site();

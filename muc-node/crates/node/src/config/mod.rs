@@ -34,7 +34,7 @@ pub(crate) use calls::CallHandler;
 pub use calls::Outcome;
 pub(crate) use effect::{
     apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read, set_bans,
-    set_groups,
+    set_groups, update_older_nodes,
 };
 pub(crate) use report::local_reports;
 pub use review::RoomReview;
@@ -213,7 +213,11 @@ impl ConfigState {
     /// Rebuilds the site configuration from the current configuration objects. Returns the previous site configuration.
     fn rebuild_site(&mut self) -> Arc<Site> {
         let site = build_site(&self.registry, &self.site.domain, self.site.bans.clone());
-        let site = Arc::new(Site { groups: site.groups.clone().or_else(|| self.site.groups.clone()), ..site });
+        let site = Arc::new(Site {
+            groups: site.groups.clone().or_else(|| self.site.groups.clone()),
+            has_older_nodes: self.site.has_older_nodes,
+            ..site
+        });
         std::mem::replace(&mut self.site, site)
     }
 }
@@ -237,5 +241,6 @@ fn build_site(registry: &Registry, domain: &str, bans: ServiceBans) -> Site {
         direct_domain: service.and_then(|service| Some(service.clients.as_ref()?.domain.clone())),
         // A service without direct clients has no groups. Otherwise they arrive as `Input::Groups`.
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),
+        has_older_nodes: false,
     }
 }

@@ -113,13 +113,7 @@ impl Federation<'_> {
     }
 
     /// Sends a logged message to the peer room's bare JID (XEP-0289 listing 6).
-    pub(super) fn send_whole_message(
-        &mut self,
-        peer: &BareJid,
-        logged: &DecodedRow,
-        message: &Message,
-        delayed: bool,
-    ) {
+    pub(super) fn send_whole_message(&mut self, peer: &BareJid, logged: &DecodedRow, message: &Message, delayed: bool) {
         let row = &logged.row;
         // Retracted messages are not sent. A message from the room itself (one without a nickname) is sent only if it
         // is a subject or a moderation notice. Only Warren peers get moderation notices, because other software would

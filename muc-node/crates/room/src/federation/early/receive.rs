@@ -61,6 +61,7 @@ impl Federation<'_> {
             !state.seen.contains_id(id) && !state.early.awaits_turn(id) && !state.early.arrivals.is_withdrawn(id);
         self.supports_overtaking()
             && !has_replicas
+            && !self.room.info.site().has_older_nodes
             && !self.topology().requests_full_archive(peer)
             && is_valid_id
             && is_new
