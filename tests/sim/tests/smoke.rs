@@ -147,6 +147,7 @@ fn rare_races_on_trees_pass() {
     for (seed, race) in [
         (1_799_100_063, "an old occupant list arrives after a newer sync"),
         (1_799_100_074, "the acknowledgement of a refused message is lost in a handover"),
+        (1_799_200_627, "the report that ends an outage is lost"),
     ] {
         let violations = run_plan(Plan::with_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");

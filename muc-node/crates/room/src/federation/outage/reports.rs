@@ -17,6 +17,9 @@ pub(in crate::federation) const MAX_REPORTED_ROOMS: usize = 256;
 const MAX_REPORT_BYTES: usize = 8 << 10;
 const BATCH_INTERVAL: Duration = Duration::from_mins(1);
 const REPEAT_INTERVAL: Duration = Duration::from_mins(10);
+/// A report that ends an outage is repeated this often, even if it is empty.
+const RECOVERY_REPEATS: u8 = 2;
+const RECOVERY_REPEAT_INTERVAL: Duration = Duration::from_mins(2);
 /// A report outlives the loss of two repetitions.
 const REPORT_TTL: Duration = Duration::from_mins(35);
 
@@ -49,6 +52,8 @@ pub(super) struct Reports {
     is_started: bool,
     /// When a change that the peer lacks must be sent.
     change_due: Option<Duration>,
+    repeat_due: Option<Duration>,
+    recovery_repeats_left: u8,
     received: BTreeSet<BareJid>,
     received_at: Duration,
 }
@@ -79,6 +84,14 @@ impl Reports {
         if self.send_deadline()? > now {
             return None;
         }
+        let ends_outage = self.sent.iter().any(|room| !rooms.contains(&room));
+        self.recovery_repeats_left =
+            if ends_outage { RECOVERY_REPEATS } else { self.recovery_repeats_left.saturating_sub(1) };
+        self.repeat_due = match (self.recovery_repeats_left, pace) {
+            (0, _) if rooms.is_empty() => None,
+            (0, _) | (_, Pace::WithRepetition) => Some(now + REPEAT_INTERVAL),
+            _ => Some(now + RECOVERY_REPEAT_INTERVAL),
+        };
         self.sent = rooms.iter().copied().cloned().collect();
         self.sent_at = Some(now);
         self.change_due = None;
@@ -86,8 +99,7 @@ impl Reports {
     }
 
     fn send_deadline(&self) -> Option<Duration> {
-        let repeat = if self.sent.is_empty() { None } else { self.sent_at.map(|at| at + REPEAT_INTERVAL) };
-        repeat.into_iter().chain(self.change_due).min()
+        self.repeat_due.into_iter().chain(self.change_due).min()
     }
 
     /// When a report must be sent, or the received one expires.
