@@ -148,6 +148,7 @@ fn rare_races_on_trees_pass() {
         (1_799_100_063, "an old occupant list arrives after a newer sync"),
         (1_799_100_074, "the acknowledgement of a refused message is lost in a handover"),
         (1_799_200_627, "the report that ends an outage is lost"),
+        (1_799_202_640, "a second response to a join replaces one that reported an outage"),
     ] {
         let violations = run_plan(Plan::with_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");

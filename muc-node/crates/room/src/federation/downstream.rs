@@ -97,6 +97,7 @@ impl Federation<'_> {
     /// Handles `<resumed/>`, which starts the upstream room's response to this room's join. The rest of the response
     /// consists of the upstream room's occupants, the missed messages and finally the subject.
     pub(super) fn handle_resumed(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
+        self.room.federation.outages.on_join_response(peer, self.now);
         let seen = &fmuc.seen;
         let awaited = |peering: &Peering| {
             peering.direction() == Direction::Uplink

@@ -106,6 +106,13 @@ impl Outages {
         self.sessions.insert(peer.clone(), Session { awaits_synced: is_warren, ..Session::default() });
     }
 
+    /// Called for each response to a join, even a repeated one. The upstream peer reports its outages afresh.
+    pub(super) fn on_join_response(&mut self, peer: &BareJid, now: Now) {
+        if let Some(session) = self.sessions.get_mut(peer) {
+            session.reports.receive(BTreeSet::new(), now.mono);
+        }
+    }
+
     pub(super) fn awaits_synced(&self, peer: &BareJid) -> bool {
         self.sessions.get(peer).is_some_and(|session| session.awaits_synced)
     }
