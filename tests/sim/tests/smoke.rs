@@ -136,6 +136,7 @@ fn rare_races_with_direct_users_pass() {
         (1_798_802_110, "a delayed self-presence reaches a client whose joins were all lost"),
         (1_799_001_688, "a replica gives up on a pending subject after a newer one has arrived"),
         (1_799_001_733, "both clocks are set back to a time before the join"),
+        (1_799_311_689, "a message arrives while a replica recovers older ones, and the replica crashes"),
     ] {
         let violations = run_plan(Plan::new(seed).with_direct_users(), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");

@@ -285,12 +285,11 @@ impl Federation<'_> {
         }
     }
 
-    /// Whether `message` is a subject, and a newer one has been logged while it was pending. The primary keeps that one.
+    /// Whether `message` is a subject that has waited for the primary, which keeps the newer subject of this room.
     fn is_superseded_subject(&self, message: &PendingMessage) -> bool {
-        let (Some(pending), Some(current)) = (&message.row, self.room.log.subject()) else { return false };
         message.kind == LogKind::Subject
-            && current.row.seq > pending.seq
-            && current.row.sent_at > message.queued_at.wall
+            && message.row.is_some()
+            && self.room.log.subject().is_some_and(|current| current.row.sent_at > message.queued_at.wall)
     }
 
     fn publish_pending_message(&mut self, message: PendingMessage) {

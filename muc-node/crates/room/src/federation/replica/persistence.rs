@@ -96,6 +96,7 @@ impl Federation<'_> {
         self.room.federation.replica.recovery_read = next;
         if next.is_none() {
             super::repeats::drop_queued(self.room);
+            self.store_pending_again();
             if !self.room.info.is_replica() {
                 self.publish_pending_locally();
             }
@@ -124,7 +125,7 @@ impl Federation<'_> {
         let (from, to) = (Some(user.clone()), Some(Jid::from(self.room.info.jid().clone())));
         let head = Head { from, to, id: message.id, lang: message.lang, ..Head::new(MessageType::Groupchat) };
         let stanza = Stanza::new(head, Content::parse(&message.content).unwrap_or_default());
-        let mut pending = PendingMessage {
+        let pending = PendingMessage {
             kind: if subject_only(&stanza.content) { LogKind::Subject } else { LogKind::Message },
             digest: repeats::digest(self.room, &user, &stanza.content),
             stanza,
@@ -135,17 +136,24 @@ impl Federation<'_> {
             id,
             queued_at: Now { wall: row.at, ..self.now },
             sent_at: Some(self.now.mono),
-            row: None,
+            row: Some(row),
         };
         if timed_out {
-            pending.row = Some(row);
             return self.room.federation.replica.timed_out.push_back(pending);
         }
-        // Store the message again at the end of the log, because a node of release e68484c4 searches only the newest
-        // entries.
-        clear_pending_row(&mut self.room.outbox, Some(row));
-        pending.row = Some(self.persist_pending_message(&pending));
         self.room.federation.replica.insert_recovered(pending);
+    }
+
+    /// Moves the pending messages to the end of the log, because a node of release e68484c4 searches only the newest
+    /// entries. All move in one write, so that the next recovery finds them in the same order.
+    fn store_pending_again(&mut self) {
+        for mut message in std::mem::take(&mut self.room.federation.replica.pending) {
+            if let Some(row) = message.row.take() {
+                clear_pending_row(&mut self.room.outbox, Some(row));
+                message.row = Some(self.persist_pending_message(&message));
+            }
+            self.room.federation.replica.pending.push_back(message);
+        }
     }
 }
 
