@@ -150,6 +150,8 @@ fn rare_races_on_trees_pass() {
         (1_799_100_074, "the acknowledgement of a refused message is lost in a handover"),
         (1_799_200_627, "the report that ends an outage is lost"),
         (1_799_202_640, "a second response to a join replaces one that reported an outage"),
+        (1_799_401_533, "a join times out after a delayed self-presence"),
+        (1_799_401_720, "a room is occupied again after its clock was set back"),
     ] {
         let violations = run_plan(Plan::with_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");

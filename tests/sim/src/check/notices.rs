@@ -95,22 +95,23 @@ fn check_completeness(
     }
     let announced = last().map(|(entry, _)| entry.seq).max().unwrap_or(0);
     // A downstream room receives the messages from before its users joined as history.
-    let since = if history.tree.upstream(site) == Some(peer) { occupied_since(log) } else { 0 };
+    let (first_row, since) = if history.tree.upstream(site) == Some(peer) { occupied_since(log) } else { (0, 0) };
     let threshold = if is_compact_route(site, peer) { history.peer_timers } else { PeerTimers::default() }.ack_timeout;
     let is_late =
         |entry: &&Entry| entry.sent_at > since && entry.at > UnixMs(entry.sent_at).plus(threshold).0 + LATE_MARGIN_MS;
-    if let Some(entry) = remote_messages().filter(is_late).find(|entry| entry.seq > announced) {
+    if let Some(entry) = remote_messages().filter(is_late).find(|entry| entry.seq > announced.max(first_row)) {
         findings.add("late message not announced", format!("row {} of {}", entry.seq, site_name(site)));
     }
 }
 
-/// The time since which the room has had local occupants without interruption.
-fn occupied_since(log: &[Entry]) -> u64 {
-    let (mut sessions, mut since) = (0_usize, u64::MAX);
+/// The row and the time since which the room has had local occupants without interruption.
+fn occupied_since(log: &[Entry]) -> (u64, u64) {
+    let mut sessions = 0_usize;
+    let mut since = (u64::MAX, u64::MAX);
     for entry in log.iter().filter(|entry| !entry.remote) {
         match entry.kind {
             EntryKind::Join => {
-                since = if sessions == 0 { entry.at } else { since };
+                since = if sessions == 0 { (entry.seq, entry.at) } else { since };
                 sessions += 1;
             }
             EntryKind::Leave | EntryKind::Removed => sessions = sessions.saturating_sub(1),

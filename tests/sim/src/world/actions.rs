@@ -45,7 +45,7 @@ impl World {
             ping: None,
             pings: 0,
             wants_to_join: false,
-            is_join_unread: false,
+            is_join_lost: false,
             last_leave_at: 0,
             may_leave: false,
             up: Channel::default(),
@@ -103,7 +103,7 @@ impl World {
         session.rejoin_view = None;
         session.renaming = None;
         session.wants_to_join = true;
-        session.is_join_unread = true;
+        session.is_join_lost = true;
         let stanza = join(&session.jid, &session.room, &session.nick);
         self.send(client, stanza);
     }

@@ -48,8 +48,8 @@ pub(crate) struct Client {
     pub pings: u64,
     /// The client's last request was a join rather than a leave.
     pub wants_to_join: bool,
-    /// No node has read a join since the client last cleared its occupant list.
-    pub is_join_unread: bool,
+    /// No node has read a join since the client last cleared its occupant list, or the join has timed out.
+    pub is_join_lost: bool,
     /// When the client last sent a leave.
     pub last_leave_at: Micros,
     pub may_leave: bool,
@@ -61,7 +61,7 @@ impl Client {
     /// Whether the client took a self-presence that was delayed on its way for the response to a join that was lost. The
     /// room cannot know that. The client notices it, because no subject follows (XEP-0045 7.2.15).
     pub fn has_mistaken_join(&self) -> bool {
-        self.is_join_unread && self.in_join_sequence
+        self.is_join_lost && self.in_join_sequence
     }
 }
 
@@ -152,8 +152,9 @@ impl World {
                 }
             }
             PresenceType::Error => {
-                let conflict =
-                    StanzaError::read(&stanza.content).is_some_and(|error| error.condition == Condition::Conflict);
+                let condition = StanzaError::read(&stanza.content).map(|error| error.condition);
+                let conflict = condition == Some(Condition::Conflict);
+                session.is_join_lost |= session.in_join_sequence && condition == Some(Condition::RemoteServerTimeout);
                 if matches!(session.join_state, JoinState::Joining(_)) {
                     session.join_state = JoinState::Out;
                     if conflict {

@@ -347,7 +347,7 @@ impl World {
         } else if stanza.content.has("x", ns::MUC)
             && let Some(client) = head.from.as_ref().and_then(|from| self.find_client(from))
         {
-            self.clients[client].is_join_unread = false;
+            self.clients[client].is_join_lost = false;
         }
         self.feed_node(at, Input::Stanza(stanza));
     }
