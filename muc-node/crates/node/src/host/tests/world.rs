@@ -284,7 +284,10 @@ impl World {
             }
             Out::Reply(bytes) => self.output.push(format!("reply {}", text(&bytes))),
             Out::HandledWithReply(routed, bytes) => {
-                self.output.push(format!("reply {}", text(&bytes)));
+                // Like `Router::handle_refusal`, the source passes on only the first reply.
+                if self.retained.contains_key(&(routed.source, routed.n)) {
+                    self.output.push(format!("reply {}", text(&bytes)));
+                }
                 self.record_output(Out::Handled(routed));
             }
             other => self.output.push(format!("{other:?}")),
