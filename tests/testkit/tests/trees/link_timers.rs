@@ -211,7 +211,8 @@ fn catch_up_slows_down_to_the_receivers_rate_limit() {
     sites.run(10 * SECOND);
     let before = resyncs(&sites);
     let time = sites.run_until(3 * MINUTE, |sites| sites.received.iter().all(|bodies| bodies.len() == 1400));
-    assert!(time > 100 * SECOND, "the limit must apply, but the catch-up took {time:?}");
+    // Both directions catch up at once, in about 70 s.
+    assert!(time > 50 * SECOND, "the limit must apply, but the catch-up took {time:?}");
     assert_eq!(resyncs(&sites), before);
     assert_eq!([UPSTREAM, DOWNSTREAM].map(|site| sites.count_sent(site, "<body")), [700, 700]);
 }
