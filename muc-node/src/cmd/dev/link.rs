@@ -53,7 +53,7 @@ impl Link {
         Ok(addr)
     }
 
-    /// A change ends the open connections, as a switch to another radio would. The sites then measure the link anew.
+    /// A change ends the open connections, as a switch to another radio would. The sites then measure the link again.
     pub fn set(&self, state: State) {
         self.state.send_if_modified(|current| std::mem::replace(current, state) != state);
     }

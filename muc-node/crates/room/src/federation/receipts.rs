@@ -110,7 +110,7 @@ impl Federation<'_> {
         let envelope = sent.unwrap_or_else(|| Envelope { peer: peer.clone(), author, to, id });
         let mut error = error.redacted();
         if self.room.occupants.nick_of(&envelope.author).is_none() {
-            // Without `by`, the next room would take a timeout for a failure of its own link.
+            // Without `by`, the next room would interpret a timeout as a failure of its own link.
             error = error.attr("by", self.room.info.jid().as_str());
         }
         self.return_to_author(&envelope, error);

@@ -1,7 +1,7 @@
 //! Delivery status: the sites on which a message is stored. The status may lag, but never claims too much.
 //!
 //! For a direct peer, the room derives a watermark from acknowledgements. It asks the peer about a message only if
-//! somebody wants the status, and the peer relays to further sites or its acknowledgement proves nothing. The peer
+//! a user requests the status, and the peer relays to further sites or its acknowledgement proves nothing. The peer
 //! answers in the same way, and then reports changes. `docs/protocol-delivery.md` specifies the exchange.
 //!
 //! - `ledger`: the log positions that a direct peer has stored
@@ -288,7 +288,7 @@ impl Federation<'_> {
         true
     }
 
-    /// Returns what is known about a message, and asks other sites for more. `None` while the store is being read.
+    /// Returns the known status of a message, and asks other sites for more. `None` while the store is being read.
     pub(crate) fn poll_delivery(&mut self, id: &str) -> Option<Report> {
         self.want_status(&[id.into()]);
         self.room.federation.status.messages.record_poll(id, self.now.mono);

@@ -142,7 +142,7 @@ impl Messages {
         self.wanted.iter().filter(move |(_, wanted)| wanted.polled_until > now).map(|(id, _)| &**id)
     }
 
-    /// Forgets the messages that nobody has recently requested.
+    /// Forgets the messages whose status has not been requested recently.
     pub(super) fn expire(&mut self, is_watched: impl Fn(&str) -> bool, now: Duration) {
         self.wanted.retain(|id, wanted| now < wanted.requested_at + if is_watched(id) { WANTED_TTL } else { POLL_TTL });
     }

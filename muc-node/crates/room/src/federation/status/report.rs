@@ -21,7 +21,7 @@ use crate::room::Room;
 pub enum State {
     /// The site does not report what it stores, or cannot be asked at present.
     Unknown,
-    /// The message waits until somebody on the site enters the room.
+    /// The message waits until a user of the site enters the room.
     Idle,
     /// The message waits until the site is reachable.
     Unreachable,

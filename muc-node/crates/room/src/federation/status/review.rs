@@ -25,7 +25,7 @@ const DELAY_PER_STATE: Duration = Duration::from_micros(10);
 /// When the next review is due.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
-    /// Whether anybody wants a status.
+    /// Whether any status request is active.
     is_active: bool,
     due: Option<Duration>,
     not_before: Duration,
