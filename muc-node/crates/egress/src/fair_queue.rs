@@ -55,6 +55,10 @@ impl<T> FairQueue<T> {
         Some(item)
     }
 
+    pub(crate) fn of_room_mut(&mut self, room: RoomId) -> impl Iterator<Item = &mut T> {
+        self.rooms.get_mut(&room).into_iter().flatten()
+    }
+
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.rooms.values().flatten()
     }

@@ -106,6 +106,10 @@ impl<T> PeerQueue<T> {
         self.lanes.iter().flat_map(FairQueue::iter).map(|queued| &queued.item)
     }
 
+    pub(crate) fn of_room_mut(&mut self, room: RoomId) -> impl Iterator<Item = &mut T> {
+        self.lanes.iter_mut().flat_map(move |lane| lane.of_room_mut(room)).map(|queued| &mut queued.item)
+    }
+
     /// Removes and returns the items that match `take`.
     pub(crate) fn extract(&mut self, mut take: impl FnMut(&T) -> bool) -> Vec<T> {
         let mut taken = Vec::new();

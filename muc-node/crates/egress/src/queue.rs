@@ -299,6 +299,19 @@ impl Queue {
         taken
     }
 
+    /// Replaces stanzas of `room` for a federated room in place, and removes those whose replacement is empty. A
+    /// replacement keeps the accounted size of the original.
+    pub(crate) fn replace_peer_stanzas(&mut self, room: RoomId, replace: impl Fn(&[u8]) -> Option<Bytes>) {
+        for entry in self.peers.of_room_mut(room) {
+            if let Item::Peer { bytes, .. } = &mut entry.item
+                && let Some(replacement) = replace(bytes)
+            {
+                *bytes = replacement;
+            }
+        }
+        self.extract(|item| matches!(item, Item::Peer { bytes, .. } if bytes.is_empty()));
+    }
+
     /// Requests a ghost check (a test whether clients are still connected) after every queued change of recipients, so
     /// that occupants whose join is still queued are checked too.
     pub(crate) fn flag_changes_for_ghost_check(&mut self) {

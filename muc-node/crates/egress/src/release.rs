@@ -38,6 +38,12 @@ impl Egress {
                 let len = bytes.len();
                 self.table.push(slot, Item::Peer { room, class, bytes }, len, now.mono);
             }
+            Output::Recall { peer, id, replace } => {
+                if let Some(slot) = self.table.find(peer.domain().as_str()) {
+                    let replace = |stanza: &[u8]| replace(stanza, &id);
+                    self.table.update(slot, now.mono, |route, _| route.queue.replace_peer_stanzas(room, replace));
+                }
+            }
             Output::Replay { remote, mark } => {
                 if let Some(slot) = self.table.find(&remote) {
                     self.table.update(slot, now.mono, |route, cx| route.handle_replay_mark(cx, room, mark, now.mono));

@@ -93,6 +93,16 @@ pub enum Output {
         /// The complete stanza.
         bytes: Bytes,
     },
+    /// Takes a retracted message out of the room's [`Output::Peer`] stanzas that are still queued.
+    Recall {
+        /// The address of the peer room.
+        peer: BareJid,
+        /// The message's stanza id.
+        id: Box<str>,
+        /// Receives a queued stanza and `id`. Returns the replacement if the stanza holds that message. An empty
+        /// replacement removes the stanza.
+        replace: fn(&[u8], &str) -> Option<Bytes>,
+    },
     /// Marks the start or the end of a replay. In a replay, the room resends log entries to one domain because their
     /// delivery was not confirmed.
     Replay {

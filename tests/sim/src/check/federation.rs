@@ -47,15 +47,14 @@ fn federated_messages(history: &History, site: usize, other: usize) -> impl Iter
     })
 }
 
-/// Whether a message is urgent, or crosses a link with `catchUp: LiveFirst`. Nothing overtakes to or from a replica.
+/// Whether a message is urgent, or crosses a link with `catchUp: LiveFirst`. Nothing overtakes on a replica's link.
 fn may_overtake(history: &History, token: usize, site: usize, other: usize) -> bool {
     let route = history.tree.route(site, other);
     let mut links = std::iter::once(site).chain(route.iter().copied()).zip(route.iter().copied());
-    !history.is_replica(other)
-        && links.any(|(from, to)| {
-            let is_live_first = history.live_first.contains(&(from, to)) || history.live_first.contains(&(to, from));
-            !history.is_replica(from) && (is_live_first || history.urgent.contains(&token))
-        })
+    links.any(|(from, to)| {
+        let is_live_first = history.live_first.contains(&(from, to)) || history.live_first.contains(&(to, from));
+        !history.is_replica(from) && !history.is_replica(to) && (is_live_first || history.urgent.contains(&token))
+    })
 }
 
 /// Checks that the log of `other` contains each message from `federated_messages` exactly once, and in order. That

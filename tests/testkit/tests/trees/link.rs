@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use warren_model::{FederationConfig, Now, PeerConfig, PeerRooms, RoomConfig, UnixMs, Uplink, Vouch};
+use warren_model::{Affiliation, FederationConfig, Now, PeerConfig, PeerRooms, RoomConfig, UnixMs, Uplink, Vouch};
 use warren_node::{Input, LinkReport};
 use warren_testkit::memory::{MemorySite, service};
 use warren_xmpp::{IqType, Kind, Stanza, StanzaWriter, ns};
@@ -12,6 +12,8 @@ pub const UPSTREAM: usize = 0;
 pub const DOWNSTREAM: usize = 1;
 pub const HOMES: [&str; 2] = ["verona.lit", "denmark.lit"];
 pub const DOMAINS: [&str; 2] = ["rooms.verona.lit", "rooms.denmark.lit"];
+/// The number of the user who owns the rooms of each site.
+pub const OWNER: usize = 9999;
 const STEP: Duration = Duration::from_millis(250);
 /// The compact encoding is about this many times smaller than XML.
 const COMPRESSION_RATIO: usize = 8;
@@ -47,6 +49,8 @@ pub struct Sites {
     pub sent: [Vec<Stanza>; 2],
     /// The bodies of the users' messages that each site's first user has received.
     pub received: [Vec<String>; 2],
+    /// The stanza id of the last of those messages.
+    pub last_id: String,
     /// The content of the last result of an ad-hoc command.
     pub command_result: String,
 }
@@ -61,8 +65,11 @@ impl Sites {
             let declare = |name: &String| {
                 let uplink = Uplink::to(format!("{name}@{}", DOMAINS[UPSTREAM]).parse().unwrap());
                 let federation = FederationConfig { uplink: Some(uplink), ..FederationConfig::default() };
-                let config =
-                    RoomConfig { federation: (site == DOWNSTREAM).then_some(federation), ..RoomConfig::default() };
+                let config = RoomConfig {
+                    federation: (site == DOWNSTREAM).then_some(federation),
+                    affiliations: [(format!("u{OWNER}@{}", HOMES[site]).parse().unwrap(), Affiliation::Owner)].into(),
+                    ..RoomConfig::default()
+                };
                 (format!("{name}@{}", DOMAINS[site]).parse().unwrap(), config)
             };
             let mut memory = MemorySite::new(DOMAINS[site], 1);
@@ -82,6 +89,7 @@ impl Sites {
             muted_room: None,
             sent,
             received,
+            last_id: String::new(),
             command_result: String::new(),
         }
     }
@@ -192,6 +200,9 @@ impl Sites {
                 self.handle(site, Input::Stanza(Stanza::parse(&pong.finish().to(&head.from.unwrap())).unwrap()));
             } else if to.as_str().starts_with("u0@") && !content.has("notice", ns::WARREN_FMUC) {
                 self.received[site].extend(content.find("body", ns::CLIENT).map(|body| body.text()));
+                if let Some(id) = content.find("stanza-id", ns::SID).and_then(|element| element.attr("id")) {
+                    self.last_id = id.into_owned();
+                }
             }
         }
     }

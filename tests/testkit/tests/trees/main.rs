@@ -11,6 +11,7 @@ mod duplex;
 mod link;
 mod link_timers;
 mod overtaking;
+mod recall;
 mod sharing;
 mod summary;
 mod world;

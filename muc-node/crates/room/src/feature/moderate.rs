@@ -131,15 +131,7 @@ pub(super) fn complete_moderation(
                 request.reason.as_deref(),
             );
             let logged = publish_room_message(room, &content);
-            retract::tombstone_message(
-                &room.info,
-                &mut room.log,
-                &room.occupants,
-                &mut room.outbox,
-                message,
-                rows,
-                &logged,
-            );
+            retract::tombstone_message(room, message, rows, &logged);
         }
     }
 }

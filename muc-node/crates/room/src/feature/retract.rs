@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{ArchiveRef, LogRow, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
+use warren_model::{ArchiveRef, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
 use warren_xmpp::{Condition, Content, El, ErrorType, ns};
 
 use self::corrections::Corrections;
@@ -294,15 +294,7 @@ fn on_message_lookup(room: &mut Room, purpose: LookupPurpose, rows: &[Arc<Decode
             if (moderated || same_author(&room.info, &room.occupants, &retraction, &message))
                 && !room.log.is_current_subject(&message)
             {
-                tombstone_message(
-                    &room.info,
-                    &mut room.log,
-                    &room.occupants,
-                    &mut room.outbox,
-                    &message,
-                    rows,
-                    &retraction,
-                );
+                tombstone_message(room, &message, rows, &retraction);
             }
         }
         (LookupPurpose::Retraction(_), None) => {}
@@ -348,14 +340,12 @@ fn matches_client_id(
 /// (XEP-0308) and, if the message is itself a correction, the original. It searches only the in-memory history and
 /// `rows` for those versions.
 pub(super) fn tombstone_message(
-    info: &RoomInfo,
-    log: &mut RoomLog,
-    occupants: &Occupants,
-    outbox: &mut Outbox,
+    room: &mut Room,
     message: &DecodedRow,
     rows: &[Arc<DecodedRow>],
     retraction: &DecodedRow,
 ) {
+    let (info, occupants) = (&room.info, &room.occupants);
     let Payload::Message(notice) = &retraction.payload else { return };
     let moderated = retraction.row.nick.is_empty();
     let hidden = moderated
@@ -384,22 +374,24 @@ pub(super) fn tombstone_message(
                 .zip(correction_ids(other))
                 .is_some_and(|(target_ids, other_ids)| is_other_version(target_ids, &other_ids))
     };
-    let versions: BTreeMap<Seq, (LogRow, Message)> = log
+    let versions: BTreeMap<Seq, (Arc<DecodedRow>, Message)> = room
+        .log
         .history()
         .iter()
         .chain(rows)
         .filter(|other| other.row.seq == message.row.seq || is_version(other))
         .filter_map(|other| match &other.payload {
-            Payload::Message(old) if old.retracted.is_none() => Some((other.row.seq, (other.row.clone(), old.clone()))),
+            Payload::Message(old) if old.retracted.is_none() => Some((other.row.seq, (other.clone(), old.clone()))),
             _ => None,
         })
         .collect();
-    for (row, mut updated) in versions.into_values() {
+    for (version, mut updated) in versions.into_values() {
         updated.retracted = Some(tombstone.clone().into());
         if !hidden {
             updated.content.clear();
         }
-        log.retract(row, updated, outbox);
+        room.log.retract(version.row.clone(), updated, &mut room.outbox);
+        room.federation().recall(&version);
     }
 }
 

@@ -50,15 +50,13 @@ impl EarlyOffer {
 /// The `<early/>` element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum EarlySignal {
+    /// An early copy. Only a replica gets it in the sequence, at its position in the primary's log.
     Copy,
     /// The response to the early copy with this stanza id.
-    Receipt {
-        id: Box<str>,
-        is_stored: bool,
-    },
+    Receipt { id: Box<str>, is_stored: bool },
     /// Replaces a message in the sequence, because the receiver has stored its early copy.
     Turn,
-    /// Replaces a retracted message in the sequence, because the receiver may have got its early copy.
+    /// Replaces a retracted message in the sequence, because it was queued or the receiver may have its early copy.
     Withdrawn,
 }
 
@@ -75,7 +73,7 @@ impl EarlySignal {
         }
     }
 
-    fn to_element(&self) -> El {
+    pub(super) fn to_element(&self) -> El {
         let early = El::ns("early", ns::WARREN_FMUC);
         match self {
             Self::Copy => early,
@@ -148,7 +146,11 @@ impl FederationState {
 impl Federation<'_> {
     /// The value of the attribute `early` in this room's join, or in its response to a join that had one.
     pub(super) fn early_offer(&self, peer: &BareJid) -> Option<&'static str> {
-        self.supports_overtaking().then(|| if self.prefers_live_first(peer) { "all" } else { "urgent" })
+        let offer = if self.prefers_live_first(peer) { "all" } else { "urgent" };
+        // A replica accepts only sequenced copies, which the upstream room infers from its mode.
+        let accepts =
+            self.supports_overtaking() || self.room.info.is_replica() && self.topology().is_uplink_or_candidate(peer);
+        accepts.then_some(offer)
     }
 
     /// Applies the offer in a peer's join, or in its response to this room's join.
@@ -156,7 +158,10 @@ impl Federation<'_> {
         let session = fmuc.resumed.as_ref().map_or(fmuc.session, |resumed| resumed.session);
         let state = &mut self.room.federation;
         if let Some(peering) = state.peering_mut(peer) {
-            peering.early.negotiate(if fmuc.replica { None } else { fmuc.early_offer }, session);
+            peering
+                .early
+                .negotiate(fmuc.early_offer.filter(|_| !fmuc.replica && !self.room.info.is_replica()), session);
+            peering.early.in_sequence = fmuc.replica && fmuc.early_offer.is_some();
         }
         if state.early.durable.replicas.contains(peer) != fmuc.replica {
             let mut replicas = std::mem::take(&mut state.early.durable.replicas);

@@ -11,6 +11,7 @@ use warren_model::fault::injected;
 use warren_model::{FmucKeyRow, LogKind, Now, PeeringState, Role, Row, Seq, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, MessageType, Stanza, ns};
 
+use super::early::EarlySignal;
 use super::peering::{Event, Peering, SequenceCheck};
 use super::replica::reflection;
 use super::wire::{self, Fmuc, Privileges};
@@ -79,7 +80,8 @@ impl Federation<'_> {
             return self.handle_peer_private_message(peer, stanza, fmuc);
         }
         self.handle_peer_ack(peer, fmuc);
-        if fmuc.early.is_some() {
+        let is_sequenced_copy = fmuc.early == Some(EarlySignal::Copy) && fmuc.id.is_some();
+        if fmuc.early.is_some() && !is_sequenced_copy {
             return self.handle_early_message(peer, from, stanza, fmuc);
         }
         let plain = fmuc.id.is_none() && !self.room.federation.is_warren(peer);
@@ -101,6 +103,7 @@ impl Federation<'_> {
         let state = self.room.federation.peering_state(peer);
         if !matches!(state, Some(PeeringState::Syncing | PeeringState::Up | PeeringState::Leaving))
             || !self.accept_sequenced(peer, fmuc)
+            || is_sequenced_copy && !(self.room.info.is_replica() && self.admits_early_copy(peer, stanza))
         {
             return;
         }

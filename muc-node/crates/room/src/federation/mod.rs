@@ -81,6 +81,7 @@ mod outbound;
 mod peering;
 mod policy;
 mod reason;
+mod recall;
 mod receipts;
 mod reconcile;
 mod records;

@@ -112,8 +112,15 @@ impl Federation<'_> {
         fmuc
     }
 
-    /// Sends a logged message to the peer room's bare JID (XEP-0289 listing 6).
-    pub(super) fn send_whole_message(&mut self, peer: &BareJid, logged: &DecodedRow, message: &Message, delayed: bool) {
+    /// Sends a logged message to the peer room's bare JID (XEP-0289 listing 6). `extension` goes into `<fmuc/>`.
+    pub(super) fn send_whole_message(
+        &mut self,
+        peer: &BareJid,
+        logged: &DecodedRow,
+        message: &Message,
+        delayed: bool,
+        extension: Option<El>,
+    ) {
         let row = &logged.row;
         // Retracted messages are not sent. A message from the room itself (one without a nickname) is sent only if it
         // is a subject or a moderation notice. Only Warren peers get moderation notices, because other software would
@@ -145,7 +152,7 @@ impl Federation<'_> {
             self.introduce_author(peer, &row.nick, author, message);
         }
         let id = self.room.info.position_id(row);
-        let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc);
+        let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc).children(extension);
         let bytes = render::message(&self.room.info, peer, logged, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
     }

@@ -41,6 +41,7 @@ enum Link {
     OrderedOnly,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 #[derive(Clone, Copy, Default)]
 struct Options {
     /// Only the hub has the setting.
@@ -48,6 +49,8 @@ struct Options {
     /// Ship B does not negotiate early copies.
     is_b_old: bool,
     is_b_replica: bool,
+    /// Ship B has no user at first, so it does not join.
+    is_b_empty: bool,
 }
 
 #[derive(Default)]
@@ -78,7 +81,9 @@ impl Fleet {
             let instance = RoomInstance(u128::from(seed) << 100);
             let room = NewRoom { instance, secret: Secret([seed; 32]), ..declared(&address(at), config) };
             fleet.rooms.push(RoomHarness::create(room, fleet.site(at, &Vouch::Any), NOW));
-            fleet.act(at, |room| room.join(&user(at), &format!("user{at}")));
+            if at != B || !options.is_b_empty {
+                fleet.act(at, |room| room.join(&user(at), &format!("user{at}")));
+            }
         }
         fleet.wait(40);
         fleet
@@ -292,6 +297,23 @@ fn replica_keeps_the_order_of_its_primary() {
     fleet.drain();
     fleet.assert_complete(HUB, &[]);
     fleet.assert_complete(B, &[]);
+}
+
+#[test]
+fn replica_that_joins_after_an_overtaking_gets_the_order_of_its_primary() {
+    for joins_before_turn in [true, false] {
+        let mut fleet = Fleet::new(Options { is_b_replica: true, is_b_empty: true, ..Options::default() });
+        fleet.write_backlog(2);
+        fleet.write("mayday", URGENT);
+        if !joins_before_turn {
+            fleet.drain();
+        }
+        fleet.act(B, |room| room.join(&user(B), "user2"));
+        fleet.wait(40);
+        fleet.drain();
+        fleet.assert_complete(HUB, &["mayday"]);
+        fleet.assert_complete(B, &["mayday"]);
+    }
 }
 
 #[test]

@@ -101,7 +101,7 @@ impl Gate {
         match self.verdict {
             Some(Verdict::Accepted) => false,
             // A sequenced message must be acknowledged. `admits_conversation_entry` keeps it out of the log.
-            Some(_) => is_message(stanza) && !is_stored(stanza),
+            Some(_) => is_message(stanza) && !is_sequenced(stanza),
             None if self.waiting.is_empty() && !is_message(stanza) => false,
             None => {
                 if self.waiting_bytes < MAX_WAITING_BYTES {
@@ -120,9 +120,11 @@ fn is_message(stanza: &Stanza) -> bool {
 }
 
 fn is_stored(stanza: &Stanza) -> bool {
-    is_message(stanza)
-        && !is_transient_message(&sanitize_message(&stanza.content))
-        && Fmuc::read(&stanza.content).is_some_and(|fmuc| fmuc.id.is_some())
+    is_message(stanza) && !is_transient_message(&sanitize_message(&stanza.content)) && is_sequenced(stanza)
+}
+
+fn is_sequenced(stanza: &Stanza) -> bool {
+    Fmuc::read(&stanza.content).is_some_and(|fmuc| fmuc.id.is_some())
 }
 
 impl Federation<'_> {

@@ -29,7 +29,7 @@ impl Federation<'_> {
         match (&fmuc.early, self.room.federation.peering_state(peer)) {
             // An early copy can also overtake the response to this room's join.
             (Some(EarlySignal::Copy), Some(PeeringState::Joining | PeeringState::Syncing | PeeringState::Up)) => {
-                if self.admits_early_copy(peer, stanza, &origin, &id) {
+                if self.may_be_overtaken(peer) && self.admits_early_copy(peer, stanza) {
                     self.ingest_early_copy(peer, from, stanza, fmuc);
                 }
                 // A known id from another route proves nothing, because the content may differ.
@@ -47,22 +47,26 @@ impl Federation<'_> {
         }
     }
 
+    /// Whether this room accepts early copies outside the sequence.
+    fn may_be_overtaken(&self, peer: &BareJid) -> bool {
+        let state = &self.room.federation;
+        // A replica that refused the copy, or runs an earlier release, would show the message in another position.
+        let has_replicas = state.early.durable.replicas.iter().any(|replica| state.is_peer(replica));
+        self.supports_overtaking() && !has_replicas && !self.topology().requests_full_archive(peer)
+    }
+
     /// The checks in addition to those for any message. A refused message arrives again at its turn.
-    fn admits_early_copy(&self, peer: &BareJid, stanza: &Stanza, origin: &BareJid, id: &str) -> bool {
+    pub(in crate::federation) fn admits_early_copy(&self, peer: &BareJid, stanza: &Stanza) -> bool {
+        let Some((origin, id)) = &wire::stanza_id(&stanza.content, peer) else { return false };
         let state = &self.room.federation;
         let content = &stanza.content;
-        // A replica gets the sequence, which must be the order that this room shows.
-        let has_replicas = state.early.durable.replicas.iter().any(|replica| state.is_peer(replica));
         // The room recognises the turn by the id, so it must be able to keep that id.
         let is_valid_id = self.policy().may_relay_ids_of(peer, origin)
             && may_be_issued_by(id, origin)
             && self.room.info.keys().decode(id).is_none();
         let is_new =
             !state.seen.contains_id(id) && !state.early.awaits_turn(id) && !state.early.arrivals.is_withdrawn(id);
-        self.supports_overtaking()
-            && !has_replicas
-            && !self.room.info.site().has_older_nodes
-            && !self.topology().requests_full_archive(peer)
+        !self.room.info.site().has_older_nodes
             && is_valid_id
             && is_new
             && may_overtake(content)

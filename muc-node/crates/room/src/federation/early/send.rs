@@ -54,6 +54,8 @@ struct Unanswered {
 #[derive(Clone, Debug, Default)]
 pub(in crate::federation) struct EarlyCopies {
     offer: Option<EarlyOffer>,
+    /// The peer is a replica. It gets the early copies in this room's log as sequenced stanzas, and no others.
+    pub(super) in_sequence: bool,
     session: Option<RoomInstance>,
     /// The range of positions that the peer lacked at the last sync.
     backlog_after: Seq,

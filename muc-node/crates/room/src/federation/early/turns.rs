@@ -46,6 +46,10 @@ impl Federation<'_> {
         self.room.federation.peering(peer).is_some_and(|it| it.accepts_early_copies() && it.early.is_stored(seq))
     }
 
+    fn gets_copies_in_sequence(&self, peer: &BareJid) -> bool {
+        self.room.federation.peering(peer).is_some_and(|peering| peering.is_warren() && peering.early.in_sequence)
+    }
+
     /// The position of the message that must be read from the store before `logged` can be sent to `peer`.
     fn needed_lookup(&self, peer: &BareJid, logged: &DecodedRow) -> Option<Seq> {
         let Payload::Turn(Turn { seq, .. }) = logged.payload else { return None };
@@ -124,13 +128,13 @@ impl Federation<'_> {
             Some(DecodedRow { row, payload: Payload::Message(message) }) if message.retracted.is_none() => {
                 let row = LogRow { seq: logged.row.seq, epoch: logged.row.epoch, ..row.clone() };
                 let moved = DecodedRow { row, payload: Payload::Message(message.clone()) };
-                return self.send_whole_message(peer, &moved, message, true);
+                return self.send_whole_message(peer, &moved, message, true, None);
             }
             Some(_) => {}
             None => self.report_outbound_gap(peer, Gap { messages: 1, period: None }),
         }
         self.room.federation.status.on_omitted(peer, logged.row.seq);
-        if self.may_have_early_copy(peer, turn.seq) {
+        if self.may_have_early_copy(peer, turn.seq) || self.gets_copies_in_sequence(peer) {
             self.send_placeholder(peer, logged, turn, &EarlySignal::Withdrawn);
         }
     }
@@ -144,6 +148,9 @@ impl Federation<'_> {
         delayed: bool,
     ) {
         if message.early {
+            if self.gets_copies_in_sequence(peer) {
+                self.send_whole_message(peer, logged, message, delayed, Some(EarlySignal::Copy.to_element()));
+            }
             return;
         }
         let seq = logged.row.seq;
@@ -153,7 +160,7 @@ impl Federation<'_> {
             self.room.federation.status.on_omitted(peer, seq);
             EarlySignal::Withdrawn
         } else {
-            return self.send_whole_message(peer, logged, message, delayed);
+            return self.send_whole_message(peer, logged, message, delayed, None);
         };
         let origin = message.origin.as_ref().unwrap_or(self.room.info.jid()).clone();
         let turn = Turn { seq, origin, id: self.room.info.id_of(&logged.row) };
@@ -163,14 +170,19 @@ impl Federation<'_> {
     /// Sends the join history to a new peer, with each message at its turn.
     pub(in crate::federation) fn send_in_turn_order(&mut self, peer: &BareJid, rows: &[Arc<DecodedRow>]) {
         let state = &self.room.federation;
-        let ordered: BTreeMap<_, _> = rows.iter().filter_map(|row| Some((state.ordered_position(row)?, row))).collect();
-        for (seq, logged) in ordered {
+        let turns = rows.iter().filter_map(|logged| Some((state.ordered_position(logged)?, (logged, None))));
+        let copies = rows.iter().filter(|_| self.gets_copies_in_sequence(peer));
+        let mut ordered: BTreeMap<_, _> =
+            copies.map(|logged| (logged.row.seq, (logged, Some(EarlySignal::Copy)))).collect();
+        // A message that did not overtake has its turn at its own position, which replaces the copy.
+        ordered.extend(turns);
+        for (seq, (logged, signal)) in ordered {
             let Payload::Message(message) = &logged.payload else { continue };
             // The peer acknowledges an id, which must have this node's epoch if this node has logged the turn.
             let epoch = if seq > self.room.log.loaded_head() { self.room.info.epoch() } else { logged.row.epoch };
             let moved =
                 DecodedRow { row: LogRow { seq, epoch, ..logged.row.clone() }, payload: logged.payload.clone() };
-            self.send_whole_message(peer, &moved, message, true);
+            self.send_whole_message(peer, &moved, message, true, signal.as_ref().map(EarlySignal::to_element));
         }
     }
 

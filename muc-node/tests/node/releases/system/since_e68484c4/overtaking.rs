@@ -122,5 +122,23 @@ async fn check_order(nodes: &[DirectNode], proxies: &[Proxy]) -> Result<()> {
     let at_hub = next_bodies(&mut users[HUB], sent.len()).await?;
     assert!(at_hub[..BACKLOG_MESSAGES].iter().any(|text| text == "mayday"), "it has not overtaken: {at_hub:?}");
     assert_eq!(next_bodies(&mut users[OLD], sent.len()).await?, sent);
+    check_recall(&mut users, proxies).await
+}
+
+/// The previous release accepts the stanza that replaces a retracted message in the link's queue, and shows nothing.
+async fn check_recall(users: &mut [DirectClient], proxies: &[Proxy]) -> Result<()> {
+    for proxy in proxies {
+        proxy.throttle(Throttle::new(1000), Throttle::new(1000));
+    }
+    let mut sent: Vec<_> = (0..BACKLOG_MESSAGES).map(|number| format!("queued {number}")).collect();
+    sent.extend(["secret", "retraction"].map(str::to_owned));
+    let mut burst = String::new();
+    for text in &sent {
+        let extra = if text == "retraction" { "<retract xmlns='urn:xmpp:message-retract:1' id='secret'/>" } else { "" };
+        write!(burst, "<message type='groupchat' id='{text}' to='{}'><body>{text}</body>{extra}</message>", room(HUB))?;
+    }
+    users[HUB].send(&burst).await?;
+    sent.retain(|text| text != "secret");
+    assert_eq!(next_bodies(&mut users[OLD], sent.len()).await?, sent);
     Ok(())
 }
