@@ -10,6 +10,10 @@ use serde::{Deserialize, Serialize};
 use crate::ids::Seq;
 use crate::time::UnixMs;
 
+/// With a log position, the key of the room record for a message that has overtaken others. Such a message stays owed
+/// while the record exists.
+pub const EARLY_RECORD_PREFIX: &str = "early ";
+
 /// `FederationPeer.spec.backlog`: how much each room retains for the peer, even beyond the room's own limits on the
 /// number and size of messages. A shorter `maxAge` of the room still applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 //!
 //! The result depends only on stored rows, so it also holds for unloaded rooms, after a restart and on another node.
 
-use warren_model::backlog::{BacklogLimits, Owed};
+use warren_model::backlog::{BacklogLimits, EARLY_RECORD_PREFIX, Owed};
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{Direction, PeeringRow, PeeringState, Seq, UnixMs};
 
@@ -69,11 +69,11 @@ impl Holds {
 }
 
 /// A room relays a message that has overtaken others only after those, so a peer may acknowledge its position and still
-/// need it. The room keeps a record with the key `early POSITION` for that time.
+/// need it.
 fn position_before_early_copies(reader: &mut dyn Reader, room: &RoomSummary) -> Result<Option<Seq>, StoreError> {
     let rows = reader.load_room(&room.jid, LoadLimits { messages: 0, bytes: 0, keys: 0 })?;
     let records = rows.iter().flat_map(|rows| &rows.records);
-    let oldest = records.filter_map(|record| record.key.strip_prefix("early ")?.parse::<u64>().ok()).min();
+    let oldest = records.filter_map(|record| record.key.strip_prefix(EARLY_RECORD_PREFIX)?.parse::<u64>().ok()).min();
     Ok(oldest.map(|position| Seq(position.saturating_sub(1))))
 }
 

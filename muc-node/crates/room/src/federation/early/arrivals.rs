@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_model::backlog::EARLY_RECORD_PREFIX;
 use warren_model::{RecordRow, Seq, UnixMs};
 use warren_xmpp::Content;
 
@@ -32,8 +33,7 @@ pub(super) struct Arrival {
 }
 
 impl PositionRecord for Arrival {
-    /// The store's trimmer reads these keys, and retains the messages for the other peers.
-    const PREFIX: &str = "early ";
+    const PREFIX: &str = EARLY_RECORD_PREFIX;
 }
 
 #[derive(Debug, Default)]
