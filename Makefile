@@ -20,7 +20,7 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-operator sim fuzz deps browser cluster-tools
+.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-system test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-operator bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
@@ -94,6 +94,7 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --direct
 	for link in slow hf; do $(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link $$link || exit 1; done
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --link slow --delivery
+	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --link slow --files
 	SEEDS=300 $(TEST) --test trees
 	PROPTEST_CASES=1000 $(TEST) --test lease
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
@@ -148,13 +149,17 @@ bench-link:      ## Measure bytes and delays over shaped links (as root; ONLY=li
 	$(BUILD)
 	$(OUT)/warren-bench $(or $(ONLY),link)
 
+bench-uploads: deps ## Measure a node's memory and chat's latency during 10 uploads of UPLOAD_MB megabytes (100), on both stores
+	$(BUILD)
+	$(OUT)/warren-bench uploads
+
 bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms (10000) and a tenth of them, without a release build
 	$(BUILD)
 	$(TEST) --test api -- --ignored --nocapture operator::scale::
 
 sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees)
 	$(BUILD)
-	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery)
+	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery) $(if $(SIM_FILES),--files)
 
 fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }

@@ -12,6 +12,7 @@ use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::Groups;
 use warren_store::StoreError;
 use warren_store::accounts::AccountStore;
+use warren_store::files::FileStore;
 use warren_xmpp::direct::{Delivery, Event, SessionAddress};
 use warren_xmpp::{Kind, Stanza};
 
@@ -34,6 +35,7 @@ pub(crate) fn start(
     let port = hub.attach(Role::Accounts).context("the event loop has stopped")?;
     let host = Arc::new(NodeHost {
         c2s: c2s.clone(),
+        hub: hub.clone(),
         rooms: hub.sender(),
         control: api.control().clone(),
         api: Arc::downgrade(api),
@@ -62,6 +64,10 @@ impl Database for StoreUrl {
         self.accounts()
     }
 
+    fn connect_files(&self) -> anyhow::Result<FileStore> {
+        self.files()
+    }
+
     fn is_shared(&self) -> bool {
         matches!(self, Self::Postgres(_))
     }
@@ -69,6 +75,7 @@ impl Database for StoreUrl {
 
 struct NodeHost {
     c2s: C2s,
+    hub: Hub,
     rooms: Sender,
     control: Control,
     /// Weak, because the context holds the accounts.
@@ -103,6 +110,10 @@ impl Host for NodeHost {
             let Some(api) = self.api.upgrade() else { return false };
             api.all_nodes_support_conversations().await
         })
+    }
+
+    fn has_older_nodes(&self) -> bool {
+        self.hub.has_older_nodes()
     }
 
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {

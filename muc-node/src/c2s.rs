@@ -139,5 +139,6 @@ impl C2s {
 }
 
 fn stream_settings(settings: &ClientSettings) -> Arc<Settings> {
-    Arc::new(Settings::new(&settings.service.domain, &settings.service.limits, &settings.clients))
+    let ClientSettings { service, clients, .. } = settings;
+    Arc::new(Settings { files: service.files.clone(), ..Settings::new(&service.domain, &service.limits, clients) })
 }

@@ -9,6 +9,7 @@ use clap::Args;
 use futures::future::BoxFuture;
 use jid::BareJid;
 use tokio_rustls::rustls::ServerConfig;
+use warren_model::files::FileId;
 use warren_node::admin::{Post, PostOutcome};
 use warren_tls::BoxedIo;
 use warren_web::{Config, Host, LoginProblems, TokenKey, WebClient};
@@ -79,6 +80,10 @@ impl Host for WebHost {
 
     fn post<'a>(&'a self, room: &'a BareJid, post: Post) -> BoxFuture<'a, Result<PostOutcome, warren_admin::Error>> {
         Box::pin(actions::post(&self.api, room, post))
+    }
+
+    fn fetch_file<'a>(&'a self, room: &'a BareJid, id: FileId) -> BoxFuture<'a, Result<(), warren_admin::Error>> {
+        Box::pin(actions::fetch_file(&self.api, room, id))
     }
 
     fn set_listener_error(&self, protocol: &'static str, error: Option<String>) {

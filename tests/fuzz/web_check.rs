@@ -19,6 +19,8 @@ pub fn check(data: &[u8]) {
     let Ok(header) = std::str::from_utf8(data) else { return };
     assert!(headers::bearer_token(header).is_none_or(|token| header.contains(token)));
     assert!(!headers::lists(header, ","));
+    assert!(headers::byte_range(header, 100).is_none_or(|range| range.end <= 100));
+    assert!(headers::media_type(header).is_none_or(|essence| essence.bytes().all(|byte| byte.is_ascii_graphic())));
     let peer = IpAddr::from([192, 0, 2, 1]);
     assert_eq!(headers::forwarded_for(header, peer, |_| false), peer);
     headers::forwarded_for(header, peer, |_| true);

@@ -6,6 +6,7 @@ mod client;
 mod company_login;
 mod dev;
 mod extensions;
+mod files;
 mod guest_links;
 mod listener;
 mod site;
@@ -18,4 +19,5 @@ mod system {
     mod harness;
     mod quick_start;
     mod store_outage;
+    mod uploads;
 }

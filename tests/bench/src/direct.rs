@@ -9,6 +9,7 @@ mod irc;
 mod load;
 mod search;
 mod server;
+mod uploads;
 
 use std::time::Duration;
 
@@ -23,6 +24,8 @@ pub const NAMES: [&str; 6] =
     ["direct", "direct-everyday", "direct-cpu", "direct-latency", "direct-memory", "direct-isolation"];
 /// The names of the search benchmarks. The first selects all of them.
 pub const SEARCH_NAMES: [&str; 4] = ["search", "search-sqlite", "search-postgres", "search-indexing"];
+/// The names of the upload benchmarks. The first selects all of them.
+pub const UPLOAD_NAMES: [&str; 3] = ["uploads", "uploads-sqlite", "uploads-postgres"];
 
 const INDEXING_CASES: [(&str, Layout); 2] = [
     ("deliveries per CPU-second, 1 x 300, with : without indexing", Layout { rooms: 1, size: 300 }),
@@ -40,6 +43,7 @@ const THROUGHPUT_TIME: Duration = Duration::from_secs(5);
 pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
     let [_, everyday, cpu, latency, memory, isolation] = NAMES.map(|name| wanted(name) || wanted(NAMES[0]));
     let [_, sqlite, postgres, indexing] = SEARCH_NAMES.map(|name| wanted(name) || wanted(SEARCH_NAMES[0]));
+    let [_, sqlite_uploads, postgres_uploads] = UPLOAD_NAMES.map(|name| wanted(name) || wanted(UPLOAD_NAMES[0]));
     capacity::raise_open_file_limit()?;
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let mut bounds = Vec::new();
@@ -71,6 +75,12 @@ pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
             for (label, layout) in INDEXING_CASES {
                 bounds.push(search::indexing(label, layout).await?);
             }
+        }
+        if sqlite_uploads {
+            bounds.extend(uploads::on_sqlite().await?);
+        }
+        if postgres_uploads {
+            bounds.extend(uploads::on_postgres().await?);
         }
         Ok(bounds)
     })

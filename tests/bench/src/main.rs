@@ -92,6 +92,7 @@ fn measure() -> Result<Vec<Bound>> {
         vec!["codec", "room", "splice", "node", "hidden-joins", "cluster", "streams", "host", "crowd", "large-crowd"];
     known.extend(direct::NAMES);
     known.extend(direct::SEARCH_NAMES);
+    known.extend(direct::UPLOAD_NAMES);
     known.extend(link::names());
     known.extend(["fleet", fleet::status::NAME]);
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_gateway::upload;
 use warren_model::GUEST_PREFIX;
 use warren_model::conversation::is_conversation;
 use warren_model::gcra::{Keyed, Rate};
@@ -68,9 +69,12 @@ impl Accounts {
             && !name_of(account).starts_with(GUEST_PREFIX)
     }
 
-    /// Handles a stanza of one of this node's sessions, for an account or a conversation. Does not block.
+    /// Handles a stanza of one of this node's sessions, for an account, a conversation or an upload. Does not block.
     pub fn request(&self, stanza: Stanza) {
         let (Some(from), Some(to)) = (&stanza.head.from, &stanza.head.to) else { return };
+        if upload::request(&stanza).is_some() {
+            return self.queue_slot_request(from.to_bare(), stanza);
+        }
         let is_start = stanza.head.type_ == IqType::Set && stanza.content.has("conversation", ns::WARREN_CONVERSATIONS);
         if to.domain() == from.domain() && stanza.head.kind() == Kind::Iq && !is_start {
             return self.receive(stanza);
@@ -95,7 +99,7 @@ impl Accounts {
         }
     }
 
-    fn finish(&self, stanza: &Stanza, reply: Option<Bytes>) {
+    pub(super) fn finish(&self, stanza: &Stanza, reply: Option<Bytes>) {
         if let Some(reply) = reply
             && !is_ephemeral(stanza)
         {

@@ -42,6 +42,8 @@ pub(super) enum Job {
     Stanza(BareJid, Stanza),
     /// A stanza of one of the account's sessions that concerns a private conversation.
     Conversation(Stanza),
+    /// The account's request for an upload slot.
+    Slot(BareJid, Stanza),
     Reload(BareJid),
     DeliverMessages(BareJid),
     Flush(oneshot::Sender<()>),
@@ -104,6 +106,7 @@ pub(super) async fn serve(accounts: Accounts, mut queue: mpsc::Receiver<Job>) {
                 result.unwrap_or_else(|error| accounts.refuse(&stanza, &error));
             }
             Job::Conversation(stanza) => accounts.handle_conversation_stanza(stanza).await,
+            Job::Slot(account, iq) => accounts.answer_slot_request(account, &iq).await,
             Job::Reload(account) => {
                 if let Err(error) = accounts.reload(&account, &accounts.0.readers).await {
                     accounts.online().disconnect(&account, &error.to_string(), &*accounts.0.host);

@@ -11,6 +11,7 @@ mod conversations;
 mod credentials;
 mod data;
 mod directory;
+mod files;
 mod guests;
 mod inbox;
 mod known_networks;
@@ -49,9 +50,11 @@ use warren_os::entropy;
 use warren_store::StoreError;
 pub use warren_store::accounts::AccountKind;
 use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
+use warren_store::files::FileStore;
 use warren_xmpp::Stanza;
 
 pub use self::credentials::AppPassword;
+pub use self::files::{encode_file_name, safe_file_name};
 pub use self::guests::GuestLink;
 pub use self::inbox::erase_waiting_copies;
 pub use self::login::Exchange;
@@ -190,6 +193,8 @@ pub trait Host: Send + Sync {
     fn forward(&self, stanza: Stanza);
     /// Whether no node of the site runs a release without private conversations.
     fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool>;
+    /// Whether a node of the site is known to run an earlier release.
+    fn has_older_nodes(&self) -> bool;
     /// Ends the sessions on this node that logged in to `account` with `credential`.
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
     /// Passes the groups to this node's rooms.
@@ -200,6 +205,8 @@ pub trait Host: Send + Sync {
 pub trait Database {
     /// Returns a new connection, which is opened on first use.
     fn connect(&self) -> Result<AccountStore, StoreError>;
+    /// Like [`Self::connect`], for the files.
+    fn connect_files(&self) -> anyhow::Result<FileStore>;
     /// Whether other nodes may use the database.
     fn is_shared(&self) -> bool;
 }
@@ -217,6 +224,8 @@ struct Shared {
     writer: Pool<AccountStore>,
     /// A separate connection, so that a flood of requests cannot delay a revocation.
     poller: Pool<AccountStore>,
+    file_readers: Pool<FileStore>,
+    file_writer: Pool<FileStore>,
     hashers: Pool<()>,
     site_key: OnceCell<Secret>,
     throttle: Mutex<Throttle>,
@@ -243,8 +252,9 @@ impl Drop for Threads {
             // The panic hook has already reported a panic.
             drop(thread.join());
         }
-        let Shared { readers, writer, poller, hashers, .. } = &*self.accounts.0;
+        let Shared { readers, writer, poller, file_readers, file_writer, hashers, .. } = &*self.accounts.0;
         [readers, writer, poller].into_iter().for_each(Pool::stop);
+        [file_readers, file_writer].into_iter().for_each(Pool::stop);
         hashers.stop();
     }
 }
@@ -263,6 +273,10 @@ impl Accounts {
             let stores = (0..count).map(|_| store.connect()).collect::<Result<Vec<_>, _>>()?;
             Pool::start(name, stores).context(cannot_start)
         };
+        let file_connections = |name, count| {
+            let stores = (0..count).map(|_| store.connect_files()).collect::<Result<Vec<_>, _>>()?;
+            Pool::start(name, stores).context(cannot_start)
+        };
         let (queues, inboxes) = data::Queues::new();
         let accounts = Self(Arc::new(Shared {
             host,
@@ -271,6 +285,8 @@ impl Accounts {
             readers: connections("account-reader", READER_COUNT)?,
             writer: connections("account-writer", 1)?,
             poller: connections("account-poller", 1)?,
+            file_readers: file_connections("file-reader", READER_COUNT)?,
+            file_writer: file_connections("file-writer", 1)?,
             hashers: Pool::start("password-hasher", vec![(); HASHER_COUNT]).context(cannot_start)?,
             site_key: OnceCell::new(),
             throttle: Mutex::default(),

@@ -51,6 +51,10 @@ impl Host for Recorder {
         Box::pin(async { true })
     }
 
+    fn has_older_nodes(&self) -> bool {
+        false
+    }
+
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {
         self.output.lock().unwrap().push(format!("disconnect {account} {credential}: {reason}"));
     }
@@ -72,6 +76,10 @@ struct Site {
 impl Database for Site {
     fn connect(&self) -> Result<AccountStore, StoreError> {
         Ok(AccountStore::sqlite(&self.path, Options::default()))
+    }
+
+    fn connect_files(&self) -> anyhow::Result<FileStore> {
+        Ok(FileStore::sqlite(&self.path, Options::default()))
     }
 
     fn is_shared(&self) -> bool {

@@ -4,21 +4,7 @@ use std::fmt::{self, Display};
 use std::time::Duration;
 
 use jiff::Timestamp;
-
-/// Displays a size in the largest binary unit that it reaches, such as `1.5 KiB`.
-pub struct Bytes(pub u64);
-
-impl Display for Bytes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (unit, shift) in [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)] {
-            let tenths = (u128::from(self.0) * 10) >> shift;
-            if tenths >= 10 {
-                return write!(f, "{}.{} {unit}", tenths / 10, tenths % 10);
-            }
-        }
-        write!(f, "{} B", self.0)
-    }
-}
+pub use warren_admin::ByteSize as Bytes;
 
 /// Displays bits per second in the largest decimal unit that they reach, such as `2.4 kbit/s`.
 pub struct BitRate(pub u64);

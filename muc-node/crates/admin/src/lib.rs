@@ -12,6 +12,7 @@ pub mod grpc;
 mod pairing;
 mod reply;
 mod request;
+mod size;
 mod status;
 
 use futures::stream::BoxStream;
@@ -23,9 +24,10 @@ pub use self::reply::{
     Ban, Delivery, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteDelivery, SiteErasure,
 };
 pub use self::request::{Access, Request};
+pub use self::size::ByteSize;
 pub use self::status::{
-    Certificate, Connection, Direction, Encoding, NodeStatus, PeerLink, PeerSummary, Peering, PeeringState, Problem,
-    Severity, Status, StoreStatus,
+    Certificate, Connection, Direction, Encoding, FileStatus, NodeStatus, PeerFileStatus, PeerLink, PeerSummary,
+    Peering, PeeringState, Problem, Severity, Status, StoreStatus,
 };
 
 /// The replies to one call. An error is the last item. Dropping the stream cancels the call.

@@ -29,6 +29,7 @@ mod session;
 mod settings;
 mod slab;
 mod stream;
+pub mod upload;
 mod wire;
 
 pub use gateway::{Gateway, MAX_SHUTDOWN_TIME};

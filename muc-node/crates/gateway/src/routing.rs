@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use jid::{BareJid, FullJid, Jid};
+use warren_model::FilesConfig;
 use warren_model::conversation::is_conversation;
 use warren_xmpp::direct::opens_room;
 use warren_xmpp::{
@@ -12,6 +13,7 @@ use xmpp_parsers::disco::{DiscoInfoResult, Identity, Item};
 
 use crate::login::Login;
 use crate::settings::Settings;
+use crate::upload;
 
 /// The session establishment of RFC 3921, which older clients still request.
 pub(crate) const LEGACY_SESSION: &str = "urn:ietf:params:xml:ns:xmpp-session";
@@ -49,6 +51,7 @@ pub(crate) fn route(mut stanza: Stanza, jid: &FullJid, login: &Login, settings: 
             Kind::Presence => local_presence(stanza),
             Kind::Message => local_message(stanza),
         },
+        _ if is_for_upload_service(&stanza.head, settings) => upload_iq(stanza, login, settings),
         _ if login.room.is_none() && opens_room(&stanza) => Route::Rooms(stanza),
         _ if stanza.head.type_ == MessageType::Chat => local_message(stanza),
         _ => {
@@ -145,8 +148,11 @@ fn local_iq(mut iq: Stanza, login: &Login, settings: &Settings) -> Route {
             _ => {}
         }
     }
+    if is_for_server && settings.files.is_some() && upload::request(&iq).is_some() {
+        return Route::Account(iq);
+    }
     if is_for_server {
-        return server_iq(head, &payload, settings);
+        return server_iq(head, &payload, login, settings);
     }
     if head.to.as_ref().is_some_and(Jid::is_full) {
         return refuse(head, Condition::ServiceUnavailable, "clients can reach each other only inside a room");
@@ -158,32 +164,61 @@ fn local_iq(mut iq: Stanza, login: &Login, settings: &Settings) -> Route {
     Route::Account(iq)
 }
 
-fn server_iq(head: &Head, payload: &ChildRef<'_>, settings: &Settings) -> Route {
+fn is_for_upload_service(head: &Head, settings: &Settings) -> bool {
+    let parent = head.to.as_ref().and_then(|to| to.as_str().strip_prefix(upload::SUBDOMAIN));
+    head.type_.is_iq_request() && parent == Some(&*settings.domain)
+}
+
+/// The limits on uploads, if this user may upload.
+fn offered_files<'a>(login: &Login, settings: &'a Settings) -> Option<&'a FilesConfig> {
+    settings.files.as_ref().filter(|files| upload::is_allowed(files, &login.account))
+}
+
+fn upload_iq(iq: Stanza, login: &Login, settings: &Settings) -> Route {
+    if upload::request(&iq).is_some() {
+        return Route::Account(iq);
+    }
+    let is_disco = iq.head.type_ == IqType::Get && iq.content.has("query", ns::DISCO_INFO);
+    match offered_files(login, settings) {
+        Some(files) if is_disco => {
+            disco_info(&iq.head, Identity::new("store", "file", "en", "Files"), &[ns::DISCO_INFO], Some(files))
+        }
+        _ => refuse(&iq.head, Condition::ServiceUnavailable, "this address only issues upload slots"),
+    }
+}
+
+fn server_iq(head: &Head, payload: &ChildRef<'_>, login: &Login, settings: &Settings) -> Route {
+    let files = offered_files(login, settings);
     let is_disco = head.type_ == IqType::Get && matches!(payload.ns, ns::DISCO_INFO | ns::DISCO_ITEMS);
     match (payload.ns, payload.attr("node").as_deref()) {
         _ if !is_disco => refuse(head, Condition::ServiceUnavailable, "this server offers only group chat"),
         (ns::DISCO_INFO, None) => {
-            let info = DiscoInfoResult {
-                node: None,
-                identities: vec![Identity::new("server", "im", "en", "Warren")],
-                features: SERVER_FEATURES
-                    .iter()
-                    .chain(crate::account::SERVER_FEATURES)
-                    .map(|feature| (*feature).to_owned())
-                    .collect(),
-                extensions: Vec::new(),
-            };
-            result(head, Some(El::typed(info)))
+            let features = [SERVER_FEATURES, crate::account::SERVER_FEATURES].concat();
+            disco_info(head, Identity::new("server", "im", "en", "Warren"), &features, files)
         }
-        (_, None) => result(head, Some(disco_items(Jid::new(&settings.service).ok()))),
+        (_, None) => {
+            // go-sendxmpp reads the size limit from the last item.
+            let uploads = files.and_then(|_| Jid::new(&format!("{}{}", upload::SUBDOMAIN, settings.domain)).ok());
+            result(head, Some(disco_items(Jid::new(&settings.service).into_iter().chain(uploads))))
+        }
         // Clients list the server's commands (XEP-0050) after login.
         (ns::DISCO_ITEMS, Some(ns::COMMANDS)) => result(head, Some(disco_items(None).attr("node", ns::COMMANDS))),
         (_, Some(_)) => refuse(head, Condition::ItemNotFound, "there is no such node"),
     }
 }
 
-fn disco_items(item: Option<Jid>) -> El {
-    El::ns("query", ns::DISCO_ITEMS).children(item.map(|jid| El::typed(Item { jid, node: None, name: None })))
+fn disco_info(request: &Head, identity: Identity, features: &[&str], files: Option<&FilesConfig>) -> Route {
+    let features = features.iter().map(|feature| (*feature).to_owned()).collect();
+    let mut info = DiscoInfoResult { node: None, identities: vec![identity], features, extensions: Vec::new() };
+    if let Some(files) = files {
+        upload::advertise(&mut info, files);
+    }
+    result(request, Some(El::typed(info)))
+}
+
+fn disco_items(items: impl IntoIterator<Item = Jid>) -> El {
+    El::ns("query", ns::DISCO_ITEMS)
+        .children(items.into_iter().map(|jid| El::typed(Item { jid, node: None, name: None })))
 }
 
 fn result(request: &Head, payload: Option<El>) -> Route {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use warren_model::gcra::Rate;
-use warren_model::{ClientLimits, ClientsConfig, ServiceLimits};
+use warren_model::{ClientLimits, ClientsConfig, FilesConfig, ServiceLimits};
 use warren_xmpp::{HardLimits, Limits};
 
 /// The maximum size of an element before authentication. RFC 6120 section 13.12 allows no lower limit.
@@ -28,10 +28,12 @@ pub struct Settings {
     pub login_timeout: Duration,
     /// How long a session waits for its client to resume it. Zero disables resumption.
     pub resume_timeout: Duration,
+    /// The limits on uploads, unless they are off.
+    pub files: Option<FilesConfig>,
 }
 
 impl Settings {
-    /// The settings for the room service at the domain `service`.
+    /// The settings for the room service at the domain `service`, without uploads.
     pub fn new(service: &str, limits: &ServiceLimits, clients: &ClientsConfig) -> Self {
         Self {
             domain: clients.domain.clone(),
@@ -41,6 +43,7 @@ impl Settings {
             max_stanza_depth: limits.max_stanza_depth as usize,
             login_timeout: clients.login_timeout,
             resume_timeout: clients.resume_timeout,
+            files: None,
         }
     }
 

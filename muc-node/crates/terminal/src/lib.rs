@@ -19,7 +19,7 @@ use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 /// Whether a character is a control character, a line separator, or invisible (which includes the bidirectional controls).
 ///
 /// Joiners and variation selectors are exempt because emoji, Persian and the Indic scripts need them.
-fn needs_escape(c: char) -> bool {
+pub fn needs_escape(c: char) -> bool {
     use GeneralCategory::{Control, Format, LineSeparator, ParagraphSeparator};
     if c.is_ascii() {
         return c.is_ascii_control();

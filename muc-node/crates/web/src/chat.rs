@@ -73,6 +73,7 @@ pub(super) async fn credentials(
         "cache": !site.clients().browser_cache_disabled,
         "conversations": site.services().accounts.may_start_conversations(&account.jid),
         "otherSites": site.settings().peers.values().any(|peer| peer.shares_user_rooms),
+        "upload": site.services().accounts.max_upload_bytes(&account.jid).map(|max| json!({ "maxBytes": max })),
         "people": site.services().accounts.may_list_people(&account.jid),
     })))
 }

@@ -1,6 +1,40 @@
 //! Parsers for the values of request headers. They are public for the fuzz target.
 
 use std::net::{IpAddr, SocketAddr};
+use std::ops::Range;
+
+use axum::http::{HeaderMap, HeaderName};
+
+const MAX_MEDIA_TYPE_BYTES: usize = 127;
+
+/// The value of a header. It is empty if the header is missing or not ASCII.
+pub(crate) fn text(headers: &HeaderMap, name: HeaderName) -> &str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+/// The type and subtype of a `Content-Type` header, in lower case.
+pub fn media_type(header: &str) -> Option<String> {
+    let essence = header.split(';').next()?.trim();
+    let (type_, subtype) = essence.split_once('/')?;
+    let is_name =
+        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "+-._".contains(c));
+    (essence.len() <= MAX_MEDIA_TYPE_BYTES && is_name(type_) && is_name(subtype)).then(|| essence.to_ascii_lowercase())
+}
+
+/// The part of `size` bytes that a `Range` header selects, which is empty if the range is unsatisfiable. Returns `None`
+/// for anything but one valid range, which a server may ignore (RFC 9110 section 14.2).
+pub fn byte_range(header: &str, size: u64) -> Option<Range<u64>> {
+    let number = |text: &str| text.parse::<u64>().ok();
+    match header.strip_prefix("bytes=")?.split_once('-')? {
+        ("", length) => Some(size.saturating_sub(number(length)?)..size),
+        (first, "") => Some(number(first)?..size),
+        (first, last) => {
+            let first = number(first)?;
+            let last = number(last)?;
+            (first <= last).then_some(first..size.min(last.saturating_add(1)))
+        }
+    }
+}
 
 /// The token of an `Authorization` header with the scheme `Bearer` (RFC 6750 section 2.1).
 pub fn bearer_token(header: &str) -> Option<&str> {

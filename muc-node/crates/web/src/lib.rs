@@ -1,4 +1,4 @@
-//! The HTTP and HTTPS listeners for users: the web client, XMPP over WebSocket, logins in the browser and webhooks.
+//! The HTTP and HTTPS listeners for users: the web client, XMPP over WebSocket, logins in the browser, files and webhooks.
 //!
 //! The listeners are open while the MucService has `spec.clients`. They run on threads of their own, and keep no state
 //! that another node would need, so a load balancer may send each request to any node. `router` lists the routes.
@@ -6,6 +6,7 @@
 mod account;
 mod assets;
 mod chat;
+mod files;
 pub mod headers;
 mod listener;
 mod login;
@@ -35,6 +36,7 @@ use tokio::time::timeout;
 use tokio_rustls::rustls::ServerConfig;
 use warren_accounts::Accounts;
 use warren_model::ClientSettings;
+use warren_model::files::FileId;
 use warren_node::admin::{Post, PostOutcome};
 use warren_tls::BoxedIo;
 
@@ -71,6 +73,8 @@ pub trait Host: Send + Sync {
     fn serve_websocket(&self, io: BoxedIo, from: IpAddr, secure: bool);
     /// Posts a webhook's message, on whichever node owns the room.
     fn post<'a>(&'a self, room: &'a BareJid, post: Post) -> BoxFuture<'a, Result<PostOutcome, warren_admin::Error>>;
+    /// Has a room fetch one of its files from the peer that announced it.
+    fn fetch_file<'a>(&'a self, room: &'a BareJid, id: FileId) -> BoxFuture<'a, Result<(), warren_admin::Error>>;
     /// Reports in the node's status why the listener for `protocol` is not open.
     fn set_listener_error(&self, protocol: &'static str, error: Option<String>);
     /// Reports in the node's status what is wrong with the company login.
@@ -99,6 +103,7 @@ struct Services {
     web_client: WebClient,
     token_key: Option<TokenKey>,
     webhooks: webhook::Limits,
+    files: files::Limits,
 }
 
 /// The running listeners. Dropping it closes them, together with their WebSocket connections.
@@ -114,7 +119,8 @@ impl Web {
         let Dependencies { settings, accounts, host, metrics } = dependencies;
         let addresses = [(Scheme::Http, http), (Scheme::Https, https)];
         let webhooks = webhook::Limits::default();
-        let services = Arc::new(Services { accounts, host, metrics, web_client, token_key, webhooks });
+        let files = files::Limits::default();
+        let services = Arc::new(Services { accounts, host, metrics, web_client, token_key, webhooks, files });
         let cannot_start = "cannot start the HTTP listener's threads";
         let mut runtime = runtime::Builder::new_multi_thread();
         let runtime =

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::Router;
@@ -15,7 +15,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use warren_model::ProxyConfig;
@@ -35,6 +35,8 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// After this time a connection gets no further request, and as long again to finish its response. This bounds the
 /// time for which a client that does not read can hold a connection.
 const KEEP_ALIVE_LIMIT: Duration = Duration::from_mins(1);
+/// The transfer of a file is exempt from that limit, until it makes no progress for this long.
+const TRANSFER_IDLE_LIMIT: Duration = Duration::from_mins(10);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The protocol of a listener.
@@ -60,6 +62,23 @@ pub(super) struct Peer {
     pub addr: IpAddr,
     /// Whether the client's connection is encrypted, here or at a proxy, or does not leave this machine.
     pub secure: bool,
+}
+
+/// Keeps a connection open while it carries a file.
+#[derive(Clone, Default)]
+pub(super) struct Transfer {
+    progressed_at: Arc<Mutex<Option<Instant>>>,
+}
+
+impl Transfer {
+    pub fn record_progress(&self) {
+        *self.progressed_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    fn is_active(&self) -> bool {
+        let progressed_at = *self.progressed_at.lock().unwrap_or_else(PoisonError::into_inner);
+        progressed_at.is_some_and(|at| at.elapsed() < TRANSFER_IDLE_LIMIT)
+    }
 }
 
 /// Listens on `addr` until the future is dropped. Retries while the address cannot be bound.
@@ -149,11 +168,13 @@ async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Re
     };
     let mut closed = sites.clone();
     let router = TowerToHyperService::new(router);
-    let service = service_fn(move |mut request: Request<Incoming>| {
+    let transfer = Transfer::default();
+    let service = service_fn(|mut request: Request<Incoming>| {
         let site = sites.borrow().clone();
         let peer = peer(&site, scheme, from, request.headers());
         request.extensions_mut().insert(site);
         request.extensions_mut().insert(peer);
+        request.extensions_mut().insert(transfer.clone());
         router.call(request)
     });
     let mut http = http1::Builder::new();
@@ -166,7 +187,7 @@ async fn serve(scheme: Scheme, socket: TcpStream, from: IpAddr, sites: watch::Re
         () = async { while closed.changed().await.is_ok() {} } => {}
     }
     connection.as_mut().graceful_shutdown();
-    drop(timeout(KEEP_ALIVE_LIMIT, connection).await);
+    while timeout(KEEP_ALIVE_LIMIT, &mut connection).await.is_err() && transfer.is_active() {}
 }
 
 /// Performs the TLS handshake, if the scheme has one.

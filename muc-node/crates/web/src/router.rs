@@ -12,7 +12,7 @@ use crate::listener::Peer;
 use crate::origin::{self, PublicUrl};
 use crate::response::{self, Refusal};
 use crate::site::CurrentSite;
-use crate::{account, assets, chat, headers, login, oidc, session, webhook, websocket};
+use crate::{account, assets, chat, files, headers, login, oidc, session, webhook, websocket};
 
 /// Each request must have the extensions [`CurrentSite`] and [`Peer`]. A layer applies to the routes above it.
 pub(super) fn new() -> Router {
@@ -34,6 +34,7 @@ pub(super) fn new() -> Router {
         .layer(from_fn(check_host_and_origin))
         // A token authenticates a webhook, and its sender may use an internal name. Any `Host` is therefore accepted.
         .nest("/hooks", webhook::routes())
+        .nest("/files", files::routes())
         .route(websocket::PATH, any(websocket::upgrade))
         .route("/.well-known/host-meta", any(websocket::host_meta))
         .route("/.well-known/host-meta.json", any(websocket::host_meta_json))
@@ -56,7 +57,7 @@ async fn health(Extension(site): CurrentSite) -> Response {
 /// this way, through a proxy that drops `Host`, needs the refusal with its remedy instead.
 async fn answer_default_health_check(site: CurrentSite, request: Request, next: Next) -> Response {
     let headers = request.headers();
-    let accept = headers.get(ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let accept = headers::text(headers, ACCEPT);
     let is_check = request.uri().path() == "/"
         && request.method().is_safe()
         && !headers::lists(accept, "text/html")

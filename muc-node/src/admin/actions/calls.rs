@@ -4,6 +4,7 @@
 //! which command.
 
 use jid::BareJid;
+use warren_model::files::FileId;
 use warren_model::{Ban, RoomId};
 use warren_node::admin::{Command, EraseStep, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand};
 use warren_room::command::DeliveryReport;
@@ -79,6 +80,10 @@ pub(super) fn erase(step: Box<EraseStep>) -> RoomCall<Erasure> {
 pub(super) fn post(post: Post) -> RoomCall<PostOutcome> {
     let decode = |response| if let Response::Posted(outcome) = response { Some(outcome) } else { None };
     Call { command: RoomCommand::Post(post), decode }
+}
+
+pub(super) fn fetch_file(id: FileId) -> RoomCall<Impact> {
+    change(RoomCommand::FetchFile(id))
 }
 
 pub(super) fn in_room<R>(room: &BareJid, call: RoomCall<R>) -> NodeCall<R> {

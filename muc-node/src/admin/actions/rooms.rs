@@ -6,6 +6,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_admin::{Delivery, Error, ErrorKind, Occupant, Outcome, Reply, SiteDelivery};
 use warren_model::Ban;
+use warren_model::files::FileId;
 use warren_node::admin::{OccupantSummary, Post, PostOutcome};
 
 use super::execute::in_room;
@@ -46,6 +47,7 @@ pub(super) async fn show_delivery(
         state: state.name().to_owned(),
         link: state.link().map(str::to_owned),
         wait_seconds: state.wait_seconds(),
+        file: state.file().map(str::to_owned),
     });
     out.send(Reply::Delivery(Delivery { id, sites: sites.collect(), partial: report.is_partial })).await;
     Ok(())
@@ -108,4 +110,9 @@ pub(super) async fn announce(context: &Arc<Context>, room: &BareJid, text: Strin
 /// Posts a webhook's message, on whichever node owns the room.
 pub(crate) async fn post(context: &Arc<Context>, room: &BareJid, post: Post) -> Result<PostOutcome, Error> {
     in_room(context, room, calls::post(post)).await
+}
+
+/// Has a room fetch one of its files from another site.
+pub(crate) async fn fetch_file(context: &Arc<Context>, room: &BareJid, id: FileId) -> Result<(), Error> {
+    in_room(context, room, calls::fetch_file(id)).await.map(drop)
 }

@@ -131,12 +131,19 @@ impl Users {
 
     /// Sends 100 messages a second, and measures the time from each sender to each recipient.
     pub async fn send_steadily(&mut self) -> Result<Steady> {
+        self.send_steadily_until(|sent| sent == STEADY_MESSAGES).await
+    }
+
+    /// Like [`Self::send_steadily`], until `is_done` accepts the number of sent messages.
+    pub async fn send_steadily_until(&mut self, is_done: impl Fn(u32) -> bool) -> Result<Steady> {
         let (start, before, mut timer) = (Instant::now(), CpuSnapshot::of(&[self.pid])?, interval(STEADY_INTERVAL));
-        for _ in 0..STEADY_MESSAGES {
+        let mut sent = 0;
+        while sent == 0 || !is_done(sent) {
             timer.tick().await;
             self.send().await?;
+            sent += 1;
         }
-        let mut delays = self.wait_for(STEADY_MESSAGES).await?;
+        let mut delays = self.wait_for(sent).await?;
         let load = before.until(&CpuSnapshot::of(&[self.pid])?).div_duration_f64(start.elapsed());
         delays.sort_unstable();
         Ok(Steady { median: delays[delays.len() / 2], p99: delays[delays.len() * 99 / 100], load })

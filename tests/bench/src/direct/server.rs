@@ -65,10 +65,7 @@ enum Process {
 impl Server {
     pub async fn start(product: Product) -> Result<Self> {
         let (pid, process) = match product {
-            Product::Warren => {
-                let mut node = start_node().await?;
-                (node.child().pid(), Process::Warren(Box::new(node)))
-            }
+            Product::Warren => return Self::of_node(start_node().await?),
             Product::Prosody | Product::Ejabberd => start_xmpp_server(product).await?,
             Product::Ngircd => {
                 let server = Ngircd::start().await?;
@@ -76,6 +73,11 @@ impl Server {
             }
         };
         Ok(Self { product, pid: pid.with_context(|| format!("{product} has exited"))?, process })
+    }
+
+    pub fn of_node(node: DirectNode) -> Result<Self> {
+        let pid = node.pid().context("the node has exited")?;
+        Ok(Self { product: Product::Warren, pid, process: Process::Warren(Box::new(node)) })
     }
 
     /// The node, if this server is Warren.
@@ -111,14 +113,18 @@ pub fn room_jid(room: u32) -> String {
     format!("room{room}@{SERVICE}")
 }
 
-/// Starts a node on SQLite. Only its rate and connection limits differ from the defaults.
 pub async fn start_node() -> Result<DirectNode> {
+    node_config().start().await
+}
+
+/// A node on SQLite. Only its rate and connection limits differ from the defaults.
+pub fn node_config() -> DirectConfig {
     let rates = "limits: {messagesPerSecond: 100000, stanzasPerSecond: 100000, bytesPerSecond: 100000000, \
                  sentBytesPerSecond: 100000000}";
     let connections = "limits: {maxSessionsPerAccount: 100, inputBytesPerSecond: 10000000, \
                        maxUnauthenticated: 20000, maxUnauthenticatedPerAddress: 20000}";
     let config = DirectConfig { accounts: (0..ACCOUNTS).map(account).collect(), ..DirectConfig::default() };
-    config.service(rates).clients(connections).clients("loginTimeout: 2m").start().await
+    config.service(rates).clients(connections).clients("loginTimeout: 2m")
 }
 
 /// Starts Prosody or ejabberd with rooms that archive their messages.

@@ -3,6 +3,7 @@
 
 mod client;
 mod crowd;
+pub mod files;
 mod node;
 
 pub use client::{Connector, DirectClient, Socket};

@@ -1,0 +1,158 @@
+//! Upload slots (XEP-0363), and the threads through which the web listener reaches the stored files.
+//!
+//! A slot is a reservation in the store, so it counts towards the quotas at once, and any node accepts its upload.
+
+use std::time::Duration;
+
+use aws_lc_rs::hmac;
+use data_encoding::BASE64URL_NOPAD;
+use jid::BareJid;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use warren_admin::ByteSize;
+use warren_gateway::upload::{self, Refusal, Slot};
+use warren_model::files::FileId;
+use warren_os::clock;
+use warren_store::files::{FileStore, UploadError};
+use warren_xmpp::Stanza;
+
+use super::data::Job;
+use super::{Accounts, Error, Result, random};
+
+/// The time in which an upload must start, as XEP-0363 recommends.
+const SLOT_LIFETIME: Duration = Duration::from_mins(5);
+/// The limit of common file systems.
+const MAX_FILE_NAME_BYTES: usize = 255;
+/// Everything except the unreserved characters of RFC 3986.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Replaces path separators, and the invisible characters with which a name could disguise its extension.
+pub fn safe_file_name(name: &str) -> String {
+    name.replace(|c| matches!(c, '/' | '\\') || warren_terminal::needs_escape(c), "_")
+}
+
+/// Encodes a name for a segment of a URL, or for a header parameter (RFC 8187).
+pub fn encode_file_name(name: &str) -> String {
+    utf8_percent_encode(name, ENCODED).to_string()
+}
+
+impl From<UploadError> for Error {
+    fn from(error: UploadError) -> Self {
+        match error {
+            UploadError::UserQuota { used, limit } => Self::Throttled(format!(
+                "the file does not fit in your quota of {}, of which {} is used: delete some of your messages with \
+                 files",
+                ByteSize(limit),
+                ByteSize(used)
+            )),
+            UploadError::SiteQuota { limit, .. } => Self::Throttled(format!(
+                "the file does not fit in this site's quota of {}: ask the administrator for more space",
+                ByteSize(limit)
+            )),
+            UploadError::NoSlot => {
+                Self::Expired("this upload address has expired or was already used: send the file again".to_owned())
+            }
+            UploadError::WrongLength => {
+                Self::Invalid("the upload does not have the announced size: send the file again".to_owned())
+            }
+            UploadError::Store(error) => error.into(),
+        }
+    }
+}
+
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        Self::Temporary(error.to_string())
+    }
+}
+
+impl Accounts {
+    /// The size of the largest file that `account` may upload, or `None` if it may not upload.
+    pub fn max_upload_bytes(&self, account: &BareJid) -> Option<u64> {
+        let settings = self.current_settings().ok()?;
+        let files = settings.service.files.as_ref()?;
+        upload::is_allowed(files, account).then_some(files.max_file_bytes)
+    }
+
+    /// The secret part of a slot's PUT URL. It also authenticates the name.
+    pub async fn upload_token(&self, id: FileId, name: &str) -> Result<String> {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, &self.site_key().await?);
+        Ok(BASE64URL_NOPAD.encode(hmac::sign(&key, format!("upload\0{id}{name}").as_bytes()).as_ref()))
+    }
+
+    /// Runs a read or a small change, which must not wait behind the content of uploads.
+    pub async fn query_files<T: Send + 'static, E: Into<Error>>(
+        &self,
+        job: impl FnOnce(&mut FileStore) -> Result<T, E> + Send + 'static,
+    ) -> Result<T> {
+        self.0.file_readers.run(move |store| job(store).map_err(Into::into)).await?
+    }
+
+    /// Writes or deletes content. Such jobs run one at a time.
+    pub async fn write_files<T: Send + 'static, E: Into<Error>>(
+        &self,
+        job: impl FnOnce(&mut FileStore) -> Result<T, E> + Send + 'static,
+    ) -> Result<T> {
+        self.0.file_writer.run(move |store| job(store).map_err(Into::into)).await?
+    }
+
+    pub(super) fn queue_slot_request(&self, user: BareJid, iq: Stanza) {
+        if self.0.queues.admit_write(&user, 0).is_ok()
+            && let Some(place) = self.0.queues.reserve(&user)
+        {
+            return place.send(Job::Slot(user, iq));
+        }
+        let refusal = Refusal::Temporary("too many uploads at once: try again in a minute".to_owned());
+        self.finish(&iq, refusal.reply_to(&iq.head));
+    }
+
+    pub(super) async fn answer_slot_request(&self, user: BareJid, iq: &Stanza) {
+        let reply = match self.issue_slot(user, iq).await {
+            Ok(slot) => slot.reply_to(&iq.head),
+            Err(refusal) => refusal.reply_to(&iq.head),
+        };
+        self.finish(iq, reply);
+    }
+
+    async fn issue_slot(&self, user: BareJid, iq: &Stanza) -> Result<Slot, Refusal> {
+        let settings = self.current_settings()?;
+        let Some(files) = &settings.service.files else {
+            return Err(Refusal::Forbidden(
+                "this site accepts no files: its administrator can turn them on".to_owned(),
+            ));
+        };
+        if !upload::is_allowed(files, &user) {
+            return Err(Refusal::Forbidden("guests may not send files on this site: log in to an account".to_owned()));
+        }
+        let (name, size) = parse_request(iq)?;
+        if size > files.max_file_bytes {
+            let text = format!("the file is larger than this site's limit of {}", ByteSize(files.max_file_bytes));
+            return Err(Refusal::TooLarge(text, files.max_file_bytes));
+        }
+        // A room on an older node would not attach the file to its message, so the file would expire.
+        if self.0.host.has_older_nodes() {
+            return Err(Refusal::Temporary("this site is being upgraded: send the file later".to_owned()));
+        }
+        let random = random()?;
+        let quota = files.user_quota();
+        let expires_at = clock::wall().plus(SLOT_LIFETIME);
+        let id = self.query_files(move |store| store.reserve(random, &user, size, quota, expires_at)).await?;
+        let token = self.upload_token(id, &name).await?;
+        let get = format!("{}/files/{id}/{}", files.base_url, encode_file_name(&name));
+        Ok(Slot { put: format!("{get}?token={token}"), get })
+    }
+}
+
+/// Returns the name and the size. The media type comes with the upload.
+fn parse_request(iq: &Stanza) -> Result<(String, u64), Refusal> {
+    let attribute = |name| Some(upload::request(iq)?.attr(name)?.into_owned());
+    // A dot at the end of a URL reads as punctuation, and clients resolve the segments `.` and `..`.
+    let name = safe_file_name(attribute("filename").unwrap_or_default().trim_end_matches(['.', ' ']));
+    if name.is_empty() || name.len() > MAX_FILE_NAME_BYTES {
+        return Err(Refusal::Malformed(format!("a file needs a name of 1 to {MAX_FILE_NAME_BYTES} bytes: rename it")));
+    }
+    match attribute("size").and_then(|size| size.parse().ok()) {
+        None => Err(Refusal::Malformed("the request must state the file's size as a number of bytes".to_owned())),
+        Some(0) => Err(Refusal::Malformed("the file is empty".to_owned())),
+        Some(size) => Ok((name, size)),
+    }
+}

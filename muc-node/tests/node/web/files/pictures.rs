@@ -1,0 +1,107 @@
+//! Previews and reduced versions, and images that cannot have them.
+
+use std::io::Cursor;
+
+use anyhow::Result;
+use image::{DynamicImage, ImageFormat, RgbImage, RgbaImage};
+use serde_json::json;
+use warren_testkit::direct::files::{self, noise, photograph};
+
+use super::{Site, assert_refused};
+
+const LOCATION: &[u8] = b"51.75N 1.26W";
+
+/// Adds an EXIF segment with [`LOCATION`], which says that the image must be turned clockwise.
+fn taken_sideways(jpeg: &[u8]) -> Vec<u8> {
+    let exif = [b"Exif\0\0MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0", LOCATION].concat();
+    let length = u16::try_from(exif.len() + 2).unwrap().to_be_bytes();
+    [&jpeg[..2], b"\xff\xe1", &length, &exif, &jpeg[2..]].concat()
+}
+
+/// A small JPEG file whose header claims a square of `edge` pixels.
+fn claiming(edge: u16) -> Vec<u8> {
+    let mut jpeg = photograph(16, 16);
+    let frame = jpeg.windows(2).position(|marker| marker == b"\xff\xc0").unwrap();
+    jpeg[frame + 5..frame + 9].copy_from_slice(&edge.to_be_bytes().repeat(2));
+    jpeg
+}
+
+/// Random colours, all of them fully transparent.
+fn erased(format: ImageFormat) -> Vec<u8> {
+    let mut pixels = RgbaImage::from_raw(64, 48, noise(64 * 48 * 4, 1)).unwrap();
+    pixels.pixels_mut().for_each(|pixel| pixel[3] = 0);
+    let mut encoded = Cursor::new(Vec::new());
+    DynamicImage::from(pixels).write_to(&mut encoded, format).unwrap();
+    encoded.into_inner()
+}
+
+async fn variant(url: &str, name: &str) -> Result<(Vec<u8>, RgbImage)> {
+    let response = files::get(&format!("{url}?variant={name}")).await?;
+    assert_eq!((response.status, response.header("content-type")), (200, "image/jpeg"));
+    let pixels = image::load_from_memory(&response.body)?.into_rgb8();
+    Ok((response.body, pixels))
+}
+
+#[tokio::test]
+async fn variants_of_a_photograph_are_small_upright_and_without_metadata() -> Result<()> {
+    let mut site = Site::start("").await?;
+    let photo = taken_sideways(&photograph(1600, 400));
+    let url = site.alice.upload("deck.jpg", &photo).await?;
+    assert!(files::get(&url).await?.body == photo);
+    let status = files::get(&format!("{url}?status")).await?.json()?;
+    assert_eq!(json!([status["width"], status["height"], status["image"]]), json!([400, 1600, true]));
+    for (name, max_bytes, min_height) in [("preview", 1400, 64), ("reduced", photo.len() / 2, 1280)] {
+        let (jpeg, pixels) = variant(&url, name).await?;
+        assert!(jpeg.len() <= max_bytes && pixels.height() >= min_height, "{name}: {} bytes", jpeg.len());
+        assert_eq!(status["variants"][name]["size"], jpeg.len());
+        assert!(!jpeg.windows(LOCATION.len()).any(|window| window == LOCATION));
+        // Red increases from left to right in the stored pixels.
+        assert!(pixels[(0, 0)][0] < 80 && pixels[(0, pixels.height() - 1)][0] > 160, "{name} is not upright");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn content_decides_the_type_of_an_image() -> Result<()> {
+    let mut site = Site::start("").await?;
+    for format in [ImageFormat::Png, ImageFormat::Gif, ImageFormat::WebP] {
+        let (_, url) = site.put("text/html", &erased(format)).await?;
+        let response = files::get(&url).await?;
+        assert_eq!(response.header("content-type"), format.to_mime_type());
+        assert!(response.header("content-disposition").starts_with("inline;"));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn preview_does_not_reveal_transparent_pixels() -> Result<()> {
+    let mut site = Site::start("").await?;
+    let url = site.alice.upload("erased.png", &erased(ImageFormat::Png)).await?;
+    let (_, pixels) = variant(&url, "preview").await?;
+    assert!(pixels.iter().all(|channel| *channel > 250));
+    Ok(())
+}
+
+#[tokio::test]
+async fn damaged_or_enormous_image_is_refused_and_leaves_nothing() -> Result<()> {
+    let mut site = Site::start("").await?;
+    let png = erased(ImageFormat::Png);
+    assert_refused(&site.put("image/png", &png[..png.len() / 2]).await?.0, 422, "damaged");
+    assert_refused(&site.put("image/jpeg", &photograph(16, 16)[..100]).await?.0, 422, "damaged");
+    assert_refused(&site.put("image/jpeg", &claiming(65_000)).await?.0, 422, "65000 by 65000 pixels");
+    assert!(site.is_empty());
+    Ok(())
+}
+
+#[tokio::test]
+async fn file_that_is_not_decoded_becomes_an_attachment() -> Result<()> {
+    let mut site = Site::start("").await?;
+    for (media_type, content) in [("image/jpeg", claiming(15_000)), ("text/plain", b"GIF89a is a format".to_vec())] {
+        let (_, url) = site.put(media_type, &content).await?;
+        let response = files::get(&url).await?;
+        assert_eq!(response.body, content);
+        assert!(response.header("content-disposition").starts_with("attachment;"));
+        assert_eq!(files::get(&format!("{url}?variant=preview")).await?.status, 404);
+    }
+    Ok(())
+}
