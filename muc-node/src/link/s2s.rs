@@ -14,6 +14,7 @@ mod certificates;
 mod compact;
 mod deny;
 mod dial;
+mod events;
 pub mod failures;
 #[cfg(test)]
 mod fixture;
@@ -25,41 +26,38 @@ mod peers;
 mod resolve;
 pub mod secrets;
 mod shared;
+mod start;
+mod status;
 mod traffic;
 mod tuning;
 
 use std::collections::VecDeque;
 use std::future::pending;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::Duration;
 
-use anyhow::Context;
 use bytes::Bytes;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::runtime::{self, Handle};
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
-use warren_admin::{Encoding, PeerLink};
-use warren_model::{Now, PairingRole, S2sConfig, ServiceConfig};
+use warren_model::{Now, S2sConfig, ServiceConfig};
 use warren_node::{Input, Node};
 use warren_room::Site;
-use warren_stream::{Backoff, CloseReason};
+use warren_stream::Backoff;
 
-use super::{LinkEvent, LinkOptions, decoder_limits};
+use super::{LinkEvent, LinkOptions};
 use crate::cluster::{Cluster, PeerLinkEvent};
 
-use compact::{End, Links, Negotiations};
-use failures::{Failure, Failures};
+use compact::Links;
+use failures::Failures;
 use outgoing::Outgoing;
-use pairing::keyring::{Keyring, Keys};
-use peers::Peers;
+use pairing::keyring::Keys;
 use shared::{Inbound, Shared, StreamEvent};
 use traffic::TrafficTable;
-use tuning::Tuning;
 
 pub use args::S2sArgs;
 pub(crate) use identity::names_domain;
+pub(crate) use start::raise_open_file_limit;
 
 /// The default S2S port (RFC 6120 section 14.7).
 const DEFAULT_PORT: u16 = 5269;
@@ -71,8 +69,6 @@ const LEASE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const PAUSE_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// The most stanzas that a connection passes to the event loop at once. Batching them avoids one wake-up per stanza.
 const MAX_BATCH_STANZAS: usize = 128;
-/// The capacity of the channel from the connections to the event loop.
-const MAX_QUEUED_BATCHES: usize = 2;
 
 /// The S2S listener and all incoming and outgoing streams.
 pub struct Streams {
@@ -266,39 +262,6 @@ impl Streams {
         }
     }
 
-    /// The encoding, traffic and measurements of the link to a peer.
-    pub fn peer_link(&self, domain: &str) -> Option<PeerLink> {
-        let State::Open(open) = &self.state else { return None };
-        let (traffic, is_xml) = (open.traffic.get(domain)?, open.outgoing.is_online(domain));
-        let estimate = Some(traffic.estimate()).filter(|_| is_xml || open.links.holds(domain)).unwrap_or_default();
-        Some(PeerLink {
-            encoding: if open.links.carries(domain) {
-                Some(Encoding::Compact)
-            } else {
-                is_xml.then_some(Encoding::Xml)
-            },
-            authentication: traffic.authentication(),
-            is_constrained: open.site.borrow().peers.get(domain)?.slow,
-            bytes_sent: traffic.totals().sent,
-            bytes_received: traffic.totals().received,
-            round_trip_millis: estimate.round_trip.and_then(|time| time.as_millis().try_into().ok()),
-            bits_per_second: estimate.bytes_per_second.map(|rate| rate.saturating_mul(8)),
-        })
-    }
-
-    /// The problem with the pairing code that this site has issued for a peer.
-    pub fn pairing_error(&self, domain: &str, now: Duration) -> Option<String> {
-        if self.failures.is_code_reused(domain, now) {
-            return Some(format!("a site was refused as {domain}, because {}", pairing::Refusal::Used.text()));
-        }
-        let State::Open(open) = &self.state else { return None };
-        let site = open.site.borrow();
-        let pairing = site.peers.get(domain)?.streams.pairing.as_ref()?;
-        let is_expired = matches!(pairing.role, PairingRole::Invited { expires } if crate::clock::wall() >= expires);
-        let is_void = is_expired && open.keys.as_ref()?.of_peer(domain, pairing).is_none();
-        is_void.then(|| format!("{domain} is not paired, and its pairing code has expired"))
-    }
-
     /// Ends the backoff after a failed attempt to connect to `domain`.
     pub fn retry_now(&mut self, domain: &str) {
         if let State::Open(open) = &mut self.state {
@@ -331,79 +294,6 @@ impl Streams {
         Some(LinkEvent::Input(Input::LinkDown))
     }
 
-    /// Handles all pending events from the connections.
-    fn drain_stream_events(&mut self) {
-        while let State::Open(open) = &mut self.state {
-            match open.stream_events.try_recv() {
-                Ok(event) => self.handle(event),
-                Err(mpsc::error::TryRecvError::Empty) => break,
-                Err(mpsc::error::TryRecvError::Disconnected) => return open.finished = true,
-            }
-        }
-    }
-
-    fn handle(&mut self, event: StreamEvent) {
-        let State::Open(open) = &mut self.state else { return };
-        let now = crate::clock::boot();
-        match event {
-            // A compact link has replaced the XML streams of this domain, so their fate no longer matters.
-            StreamEvent::Online(domain)
-            | StreamEvent::Closed(domain, _)
-            | StreamEvent::ConnectFailed(domain, _)
-            | StreamEvent::IncomingClosed(domain, _)
-                if open.links.carries(&domain) => {}
-            StreamEvent::Online(domain) => {
-                self.connects += 1;
-                self.failures.record_online(&domain);
-                open.outgoing.on_online(&domain, now);
-                if open.outgoing.is_online(&domain) {
-                    open.links.on_xml_online(&domain);
-                }
-            }
-            StreamEvent::Written => {}
-            StreamEvent::Keys(keys) => {
-                if let (Some(_), Some(before)) = (&open.shared, &open.keys) {
-                    open.links.reconnect_paired(|domain, pairing| keys.outdates(before, domain, pairing), now);
-                }
-                open.keys = Some(keys);
-            }
-            StreamEvent::CodeReused(domain) => self.failures.record_reused_code(domain, now),
-            StreamEvent::Acknowledged(domain, write) => {
-                open.events.push_back(LinkEvent::Input(Input::Acknowledged(domain, write)));
-            }
-            StreamEvent::Closed(domain, reason) => {
-                open.outgoing.on_closed(&domain, &reason, now);
-                open.links.on_xml_closed(&domain, &reason, now);
-                let clean = matches!(reason, CloseReason::Requested | CloseReason::ByPeer);
-                open.events.push_back(LinkEvent::Input(Input::StreamLost(domain, clean)));
-            }
-            StreamEvent::ConnectFailed(domain, failure) => {
-                open.handle_failure(domain, failure, &mut self.failures, now);
-            }
-            StreamEvent::IncomingRefused(domain, why) => {
-                self.failures.record_incoming(&domain, why, &open.site.borrow(), now);
-            }
-            StreamEvent::IncomingClosed(domain, clean) => {
-                open.events.push_back(LinkEvent::Input(Input::IncomingLost(domain, clean)));
-            }
-            StreamEvent::PeerConnected(domain) => open.outgoing.retry_now(&domain, now),
-            StreamEvent::Compact(domain, rank, event) => {
-                match &event {
-                    compact::Event::Established { .. } => {
-                        self.connects += 1;
-                        self.failures.record_online(&domain);
-                    }
-                    compact::Event::Closed(End::Fault(error)) => {
-                        self.failures.record_fault(&domain, error.clone(), now);
-                    }
-                    _ => {}
-                }
-                open.links.handle(&domain, rank, event, now);
-            }
-        }
-        open.apply_link_effects();
-    }
-
     /// Passes the node's output to the outgoing streams as far as they accept it, and opens missing streams.
     pub fn flush(&mut self, node: &mut Node, now: Now) {
         let State::Open(open) = &mut self.state else { return };
@@ -418,98 +308,11 @@ impl Streams {
 }
 
 impl Open {
-    fn new(
-        service: &ServiceConfig,
-        policy: &S2sConfig,
-        options: &LinkOptions,
-        site: &Arc<Site>,
-        now: Now,
-    ) -> anyhow::Result<Self> {
-        let args = &options.s2s;
-        raise_open_file_limit();
-        let certificates = args.load_certificates(policy)?;
-        let listener = args.bind()?;
-        let (stream_events_tx, stream_events) = mpsc::unbounded_channel();
-        let (stanzas_tx, stanzas) = mpsc::channel(MAX_QUEUED_BATCHES);
-        let (shutdown, shutdown_rx) = watch::channel(false);
-        let (alive, mut all_dropped) = mpsc::channel(1);
-        let runtime =
-            runtime::Builder::new_current_thread().enable_all().build().context("cannot create the S2S runtime")?;
-        let resolver = {
-            let _guard = runtime.enter();
-            args.resolver()?
-        };
-        let backoff = Backoff::new(INITIAL_RETRY_DELAY.min(options.retry_max), options.retry_max);
-        let (traffic, negotiations) = (TrafficTable::default(), Negotiations::default());
-        let mut links = Links::new(negotiations.clone(), traffic.clone(), backoff, options.seed);
-        traffic.set_peers(site);
-        links.set_peers(site, now.mono);
-        let (site, peers) = Peers::new(site.clone());
-        let shared = Arc::new(Shared {
-            domain: service.domain.clone(),
-            policy: policy.clone(),
-            limits: decoder_limits(service),
-            secrets: options.secrets.clone(),
-            certificates,
-            resolver,
-            keyring: Keyring::start(&options.store, peers.clone(), stream_events_tx.clone())?,
-            peers,
-            traffic: traffic.clone(),
-            negotiations,
-            events: stream_events_tx,
-            stanzas: stanzas_tx,
-            notify_on_write: AtomicBool::new(false),
-            shutdown: shutdown_rx,
-            _alive: alive,
-        });
-        let handle = runtime.handle().clone();
-        handle.spawn(accept::listen(listener, shared.clone()));
-        let run = move || {
-            runtime.block_on(async {
-                all_dropped.recv().await;
-            });
-        };
-        thread::Builder::new().name("s2s".to_owned()).spawn(run).context("cannot start the S2S thread")?;
-        let events = VecDeque::from([LinkEvent::Input(Input::LinkUp)]);
-        let (shared, replies) = (Some((shared, handle)), Vec::new());
-        Ok(Self {
-            shared,
-            shutdown,
-            site,
-            outgoing: Outgoing::new(backoff, options.seed),
-            links,
-            traffic,
-            keys: None,
-            stream_events,
-            stanzas,
-            unread: VecDeque::new(),
-            events,
-            replies,
-            pause_reported_at: Duration::ZERO,
-            finished: false,
-        })
-    }
-
     fn apply_link_effects(&mut self) {
         for domain in self.links.take_abandoned() {
             self.outgoing.abandon(&domain);
         }
         self.events.extend(self.links.take_inputs().into_iter().map(LinkEvent::Input));
-    }
-
-    /// Schedules the next attempt after a failed one. A peer that was not even reached is retried soon, so that
-    /// federation resumes as soon as the network does.
-    fn handle_failure(&mut self, domain: Box<str>, failure: Failure, failures: &mut Failures, now: Duration) {
-        let site = self.site.borrow();
-        let peer = site.peers.get(&domain).filter(|_| !failure.reached_server());
-        let max_delay = peer.map_or(Duration::MAX, |peer| Tuning::of(peer.profile()).max_retry_delay);
-        let Some(wait) = self.outgoing.on_failed(&domain, max_delay, now) else { return };
-        if peer.is_none() || failures.outgoing(&domain, now).is_none_or(|last| last.error != failure.error) {
-            tracing::info!(%domain, retry_ms = wait.as_millis(), "cannot open an S2S stream: {}", failure.error);
-        }
-        failures.record_outgoing(&domain, failure, &site);
-        self.links.on_dial_failed(&domain);
-        self.events.push_back(LinkEvent::Input(Input::Unreachable(domain)));
     }
 
     fn next_inbound(&mut self) -> Option<Inbound> {
@@ -534,15 +337,6 @@ impl Open {
         };
         self.events.push_back(event);
         bytes
-    }
-}
-
-/// Raises the soft limit on open files to the hard limit, because every stream needs a socket. The usual default of
-/// 1,024 exists only for compatibility with old programs.
-pub(crate) fn raise_open_file_limit() {
-    let limit = getrlimit(Resource::Nofile);
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
-        tracing::warn!(%error, "cannot raise the open file limit, which allows only {:?} connections", limit.current);
     }
 }
 
