@@ -144,6 +144,9 @@ impl<'a> Builder<'a> {
             ("presence-session" | "resumed", Some("session")) => {
                 self.remembered(Register::Session, text, Self::literal);
             }
+            // All pieces of all files share one template, whatever their content resembles.
+            ("data", None) if self.binary(b'b', text) => {}
+            ("data", Some("n")) if self.binary(b'h', text) => {}
             (_, Some("t" | "stamp" | "until")) => self.time(text),
             _ if self.load_any(&[Register::Room, Register::Peer, Register::Session, Register::User], text) => {}
             ("fmuc", Some("from")) => self.remembered(Register::User, text, Self::user),
@@ -258,14 +261,18 @@ impl<'a> Builder<'a> {
                 return self.operands.fixed(&uuid);
             }
         }
-        for letter in binary::ENCODINGS {
-            if let Some(bytes) = binary::encoding(letter).and_then(|encoding| binary::parse(text.as_bytes(), &encoding))
-            {
-                self.placeholder(&[b'X', letter]);
-                return self.operands.string(&bytes, Dictionary::Text);
-            }
+        if !binary::ENCODINGS.into_iter().any(|letter| self.binary(letter, text)) {
+            self.text(text);
         }
-        self.text(text);
+    }
+
+    /// Writes the bytes that `text` represents in the encoding `letter`. Returns false if it is not in that encoding.
+    fn binary(&mut self, letter: u8, text: &str) -> bool {
+        let bytes = binary::encoding(letter).and_then(|encoding| binary::parse(text.as_bytes(), &encoding));
+        let Some(bytes) = bytes else { return false };
+        self.placeholder(&[b'X', letter]);
+        self.operands.string(&bytes, Dictionary::Text);
+        true
     }
 
     fn message_id(&mut self, id: &Id) {

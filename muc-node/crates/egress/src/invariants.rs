@@ -125,7 +125,7 @@ fn path_is_scheduled(egress: &Egress, route: &Route, slot: usize) -> Result<(), 
     let deadline = route.deadline(&table.cx);
     let timer_in_time = deadline.is_none_or(|deadline| timer.is_some_and(|timer| timer <= deadline));
     ensure(timer_in_time && timer == route.timer, || format!("due at {deadline:?}, timer {timer:?}"))?;
-    let needs_opening = route.phase == Phase::Cold && route.is_connected(&table.cx) && !route.queue.is_empty();
+    let needs_opening = route.phase == Phase::Cold && route.is_connected(&table.cx) && route.has_queued();
     ensure(!needs_opening, || "output is queued, but the path is not being opened".into())
 }
 

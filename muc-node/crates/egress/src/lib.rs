@@ -47,6 +47,7 @@ mod client_path;
 mod confirmation;
 mod context;
 mod fair_queue;
+mod file_queue;
 mod gaps;
 mod ghost_check;
 mod group;

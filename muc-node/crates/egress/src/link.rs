@@ -96,12 +96,14 @@ impl Egress {
             out.extend_from_slice(&reply);
         }
         while self.partial.is_empty() && out.len() < end && self.table.cx.link_up {
-            let Some(slot) = self.table.ring.pop_front() else { break };
+            let Some(slot) = self.take_turn() else { break };
             let stop = end.min(out.len() + self.table.cx.settings.quantum.max(1));
             // `update` puts the domain back at the end of `ring` if it has more output.
             self.table.update(slot, now.mono, |route, cx| {
                 route.in_ring = false;
-                if let Some(rest) = route.write(cx, out, stop, now.mono) {
+                if !route.has_output() {
+                    route.write_files(cx, out, stop, now.mono);
+                } else if let Some(rest) = route.write(cx, out, stop, now.mono) {
                     self.partial = rest;
                 }
             });

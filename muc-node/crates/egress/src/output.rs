@@ -14,9 +14,9 @@ use crate::queue::Item;
 use crate::splice;
 
 impl Route {
-    /// Whether [`Route::write`] would write.
+    /// Whether [`Route::write`] or [`Route::write_files`] would write.
     pub(crate) fn ready(&self, cx: &Context) -> bool {
-        cx.link_up && !self.is_direct && self.has_output()
+        cx.link_up && !self.is_direct && (self.has_output() || self.can_write_files())
     }
 
     /// Whether a ping is due or a queued item may be written.
@@ -32,7 +32,7 @@ impl Route {
 
     /// Whether queued items may be written. They wait until a first ping has shown whether the remote domain is
     /// reachable, and while the server is [busy with copies](crate::pacing).
-    fn can_write_queue(&self) -> bool {
+    pub(crate) fn can_write_queue(&self) -> bool {
         !matches!(self.phase, Phase::Cold | Phase::Opening { .. }) && self.queue.paused_until().is_none()
     }
 

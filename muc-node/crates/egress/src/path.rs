@@ -28,6 +28,7 @@ use warren_xmpp::broadcast::{PathState, ReplayMark};
 use crate::Event;
 use crate::confirmation::{Chain, Interval, Row};
 use crate::context::Context;
+use crate::file_queue::FileQueue;
 use crate::gaps::{Gaps, Stage};
 use crate::group::Group;
 use crate::lag::LagMonitor;
@@ -91,6 +92,7 @@ pub(crate) struct Route {
     /// The state that was last reported to the rooms.
     pub reported: PathState,
     pub queue: Queue,
+    pub files: FileQueue,
     pub groups: BTreeMap<RoomId, Group>,
     pub chain: Chain,
     pub gaps: Gaps,
@@ -142,6 +144,7 @@ impl Route {
             phase: Phase::Cold,
             reported: PathState::Up,
             queue: Queue::default(),
+            files: FileQueue::default(),
             groups: BTreeMap::new(),
             chain: Chain::default(),
             gaps: Gaps::default(),
@@ -174,6 +177,11 @@ impl Route {
     /// Whether the path's transport can carry output.
     pub(crate) fn is_connected(&self, cx: &Context) -> bool {
         self.is_direct || cx.link_up
+    }
+
+    /// Whether chat or files are queued.
+    pub(crate) fn has_queued(&self) -> bool {
+        !self.queue.is_empty() || !self.files.is_empty()
     }
 
     // ---- Room output ----
@@ -373,7 +381,7 @@ impl Route {
         let is_unused = self.groups.is_empty()
             && !self.peer.is_compact()
             && (self.gaps.is_empty() || self.phase == Phase::Down)
-            && self.queue.is_empty()
+            && !self.has_queued()
             && (self.phase.is_unhealthy() || self.silence.is_active() || self.chain.is_idle());
         // A one-way domain is pinged until it responds, even if its rooms have moved to another node. Its outage would
         // otherwise seem to have ended.
@@ -388,7 +396,7 @@ impl Route {
     /// the rooms or their occupants have not yet learnt that an outage is over.
     pub(crate) fn open_if_needed(&mut self, cx: &mut Context, now: Duration) {
         let recovering = self.reported != PathState::Up || self.one_way.is_recovering();
-        let needed = !self.queue.is_empty() || recovering || self.gaps.any_due();
+        let needed = self.has_queued() || recovering || self.gaps.any_due();
         if self.phase == Phase::Cold && self.is_connected(cx) && needed {
             self.open(cx, now);
         }
@@ -491,6 +499,7 @@ impl Route {
     /// Empties the queue.
     pub(crate) fn clear(&mut self, cx: &mut Context) {
         self.one_way.queue_dropped();
+        self.drop_files(cx);
         for item in self.queue.extract(|_| true) {
             self.discard(cx, item);
         }

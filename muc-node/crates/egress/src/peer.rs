@@ -159,7 +159,7 @@ impl Egress {
         // An ordinary link connects quickly, so a longer wait must count against the room's timeouts.
         let is_queued = route.queue.has_peer_stanza(room) && (route.peer.is_slow() || route.phase == Phase::Open);
         let blocked_until = if is_queued { now.mono } else { route.peer.activity.blocked_until };
-        LinkActivity { blocked_until, ..route.peer.activity }
+        LinkActivity { blocked_until, is_compact: route.peer.compact, ..route.peer.activity }
     }
 }
 
@@ -226,7 +226,7 @@ impl Route {
     /// otherwise need minutes to notice their loss.
     pub(crate) fn report_peer_interruption(&self, cx: &mut Context) {
         let is_opening = matches!(self.phase, Phase::Opening { .. });
-        if self.peer.is_slow() && (self.phase == Phase::Open || is_opening && !self.queue.is_empty()) {
+        if self.peer.is_slow() && (self.phase == Phase::Open || is_opening && self.has_queued()) {
             cx.events.push_back(Event::PeerInterrupted { path: self.path.clone() });
         }
     }

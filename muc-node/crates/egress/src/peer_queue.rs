@@ -31,7 +31,8 @@ impl<T> Queued<T> {
             PeerClass::Control => CONTROL,
             PeerClass::Urgent => URGENT,
             PeerClass::Live => LIVE,
-            PeerClass::Ordered => ORDERED,
+            // Files have their own queue.
+            PeerClass::Ordered | PeerClass::Preview | PeerClass::File => ORDERED,
         }
     }
 }

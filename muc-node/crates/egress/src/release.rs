@@ -33,6 +33,10 @@ impl Egress {
             Output::Group { remote, version, change } => {
                 self.change_group(room, jid, &remote, version, change, now.mono);
             }
+            Output::Peer { peer, class, bytes } if class.is_file() => {
+                let slot = self.table.find_or_create(peer.domain().as_str(), now.mono);
+                self.table.update(slot, now.mono, |route, cx| route.push_file(cx, room, class, bytes, now.mono));
+            }
             Output::Peer { peer, class, bytes } => {
                 let slot = self.table.find_or_create(peer.domain().as_str(), now.mono);
                 let len = bytes.len();

@@ -19,7 +19,7 @@ impl Egress {
 
     /// Appends the next output for one domain, and returns the number of bytes appended. Stanzas are never split, so
     /// the output may exceed `max` bytes by one stanza. The appended bytes count as written. If the stream ends before
-    /// they are sent, call [`Egress::stream_lost`].
+    /// they are sent, call [`Egress::stream_lost`]. One call never mixes files with other output.
     pub fn write_to(&mut self, remote: &str, out: &mut Vec<u8>, max: usize, now: Now) -> usize {
         self.start_link_timeout(now);
         let (start, end) = (out.len(), out.len().saturating_add(max));
@@ -37,6 +37,9 @@ impl Egress {
                 route.one_way.begin_write(start);
                 while let Some(rest) = route.write(cx, out, end, now.mono) {
                     out.extend_from_slice(&rest);
+                }
+                if out.len() == start {
+                    route.write_files(cx, out, end, now.mono);
                 }
                 route.one_way.end_write(out.len(), route.queue.is_empty(), now.mono);
             });

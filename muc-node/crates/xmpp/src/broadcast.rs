@@ -35,12 +35,14 @@ pub struct LinkActivity {
     pub busy_until: Duration,
     /// When the room's stanzas were last seen to be queued, or one large stanza to occupy the link.
     pub blocked_until: Duration,
+    /// A slow link uses the compact encoding. Its flow control keeps output in the node's queue, where chat passes files.
+    pub is_compact: bool,
 }
 
 /// The priority of a stanza on the link to a federated site, highest first.
 ///
 /// A room's stanzas of one class keep their order, and no stanza passes an earlier [`Self::Control`] stanza of its room.
-/// Any other order is possible, because the lower classes have a guaranteed share of the link.
+/// Any other order is possible, because [`Self::Ordered`] has a guaranteed share of the link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerClass {
     /// Small stanzas whose meaning does not depend on the room's earlier output, such as acknowledgements.
@@ -52,6 +54,17 @@ pub enum PeerClass {
     /// The room's ordered stream, which includes the backlog.
     #[default]
     Ordered,
+    /// The manifests and previews of files. They wait for all chat.
+    Preview,
+    /// All other file data.
+    File,
+}
+
+impl PeerClass {
+    /// Whether the class carries files instead of chat.
+    pub fn is_file(self) -> bool {
+        self >= Self::Preview
+    }
 }
 
 /// Identifies one client session of an occupant while the room is in memory. The id is not stored: a reloaded room

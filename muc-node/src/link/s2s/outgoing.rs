@@ -121,7 +121,7 @@ impl Outgoing {
         };
         let egress = node.egress();
         let mut waiting = egress.domains_with_output().chain(egress.domains_with_replies());
-        !self.streams.values().any(busy) && !waiting.any(|domain| self.is_online(domain))
+        !self.streams.values().any(busy) && !waiting.any(|domain| self.is_online(domain) && egress.has_chat(domain))
     }
 
     /// Whether the stream to `domain` is ready for stanzas.

@@ -4,6 +4,7 @@
 #[path = "../../../../../tests/fuzz/compact_check.rs"]
 mod check;
 mod connection;
+mod files;
 mod frames;
 mod invalid;
 mod privacy;

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use warren_egress::LinkReport;
-use warren_model::{PeerConfig, PeerTimers};
+use warren_model::{PeerConfig, PeerTimers, RoomId};
 use warren_xmpp::broadcast::Output;
-use warren_xmpp::broadcast::PeerClass::{self, Control, Live, Ordered, Urgent};
+use warren_xmpp::broadcast::PeerClass::{self, Control, File, Live, Ordered, Preview, Urgent};
 
 use crate::world::{World, settings};
 
@@ -144,4 +144,61 @@ fn backlog_keeps_a_quarter_of_the_link_under_a_flood() {
         let written = world.write_to_peer(700);
         assert_eq!(written[300..].iter().filter(|id| *id == "old").count(), 100, "{class:?}");
     }
+}
+
+#[test]
+fn files_wait_for_previews_and_all_chat_and_rooms_take_turns() {
+    let mut world = World::with_compact_link();
+    for (room, class, id) in [(1, File, "a1"), (1, File, "a2"), (2, File, "b"), (3, Preview, "p"), (1, Ordered, "o")] {
+        world.send_to_peer_as(room, class, id);
+    }
+    assert!(world.egress.has_chat(PEER));
+    let mut out = Vec::new();
+    world.egress.write_to(PEER, &mut out, usize::MAX, world.now);
+    assert_eq!(world.read(&out).len(), 1, "files do not share a buffer with chat");
+    assert!(!world.egress.has_chat(PEER));
+    assert_eq!(world.write_to_peer(2), ["p", "a1"]);
+    world.send_to_peer(2, "new");
+    assert_eq!(world.write_to_peer(9), ["new", "b", "a2"]);
+}
+
+#[test]
+fn files_on_a_shared_link_wait_for_other_domains() {
+    let mut world = World::with_compact_link();
+    world.send_to_peer_as(1, File, "data");
+    let bytes = Bytes::from("<message to='r@y.lit'/>");
+    world.release(2, None, Output::Peer { peer: "r@y.lit".parse().unwrap(), class: Ordered, bytes });
+    let mut out = Vec::new();
+    world.egress.write(&mut out, usize::MAX, world.now);
+    let lines = world.read(&out);
+    assert!(matches!(&lines[..], [ping, file] if ping.ends_with("y.lit") && file.ends_with("data")), "{lines:?}");
+}
+
+#[test]
+fn flood_of_file_data_is_bounded_and_does_not_affect_chat() {
+    let mut world = World::with_compact_link();
+    world.wait(1000);
+    let bytes = Bytes::from(vec![b' '; 256 << 10]);
+    for _ in 0..1000 {
+        let peer = format!("r@{PEER}").parse().unwrap();
+        world.release(1, None, Output::Peer { peer, class: File, bytes: bytes.clone() });
+    }
+    assert_eq!(world.egress.stats().transient_dropped, 1000 - 16);
+    assert_eq!(world.egress.memory_bytes(), 0, "files cause no back-pressure");
+    assert!(world.events().is_empty());
+    assert!(world.egress.link_activity(PEER, RoomId(1), world.now).blocked_until.is_zero());
+    world.send_to_peer_as(1, Preview, "preview");
+    world.send_to_peer(1, "chat");
+    assert_eq!(world.write_to_peer(2), ["chat", "preview"]);
+}
+
+#[test]
+fn files_open_a_path_and_end_with_its_connection() {
+    let mut world = World::with_slow_peer();
+    world.send_to_peer_as(1, File, "stale");
+    assert_eq!(world.write_to_peer(9), [PEER]);
+    world.egress.stream_lost(PEER, false, world.now);
+    assert_eq!(world.events(), ["x.lit interrupted"]);
+    world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
+    assert!(world.write_to_peer(9).is_empty());
 }

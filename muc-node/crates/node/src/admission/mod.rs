@@ -25,7 +25,7 @@ use warren_xmpp::{
 
 use crate::host::RoomHost;
 use limits::{Cost, SENT_BYTES, Senders};
-use peers::PeerRates;
+use peers::{FILES_LIMIT, PeerRates, is_file_transfer};
 use queue::DelayQueue;
 
 /// Maximum fan-out of one message: its size in bytes times its recipients.
@@ -57,6 +57,7 @@ pub(crate) struct Admission {
     /// stanzas. A stanza is charged only after it has been handled, because the amount is not known earlier.
     fanout: Keyed<String>,
     peers: PeerRates,
+    file_transfers: PeerRates,
     queue: DelayQueue,
     refused: BTreeMap<&'static str, u64>,
     delayed: BTreeMap<&'static str, u64>,
@@ -70,6 +71,15 @@ impl Admission {
         }
         let (user, domain) = (bare(stanza.head.from.as_ref()), sender_domain(&stanza));
         if let Some(peer) = site.peers.get(domain).filter(|peer| !peer.suspended) {
+            if is_file_transfer(&stanza) {
+                let outcome = self.file_transfers.pace(stanza, peer, now);
+                match outcome {
+                    Ok(Some(_)) => {}
+                    Ok(None) => *self.delayed.entry(FILES_LIMIT).or_default() += 1,
+                    Err(_) => self.count_refusal(FILES_LIMIT),
+                }
+                return outcome;
+            }
             if let Some(limit) = self.peers.delaying_limit(&stanza, peer, now) {
                 *self.delayed.entry(limit).or_default() += 1;
                 self.peers.delay(stanza, peer);
@@ -130,7 +140,7 @@ impl Admission {
 
     /// The next delayed stanza whose turn has come.
     pub(crate) fn release(&mut self, limits: &ServiceLimits, now: Duration) -> Option<Stanza> {
-        if let Some(stanza) = self.peers.release(now) {
+        if let Some(stanza) = self.peers.release(now).or_else(|| self.file_transfers.release(now)) {
             return Some(stanza);
         }
         let fanout = &self.fanout;
@@ -147,7 +157,7 @@ impl Admission {
 
     /// When [`Self::release`] should be called next.
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        self.queue.deadline().into_iter().chain(self.peers.deadline()).min()
+        self.queue.deadline().into_iter().chain(self.peers.deadline()).chain(self.file_transfers.deadline()).min()
     }
 
     /// Estimates the bytes that a room with `sessions` joined clients will send because of a stanza. Refuses a message
@@ -201,7 +211,7 @@ impl Admission {
 
     /// Bytes of delayed stanzas.
     pub(crate) fn delayed_bytes(&self) -> usize {
-        self.queue.bytes() + self.peers.delayed_bytes()
+        self.queue.bytes() + self.peers.delayed_bytes() + self.file_transfers.delayed_bytes()
     }
 
     /// The number of delayed stanzas since the start, by limit.

@@ -12,6 +12,8 @@
 //!
 //! The missed messages of a resync are delayed instead of dropped (see [`super::backlog`]). They may use only a quarter
 //! of the burst allowance, which leaves the rest to the live traffic of the peer's other rooms.
+//!
+//! File transfers have a second set of limiters with the same rates. Their excess is delayed too, and never causes a mute.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,8 +25,9 @@ use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Direction, PeerConfig, PeerLimits, PeeringStatus};
 use warren_room::{Room, Site, is_peer_join};
 use warren_xmpp::error::error_element;
-use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
+use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaWriter, error_reply, ns};
 
+use super::Refused;
 use super::backlog::{Backlog, is_catch_up};
 use super::limits::BURST;
 use crate::host::RoomHost;
@@ -40,6 +43,7 @@ const CONVERSATION_RATE: Rate = Rate::per_minute(10).with_burst(Duration::from_h
 
 const BYTES_LIMIT: &str = "peer.bytesPerSecond";
 const STANZAS_LIMIT: &str = "peer.stanzasPerSecond";
+pub(super) const FILES_LIMIT: &str = "peer.files";
 
 /// The rate limiters of the peers that have limits.
 #[derive(Debug, Default)]
@@ -72,13 +76,17 @@ impl Peer {
             return None;
         }
         let stanza = self.backlog.pop()?;
+        self.charge(&stanza, now);
+        Some(stanza)
+    }
+
+    fn charge(&mut self, stanza: &Stanza, now: Duration) {
         if let Some(rate) = backlog_rate(self.limits.bytes_per_second) {
             self.bytes.charge(stanza.content.bytes().len(), rate, now);
         }
         if let Some(rate) = backlog_rate(self.limits.stanzas_per_second) {
             self.stanzas.charge(1, rate, now);
         }
-        Some(stanza)
     }
 }
 
@@ -100,6 +108,26 @@ impl PeerRates {
         // A muted peer has lost stanzas, so its resync must not complete.
         let waits = peer.backlog.precedes(stanza) || ready_at > now && !peer.muted && is_catch_up(stanza);
         (waits && !peer.backlog.is_full()).then_some(limit)
+    }
+
+    /// Returns the stanza if the limits permit it now. Otherwise queues it for [`Self::release`], unless the queue is full.
+    pub(super) fn pace(
+        &mut self,
+        stanza: Stanza,
+        config: &PeerConfig,
+        now: Duration,
+    ) -> Result<Option<Stanza>, Refused> {
+        let peer = self.0.entry(config.domain.clone()).or_default();
+        peer.limits = config.limits;
+        if peer.backlog.is_empty() && peer.backlog_ready_at().1 <= now {
+            peer.charge(&stanza, now);
+            return Ok(Some(stanza));
+        }
+        if peer.backlog.is_full() {
+            return Err(Refused(None));
+        }
+        peer.backlog.push(stanza);
+        Ok(None)
     }
 
     /// Counts a new conversation, unless the peer is at the limit.
@@ -171,6 +199,17 @@ impl PeerRates {
         }
         Ok(())
     }
+}
+
+/// Whether a stanza belongs to a file transfer between two rooms, and carries nothing else.
+pub(super) fn is_file_transfer(stanza: &Stanza) -> bool {
+    stanza.head.type_ == PresenceType::Available
+        && stanza.head.from.as_ref().is_some_and(|from| from.resource().is_none())
+        && stanza.content.iter().count() == 1
+        && stanza.content.find("fmuc", ns::FMUC).is_some_and(|fmuc| {
+            let children = fmuc.children();
+            children.iter().map(|child| child.ns == ns::WARREN_FILES).eq([true])
+        })
 }
 
 /// Builds the error for a stanza that exceeds a peer's rate limit. Only private messages and IQ requests to an occupant

@@ -213,3 +213,34 @@ fn attributes_count_in_their_escaped_form() {
     let stanza = stanza("message", ALICE, "&apos;".repeat(8000), "");
     assert_eq!(relayed_len(&stanza), 48_000);
 }
+
+fn with_limited_peer() -> Harness {
+    let mut harness = Harness::new();
+    let mut peer = PeerConfig { domain: "ship.lit".into(), ..PeerConfig::default() };
+    peer.limits.stanzas_per_second = Some(4);
+    harness.site.peers.insert(peer.domain.clone(), peer);
+    harness
+}
+
+fn file_data(id: usize, bytes: usize) -> Stanza {
+    let data = format!("<data xmlns='{}'>{}</data>", ns::WARREN_FILES, "A".repeat(bytes));
+    stanza("presence", "r@ship.lit", id, &format!("<fmuc xmlns='{}'>{data}</fmuc>", ns::FMUC))
+}
+
+#[test]
+fn file_transfers_are_delayed_in_order_and_leave_the_peers_allowance_to_chat() {
+    let mut harness = with_limited_peer();
+    assert_eq!(harness.burst(200, |id| file_data(id, 4)), 16);
+    assert_eq!(harness.burst(200, |id| message("r@ship.lit/Ann", id)), 61);
+    assert_eq!(harness.released_within(SECOND, 0), ["16", "17", "18", "19"]);
+}
+
+#[test]
+fn delayed_file_transfers_are_bounded() {
+    let mut harness = with_limited_peer();
+    let data = file_data(0, 100_000);
+    harness.burst(300, |_| data.clone());
+    assert!(harness.admission.delayed_bytes() < 17 << 20);
+    assert!(harness.admission.refused()[FILES_LIMIT] > 100);
+    assert!(harness.passes(message("r@ship.lit/Ann", 0)));
+}

@@ -36,6 +36,8 @@ const ACK_TIMEOUT_ROUND_TRIPS: u32 = 4;
 const LINGER: Duration = Duration::from_millis(20);
 /// The further wait of a partly filled chunk behind a slow segment. It gives a busy event loop time to fill the chunk.
 const SLOW_LINGER: Duration = Duration::from_secs(1);
+/// The same for file data behind any other data on a constrained link.
+const FILE_LINGER: Duration = Duration::from_millis(100);
 /// A low estimate of how much larger XML is than its frames. It converts free space to an amount of output.
 const XML_EXPANSION: usize = 4;
 /// Bounds the decoded stanzas that wait for the event loop, because a small frame can expand to a large stanza.
@@ -71,6 +73,7 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
         frames: BytesMut::new(),
         frames_at: now,
         overtaking_bytes: 0,
+        last_priority: Priority::Ordered,
         last_write: now,
         awaits_output: false,
         has_moved: false,
@@ -115,8 +118,10 @@ struct Connection {
     frames: BytesMut,
     /// When those frames are due, although they do not fill a chunk.
     frames_at: Instant,
-    /// The length of `frames` up to the end of the last urgent or live message.
+    /// The length of `frames` up to the end of the last message that may use the window's reserve.
     overtaking_bytes: usize,
+    /// The priority of the newest buffer.
+    last_priority: Priority,
     last_write: Instant,
     /// An [`Event::Writable`] has not been answered yet.
     awaits_output: bool,
@@ -275,14 +280,21 @@ impl Connection {
             }
         }
         self.frames.extend_from_slice(&out);
-        if buffer.priority > Priority::Ordered {
+        // Chat that waited for the window would share its TLS record with later file data, and arrive only with that.
+        let previous = std::mem::replace(&mut self.last_priority, buffer.priority);
+        if buffer.priority > previous.min(Priority::Ordered) {
             self.overtaking_bytes = self.frames.len();
         }
     }
 
+    fn chunk_bytes(&self) -> usize {
+        let is_file = self.last_priority == Priority::File && self.overtaking_bytes == 0;
+        if is_file { self.window.file_chunk_bytes() } else { self.window.chunk_bytes() }
+    }
+
     /// Asks for output only when it can be sent at once. Other output stays in egress, which schedules it.
     fn request_output(&mut self) {
-        let missing = self.window.chunk_bytes().saturating_sub(self.frames.len());
+        let missing = self.chunk_bytes().saturating_sub(self.frames.len());
         if missing > 0 && self.window.is_open() && !self.awaits_output && self.closing.is_none() {
             self.awaits_output = true;
             self.emit(Event::Writable(missing * XML_EXPANSION));
@@ -294,9 +306,14 @@ impl Connection {
         let is_closing = self.closing.is_some();
         let overtakes = self.overtaking_bytes > 0 && self.window.has_reserve_for(self.overtaking_bytes);
         let is_forced = is_closing || overtakes && !self.window.is_open();
-        let is_due = is_forced || self.frames.len() >= self.window.chunk_bytes();
+        let is_due = is_forced || self.frames.len() >= self.chunk_bytes();
         let may_wait = !overtakes && self.window.has_slow_segment_in_transit();
-        let linger = if may_wait { SLOW_LINGER } else { Duration::ZERO };
+        let follows_file = !overtakes && self.last_priority == Priority::File && self.window.requested_bytes() > 0;
+        let linger = match (may_wait, follows_file) {
+            (true, _) => SLOW_LINGER,
+            (false, true) if self.tuning.constrained.is_some() => FILE_LINGER,
+            _ => Duration::ZERO,
+        };
         let due = if is_due { self.last_write } else { self.frames_at + linger };
         (!self.frames.is_empty() && (is_forced || self.window.is_open())).then_some(due)
     }
@@ -314,7 +331,7 @@ impl Connection {
     /// Returns the next chunk, if one is due. It becomes one TLS record.
     fn next_chunk(&mut self, now: Instant) -> Option<Vec<u8>> {
         self.next_write_at().filter(|at| now >= *at)?;
-        let bytes = if self.data_at().is_some() { self.frames.len().min(self.window.chunk_bytes()) } else { 0 };
+        let bytes = if self.data_at().is_some() { self.frames.len().min(self.chunk_bytes()) } else { 0 };
         self.overtaking_bytes = self.overtaking_bytes.saturating_sub(bytes);
         let mut request = bytes > 0 && self.window.send(bytes, now);
         if self.keepalive_at().is_some_and(|at| now >= at) {

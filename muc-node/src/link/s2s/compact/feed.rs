@@ -1,25 +1,32 @@
 //! Passes the output of a site's nodes to the connection.
 //!
 //! Output stays in egress, which schedules it, until the connection asks for a buffer. The nodes take turns in answering.
-//! A buffer with a higher priority than the previous one needs no request, so at most two follow each requested buffer.
+//! A buffer with a higher priority than the previous one needs no request, so at most three follow each requested buffer.
+//! Files answer a request only if no node has chat.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
-use warren_mesh::grpc::proto::peer_link::Priority;
+use warren_mesh::grpc::proto::peer_link::{Output, Priority, What};
 use warren_model::{Incarnation, Now};
 use warren_node::Node;
 use warren_xmpp::broadcast::PeerClass;
 
+use super::Rank;
+
 /// Leaves room for an urgent or live message behind the control stanzas that precede it.
 const MIN_OVERTAKING_BYTES: usize = 1 << 10;
+/// A demand assumes that XML shrinks to a quarter on the link, but Base64 shrinks only to three quarters.
+const FILE_DEMAND_DIVISOR: usize = 3;
 
 /// Whole stanzas for the connection.
 #[derive(Debug, PartialEq, Eq)]
 pub(in crate::link::s2s) struct Buffer {
     pub xml: Bytes,
     pub priority: Priority,
+    /// Whether the node has more chat queued.
+    pub has_more: bool,
 }
 
 /// What a route accepts of a node's output.
@@ -42,14 +49,16 @@ impl Demand {
         let priority = match class {
             Some(PeerClass::Urgent) => Priority::Urgent,
             Some(_) => Priority::Live,
-            None => Priority::Ordered,
+            None if node.egress().has_chat(domain) => Priority::Ordered,
+            None => Priority::File,
         };
         if !self.accepts(priority) {
             return None;
         }
         let mut xml = Vec::new();
         if class.is_none() {
-            node.write_to(domain, &mut xml, self.bytes.max(1), now);
+            let bytes = if priority == Priority::File { self.bytes / FILE_DEMAND_DIVISOR } else { self.bytes };
+            node.write_to(domain, &mut xml, bytes.max(1), now);
         } else {
             // One stanza at a time, so that no backlog shares the buffer and its priority.
             while node.write_to(domain, &mut xml, 1, now) > 0
@@ -57,7 +66,37 @@ impl Demand {
                 && node.egress().overtaking_class(domain) == class
             {}
         }
-        (!xml.is_empty()).then(|| Buffer { xml: xml.into(), priority })
+        (!xml.is_empty()).then(|| Buffer { xml: xml.into(), priority, has_more: node.egress().has_chat(domain) })
+    }
+}
+
+/// Alternates between this node's output and that of the other nodes.
+#[derive(Debug, Default)]
+struct Turns {
+    /// At most one buffer of each priority from each node.
+    relayed: VecDeque<(Incarnation, Buffer)>,
+    is_relayed_turn: bool,
+}
+
+impl Turns {
+    /// Returns the next buffer for the demand, and its sender if it is relayed.
+    fn take(
+        &mut self,
+        demand: Demand,
+        write: &mut impl FnMut(Demand) -> Option<Buffer>,
+    ) -> Option<(Option<Incarnation>, Buffer)> {
+        let relayed = self.relayed.iter().find(|(_, buffer)| demand.accepts(buffer.priority));
+        let sender = relayed.map(|(from, _)| *from);
+        let own = if self.is_relayed_turn && sender.is_some() { None } else { write(demand) };
+        if demand.accepts(Priority::Ordered) {
+            self.is_relayed_turn = own.is_some();
+        }
+        if let Some(buffer) = own {
+            return Some((None, buffer));
+        }
+        // A node's buffers keep their order, because a later one may depend on a join in an earlier one.
+        let index = self.relayed.iter().position(|(from, _)| Some(*from) == sender)?;
+        self.relayed.remove(index).map(|(_, buffer)| (sender, buffer))
     }
 }
 
@@ -66,23 +105,25 @@ impl Demand {
 pub(super) struct Feed {
     output: mpsc::UnboundedSender<Buffer>,
     demand: Demand,
-    /// The output of other nodes, at most one buffer of each priority from each.
-    relayed: VecDeque<(Incarnation, Buffer)>,
-    is_own_turn: bool,
+    chat: Turns,
+    files: Turns,
+    /// The nodes that have more chat. Files would otherwise fill the link while their next buffer crosses the mesh.
+    backlogged: BTreeSet<Incarnation>,
 }
 
 impl Feed {
     pub fn new(output: mpsc::UnboundedSender<Buffer>) -> Self {
         let demand = Demand { bytes: 0, above: Some(Priority::Urgent) };
-        Self { output, demand, relayed: VecDeque::new(), is_own_turn: true }
+        Self { output, demand, chat: Turns::default(), files: Turns::default(), backlogged: BTreeSet::new() }
     }
 
     pub fn write_bytes(&self) -> usize {
         self.demand.bytes
     }
 
+    /// The size of the other nodes' waiting chat.
     pub fn relayed_bytes(&self) -> usize {
-        self.relayed.iter().map(|(_, buffer)| buffer.xml.len()).sum()
+        self.chat.relayed.iter().map(|(_, buffer)| buffer.xml.len()).sum()
     }
 
     pub fn on_writable(&mut self, bytes: usize) {
@@ -90,34 +131,84 @@ impl Feed {
     }
 
     pub fn relay(&mut self, from: Incarnation, buffer: Buffer) {
-        self.relayed.push_back((from, buffer));
+        if buffer.has_more {
+            self.backlogged.insert(from);
+        } else {
+            self.on_drained(from);
+        }
+        let turns = if buffer.priority == Priority::File { &mut self.files } else { &mut self.chat };
+        turns.relayed.push_back((from, buffer));
+    }
+
+    pub fn on_drained(&mut self, node: Incarnation) {
+        self.backlogged.remove(&node);
     }
 
     pub fn forget(&mut self, node: Incarnation) {
-        self.relayed.retain(|(from, _)| *from != node);
+        self.on_drained(node);
+        for turns in [&mut self.chat, &mut self.files] {
+            turns.relayed.retain(|(from, _)| *from != node);
+        }
     }
 
-    /// Passes on the buffers that the connection accepts. Returns the sender of each relayed one.
-    pub fn flush(&mut self, mut write: impl FnMut(Demand) -> Option<Buffer>) -> Vec<Incarnation> {
-        let mut senders = Vec::new();
+    /// Passes on the buffers that the connection accepts. Returns the sender and the priority of each relayed one.
+    pub fn flush(&mut self, mut write: impl FnMut(Demand) -> Option<Buffer>) -> Vec<(Incarnation, Priority)> {
+        let mut relayed = Vec::new();
         loop {
             let demand = self.demand;
-            let relayed = self.relayed.iter().find(|(_, buffer)| demand.accepts(buffer.priority));
-            let sender = relayed.map(|(from, _)| *from);
-            let own = if self.is_own_turn || sender.is_none() { write(demand) } else { None };
-            if demand.above.is_none() {
-                self.is_own_turn = own.is_none();
+            let only_chat = Demand { above: demand.above.max(Some(Priority::File)), ..demand };
+            let mut next = self.chat.take(only_chat, &mut write);
+            if next.is_none() && demand.accepts(Priority::File) && self.backlogged.is_empty() {
+                next = self.files.take(demand, &mut write);
             }
-            // A node's buffers keep their order, because a later one may depend on a join in an earlier one.
-            let oldest_relayed = || {
-                let index = self.relayed.iter().position(|(from, _)| Some(*from) == sender)?;
-                senders.extend(sender);
-                self.relayed.remove(index).map(|(_, buffer)| buffer)
-            };
-            let Some(buffer) = own.or_else(oldest_relayed) else { return senders };
+            let Some((sender, buffer)) = next else { return relayed };
+            relayed.extend(sender.map(|sender| (sender, buffer.priority)));
             self.demand.above = demand.above.max(Some(buffer.priority));
             // If the connection has ended, its `Closed` event reports the loss.
             drop(self.output.send(buffer));
         }
+    }
+}
+
+/// The input of a connection, on a node that sends through the holder.
+#[derive(Debug, Default)]
+pub(super) struct RemoteFeed {
+    /// The priority and size of each buffer of chat that the holder has not passed to the connection yet.
+    unwritten: VecDeque<(Priority, usize)>,
+    has_unwritten_file: bool,
+    /// The holder expects more chat from this node.
+    has_more: bool,
+}
+
+impl RemoteFeed {
+    pub fn unwritten_bytes(&self) -> usize {
+        self.unwritten.iter().map(|(_, bytes)| bytes).sum()
+    }
+
+    pub fn on_written(&mut self) {
+        // A holder of an earlier release confirms files in the same way as chat.
+        if self.unwritten.pop_front().is_none() {
+            self.on_file_written();
+        }
+    }
+
+    pub fn on_file_written(&mut self) {
+        self.has_unwritten_file = false;
+    }
+
+    /// Returns the next message for the holder, which prefers buffers of about `bytes`.
+    pub fn flush(&mut self, rank: Rank, bytes: usize, write: impl FnOnce(Demand) -> Option<Buffer>) -> Option<What> {
+        let chat = self.unwritten.back().map(|(priority, _)| *priority);
+        let above = chat.or(self.has_unwritten_file.then_some(Priority::File));
+        let Some(Buffer { xml, priority, has_more }) = write(Demand { bytes, above }) else {
+            return (chat.is_none() && std::mem::take(&mut self.has_more)).then_some(What::Drained(rank.0));
+        };
+        self.has_more = has_more;
+        if priority == Priority::File {
+            self.has_unwritten_file = true;
+        } else {
+            self.unwritten.push_back((priority, xml.len()));
+        }
+        Some(What::Output(Output { rank: rank.0, xml, priority: priority.into(), has_more }))
     }
 }

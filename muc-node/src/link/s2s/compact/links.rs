@@ -236,10 +236,10 @@ impl Links {
         });
     }
 
-    /// Whether all output that can be written promptly has been written.
+    /// Whether all chat that can be written promptly has been written.
     pub fn is_flushed(&self, node: &Node) -> bool {
         let is_prompt = |peer: &Peer| peer.rank().is_some() && peer.round_trip() < MAX_DRAIN_ROUND_TRIP;
-        !self.peers.iter().any(|(domain, peer)| is_prompt(peer) && has_output(node, domain))
+        !self.peers.iter().any(|(domain, peer)| is_prompt(peer) && node.egress().has_chat(domain))
     }
 
     /// Takes the inputs for the node.
@@ -268,11 +268,6 @@ impl Links {
             self.effects.collect(domain, peer);
         }
     }
-}
-
-fn has_output(node: &Node, domain: &str) -> bool {
-    let egress = node.egress();
-    egress.domains_with_output().chain(egress.domains_with_replies()).any(|waiting| **waiting == *domain)
 }
 
 #[cfg(test)]

@@ -3,17 +3,17 @@
 //! A site needs only one connection to a peer. The node that has it, the *holder*, announces it over the mesh, and the
 //! other nodes send their output to the holder. While there is no connection, one node at a time dials.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
-use warren_mesh::grpc::proto::peer_link::{Holding, Output, Priority, Released, What};
+use warren_mesh::grpc::proto::peer_link::{Holding, Priority, Released, What};
 use warren_model::Incarnation;
 use warren_node::{Input, LinkReport};
 use warren_stream::{Backoff, CloseReason};
 use warren_xmpp::StreamCondition;
 
-use super::feed::{Buffer, Demand, Feed};
+use super::feed::{Buffer, Demand, Feed, RemoteFeed};
 use super::{End, Rank};
 
 /// A connection that ends within this time counts as a failed attempt.
@@ -86,8 +86,7 @@ struct Remote {
     rank: Rank,
     dialled: bool,
     write_bytes: usize,
-    /// The priority and size of each buffer that the holder has not passed to the connection yet.
-    unwritten: VecDeque<(Priority, usize)>,
+    feed: RemoteFeed,
 }
 
 impl Peer {
@@ -222,19 +221,17 @@ impl Peer {
     }
 
     /// Passes output to the route as far as it accepts it. `write` returns this node's own output.
-    pub fn flush(&mut self, mut write: impl FnMut(Demand) -> Option<Buffer>) {
+    pub fn flush(&mut self, write: impl FnMut(Demand) -> Option<Buffer>) {
         match &mut self.route {
             Route::Local(local) => {
-                for node in local.feed.flush(write) {
-                    self.effects.push(Effect::Send(Some(node), What::Written(local.rank.0)));
+                for (node, priority) in local.feed.flush(write) {
+                    let written = if priority == Priority::File { What::FileWritten } else { What::Written };
+                    self.effects.push(Effect::Send(Some(node), written(local.rank.0)));
                 }
             }
             Route::Remote(remote) => {
-                let above = remote.unwritten.back().map(|(priority, _)| *priority);
-                if let Some(Buffer { xml, priority }) = write(Demand { bytes: remote.write_bytes, above }) {
-                    remote.unwritten.push_back((priority, xml.len()));
-                    let output = What::Output(Output { rank: remote.rank.0, xml, priority: priority.into() });
-                    self.effects.push(Effect::Send(Some(remote.holder), output));
+                if let Some(message) = remote.feed.flush(remote.rank, remote.write_bytes, write) {
+                    self.effects.push(Effect::Send(Some(remote.holder), message));
                 }
             }
             Route::None => {}
@@ -283,13 +280,15 @@ impl Peer {
                 self.lose_route(released.clean, Duration::from_millis(released.retry_millis.into()), now);
             }
             (What::Output(output), Route::Local(local)) if local.rank.0 == output.rank => {
-                local.feed.relay(from, Buffer { priority: output.priority(), xml: output.xml });
+                local
+                    .feed
+                    .relay(from, Buffer { priority: output.priority(), xml: output.xml, has_more: output.has_more });
             }
-            (What::Written(rank), Route::Remote(remote)) if remote.rank.0 == rank => {
-                remote.unwritten.pop_front();
-            }
+            (What::Written(rank), Route::Remote(remote)) if remote.rank.0 == rank => remote.feed.on_written(),
+            (What::FileWritten(rank), Route::Remote(remote)) if remote.rank.0 == rank => remote.feed.on_file_written(),
+            (What::Drained(rank), Route::Local(local)) if local.rank.0 == rank => local.feed.on_drained(from),
             // The message concerns a connection that has ended. Its sender learns of that too, and resynchronises.
-            (What::Released(_) | What::Output(_) | What::Written(_), _) => {}
+            (What::Released(_) | What::Output(_) | What::Written(_) | What::FileWritten(_) | What::Drained(_), _) => {}
         }
     }
 
@@ -297,7 +296,7 @@ impl Peer {
     fn follow(&mut self, holder: Incarnation, holding: Holding) {
         let rank = Rank(holding.rank);
         if self.rank() < Some(rank) {
-            let remote = Remote { holder, rank, dialled: holding.dialled, write_bytes: 0, unwritten: VecDeque::new() };
+            let remote = Remote { holder, rank, dialled: holding.dialled, write_bytes: 0, feed: RemoteFeed::default() };
             self.replace_route(Route::Remote(remote));
             self.abandon_attempt();
         }
@@ -305,11 +304,10 @@ impl Peer {
             && remote.rank == rank
         {
             remote.write_bytes = holding.write_bytes as usize;
-            let unwritten_bytes: usize = remote.unwritten.iter().map(|(_, bytes)| bytes).sum();
             let report = LinkReport {
                 compact: true,
                 round_trip: Duration::from_millis(holding.round_trip_millis.into()),
-                pending_bytes: holding.pending_bytes as usize + unwritten_bytes,
+                pending_bytes: holding.pending_bytes as usize + remote.feed.unwritten_bytes(),
                 receiving: holding.receiving,
                 moved: holding.moved,
             };

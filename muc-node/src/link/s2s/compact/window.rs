@@ -21,8 +21,12 @@ const RESERVE_CHUNKS: usize = 3;
 const SLOW_SEGMENT_TIME: Duration = Duration::from_secs(4);
 /// Data asks for an acknowledgement at least this often, so that an outage is noticed when it delays a message.
 const REQUEST_INTERVAL: Duration = Duration::from_secs(20);
+/// A chunk of file data spans two segments only if they occupy the link for at most this long.
+const MAX_FILE_CHUNK_TIME: Duration = Duration::from_millis(1250);
+/// The TLS record's framing and the chunk header.
+const CHUNK_OVERHEAD_BYTES: usize = 22 + 2;
 /// The bytes of a TCP segment that are not chunk data: TCP timestamps, the TLS record's framing and the chunk header.
-const SEGMENT_OVERHEAD_BYTES: usize = 12 + 22 + 2;
+const SEGMENT_OVERHEAD_BYTES: usize = 12 + CHUNK_OVERHEAD_BYTES;
 /// The same with the IP and TCP headers.
 const PACKET_OVERHEAD_BYTES: usize = SEGMENT_OVERHEAD_BYTES + 40;
 
@@ -94,6 +98,25 @@ impl Window {
     /// The size of a full chunk: a quarter of the window, in whole segments.
     pub fn chunk_bytes(&self) -> usize {
         ((self.size / 4).min(MAX_DATA_BYTES) / self.min_chunk_bytes).max(1) * self.min_chunk_bytes
+    }
+
+    /// The size of a full chunk of file data. Two segments in place of one halve the cost of records and
+    /// acknowledgements, which is 9 % with `Slow`.
+    pub fn file_chunk_bytes(&self) -> usize {
+        let double = 2 * self.min_chunk_bytes + CHUNK_OVERHEAD_BYTES;
+        let bytes_in = |time: Duration| {
+            let bytes = u128::from(self.bytes_per_second.unwrap_or_default()) * time.as_millis() / 1000;
+            usize::try_from(bytes).unwrap_or(usize::MAX)
+        };
+        // The other chunks of the window must keep the link busy while one is being acknowledged.
+        let round_trip_bytes = bytes_in(self.base_round_trip.unwrap_or_default()).saturating_sub(self.base_bytes);
+        let fills_link = self.size.next_multiple_of(double) - double > round_trip_bytes;
+        let is_short = double <= bytes_in(MAX_FILE_CHUNK_TIME);
+        if fills_link && is_short && double <= MAX_DATA_BYTES {
+            self.chunk_bytes().max(double)
+        } else {
+            self.chunk_bytes()
+        }
     }
 
     /// Whether a further chunk may be sent. Always true while no acknowledgement is expected.
@@ -194,6 +217,7 @@ impl Window {
             self.size = usize::try_from(target).unwrap_or(max).clamp(2 * self.min_chunk_bytes, max);
             self.size = self.size.min(self.slow_link_size(base).unwrap_or(max));
         }
+        tracing::trace!(?sample, ?request, ?base, self.base_bytes, ?self.slow_segment_time, self.size, "acknowledged");
         Some(request.bytes)
     }
 
@@ -233,12 +257,14 @@ mod tests {
         now: Instant,
         busy_until: Instant,
         acks: VecDeque<Instant>,
+        chunk_bytes: fn(&Window) -> usize,
     }
 
     impl Saturated {
         fn new(segment_bytes: u16) -> Self {
             let now = Instant::now();
-            Self { window: Window::new(segment_bytes, now), now, busy_until: now, acks: VecDeque::new() }
+            let window = Window::new(segment_bytes, now);
+            Self { window, now, busy_until: now, acks: VecDeque::new(), chunk_bytes: Window::chunk_bytes }
         }
 
         /// Returns the percentage of the link that was used, and the longest time that a chunk spent in its queue.
@@ -246,7 +272,7 @@ mod tests {
             let (start, mut busy, mut max_queue) = (self.now, Duration::ZERO, Duration::ZERO);
             while self.now < start + duration {
                 while self.window.is_open() {
-                    let bytes = self.window.chunk_bytes();
+                    let bytes = (self.chunk_bytes)(&self.window);
                     let transmission = Duration::from_secs(bytes as u64) / bytes_per_second;
                     max_queue = max_queue.max(self.busy_until.saturating_duration_since(self.now));
                     self.busy_until = self.busy_until.max(self.now) + transmission;
@@ -281,6 +307,16 @@ mod tests {
             assert!(used >= 90 && queue.as_millis() <= max_queue_ms, "{rate} B/s: {used} %, {queue:?}");
             let measured = link.window.estimate().bytes_per_second.unwrap();
             assert!(measured.abs_diff(rate.into()) <= u64::from(rate / 10 + 1), "{measured} of {rate} B/s");
+        }
+    }
+
+    #[test]
+    fn file_chunks_span_two_segments_only_where_the_link_stays_busy_and_responsive() {
+        for (rate, round_trip_ms, expected) in [(1000, 600, 1024), (1000, 3000, 1024), (260, 4000, 500)] {
+            let mut link = Saturated { chunk_bytes: Window::file_chunk_bytes, ..Saturated::new(536) };
+            let (used, _) = link.run(rate, Duration::from_millis(round_trip_ms), Duration::from_mins(10));
+            assert!(used >= 95, "{rate} B/s: {used} %");
+            assert_eq!(link.window.file_chunk_bytes(), expected, "{rate} B/s");
         }
     }
 

@@ -74,7 +74,8 @@ impl Side {
     }
 
     fn push(&self, body: &str, priority: Priority) {
-        self.output.as_ref().unwrap().send(Buffer { xml: message(self.index, body).into(), priority }).unwrap();
+        let buffer = Buffer { xml: message(self.index, body).into(), priority, has_more: false };
+        self.output.as_ref().unwrap().send(buffer).unwrap();
     }
 
     async fn receive(&mut self, count: usize) -> String {

@@ -4,6 +4,8 @@ use super::*;
 
 const IDLE_DIAL_DELAY: Duration = Duration::from_secs(10);
 const NOW: Duration = Duration::from_secs(100);
+/// A buffer after which its node has more chat.
+const BACKLOG: &str = "<backlog/>";
 
 /// The nodes of one site. The index of a node is its incarnation.
 struct Nodes {
@@ -54,7 +56,7 @@ impl Nodes {
 
     /// Offers one buffer, and returns whether the route has taken it.
     fn write_as(&mut self, node: usize, priority: Priority, xml: &'static str) -> bool {
-        let mut buffer = (!xml.is_empty()).then(|| Buffer { xml: xml.into(), priority });
+        let mut buffer = (!xml.is_empty()).then(|| Buffer { xml: xml.into(), priority, has_more: xml == BACKLOG });
         self.peers[node].flush(|demand| buffer.take_if(|_| demand.accepts(priority)));
         self.settle();
         buffer.is_none()
@@ -198,4 +200,39 @@ fn a_peer_that_answered_in_xml_is_dialled_for_output_after_a_reset_or_much_later
     assert!(peer.wants_idle_dial(NOW + XML_REDIAL_DELAY));
     peer.on_xml_closed(&CloseReason::Error { condition: StreamCondition::Reset, explanation: String::new() }, NOW);
     assert!(peer.wants_idle_dial(NOW));
+}
+
+#[test]
+fn files_wait_for_the_chat_of_all_nodes_and_then_take_turns() {
+    let mut nodes = Nodes::new(2);
+    let rank = Rank::new(1, 0);
+    let mut output = nodes.peers[0].adopt(rank, false, NOW).unwrap();
+    nodes.settle();
+    let mut request = |nodes: &mut Nodes| {
+        nodes.peers[0].on_writable(rank, 100);
+        nodes.write_as(0, Priority::File, "<own/>");
+        output.try_recv().map(|buffer| buffer.xml).unwrap_or_default()
+    };
+    assert!(nodes.write_as(1, Priority::File, "<relayed/>"));
+    for _ in 0..2 {
+        assert!(nodes.write(1, BACKLOG), "chat passes the file of its own node");
+        assert_eq!(request(&mut nodes), BACKLOG);
+        assert_eq!(request(&mut nodes), "", "the holder waits for the rest of the backlog");
+    }
+    assert!(!nodes.write_as(1, Priority::File, "<next/>"));
+    for expected in ["<own/>", "<relayed/>", "<own/>"] {
+        assert_eq!(request(&mut nodes), expected);
+    }
+    assert!(nodes.write_as(1, Priority::File, "<next/>"));
+}
+
+#[test]
+fn files_continue_after_a_node_with_a_backlog_has_died() {
+    let mut nodes = Nodes::new(2);
+    let _output = nodes.peers[0].adopt(Rank::new(1, 0), false, NOW);
+    nodes.settle();
+    assert!(nodes.write(1, BACKLOG));
+    nodes.peers[0].on_disconnected(Incarnation(1), NOW);
+    nodes.peers[0].on_writable(Rank::new(1, 0), 100);
+    assert!(nodes.write_as(0, Priority::File, "<file/>"));
 }
