@@ -12,6 +12,7 @@ use warren_admin::{Error, ErrorKind, Reply};
 use warren_store::{Reader, StoreError};
 
 pub use self::export::Export;
+pub(crate) use self::export::files::FileRecord;
 pub use self::log::RoomLog;
 pub use self::rooms::Catalog;
 use crate::store::{StoreUrl, queries};

@@ -19,9 +19,10 @@ use warren_model::{Batch, Completion, Epoch, Lane, Path, Query, Shard};
 use warren_node::Input;
 use warren_node::host::Epochs;
 use warren_room::{ReadId, Site, stored_config, undeclared_retention};
+use warren_store::files::Sweeper;
 use warren_store::{
-    Backend, Indexer, Limits, Ownership, Purger, Reader, Readers, RoomSummary, SearchIndex, SubmitError, Submitter,
-    Trimmer, Work, Writer,
+    Backend, Indexer, Limits, Ownership, Purger, Reader, Readers, RoomSummary, SubmitError, Submitter, Trimmer, Work,
+    Writer,
 };
 
 use self::logged::Logged;
@@ -42,12 +43,13 @@ const PURGE_INTERVAL: Duration = Duration::from_secs(5);
 /// Time between two checks that the store is writable and has space, which matter while no room writes.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The threads that access the store: they read, write, index, enforce retention and purge destroyed rooms.
+/// The threads that access the store: they read, write, index, enforce retention and purge rooms and files.
 pub struct Store {
     lane: Lane,
     trimmer: Trimmer,
     purger: Purger,
     indexer: Option<Indexer>,
+    sweeper: Option<Sweeper>,
     deletions: Arc<DeletionTotals>,
     /// The shards (groups of rooms) that this node owns. `trimmer` enforces retention only in those rooms.
     owned: Arc<Mutex<Epochs>>,
@@ -75,13 +77,14 @@ pub struct Store {
 pub struct WriterDied;
 
 impl Store {
-    /// Starts the threads for the rooms of `domain`. Also returns the channel that receives their results.
+    /// Starts the threads for the rooms of `domain`. Also returns the channel that receives their results. The
+    /// threads for the search index and for files connect to `url`, and do not run without it.
     ///
     /// # Errors
     /// If a thread cannot start or a connection cannot be opened.
     pub fn start(
         store: Box<dyn Backend>,
-        index: Option<SearchIndex>,
+        url: Option<&StoreUrl>,
         lane: Lane,
         domain: &str,
         health: Arc<Health>,
@@ -140,8 +143,12 @@ impl Store {
         let epochs = owned.clone();
         // Only one node should purge destroyed rooms. The owner of shard 0 does it, but any fixed shard would do.
         let owns_first_shard = move || epochs.lock().unwrap_or_else(PoisonError::into_inner).of(Shard(0)).is_some();
-        let purger = Purger::start(purge_reader, submitter.clone(), PURGE_INTERVAL, owns_first_shard)
+        let purger = Purger::start(purge_reader, submitter.clone(), PURGE_INTERVAL, owns_first_shard.clone())
             .context("cannot start the thread that purges destroyed rooms")?;
+        let files = url.map(StoreUrl::files).transpose()?;
+        let sweeper = files.map(|files| Sweeper::start(files, clock::wall, owns_first_shard)).transpose();
+        let sweeper = sweeper.context("cannot start the thread that deletes ended files")?;
+        let index = url.map(StoreUrl::search_index).transpose()?;
         let indexer = index.map(|index| Indexer::start(index, domain.to_owned())).transpose();
         let indexer = indexer.context("cannot start the thread that updates the search index")?;
         let queued = VecDeque::new();
@@ -151,6 +158,7 @@ impl Store {
                 trimmer,
                 purger,
                 indexer,
+                sweeper,
                 deletions,
                 owned,
                 site,
@@ -258,6 +266,9 @@ impl Store {
         self.purger.stop();
         if let Some(indexer) = self.indexer {
             indexer.stop();
+        }
+        if let Some(sweeper) = self.sweeper {
+            sweeper.stop();
         }
         let backend = self.writer.stop();
         self.readers.stop();

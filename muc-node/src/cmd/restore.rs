@@ -4,6 +4,7 @@
 //! The whole file is validated before the store is opened, and the room is written atomically.
 
 mod archive;
+mod files;
 mod input;
 
 use std::collections::HashSet;
@@ -30,6 +31,7 @@ use crate::store::offline::{Offline, Target};
 use crate::store::queries::{load_room, next_page};
 use crate::store::staging::{self, StagedRoom};
 use archive::Archive;
+use files::{Files, is_file_kind};
 
 /// The arguments of `restore`.
 #[derive(Clone, Debug, Args)]
@@ -119,6 +121,10 @@ pub fn run(args: &RestoreArgs, out: &mut impl Write) -> anyhow::Result<()> {
     let file = File::open(&args.from).with_context(|| format!("cannot open {path}"))?;
     let archive = Archive::read(input::records(file), room, args.source_room.as_ref())
         .with_context(|| format!("nothing was restored from {path}"))?;
+    ensure!(
+        !archive.files.has_data() || args.from.is_file(),
+        "{path} contains files and has to be read twice: save the export in a regular file first"
+    );
 
     let mut store = Target::create(&args.store, args.dry_run)?;
     let declarations = Declarations::load(store.reader(), args.manifests.as_deref(), args.depth)?;
@@ -144,7 +150,10 @@ pub fn run(args: &RestoreArgs, out: &mut impl Write) -> anyhow::Result<()> {
     staging::remove_abandoned(&mut store)?;
     match &mut store {
         Target::Exclusive(store) => {
-            write(store, room, archive, retention, replaced)?;
+            if archive.file_ids().next().is_some() {
+                release_file_ids(store, &args.store, &archive, replaced)?;
+            }
+            write(store, room, archive, &args.from, retention, replaced)?;
             writeln!(out, "Restored {room}.")?;
         }
         Target::ReadOnly(_) => writeln!(out, "Dry run: nothing was written.")?,
@@ -209,10 +218,43 @@ fn retention_warning(archive: &Archive, retention: &Retention, service_is_known:
     }
 }
 
+/// Deletes the files of destroyed rooms and of the `replaced` room, because a store holds each id only once.
+fn release_file_ids(
+    store: &mut Offline,
+    url: &StoreUrl,
+    archive: &Archive,
+    replaced: Option<RoomId>,
+) -> anyhow::Result<()> {
+    store.purge_destroyed_rooms()?;
+    let mut files = url.files()?;
+    for id in archive.file_ids() {
+        if replaced.is_some() && files.get(id)?.is_some_and(|file| file.room == replaced) {
+            files.remove(id)?;
+        }
+    }
+    Ok(files.purge(clock::wall())?)
+}
+
+/// Reads the export again, and stores the data of the room `source`. The store ignores data that has no reserved space.
+fn write_file_data(room: &mut StagedRoom<'_>, export: &Path, source: &BareJid) -> anyhow::Result<Files> {
+    let mut files = Files::default();
+    for record in input::records(File::open(export)?) {
+        let object = record?.object;
+        if object["room"] == source.as_str()
+            && object["kind"].as_str().is_some_and(is_file_kind)
+            && let Some(row) = files.add(&object)?
+        {
+            room.add(row)?;
+        }
+    }
+    Ok(files)
+}
+
 fn write(
     store: &mut Offline,
     jid: &BareJid,
     archive: Archive,
+    export: &Path,
     retention: Retention,
     replaced: Option<RoomId>,
 ) -> anyhow::Result<()> {
@@ -226,6 +268,13 @@ fn write(
         if let Some(key) = entry.dedup_key {
             room.add(Row::FmucKey(FmucKeyRow { seq, ..key }))?;
         }
+        for row in entry.files.iter().flat_map(|id| archive.files.rows(*id, &archive.source, seq)) {
+            room.add(row)?;
+        }
+    }
+    if archive.files.has_data() {
+        let written = write_file_data(&mut room, export, &archive.source)?;
+        ensure!(written.matches(&archive.files), "{} changed during the restore: repeat it", export.display());
     }
     room.commit(replaced)
 }

@@ -294,8 +294,7 @@ async fn start_node(
         occupied_rooms = stored.occupied.len(),
         "the store is open"
     );
-    let index = args.store.search_index()?;
-    let threads = store::Store::start(opened.backend, Some(index), opened.lane, &domain, health.clone())?;
+    let threads = store::Store::start(opened.backend, Some(&args.store), opened.lane, &domain, health.clone())?;
     let mut requests = Vec::new();
     let node = Node::new(&domain, settings, stored, clock::now(), &mut requests);
     let mut driver = Driver::new(node, requests, threads, calls, health.clone(), metrics.clone())?;

@@ -1,27 +1,31 @@
 //! Exports the stored data of a room, or of a user in all rooms.
 
+pub(super) mod files;
+
 use std::collections::{BTreeMap, BTreeSet, btree_set};
 
 use jid::BareJid;
 use serde::Serialize;
 use warren_admin::{Error, ErrorKind, Progress, Reply};
+use warren_model::files::{FileId, FileQuery};
 use warren_model::{Affiliation, AffiliationRow, Ban, LogRow, RoomConfig, RoomId, Seq};
 use warren_room::ids::Keys;
 use warren_room::payload::Payload;
 use warren_room::stored_config;
 use warren_store::Reader;
 
+use self::files::Queue;
 use super::entry::Entry;
 use super::{Listing, domain, no_such_room, store_error};
 use crate::args::ensure_single_user;
 use crate::store::StoreUrl;
-use crate::store::queries::{Author, all_rooms, imported_occupant_id, load_room, next_page};
+use crate::store::queries::{Author, all_rooms, imported_occupant_id, load_room, next_page, uploads};
 
 /// The number of rooms between two progress reports.
 const PROGRESS_STEP_ROOMS: usize = 100;
 
-/// One line of the export. The record's `kind` field is `room`, `affiliation`, `hat` (XEP-0317) or the kind of a log
-/// entry.
+/// One line of the export. The record's `kind` field is `room`, `affiliation`, `hat` (XEP-0317), `file`, `data` or the
+/// kind of a log entry.
 #[derive(Serialize)]
 struct Line<'a, T> {
     room: &'a BareJid,
@@ -69,6 +73,8 @@ struct LogRecord {
     /// The element that clients see in place of a retracted message.
     #[serde(skip_serializing_if = "Option::is_none")]
     tombstone: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    files: Vec<FileId>,
 }
 
 /// An export in progress. It yields one `Record` for each line.
@@ -81,6 +87,7 @@ pub struct Export {
     total_rooms: usize,
     remaining_rooms: btree_set::IntoIter<BareJid>,
     current: Option<RoomExport>,
+    queue: Queue,
     has_records: bool,
     /// The number of messages that have one of the user's nicknames, but no known author.
     unattributed: usize,
@@ -97,6 +104,13 @@ impl Export {
         let domain = domain(store)?;
         let is_user = jid.domain().as_str() != &*domain;
         let rooms = if is_user { all_rooms(store, &domain).map_err(store_error)? } else { [jid.clone()].into() };
+        // An unposted upload has no room, so its records name the service's domain.
+        let mut queue = Queue::default();
+        if is_user && let Ok(service) = BareJid::new(&domain) {
+            for file in uploads(store, jid).map_err(store_error)?.iter().filter(|file| file.room.is_none()) {
+                queue.push_file(&service, file);
+            }
+        }
         Ok(Self {
             url: url.clone(),
             domain,
@@ -105,6 +119,7 @@ impl Export {
             total_rooms: rooms.len(),
             remaining_rooms: rooms.into_iter(),
             current: None,
+            queue,
             has_records: false,
             unattributed: 0,
             finished: false,
@@ -184,10 +199,13 @@ impl Export {
 
 impl Listing for Export {
     fn next_page(&mut self, store: &mut dyn Reader) -> Result<Option<Vec<Reply>>, Error> {
+        if let Some(records) = self.queue.next_page(store).map_err(store_error)? {
+            self.has_records |= !records.is_empty();
+            return Ok(Some(records));
+        }
         if let Some(room) = &mut self.current {
-            if let Some(records) = room.next_records(store, self.is_user.then_some(&self.subject))? {
-                self.has_records |= !records.is_empty();
-                return Ok(Some(records));
+            if room.queue_page(store, self.is_user.then_some(&self.subject), &mut self.queue)? {
+                return self.next_page(store);
             }
             self.unattributed += room.unattributed_messages();
             self.current = None;
@@ -221,20 +239,29 @@ struct RoomExport {
 }
 
 impl RoomExport {
-    /// Reads the next page of the room log. With `user`, only that user's entries are returned.
-    fn next_records(&mut self, store: &mut dyn Reader, user: Option<&BareJid>) -> Result<Option<Vec<Reply>>, Error> {
-        let Some(rows) = next_page(store, self.id, &mut self.after).map_err(store_error)? else { return Ok(None) };
+    /// Queues the next page of the room log, or only the entries of `user` in it. Returns `false` at the end.
+    ///
+    /// Files precede their messages, so that a truncated export has the files of all its messages.
+    fn queue_page(&mut self, store: &mut dyn Reader, user: Option<&BareJid>, queue: &mut Queue) -> Result<bool, Error> {
+        let after = self.after;
+        let Some(rows) = next_page(store, self.id, &mut self.after).map_err(store_error)? else { return Ok(false) };
+        let files =
+            store.files(FileQuery::Posted { room: self.id, after, through: self.after }).map_err(store_error)?;
         let author = user.map(|user| Author::new(user, Some(&self.config)));
         let mut records = Vec::new();
         for row in rows {
             if author.as_ref().is_none_or(|author| author.wrote(&row)) {
+                for file in files.iter().filter(|file| file.seq == Some(row.seq)) {
+                    queue.push_file(&self.jid, file);
+                }
                 records.push(line(&self.jid, log_record(&row, &self.keys)));
                 self.nicks.insert(row.nick);
             } else if row.jid.is_none() && imported_occupant_id(&row).is_none() {
                 *self.unattributed.entry(row.nick).or_default() += 1;
             }
         }
-        Ok(Some(records))
+        queue.push_records(records);
+        Ok(true)
     }
 
     fn unattributed_messages(&self) -> usize {
@@ -256,7 +283,8 @@ fn log_record(row: &LogRow, keys: &Keys) -> LogRecord {
             by: message.origin,
             lang: message.lang,
             tombstone: message.retracted.map(|tombstone| text(&tombstone)),
+            files: message.files,
         },
-        _ => LogRecord { entry, xml: None, by: None, lang: None, tombstone: None },
+        _ => LogRecord { entry, xml: None, by: None, lang: None, tombstone: None, files: Vec::new() },
     }
 }

@@ -14,7 +14,7 @@ use warren_store::{DESTROYED_DOMAIN, Reader, StoreError};
 
 use super::StoreUrl;
 use super::offline::{Offline, Target};
-use super::queries::{all_rooms, domain, load_room, next_page, rooms, service};
+use super::queries::{all_rooms, domain, load_room, next_page, rooms, service, uploads};
 use super::staging::{self, STAGING_DOMAIN};
 use crate::args::ensure_single_user;
 use crate::{accounts, clock};
@@ -34,6 +34,7 @@ pub fn run(
         if dry_run { Target::ReadOnly(url.reader()?) } else { Target::Exclusive(Offline::open(url, false)?) };
     let domain = domain(store.reader())?;
     let mut totals = Totals::default();
+    totals.add_uploads(uploads(store.reader(), user)?.len());
     let user_site = UserSite::of(store.reader(), user)?;
     for room in all_rooms(store.reader(), &domain)? {
         let Some(mut found) = erase_from_room(&mut store, &room, user, user_site)? else { continue };
@@ -51,6 +52,7 @@ pub fn run(
     totals.ensure_user(user, &domain)?;
     if !dry_run {
         accounts::erase_waiting_copies(&mut url.accounts()?, user)?;
+        delete_files(url, user)?;
         // The terms of deleted entries would otherwise wait for the next node.
         let mut index = url.search_index()?;
         for room in index.stale_rooms()? {
@@ -60,6 +62,13 @@ pub fn run(
     totals.add_account(erase_from_account(url, store.reader(), user, dry_run)?);
     let is_banned = store.reader().service_bans()?.get(user).is_some();
     emit(Reply::Outcome(totals.outcome(user, leftover_rooms, is_banned, dry_run)))
+}
+
+/// Deletes the user's uploads, and the files that have ended with erased messages. Blocks.
+pub fn delete_files(url: &StoreUrl, user: &BareJid) -> anyhow::Result<()> {
+    let mut files = url.files()?;
+    files.remove_uploads(user)?;
+    Ok(files.purge(clock::wall())?)
 }
 
 /// Erases the data of a direct user's account, or only counts it. Returns `None` if `user` has no account.
@@ -144,12 +153,19 @@ pub fn survey(
 pub struct Totals {
     rooms: u64,
     entries: u64,
+    uploads: usize,
     changed: bool,
     /// The number of erased items in the user's account. `None` unless the user is a direct user.
     account_items: Option<usize>,
 }
 
 impl Totals {
+    /// Adds the number of files that the user has uploaded to this site.
+    pub fn add_uploads(&mut self, count: usize) {
+        self.uploads = count;
+        self.changed |= count > 0;
+    }
+
     /// Adds the result of erasing the data of the user's account.
     pub fn add_account(&mut self, items: Option<usize>) {
         self.account_items = items;
@@ -197,6 +213,9 @@ impl Totals {
                 "Bookmarks, profile data and waiting messages of the account: {items}, which {are} erased. The account \
                  and its credentials stay until `account delete`."
             ));
+        }
+        if self.uploads > 0 {
+            lines.push(format!("Uploaded files: {}, which {are} deleted.", self.uploads));
         }
         if leftover_rooms > 0 {
             lines.push(format!(

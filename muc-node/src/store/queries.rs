@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::Context;
 use jid::BareJid;
+use warren_model::files::{FileQuery, FileRow};
 use warren_model::{
     Address, AffiliationRow, Body, BodySummary, LoadLimits, LogRow, Object, Query, QueryResult, RoomId, RoomInstance,
     RoomRow, RoomRows, RoomSummary, Secret, Seq, ServiceConfig,
@@ -107,6 +108,22 @@ fn rows_from_declaration(object: Object) -> Option<RoomRows> {
     };
     let affiliation = |(jid, value)| AffiliationRow { managed: true, ..AffiliationRow::new(jid, value) };
     Some(RoomRows { affiliations: config.affiliations.into_iter().map(affiliation).collect(), ..RoomRows::empty(room) })
+}
+
+/// Lists the files that a user has uploaded to this site.
+///
+/// # Errors
+/// When the store cannot be read.
+pub fn uploads(store: &mut dyn Reader, user: &BareJid) -> Result<Vec<FileRow>, StoreError> {
+    let mut all: Vec<FileRow> = Vec::new();
+    loop {
+        let after = all.last().map(|file| file.id);
+        let page = store.files(FileQuery::Uploads { uploader: user.clone(), after, max: PAGE_SIZE })?;
+        if page.is_empty() {
+            return Ok(all);
+        }
+        all.extend(page);
+    }
 }
 
 /// Reads the next page of a room log and advances `after`. Returns `None` at the end of the log.

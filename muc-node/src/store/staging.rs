@@ -4,6 +4,7 @@
 
 use anyhow::Context;
 use jid::BareJid;
+use warren_model::files::FileChange;
 use warren_model::{LogRow, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Secret, Seq, UnixMs};
 use warren_room::store_tools;
 
@@ -71,6 +72,9 @@ impl<'a> StagedRoom<'a> {
 
     /// Adds a row that is not part of the room log.
     pub fn add(&mut self, row: Row) -> anyhow::Result<()> {
+        if let Row::File(_, FileChange::Chunk { data, .. }) = &row {
+            self.pending_bytes += data.len();
+        }
         self.pending.push(row);
         if self.pending.len() >= MAX_TRANSACTION_ROWS || self.pending_bytes >= MAX_TRANSACTION_BYTES {
             self.pending_bytes = 0;

@@ -12,10 +12,11 @@ use clap::error::ErrorKind;
 use clap::{Arg, Command};
 use warren_room::search::terms_of;
 use warren_store::accounts::AccountStore;
+use warren_store::files::FileStore;
 use warren_store::{Options, Postgres, PostgresOptions, PostgresReader, Reader, SearchIndex, SqliteReader, StoreError};
 
-/// How long a node that vanishes during an account transaction blocks those of the other nodes. It is below their
-/// statement timeout.
+/// How long a node that vanishes during a transaction on accounts or files blocks those of the other nodes. It is
+/// below their statement timeout.
 const ACCOUNT_IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The location of a store.
@@ -138,6 +139,22 @@ impl StoreUrl {
                 PostgresOptions { idle_timeout: ACCOUNT_IDLE_TIMEOUT, ..PostgresOptions::default() },
             ),
         }
+    }
+
+    /// A connection to the store's file tables. It is opened on first use.
+    ///
+    /// # Errors
+    /// If the PostgreSQL connection string is invalid.
+    pub fn files(&self) -> anyhow::Result<FileStore> {
+        Ok(match self {
+            Self::Sqlite { path, max_pages } => {
+                FileStore::sqlite(path, Options { max_pages: *max_pages, ..Options::default() })
+            }
+            Self::Postgres(dsn) => FileStore::postgres(
+                dsn,
+                PostgresOptions { idle_timeout: ACCOUNT_IDLE_TIMEOUT, ..PostgresOptions::default() },
+            )?,
+        })
     }
 
     /// Returns a connection to the store's search index, which connects on first use.

@@ -10,6 +10,7 @@ pub mod config;
 pub mod conversation;
 pub mod defaults;
 pub mod fault;
+pub mod files;
 pub mod gcra;
 pub mod groups;
 pub mod ids;
@@ -27,9 +28,10 @@ pub use ban::{Ban, ServiceBans};
 pub use cluster::{Assignment, Claim, ClusterView, NodeRow, NodeState, Owner};
 pub use config::{
     Affiliation, Anonymity, ClientLimits, ClientsConfig, ComponentConfig, Contacts, DeclaredAccount, FederationConfig,
-    Guests, Hat, History, OidcConfig, OutagePolicy, OwnersConfig, PrivateMessages, ProxyConfig, RemoteMembers,
-    Retention, RoomClients, RoomConfig, RoomCreation, S2sConfig, ScramCredentials, ScramKeys, ServiceConfig,
-    ServiceTimers, Staff, Transport, Uplink, UrgentPolicy, UrgentPosts, UrgentSenders, UserCreated, Webhook,
+    FilesConfig, Guests, Hat, History, OidcConfig, OutagePolicy, OwnersConfig, PeerFiles, PrivateMessages, ProxyConfig,
+    RemoteMembers, Retention, RoomClients, RoomConfig, RoomCreation, S2sConfig, ScramCredentials, ScramKeys,
+    ServiceConfig, ServiceTimers, Staff, Transport, Uplink, UrgentPolicy, UrgentPosts, UrgentSenders, UserCreated,
+    Webhook,
 };
 pub use defaults::{Defaults, Unset};
 pub use groups::{GUEST_PREFIX, Group, Groups};

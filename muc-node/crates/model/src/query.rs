@@ -7,6 +7,7 @@ use jid::BareJid;
 
 use crate::backlog::{DeletedBacklog, Owed};
 use crate::config::Retention;
+use crate::files::{FileQuery, FileRow, Usage};
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
 use crate::object::{Object, ObjectSummary};
 use crate::rows::{LogRow, PeeringRow, RoomRows, Tombstone};
@@ -145,6 +146,8 @@ pub enum Query {
     Defaults,
     /// The bans that apply to all rooms. Returns [`QueryResult::ServiceBans`].
     ServiceBans,
+    /// Files and their data.
+    File(FileQuery),
 }
 
 /// The result of a [`Query`]. It is read from one consistent snapshot of committed data.
@@ -192,6 +195,19 @@ pub enum QueryResult {
     Defaults(crate::Defaults),
     /// The bans that apply to all rooms.
     ServiceBans(crate::ServiceBans),
+    /// The records of files.
+    Files(Vec<FileRow>),
+    /// A file with a part of its data.
+    FileData {
+        /// `None` if the file is unknown, has ended or belongs to another room.
+        file: Option<Box<FileRow>>,
+        /// Shorter than requested only at the end of the stored data.
+        data: Vec<u8>,
+    },
+    /// The space that files use.
+    FileUsage(Usage),
+    /// The key for the ids of uploads.
+    FileKey(crate::Secret),
 }
 
 /// A reference to a position in a room's archive.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::tombstone::Tombstone;
 use crate::config::Affiliation;
+use crate::files::{FileChange, FileId};
 use crate::ids::{Epoch, Incarnation, RoomId, RoomInstance, Secret, Seq};
 use crate::time::UnixMs;
 
@@ -415,6 +416,8 @@ pub enum Row {
     /// Removes the room's [`Undelivered`] record for this remote domain. The room does not wait for the commit. If the
     /// write is lost, the only effect is that the domain receives those log entries again.
     Delivered(Box<str>),
+    /// Changes a file of the room. It must not be written lazily, because the order of the changes matters.
+    File(FileId, FileChange),
 }
 
 /// The newest entries of a room log, which may not have reached a remote domain. The node that previously hosted the

@@ -86,7 +86,7 @@ impl Node {
     /// Creates a node for `domain`. Rooms are partitioned into shards. A standalone node owns all shards from the
     /// start. A cluster member owns none until an [`Input::View`] assigns them.
     pub fn new(domain: &str, settings: Settings, stored: StoredState, now: Now, requests: &mut Vec<Request>) -> Self {
-        let config = ConfigState::new(domain, stored.registry, stored.defaults, stored.bans);
+        let config = ConfigState::new(domain, stored.registry, stored.defaults, stored.bans, stored.file_key);
         let cluster = ClusterState::new(domain, &settings, now);
         let epochs = if settings.standalone { settings.epochs } else { Epochs::none() };
         let (timers, incarnation) = (config.site().timers, cluster::ping_tag(settings.me));

@@ -2,7 +2,7 @@
 
 use jid::BareJid;
 use warren_control::Registry;
-use warren_model::{Defaults, ObjectSummary, ServiceBans};
+use warren_model::{Defaults, ObjectSummary, Secret, ServiceBans};
 use warren_store::{Reader, StoreError};
 
 /// The state that is read from the store before a node starts. Empty rooms are not included, because they are loaded on
@@ -17,6 +17,8 @@ pub struct StoredState {
     pub defaults: Defaults,
     /// The bans that apply to all rooms.
     pub bans: ServiceBans,
+    /// The key for the ids of uploads.
+    pub file_key: Secret,
 }
 
 impl StoredState {
@@ -31,6 +33,7 @@ impl StoredState {
             registry: build_registry(store.objects()?),
             defaults: store.defaults()?,
             bans: store.service_bans()?,
+            file_key: store.file_key()?,
             occupied: Vec::new(),
         })
     }

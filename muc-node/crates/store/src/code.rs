@@ -1,5 +1,6 @@
 //! Numeric codes for stored enums. They are part of the stored format, so existing codes must never change.
 
+use warren_model::files::{FileState, Variant};
 use warren_model::{Affiliation, Direction, Flavour, LogKind, Notify, ObjectKind, PeeringState, Role};
 
 use crate::accounts::{AccountKind, CredentialKind};
@@ -35,6 +36,11 @@ codes! {
     ObjectKind { MucService = 1, FederationPeer = 2, FederatedRoom = 3 }
     AccountKind { Local = 0, Declared = 1, Oidc = 2, Guest = 3 }
     CredentialKind { Password = 0, AppPassword = 1, Session = 2 }
+    Variant { Preview = 0, Reduced = 1, Original = 2 }
+    FileState {
+        Reserved = 0, Uploading = 1, Complete = 2, Waiting = 3, Requested = 4, OnRequest = 5, OverQuota = 6,
+        Unavailable = 7,
+    }
 }
 
 impl Code for LogKind {

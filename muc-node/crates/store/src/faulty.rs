@@ -13,6 +13,8 @@
 
 use std::collections::BTreeMap;
 
+use jid::BareJid;
+use warren_model::files::{FileId, Manifest, Variant};
 use warren_model::{Batch, Lane, Path, UnixMs};
 
 use crate::{Cluster, CommitError, Incarnation, Model, Ownership, Resolved, Work};
@@ -49,6 +51,11 @@ impl FaultyStore {
     /// Returns the durable state, which serves all reads.
     pub fn durable(&self) -> &Model {
         &self.durable
+    }
+
+    /// See [`Model::upload`].
+    pub fn upload(&mut self, id: FileId, uploader: &BareJid, manifest: Manifest, variants: &[(Variant, &[u8])]) {
+        self.durable.upload(id, uploader, manifest, variants);
     }
 
     /// Reverts the store to an earlier state, like a restored backup or a failover to a lagging standby. Transactions

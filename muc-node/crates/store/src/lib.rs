@@ -5,6 +5,7 @@
 //! The store holds rooms with their occupants, affiliations, federation state and one log each. It also holds the
 //! configuration objects, and records which log entries have been delivered. Payloads are opaque bytes: this crate
 //! never parses XML. The accounts of direct users are in the same database, and have their own interface ([`accounts`]).
+//! So do uploads and downloads ([`files`]).
 //!
 //! # Writes
 //!
@@ -39,8 +40,10 @@
 
 use jid::BareJid;
 use warren_model::backlog::Owed;
+use warren_model::files::{FileId, FileQuery, FileRow, Usage, Variant};
 use warren_model::{
-    Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, PeeringRow, RoomId, RoomRows, Seq, ServiceBans, UnixMs,
+    Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, PeeringRow, RoomId, RoomRows, Secret, Seq, ServiceBans,
+    UnixMs,
 };
 
 pub mod accounts;
@@ -50,6 +53,7 @@ pub mod code;
 pub mod conformance;
 mod error;
 mod faulty;
+pub mod files;
 mod growth;
 mod holds;
 mod memory;
@@ -179,6 +183,27 @@ pub trait Reader: Send {
     /// Reads the bans that apply to all rooms ([`Query::ServiceBans`]).
     fn service_bans(&mut self) -> Result<ServiceBans, StoreError> {
         answer!(self, Query::ServiceBans, QueryResult::ServiceBans(bans) => bans)
+    }
+
+    /// Runs one of the queries that return [`QueryResult::Files`].
+    fn files(&mut self, query: FileQuery) -> Result<Vec<FileRow>, StoreError> {
+        answer!(self, Query::File(query), QueryResult::Files(files) => files)
+    }
+
+    /// Reads a part of a file, whichever room it belongs to ([`FileQuery::Read`]).
+    fn file_data(&mut self, id: FileId, variant: Variant, offset: u64, max: usize) -> Result<Vec<u8>, StoreError> {
+        let query = FileQuery::Read { room: None, id, variant, offset, max };
+        answer!(self, Query::File(query), QueryResult::FileData { data, .. } => data)
+    }
+
+    /// Reads how much space the files use ([`FileQuery::Usage`]).
+    fn file_usage(&mut self) -> Result<Usage, StoreError> {
+        answer!(self, Query::File(FileQuery::Usage), QueryResult::FileUsage(usage) => usage)
+    }
+
+    /// Reads the key for the ids of uploads ([`FileQuery::Key`]).
+    fn file_key(&mut self) -> Result<Secret, StoreError> {
+        answer!(self, Query::File(FileQuery::Key), QueryResult::FileKey(key) => key)
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use jid::BareJid;
+use warren_model::files::{FileId, Manifest, Variant};
 use warren_model::{Batch, Lane, Path, UnixMs};
 
 use crate::{
@@ -21,6 +23,11 @@ impl Memory {
     /// Returns a copy of the current state.
     pub fn snapshot(&self) -> Model {
         self.model().clone()
+    }
+
+    /// See [`Model::upload`].
+    pub fn upload(&self, id: FileId, uploader: &BareJid, manifest: Manifest, variants: &[(Variant, &[u8])]) {
+        self.model().upload(id, uploader, manifest, variants);
     }
 
     /// Reverts the store to an earlier state, like a failover to a lagging standby.

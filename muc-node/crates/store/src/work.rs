@@ -1,6 +1,7 @@
 //! The work items that make up a group commit.
 
 use jid::BareJid;
+use warren_model::files::FileChange;
 use warren_model::{
     Ban, Batch, Epoch, Lane, Object, ObjectName, Path, RoomId, RoomWrite, Routed, Row, Seq, Shard, WriteId,
 };
@@ -19,6 +20,7 @@ use warren_model::{
 /// | `Log` | appends | the room is not stored; the position is taken or 0 |
 /// | `UpsertLog` | inserts or replaces, without requiring delivery | the room is not stored; the position is 0 |
 /// | `Delivered` | clears the undelivered position for that domain | never |
+/// | `File` | see [`FileChange`] | never |
 /// | `FmucKey` | inserts, unless present (key: origin, id, digest) | the room is not stored |
 ///
 /// Nodes number the stanzas that they forward to each other. If a forwarded stanza caused an item,
@@ -195,6 +197,7 @@ impl Work {
                 | Row::PeeringGone(_)
                 | Row::Record(_)
                 | Row::RecordGone(_)
+                | Row::File(..)
                 | Row::Delivered(_) => {}
             }
         }
@@ -210,6 +213,7 @@ fn estimated_row_bytes(row: &Row) -> usize {
         Row::Log(l) | Row::UpsertLog(l) => l.payload.len() + 96,
         Row::Vcard(vcard) => vcard.len(),
         Row::Record(r) => r.key.len() + r.body.len(),
+        Row::File(_, FileChange::Chunk { data, checkpoint, .. }) => data.len() + checkpoint.len(),
         _ => 32,
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
+use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 use warren_admin::{Erased, Error, ErrorKind, Outcome, Progress, Reply, SiteErasure};
 use warren_model::RoomId;
@@ -20,8 +21,8 @@ use super::calls::{self, Erasure};
 use super::execute::{in_room, on_owner};
 use crate::admin::api::{Context, Sink};
 use crate::inspect::store_error;
-use crate::store::erase::{Findings, Totals, UserSite, site_progress, survey};
-use crate::store::queries::{all_rooms, rooms};
+use crate::store::erase::{Findings, Totals, UserSite, delete_files, site_progress, survey};
+use crate::store::queries::{all_rooms, rooms, uploads};
 use crate::store::staging::STAGING_DOMAIN;
 
 /// The shortest time between two progress reports.
@@ -44,6 +45,8 @@ pub(super) async fn erase(context: &Arc<Context>, user: &BareJid, dry_run: bool,
     let mut asked = Vec::new();
     let mut eraser = Eraser { context, user, user_site: user_site.await?, out, next_report: Instant::now() };
     let (mut totals, mut sessions) = (Totals::default(), 0);
+    let uploader = user.clone();
+    totals.add_uploads(context.read(move |store| uploads(store, &uploader)).await?.len());
 
     let all = context.read({
         let domain = domain.to_owned();
@@ -74,6 +77,9 @@ pub(super) async fn erase(context: &Arc<Context>, user: &BareJid, dry_run: bool,
     totals.add_account(context.accounts()?.erase(user, dry_run).await?);
     eraser.report_confirmations(asked).await?;
     let leftover_rooms = eraser.delete_leftover_rooms(dry_run).await?;
+    if !dry_run {
+        eraser.delete_files().await?;
+    }
     let is_banned = context.read(|store| store.service_bans()).await?.get(user).is_some();
     Ok(Outcome { sessions, ..totals.outcome(user, leftover_rooms, is_banned, dry_run) })
 }
@@ -161,6 +167,16 @@ impl Eraser<'_> {
             self.report_progress((count - remaining.len()) as u64, count as u64, "destroyed rooms").await;
             sleep(PURGE_POLL_INTERVAL).await;
         }
+    }
+
+    async fn delete_files(&self) -> Result<(), Error> {
+        let url = self.context.store().clone();
+        let user = self.user.clone();
+        let deleted = spawn_blocking(move || delete_files(&url, &user)).await.map_err(anyhow::Error::from).flatten();
+        deleted.map_err(|error| {
+            let message = format!("the user is erased from all rooms, but files remain ({error}): repeat the command");
+            Error::new(ErrorKind::Unavailable, message)
+        })
     }
 
     async fn destroyed_rooms(&self) -> Result<BTreeSet<RoomId>, Error> {

@@ -5,11 +5,13 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use anyhow::{Context, bail, ensure};
 use jid::{BareJid, Jid};
 use serde::Deserialize;
+use warren_model::files::FileId;
 use warren_model::{Epoch, FmucKeyRow, LogKind, LogRow, Seq, UnixMs};
 use warren_room::payload::{Message, Payload};
 use warren_room::{Moderation, moderation_notice, store_tools};
 use warren_xmpp::{Content, El, ns};
 
+use super::files::{Files, is_file_kind};
 use super::input::Record;
 use crate::cmd::plural::counted;
 
@@ -41,6 +43,8 @@ struct ExportedMessage {
     lang: Option<Box<str>>,
     moderated: Option<String>,
     tombstone: Option<String>,
+    #[serde(default)]
+    files: Vec<FileId>,
 }
 
 /// A message or a subject, ready to be stored.
@@ -48,6 +52,7 @@ pub struct Entry {
     pub row: LogRow,
     /// The record that lets the room recognise this message as a duplicate if a federated room sends it again.
     pub dedup_key: Option<FmucKeyRow>,
+    pub files: Vec<FileId>,
     line: usize,
     /// The position in the exported room's log.
     source_seq: Option<u64>,
@@ -65,6 +70,7 @@ pub struct Archive {
     /// The exported room.
     pub source: BareJid,
     pub entries: Vec<Entry>,
+    pub files: Files,
     duplicates: usize,
     other_room_records: usize,
     skipped_kinds: BTreeMap<String, usize>,
@@ -80,6 +86,7 @@ impl Archive {
     ) -> anyhow::Result<Self> {
         let mut source = selected.cloned();
         let mut entries = Entries::default();
+        let mut files = Files::default();
         let (mut users, mut skipped_kinds) = (HashSet::new(), BTreeMap::<String, usize>::new());
         let mut other_room_records = 0;
         for record in records {
@@ -95,6 +102,10 @@ impl Archive {
                     header.room
                 );
                 other_room_records += 1;
+                continue;
+            }
+            if is_file_kind(&header.kind) {
+                files.add(&object).with_context(|| format!("line {line}: invalid file"))?;
                 continue;
             }
             users.insert(header.jid.as_ref().map(Jid::to_bare));
@@ -131,11 +142,15 @@ impl Archive {
         if list.iter().all(|entry| entry.source_seq.is_some()) {
             list.sort_by_key(|entry| entry.source_seq);
         }
-        Ok(Self { source, entries: list, duplicates, other_room_records, skipped_kinds })
+        Ok(Self { source, entries: list, files, duplicates, other_room_records, skipped_kinds })
     }
 
     pub fn ids(&self) -> impl Iterator<Item = &str> {
         self.entries.iter().map(Entry::id)
+    }
+
+    pub fn file_ids(&self) -> impl Iterator<Item = FileId> {
+        self.entries.iter().flat_map(|entry| entry.files.iter().copied())
     }
 
     pub fn summary(&self) -> String {
@@ -143,9 +158,17 @@ impl Archive {
         format!("{} and {}", counted(self.entries.len() - subjects, "message"), counted(subjects, "subject"))
     }
 
-    /// Describes the records that are not restored.
+    /// Describes the files, and the records that are not restored.
     pub fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
+        let (complete, missing): (HashSet<_>, HashSet<_>) = self.file_ids().partition(|id| self.files.is_complete(*id));
+        if !complete.is_empty() {
+            notes.push(format!("includes {}", counted(complete.len(), "file")));
+        }
+        if !missing.is_empty() {
+            notes
+                .push(format!("lacks {}, which users can request from the other site", counted(missing.len(), "file")));
+        }
         if !self.skipped_kinds.is_empty() {
             let kinds: Vec<_> = self.skipped_kinds.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
             notes.push(format!("skipped records that apply only to the other site: {}", kinds.join(", ")));
@@ -218,6 +241,7 @@ impl ExportedMessage {
         let dedup_key =
             origin.clone().map(|origin| FmucKeyRow { origin, id: self.id.clone(), digest, seq: Seq(0), at });
         let (is_retracted, ingress) = (tombstone.is_some(), origin.is_some().then_some(header.room));
+        let files = if is_retracted { Vec::new() } else { self.files };
         let payload = Payload::Message(Message {
             id: self.client_id,
             lang: self.lang,
@@ -225,10 +249,11 @@ impl ExportedMessage {
             retracted: tombstone.map(|tombstone| tombstone.bytes().to_vec().into()),
             early: false,
             written_at: None,
+            files: files.clone(),
             origin,
         });
         let (jid, id, payload) = (header.jid, Some(self.id), payload.encode());
         let row = LogRow { seq: Seq(0), epoch: Epoch(0), kind, at, sent_at, jid, nick, ingress, id, payload };
-        Ok(Entry { row, dedup_key, line, source_seq: self.seq, is_retracted })
+        Ok(Entry { row, dedup_key, files, line, source_seq: self.seq, is_retracted })
     }
 }

@@ -26,7 +26,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::{Applied, ObjectReport, Refused, Registry};
 use warren_model::{
-    Defaults, Incarnation, LoadLimits, Now, Object, ObjectSummary, Query, RoomCreation, ServiceBans, Transport,
+    Defaults, Incarnation, LoadLimits, Now, Object, ObjectSummary, Query, RoomCreation, Secret, ServiceBans, Transport,
 };
 use warren_room::Site;
 
@@ -73,9 +73,15 @@ pub(crate) struct ConfigState {
 }
 
 impl ConfigState {
-    pub(crate) fn new(domain: &str, registry: Registry, defaults: Defaults, bans: ServiceBans) -> Self {
+    pub(crate) fn new(
+        domain: &str,
+        registry: Registry,
+        defaults: Defaults,
+        bans: ServiceBans,
+        file_key: Secret,
+    ) -> Self {
         Self {
-            site: Arc::new(build_site(&registry, domain, bans)),
+            site: Arc::new(build_site(&registry, domain, bans, file_key)),
             registry,
             defaults,
             calls: Calls::default(),
@@ -212,7 +218,7 @@ impl ConfigState {
 
     /// Rebuilds the site configuration from the current configuration objects. Returns the previous site configuration.
     fn rebuild_site(&mut self) -> Arc<Site> {
-        let site = build_site(&self.registry, &self.site.domain, self.site.bans.clone());
+        let site = build_site(&self.registry, &self.site.domain, self.site.bans.clone(), self.site.file_key.clone());
         let site = Arc::new(Site {
             groups: site.groups.clone().or_else(|| self.site.groups.clone()),
             has_older_nodes: self.site.has_older_nodes,
@@ -223,7 +229,7 @@ impl ConfigState {
 }
 
 /// Builds the site-wide settings that rooms use from the MucService and FederationPeer objects in `registry`.
-fn build_site(registry: &Registry, domain: &str, bans: ServiceBans) -> Site {
+fn build_site(registry: &Registry, domain: &str, bans: ServiceBans, file_key: Secret) -> Site {
     let service = registry.service(domain);
     Site {
         domain: domain.into(),
@@ -241,6 +247,8 @@ fn build_site(registry: &Registry, domain: &str, bans: ServiceBans) -> Site {
         direct_domain: service.and_then(|service| Some(service.clients.as_ref()?.domain.clone())),
         // A service without direct clients has no groups. Otherwise they arrive as `Input::Groups`.
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),
+        files: service.and_then(|service| service.files.clone()),
+        file_key,
         has_older_nodes: false,
     }
 }

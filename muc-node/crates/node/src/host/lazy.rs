@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::files::FileId;
 use warren_model::{RoomRows, Row, Seq};
 
 /// Identifies the stored row that a [`Row`] overwrites.
@@ -20,6 +21,7 @@ enum Key {
     Log(Seq),
     Foreign(BareJid, Box<str>, u64),
     Delivered(Box<str>),
+    File(FileId),
 }
 
 fn key(row: &Row) -> Key {
@@ -37,6 +39,7 @@ fn key(row: &Row) -> Key {
         Row::Log(row) | Row::UpsertLog(row) => Key::Log(row.seq),
         Row::FmucKey(row) => Key::Foreign(row.origin.clone(), row.id.clone(), row.digest),
         Row::Delivered(remote) => Key::Delivered(remote.clone()),
+        Row::File(id, _) => Key::File(*id),
     }
 }
 

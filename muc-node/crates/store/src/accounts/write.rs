@@ -100,7 +100,7 @@ impl<'a> Transaction<'a> {
         self.execute("INSERT INTO account_rejection (account, since) VALUES (?1, ?2)", [account.into(), since.value()])
     }
 
-    /// Deletes an account with its credentials, items and inbox.
+    /// Deletes an account with its credentials, items and inbox, and ends the uploads that it has not posted.
     pub fn delete_account(&mut self, name: &str) -> Result {
         let id = self.next_id();
         let previous = std::mem::replace(&mut self.meta.last_deletion, id);
@@ -110,6 +110,10 @@ impl<'a> Transaction<'a> {
         self.execute("DELETE FROM account_item WHERE account = ?1", [name.into()])?;
         self.execute("DELETE FROM account_inbox WHERE account = ?1", [name.into()])?;
         self.set_rejected_since(name, None)?;
+        // The range holds the addresses with this localpart, because `A` follows `@`.
+        let sql = "UPDATE file SET ended = true \
+                   WHERE source IS NULL AND owner > (?1 || '@') AND owner < (?1 || 'A') AND seq IS NULL";
+        self.execute(sql, [name.into()])?;
         self.execute("DELETE FROM account WHERE name = ?1", [name.into()])
     }
 

@@ -3,6 +3,7 @@
 mod archive;
 mod backlog;
 pub mod cluster;
+mod files;
 mod lost_commits;
 mod moves;
 mod rooms;
@@ -67,6 +68,9 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     backlog::deleted_messages_that_a_peer_lacks_are_recorded(&mut fixture.open());
     rooms::past_rows_are_upserted_and_need_no_delivery(&mut fixture.open());
     highest_forwarded_stanza_number_is_stored_per_room(&mut fixture.open());
+    files::chunks_are_appended_in_order_by_their_own_room(&mut fixture.open());
+    files::full_quota_refuses_the_space_but_not_the_write(&mut fixture.open());
+    files::files_end_with_their_log_entries(&mut fixture.open());
     rooms::rooms_are_listed(&mut fixture.open());
     objects_are_stored_replaced_and_deleted(&mut fixture.open());
     declarations_are_loaded_with_their_rooms(&mut fixture.open());

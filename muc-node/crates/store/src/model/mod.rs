@@ -2,6 +2,7 @@
 
 mod backlog;
 mod cluster;
+mod files;
 mod read;
 mod tombstones;
 
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use jid::{BareJid, Jid};
 use warren_model::backlog::DeletedBacklog;
 use warren_model::fault::injected;
+use warren_model::files::FileId;
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
     RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
@@ -37,6 +39,7 @@ pub struct Model {
     rooms: BTreeMap<RoomId, Arc<Room>>,
     addresses: BTreeMap<Address, RoomId>,
     tombstones: tombstones::Tombstones,
+    files: BTreeMap<FileId, Arc<files::File>>,
     nodes: BTreeMap<Incarnation, NodeRow>,
     /// The owner and epoch of each shard that has ever had an owner.
     shards: BTreeMap<Shard, (Option<Incarnation>, Epoch)>,
@@ -307,8 +310,8 @@ impl Model {
                     *highest = (*highest).max(n);
                 }
             }
-            Work::Trim { room, log, keys, .. } => {
-                let Some(room) = self.rooms.get_mut(room).map(Arc::make_mut) else { return };
+            Work::Trim { room: id, log, keys, .. } => {
+                let Some(room) = self.rooms.get_mut(id).map(Arc::make_mut) else { return };
                 let subject = room.row.subject_seq;
                 room.record_deletion(*log);
                 room.log.retain(|seq, _| seq > log || *seq == subject);
@@ -317,6 +320,7 @@ impl Model {
                     room.row.low = room.row.low.max(log.next());
                     room.row.head = room.row.head.max(*log);
                 }
+                self.end_files(*id, |seq| seq <= *log && seq != subject);
             }
             // Unlike the SQL backends, the model deletes all rows of a destroyed room immediately, so nothing is left
             // to purge.
@@ -362,17 +366,20 @@ impl Model {
                 return;
             }
             Row::RoomGone => {
+                self.end_files(id, |_| true);
                 if let Some(room) = self.rooms.remove(&id) {
                     self.addresses.remove(&address(&room.row.jid));
                 }
                 return;
             }
             Row::Tombstone(tombstone) => return self.tombstones.insert(shard, tombstone),
+            Row::File(file, change) => return self.change_file(id, *file, change),
+            Row::UpsertLog(entry) => self.end_files(id, |seq| seq == entry.seq),
             _ => {}
         }
         let Some(room) = self.rooms.get_mut(&id).map(Arc::make_mut) else { return };
         match row {
-            Row::Room(_) | Row::RoomGone | Row::Tombstone(_) => {}
+            Row::Room(_) | Row::RoomGone | Row::Tombstone(_) | Row::File(..) => {}
             Row::Vcard(vcard) => room.vcard.clone_from(vcard),
             Row::Occupant(o) => {
                 room.occupants.insert(session(&o.jid, &o.nick), o.clone());

@@ -58,6 +58,7 @@ impl Model {
             Query::Rooms { domain, after, max } => QueryResult::Rooms(self.rooms(domain, after.as_ref(), *max)),
             Query::Defaults => QueryResult::Defaults(warren_model::Defaults::default()),
             Query::ServiceBans => QueryResult::ServiceBans(self.service_bans.values().cloned().collect()),
+            Query::File(query) => self.query_files(query),
             Query::Objects => QueryResult::Objects(self.objects.values().map(Into::into).collect()),
         }
     }

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use sha2::{Digest, Sha256};
+use warren_model::files::{FileChange, FileId};
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
     RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard,
@@ -46,6 +47,8 @@ pub struct Segment<'a> {
     pub log: Vec<(RoomId, &'a LogRow)>,
     /// Log rows that replace any existing row at their position.
     pub past: BTreeMap<(RoomId, Seq), &'a LogRow>,
+    /// Changes to files, in order. They follow the log rows.
+    pub files: Vec<(RoomId, &'a FileId, &'a FileChange)>,
     /// Message ids from other sites, keyed by room, [`fmuc_key`] and message digest. The first write wins.
     pub keys: BTreeMap<(RoomId, Key, u64), &'a FmucKeyRow>,
     /// The rows to delete from the `undelivered` table, each given as a room and a remote domain.
@@ -207,12 +210,14 @@ impl<'a> Segment<'a> {
             Row::PeeringGone(peer) => written(self.peerings.get(&(room, peer.as_str())).map(Change::is_write)),
             Row::RecordGone(key) => written(self.records.get(&(room, &**key)).map(Change::is_write)),
             Row::Log(l) => self.past.contains_key(&(room, l.seq)),
+            // Replacing an entry ends the files that it has by then.
+            Row::UpsertLog(_) => self.files.iter().any(|(changed, ..)| *changed == room),
             Row::Vcard(_)
             | Row::Tombstone(_)
             | Row::Affiliation(_)
             | Row::Peering(_)
             | Row::Record(_)
-            | Row::UpsertLog(_)
+            | Row::File(..)
             | Row::FmucKey(_)
             | Row::Delivered(_) => false,
         }
@@ -260,6 +265,7 @@ impl<'a> Segment<'a> {
             Row::FmucKey(k) => {
                 self.keys.entry((room, fmuc_key(k.origin.as_str(), &k.id), k.digest)).or_insert(k);
             }
+            Row::File(id, change) => self.files.push((room, id, change)),
             Row::Delivered(remote) => self.delivered.push((room, remote)),
         }
         self.touched.insert(room);

@@ -29,6 +29,7 @@ mod cluster;
 mod columns;
 mod connect;
 mod error;
+mod files;
 mod group;
 mod owners;
 mod read;

@@ -8,7 +8,7 @@ use warren_model::{AffiliationRow, FmucKeyRow, Lane, LogRow, OccupantRow, Peerin
 use super::group::{Change, Key, RoomChange, Segment, session_key};
 use super::session::{Call, Param};
 use crate::sql::tables::{Column, Table, names};
-use crate::sql::{Field, Value, destroy, int, service_ban, tombstone, write};
+use crate::sql::{Field, Value, destroy, files, int, service_ban, tombstone, write};
 
 /// Fails unless all the given rooms exist. The failure is a division by zero, because there is no portable `ASSERT`.
 pub const ASSERT_ROOMS_EXIST: &str = "SELECT 1 / (CASE WHEN EXISTS (SELECT 1 FROM unnest($1::int8[]) AS w(id) \
@@ -129,6 +129,9 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
     push_by_address(&segment.records, DELETE_RECORDS, &RECORD, out);
     out.extend(log(&LOG, lane, segment.log.iter().copied()));
     out.extend(log(&PAST, lane, segment.past.iter().map(|((room, _), entry)| (*room, *entry))));
+    for (room, id, change) in &segment.files {
+        out.extend(files::change(*room, id, change).into_iter().map(Call::from));
+    }
     let keys = segment.keys.iter().map(|((room, digest, _), id)| row([room.value(), key(*digest)], *id));
     out.extend(bind_arrays(&FMUC_KEY, keys));
     out.extend(bind_arrays(DELIVERED, segment.delivered.iter().map(|(room, remote)| [room.value(), (*remote).into()])));

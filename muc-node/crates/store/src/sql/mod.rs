@@ -5,6 +5,7 @@
 
 pub mod backlog;
 pub mod destroy;
+pub mod files;
 pub mod read;
 pub mod service_ban;
 mod shim;

@@ -10,7 +10,7 @@ use warren_model::{
 
 use super::tables::Table;
 use super::write::{localpart, object_key};
-use super::{Columns, Corrupt, Database, Field, Statement, backlog, service_ban, tombstone};
+use super::{Columns, Corrupt, Database, Field, Statement, backlog, files, service_ban, tombstone};
 use crate::types::{ROW_OVERHEAD_BYTES, scan_range, spans_from_text};
 use crate::{
     ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
@@ -67,6 +67,10 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
         Query::Occupied => QueryResult::Occupied(select_all(db, plain(OCCUPIED), address)?),
         Query::Rooms { domain, after, max } => {
             QueryResult::Rooms(select_all(db, rooms::<D>(domain, after.as_ref(), *max), room_summary)?)
+        }
+        Query::File(query) => {
+            let statements = [plain(D::SNAPSHOT)].into_iter().chain(files::statements(query)).chain([plain("COMMIT")]);
+            files::decode(query, db.select(statements.collect())?.into_iter().skip(1))?
         }
         Query::Objects => QueryResult::Objects(objects(db)?),
         Query::Defaults => QueryResult::Defaults(defaults(db)?),

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rusqlite::{Connection, OpenFlags};
 
-use super::{Options, avoid_temporary_files, statement};
+use super::{Options, avoid_temporary_files, limit_log_size, statement};
 use crate::sql::{Columns, Database, Statement};
 use crate::{StoreError, accounts};
 
@@ -151,6 +151,7 @@ impl SqliteAccounts {
         conn.pragma_update(None, "synchronous", "NORMAL")?;
         // The threshold is above that of the rooms' writer, which therefore does the checkpoints unless it is idle.
         conn.pragma_update(None, "wal_autocheckpoint", 5000)?;
+        limit_log_size(&conn)?;
         if let Some(pages) = self.options.max_pages {
             conn.query_row(&format!("PRAGMA max_page_count = {pages}"), [], |_| Ok(()))?;
         }

@@ -5,6 +5,7 @@
 //! becomes the sole owner of the whole store ([`Backend::take_over`]).
 
 mod accounts;
+mod files;
 mod lock;
 mod read;
 mod schema;
@@ -80,6 +81,7 @@ impl Connector {
         conn.pragma_update(None, "foreign_keys", true)?;
         // Checkpoint when the WAL reaches 16 MB, which gives fewer but longer pauses than the default of 4 MB.
         conn.pragma_update(None, "wal_autocheckpoint", 4000)?;
+        limit_log_size(&conn)?;
         // A negative size is in KiB. Each room writes to a different page, so a commit for a few hundred active rooms
         // would not fit in the default cache of 2 MB.
         conn.pragma_update(None, "cache_size", -32_768)?;
@@ -106,6 +108,11 @@ impl Connector {
 /// no writable temporary directory.
 fn avoid_temporary_files(conn: &Connection) -> rusqlite::Result<()> {
     conn.pragma_update(None, "temp_store", "MEMORY")
+}
+
+/// Truncates the write-ahead log when it restarts. During a backup, it grows by everything that is uploaded.
+fn limit_log_size(conn: &Connection) -> rusqlite::Result<()> {
+    conn.pragma_update(None, "journal_size_limit", 64 << 20)
 }
 
 fn synchronous(conn: &Connection) -> rusqlite::Result<i64> {

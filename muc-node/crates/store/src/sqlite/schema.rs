@@ -54,6 +54,7 @@ const STEPS: &[Step] = &[
     Step::new("tie guest links and waiting messages to rooms", super::accounts::REFERENCES),
     Step::new("add the search index", super::search::TABLES),
     Step::new("add the keys of paired sites", super::accounts::PAIRING),
+    Step::new("add files", super::files::TABLES).with_shims(crate::sql::files::SHIMS),
 ];
 
 /// Returns the schema version after all `STEPS`.

@@ -10,7 +10,7 @@ use warren_model::{
 };
 
 use crate::sql::tables::{Table, names};
-use crate::sql::{Statement, Value, destroy, int, service_ban, tombstone, write};
+use crate::sql::{Statement, Value, destroy, files, int, service_ban, tombstone, write};
 use crate::types::{Spans, lane_after, spans_to_text};
 use crate::{CommitError, Incarnation, Ownership, Work};
 
@@ -254,6 +254,7 @@ impl GroupWriter<'_> {
             }
             Row::UpsertLog(l) => self.insert(&PAST, [id, self.lane, self.batch].map(Value::Int), l),
             Row::FmucKey(k) => self.insert(&FMUC_KEY, [Value::Int(id)], k),
+            Row::File(file, change) => self.execute_all(files::change(room, file, change)),
             Row::Delivered(remote) => {
                 self.run("DELETE FROM undelivered WHERE room = ?1 AND remote = ?2", params![id, remote])
             }

@@ -7,6 +7,7 @@ mod durability;
 mod equivalence;
 mod faulty;
 mod faulty_nodes;
+mod files;
 mod long_archive;
 mod lost_commits;
 mod queue;

@@ -1,0 +1,55 @@
+//! The queries of the file tables, and the changes that rooms make to them. [`crate::files`] describes the tables.
+
+mod read;
+mod write;
+
+use warren_model::files::{FileId, Manifest};
+
+pub use self::read::{decode, statements};
+pub use self::write::{LOCK_USAGE, USED_BYTES, change};
+use super::{Field, Shim, Value};
+
+pub const SHIMS: &[Shim] = &[
+    Shim::Table {
+        table: "file",
+        query: "SELECT domain AS id, domain AS owner, domain AS source, id AS room, id AS seq, id AS state, \
+                false AS ended, id AS expires_at, domain AS manifest FROM room WHERE false",
+    },
+    Shim::Table {
+        table: "file_variant",
+        query: "SELECT domain AS file, id AS variant, id AS size, id AS received, config AS checkpoint \
+                FROM room WHERE false",
+    },
+    Shim::Table {
+        table: "file_chunk",
+        query: "SELECT domain AS file, id AS variant, id AS start, config AS data FROM room WHERE false",
+    },
+    Shim::Table {
+        table: "file_usage",
+        query: "SELECT domain AS owner, id AS bytes, id AS files FROM room WHERE false",
+    },
+];
+
+impl Field for FileId {
+    const TYPE: &str = "text";
+
+    fn value(&self) -> Value<'_> {
+        Value::Text(self.to_string().into())
+    }
+
+    fn read(value: Value<'_>) -> Result<Self, String> {
+        String::read(value)?.parse()
+    }
+}
+
+impl Field for Manifest {
+    const TYPE: &str = "text";
+
+    fn value(&self) -> Value<'_> {
+        Value::Text(serde_json::to_string(self).expect("a manifest consists of strings and numbers").into())
+    }
+
+    fn read(value: Value<'_>) -> Result<Self, String> {
+        serde_json::from_str(&String::read(value)?).map_err(|error| error.to_string())
+    }
+}
