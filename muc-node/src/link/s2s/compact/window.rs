@@ -19,6 +19,9 @@ const MIN_QUEUE_DELAY: Duration = Duration::from_millis(500);
 const RESERVE_CHUNKS: usize = 3;
 /// If one segment occupies the link for this long, a spare segment in its queue delays urgent messages too much.
 const SLOW_SEGMENT_TIME: Duration = Duration::from_secs(4);
+/// Traffic in the other direction inflates the round trip. The first this many slow segments of a burst therefore measure
+/// it again, with a window that is one segment smaller.
+const PROBE_SEGMENTS: u8 = 8;
 /// Data asks for an acknowledgement at least this often, so that an outage is noticed when it delays a message.
 const REQUEST_INTERVAL: Duration = Duration::from_secs(20);
 /// A chunk of file data spans two segments only if they occupy the link for at most this long.
@@ -51,8 +54,20 @@ pub(super) struct Window {
     last_ack_interval: Duration,
     /// The time for which a segment occupies the link, if that is at least [`SLOW_SEGMENT_TIME`].
     slow_segment_time: Option<Duration>,
+    burst: Burst,
     smoothed_round_trip: Option<Duration>,
     bytes_per_second: Option<u64>,
+}
+
+/// The full segments that were acknowledged since the link was last idle.
+#[derive(Clone, Copy, Debug)]
+struct Burst {
+    segments: u8,
+    min_round_trip: Duration,
+}
+
+impl Burst {
+    const NONE: Self = Self { segments: 0, min_round_trip: Duration::MAX };
 }
 
 /// The total of acknowledged data, and the time from which the link has been carrying the data after it.
@@ -90,6 +105,7 @@ impl Window {
             base_bytes: 0,
             last_ack_interval: Duration::MAX,
             slow_segment_time: None,
+            burst: Burst::NONE,
             smoothed_round_trip: None,
             bytes_per_second: None,
         }
@@ -186,12 +202,16 @@ impl Window {
     pub fn acknowledge(&mut self, now: Instant) -> Option<usize> {
         let request = self.requests.pop_front()?;
         self.requested -= request.bytes;
-        if request.fills_window && request.bytes >= self.min_chunk_bytes {
+        let sample = now - request.sent_at;
+        if request.is_alone {
+            self.burst = Burst::NONE;
+        } else if request.fills_window && request.bytes >= self.min_chunk_bytes {
+            self.burst.segments = self.burst.segments.saturating_add(1);
+            self.burst.min_round_trip = self.burst.min_round_trip.min(sample);
             self.record_ack_interval(now - self.delivered.at.max(request.sent_at), request.bytes);
         }
         self.delivered = Delivered { bytes: self.delivered.bytes + request.bytes as u64, at: now };
 
-        let sample = now - request.sent_at;
         self.smoothed_round_trip = Some(self.smoothed_round_trip.map_or(sample, |before| (before * 3 + sample) / 4));
         let base = match self.base_round_trip {
             // Follow a link whose delay has grown, but slowly, because the other direction may have been busy.
@@ -217,7 +237,7 @@ impl Window {
             self.size = usize::try_from(target).unwrap_or(max).clamp(2 * self.min_chunk_bytes, max);
             self.size = self.size.min(self.slow_link_size(base).unwrap_or(max));
         }
-        tracing::trace!(?sample, ?request, ?base, self.base_bytes, ?self.slow_segment_time, self.size, "acknowledged");
+        tracing::trace!(request.bytes, ?sample, ?base, segment_time = ?self.slow_segment_time, self.size, "acknowledged");
         Some(request.bytes)
     }
 
@@ -235,8 +255,10 @@ impl Window {
         let segment_time = self.slow_segment_time?;
         let unfilled = self.min_chunk_bytes.saturating_sub(self.base_bytes);
         let full_round_trip = base + scale(segment_time, unfilled, self.min_chunk_bytes + PACKET_OVERHEAD_BYTES);
+        let full_round_trip = full_round_trip.min(self.burst.min_round_trip);
         // Rounds up from a third of a segment, because jitter makes the measured segment time too short.
         let segments = (full_round_trip + segment_time * 2 / 3).as_millis() / segment_time.as_millis();
+        let segments = segments.saturating_sub(u128::from(self.burst.segments < PROBE_SEGMENTS));
         // Even a short chunk takes the last place, because its headers and acknowledgements also occupy the link.
         Some((usize::try_from(segments).ok()?.max(2) - 1) * self.min_chunk_bytes + 1)
     }
@@ -318,6 +340,17 @@ mod tests {
             assert!(used >= 95, "{rate} B/s: {used} %");
             assert_eq!(link.window.file_chunk_bytes(), expected, "{rate} B/s");
         }
+    }
+
+    #[test]
+    fn an_inflated_round_trip_leaves_no_slow_segment_in_the_queue() {
+        let (mut link, round_trip) = (Saturated::new(256), Duration::from_millis(6500));
+        link.window.send(20, link.now);
+        link.now += Duration::from_secs(14);
+        link.window.acknowledge(link.now);
+        link.run(28, round_trip, Duration::from_mins(1));
+        let (used, queue) = link.run(28, round_trip, Duration::from_mins(5));
+        assert!(used >= 90 && queue < Duration::from_secs(2), "{used} %, {queue:?}");
     }
 
     #[test]
