@@ -165,7 +165,8 @@ pub async fn delivery(args: &DeliveryArgs, service: &dyn Service, console: &mut 
     }
     let row = |site: &SiteDelivery| {
         let wait = site.wait_seconds.map(|seconds| Age::from_millis(u64::from(seconds) * 1000));
-        [site.site.clone(), site.state.clone(), or_dash(site.link.as_ref()), or_dash(wait)]
+        let file = site.file.as_ref().map(|file| format!(" (file: {file})")).unwrap_or_default();
+        [site.site.clone(), format!("{}{file}", site.state), or_dash(site.link.as_ref()), or_dash(wait)]
     };
     let if_empty = format!("the message is stored here, and no other site has joined {}", shown(&args.room));
     print(&delivery.sites, ["SITE", "STATE", "LINK", "WAIT"], row, &if_empty, args.output, console)?;

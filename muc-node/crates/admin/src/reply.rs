@@ -124,6 +124,9 @@ pub struct SiteDelivery {
     pub link: Option<String>,
     /// The estimated wait behind a backlog.
     pub wait_seconds: Option<u32>,
+    /// `waiting`, `on-request`, `missing` or `link`, if the site has stored the message but not its files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
 }
 
 /// An occupant of a room.

@@ -9,9 +9,11 @@
 //! - `feature`: one file for each feature that users see
 //! - `federation`: the exchange with rooms on other sites
 //! - `render`: turns log rows and occupants into stanzas
+//! - `attachment`: ties files to messages, and rewrites their URLs
 //! - `notice`: messages from the room itself
 //! - `catchup`: resends room log rows that a domain or a federated room may have missed
 
+mod attachment;
 mod broadcast;
 mod catchup;
 pub mod command;

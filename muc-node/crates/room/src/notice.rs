@@ -48,6 +48,8 @@ pub(crate) enum NoticeKind {
     Announcement,
     /// The recipient's message was sent without the urgency that it requested.
     NotUrgent,
+    /// A file in the recipient's message does not travel with this room.
+    FileNotKept,
 }
 
 impl NoticeKind {
@@ -66,6 +68,7 @@ impl NoticeKind {
             Self::Shared => "shared",
             Self::Announcement => "announcement",
             Self::NotUrgent => "not-urgent",
+            Self::FileNotKept => "file-not-kept",
         }
     }
 }

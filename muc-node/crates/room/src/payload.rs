@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
+use warren_model::files::FileId;
 use warren_model::{Affiliation, Role, UnixMs};
 
 /// The payload of a room log row. The comment on each variant names the values of the row's `kind` column that use it.
@@ -70,6 +71,9 @@ pub struct Message {
     /// row keeps the origin's time, to which an erasure refers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub written_at: Option<UnixMs>,
+    /// The files to which `content` links, and that travel with the message.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<FileId>,
 }
 
 /// A session joined.

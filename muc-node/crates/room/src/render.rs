@@ -12,9 +12,9 @@ use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, Te
 
 use crate::feature::fast_reconnect::{self, JoinMode};
 use crate::feature::{affiliation_versions, hats};
-use crate::notice;
 use crate::payload::{Cause, HistoryLimits, Leave, Message, NickChange, Payload};
 use crate::state::{DecodedRow, Occupant, Occupants, RoomInfo, RoomView};
+use crate::{attachment, notice};
 
 /// A message that is delivered more than this long after it was sent gets a `<delay/>` (XEP-0203).
 pub(crate) const DELAY_THRESHOLD: Duration = Duration::from_secs(10);
@@ -207,7 +207,7 @@ impl RoomView<'_> {
             // in which of the two they use.
             writer = writer.el(delay(self.info.jid().as_str(), logged.written_at()));
         }
-        writer = writer.raw(&message.content).leaf(
+        writer = writer.raw(&attachment::for_clients(self.info.site(), message)).leaf(
             "stanza-id",
             ns::SID,
             &[("by", self.info.jid().as_str()), ("id", &self.info.id_of(row))],

@@ -31,7 +31,7 @@ use crate::state::{
     Affiliations, DecodedRow, Delivery, Entry, FaultInjection, Lifecycle, Occupants, Outbox, RoomInfo, RoomLog,
     RoomView, Target, TestHooks,
 };
-use crate::{broadcast, catchup, invariants};
+use crate::{attachment, broadcast, catchup, invariants};
 
 /// A chat room that is loaded in memory.
 #[derive(Debug)]
@@ -188,12 +188,14 @@ impl Room {
             }
             Input::Answer { read, mut answer } => {
                 if !archive::on_read(self, read, &mut answer)
+                    && !attachment::on_read(self, read, &answer)
                     && !repeats::on_read(self, read, &answer)
                     && !retract::on_read(self, read, &mut answer)
                     && !self.federation().on_read(read, &mut answer)
                     && !self.federation().on_held_page(read, &mut answer)
                     && !self.federation().on_erasure_page(read, &mut answer)
                     && !self.federation().on_status_read(read, &mut answer)
+                    && !self.federation().on_transfer_read(read, &mut answer)
                     && !fast_reconnect::on_read(self, read, &mut answer)
                     && !self.federation().on_early_read(read, &mut answer)
                 {

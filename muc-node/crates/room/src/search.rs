@@ -3,11 +3,13 @@
 mod words;
 
 use jid::Jid;
+use warren_model::files::FileId;
 use warren_model::search::Term;
 use warren_model::{LogKind, LogRow};
 use warren_xmpp::{Content, ns};
 
 use self::words::Words;
+use crate::attachment;
 use crate::feature::retract;
 use crate::payload::Payload;
 
@@ -90,6 +92,7 @@ pub(crate) struct Document<'a> {
     row: &'a LogRow,
     id: Option<Box<str>>,
     content: Content,
+    files: Vec<FileId>,
 }
 
 impl<'a> Document<'a> {
@@ -100,12 +103,13 @@ impl<'a> Document<'a> {
         }
         let content = Content::from_canonical(&message.content)?;
         let is_text = !content.has_ns(ns::REACTIONS) && retract::target(&content).is_none();
-        is_text.then_some(Self { row, id: message.id, content })
+        is_text.then_some(Self { row, id: message.id, content, files: message.files })
     }
 
     fn words(&self) -> Words {
         let bodies = self.content.iter().filter(|child| child.is("body", ns::CLIENT)).map(|body| body.text());
-        Words::of(&bodies.reduce(|all, body| all + " " + &body).unwrap_or_default())
+        let text = bodies.reduce(|all, body| all + " " + &body).unwrap_or_default();
+        Words::of(&attachment::with_names(text, &self.content, &self.files))
     }
 
     /// The message that this one corrects.

@@ -70,6 +70,12 @@ pub const WARREN_PEOPLE: &str = "urn:warren:people:0";
 pub const WARREN_SITES: &str = "urn:warren:sites:0";
 /// The numbers of unread messages and mentions in a room.
 pub const WARREN_UNREAD: &str = "urn:warren:unread:0";
+/// Warren's files, which travel with their room.
+pub const WARREN_FILES: &str = "urn:warren:files:0";
+/// Out of Band Data (XEP-0066).
+pub const OOB: &str = "jabber:x:oob";
+/// Fallback Indication (XEP-0428).
+pub const FALLBACK: &str = "urn:xmpp:fallback:0";
 /// The disco#info field that lists the rooms on other sites that a room is shared with.
 pub const SHARED_WITH: &str = "{urn:warren:fmuc:0}shared-with";
 /// Fast reconnect (XEP-0311).

@@ -113,5 +113,5 @@ impl World {
 }
 
 fn says_stored(report: &DeliveryReport, site: usize) -> bool {
-    report.sites.get(Domain::rooms(site).name()) == Some(&DeliveryState::Stored)
+    report.sites.get(Domain::rooms(site).name()).copied().is_some_and(DeliveryState::is_stored)
 }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use jid::Jid;
 use minidom::Element;
-use warren_model::{Now, ServiceConfig, UnixMs, Vouch};
+use warren_model::files::{Blob, FileId, Manifest, Variant};
+use warren_model::{Now, Secret, ServiceConfig, UnixMs, Vouch};
 use warren_node::Input;
 use warren_xmpp::{Condition, ErrorType, IqType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
 
@@ -75,6 +76,16 @@ impl CoreHarness {
             let now = harness.now(&decl.name);
             let mut site = MemorySite::new(&decl.domain, nodes);
             site.start(now)?;
+            for user in decl.uploaders.iter().flatten() {
+                let data = user.as_str().as_bytes();
+                let manifest = Manifest { name: "file".into(), original: Blob::of(data), ..Manifest::default() };
+                site.store().upload(
+                    FileId::new(&Secret::default(), [0; 16], user),
+                    user,
+                    manifest,
+                    &[(Variant::Original, data)],
+                );
+            }
             let peers = decl.allow_list.iter().map(|peer| peer.config.clone()).collect();
             let rooms = decl.rooms.iter().map(|room| (room.jid.clone(), room.config.clone())).collect();
             site.apply(declared_service(decl), peers, rooms, now).with_context(|| format!("site {}", decl.name))?;

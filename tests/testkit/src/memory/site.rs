@@ -11,8 +11,8 @@ use warren_control::Change;
 use warren_mesh::Input as MemberInput;
 use warren_model::config::{ComponentConfig, S2sConfig, Transport};
 use warren_model::{
-    Batch, Body, Completion, Epoch, Generation, Lane, Now, Object, ObjectKind, ObjectName, PeerConfig, Retention,
-    RoomConfig, RoomCreation, ServiceConfig, ServiceLimits, ServiceTimers, Shard, Staff,
+    Batch, Body, Completion, Epoch, FilesConfig, Generation, Lane, Now, Object, ObjectKind, ObjectName, PeerConfig,
+    Retention, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits, ServiceTimers, Shard, Staff,
 };
 use warren_node::host::Epochs;
 use warren_node::{Input, Node, Outcome, Request, Settings, StoredState, admin};
@@ -438,6 +438,7 @@ pub fn service(domain: &str, home: &str) -> ServiceConfig {
         unset: warren_model::Unset::default(),
         staff: Staff::default(),
         maintenance_until: None,
+        files: None,
         clients: None,
     }
 }
@@ -449,6 +450,7 @@ pub(super) fn declared_service(decl: &SiteDecl) -> ServiceConfig {
         limits: decl.limits,
         room_creation: decl.room_creation,
         staff: decl.staff.clone(),
+        files: decl.uploaders.as_ref().map(|_| FilesConfig::new(format!("https://{}", decl.name))),
         ..service(&decl.domain, "")
     }
 }

@@ -95,6 +95,8 @@ pub struct SiteDecl {
     pub limits: ServiceLimits,
     /// The service administrators and contact addresses.
     pub staff: Staff,
+    /// If the site stores files, the users who have each uploaded one.
+    pub uploaders: Option<Vec<BareJid>>,
 }
 
 /// A room that is configured in advance, as by a FederatedRoom object, instead of being created by a join.

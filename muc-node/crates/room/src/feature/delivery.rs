@@ -9,9 +9,10 @@ use warren_xmpp::form::{FieldExt, FieldType, Table, field, form, non_blank_value
 use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, Head, IqType, MessageType, StanzaWriter, ns};
 
 use super::{Feature, Incoming, archive};
+use crate::attachment;
 use crate::command::{Error, Response};
 use crate::federation::status::MAX_WATCHES_PER_CLIENT;
-use crate::federation::status::report::{Report, State};
+use crate::federation::status::report::Report;
 use crate::federation::status::signal::{is_valid_id, item_id};
 use crate::payload::Payload;
 use crate::room::Room;
@@ -76,6 +77,7 @@ pub(crate) fn notify(info: &RoomInfo, outbox: &mut Outbox, client: &Jid, updates
             El::new("site")
                 .attr("domain", domain)
                 .attr("state", state.name())
+                .attr_opt("file", state.file())
                 .attr_opt("link", state.link())
                 .attr_opt("wait", state.wait_seconds().map(|seconds| seconds.to_string()))
         });
@@ -97,7 +99,8 @@ fn local_messages(room: &Room) -> impl Iterator<Item = &Arc<DecodedRow>> {
 
 fn label(logged: &DecodedRow) -> Option<String> {
     let Payload::Message(message) = &logged.payload else { return None };
-    let body = Content::parse(&message.content).ok()?.find("body", ns::CLIENT)?.text();
+    let content = Content::parse(&message.content).ok()?;
+    let body = attachment::with_names(content.find("body", ns::CLIENT)?.text(), &content, &message.files);
     Some(body.chars().take(MAX_LABEL_CHARS).collect())
 }
 
@@ -132,17 +135,29 @@ pub(crate) fn complete_command(outbox: &mut Outbox, request: &Head, report: Opti
     let Some(report) = report else {
         return outbox.refuse(request, ErrorType::Wait, Condition::ResourceConstraint, "the room is busy: try again");
     };
-    if report.local != State::Stored {
+    if !report.local.is_stored() {
         return outbox.refuse(request, ErrorType::Cancel, Condition::ItemNotFound, NO_SUCH_MESSAGE);
     }
-    let columns = [("site", "Site"), ("state", "State"), ("link", "Link"), ("wait", "Estimated wait in seconds")];
-    let mut table = Table::new(&columns);
+    let columns = [
+        ("site", "Site"),
+        ("state", "State"),
+        ("link", "Link"),
+        ("wait", "Estimated wait in seconds"),
+        ("file", "File"),
+    ];
+    let without_file = report.sites.values().filter(|state| state.file().is_some()).count();
+    let width = if without_file > 0 { columns.len() } else { columns.len() - 1 };
+    let mut table = Table::new(&columns[..width]);
     for (site, state) in &report.sites {
         let wait = state.wait_seconds().map(|seconds| seconds.to_string()).unwrap_or_default();
-        table = table.row(&[site, state.name(), state.link().unwrap_or_default(), &wait]);
+        let cells: [&str; 5] =
+            [site, state.name(), state.link().unwrap_or_default(), &wait, state.file().unwrap_or_default()];
+        table = table.row(&cells);
     }
-    let stored = report.sites.values().filter(|state| **state == State::Stored).count();
-    let summary = format!("Stored on {} of {} sites, including this one.", stored + 1, report.sites.len() + 1);
+    let stored = report.sites.values().filter(|state| state.is_stored()).count();
+    let files =
+        if without_file > 0 { format!(" The file is not stored on {without_file} of them.") } else { String::new() };
+    let summary = format!("Stored on {} of {} sites, including this one.{files}", stored + 1, report.sites.len() + 1);
     let note = if report.is_partial {
         El::new("note").attr("type", "warn").text(&format!("{summary} Further sites may not have reported yet."))
     } else {
@@ -162,7 +177,7 @@ pub(super) fn inspect(room: &mut Room, id: Option<&str>) -> Result<Response, Err
         return Err(Error::Invalid("the message id is malformed: `log` lists the ids".to_owned()));
     }
     let report = room.federation().poll_delivery(&id);
-    if report.as_ref().is_some_and(|report| report.local != State::Stored) {
+    if report.as_ref().is_some_and(|report| !report.local.is_stored()) {
         let room = room.info.jid();
         return Err(Error::NotFound(format!("{room} shows no user's message with the id {id}: `log` lists the ids")));
     }

@@ -11,6 +11,7 @@ use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 use super::{
     Feature, Incoming, create, is_reserved_element, is_transient_message, repeats, retract, transient, urgent,
 };
+use crate::attachment;
 use crate::payload::{Message, Payload};
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, Entry};
@@ -62,6 +63,7 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     let is_waiting = digest.is_some_and(|digest| room.federation.awaits_primary(digest));
     let content = if is_waiting { content } else { urgent::apply_policy(room, &incoming.from, role, content) };
     if kind == LogKind::Message && is_transient_message(&content) {
+        attachment::warn_if_unposted(room, &incoming.from, &content);
         return transient::broadcast(room, &nick, head, &content, None);
     }
     create::unlock(room);
@@ -83,7 +85,7 @@ pub(crate) fn log_local_message(
     id: Option<Box<str>>,
     sent_at: Option<UnixMs>,
 ) -> Arc<DecodedRow> {
-    room.append(Entry {
+    let logged = room.append(Entry {
         jid: Some(user),
         nick,
         id,
@@ -99,9 +101,12 @@ pub(crate) fn log_local_message(
                 retracted: None,
                 early: false,
                 written_at: None,
+                files: attachment::uploads(room.info.site(), user, content, kind),
             }),
         )
-    })
+    });
+    attachment::attach_uploads(room, &logged, content);
+    logged
 }
 
 /// Broadcasts a logged message or subject. For a message, also applies any retraction in it and notifies absent

@@ -63,6 +63,7 @@ use warren_model::RecordRow;
 use warren_model::gcra::Gcra;
 use warren_xmpp::{ChildRef, Condition, Content, ErrorType, IqType, Kind, MessageType, Stanza, StanzaType, ns};
 
+use crate::attachment::UploadChecks;
 use crate::render::contains;
 use crate::room::Room;
 use crate::state::{DecodedRow, Nick, Occupants, Outbox, RoomInfo};
@@ -91,6 +92,7 @@ pub(crate) struct FeatureState {
     reconnects: fast_reconnect::Reconnects,
     repeats: repeats::Repeats,
     retractions: retract::Retractions,
+    pub(crate) upload_checks: UploadChecks,
     urgent_rates: urgent::UrgentRates,
     vcard: vcard::Vcard,
 }
@@ -246,9 +248,14 @@ pub(crate) fn refuse_unhandled(outbox: &mut Outbox, incoming: &Incoming<'_>) {
 pub(crate) fn is_reserved_element(child: &ChildRef<'_>) -> bool {
     let contains_ns = |namespace: &str| contains(child.bytes, namespace.as_bytes());
     match child.ns {
-        ns::FMUC | ns::WARREN_FMUC | ns::OCCUPANT_ID | ns::PRESENCE_SESSION | ns::HATS | ns::ADDRESSES | ns::MAM => {
-            true
-        }
+        ns::FMUC
+        | ns::WARREN_FMUC
+        | ns::WARREN_FILES
+        | ns::OCCUPANT_ID
+        | ns::PRESENCE_SESSION
+        | ns::HATS
+        | ns::ADDRESSES
+        | ns::MAM => true,
         // Every `stanza-id` is reserved, even one whose `by` attribute names another room. That room may be federated
         // with this one, now or later, and could then accept the forged id as the message's id. Users may still send
         // `origin-id`.

@@ -14,6 +14,7 @@ use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
 use super::pending_joins::PendingJoins;
 use super::{activity, archive};
+use crate::attachment;
 use crate::federation::{FederationState, Topology};
 use crate::io::Effect;
 use crate::payload::{Message, Payload};
@@ -71,7 +72,8 @@ impl Notifier {
         if age > DELAY_THRESHOLD && logged.row.id.is_none() {
             return;
         }
-        let Some(body) = &new_text(content) else { return };
+        let linked = attachment::with_local_links(view.info.site(), &message.content, &message.files);
+        let Some(body) = &new_text(linked.as_ref().unwrap_or(content)) else { return };
 
         let mentioned = find_mentioned_users(view, federation, content, body);
         let subscribers = view.affiliations.mentions().subscribers();
@@ -230,7 +232,7 @@ fn render_notification(
 }
 
 /// Decodes the percent-encoding of a URI (RFC 3986 2.1). Returns `None` if it is invalid.
-fn percent_decode(path: &str) -> Option<String> {
+pub(crate) fn percent_decode(path: &str) -> Option<String> {
     let mut parts = path.split('%');
     let mut bytes = parts.next()?.as_bytes().to_vec();
     for part in parts {

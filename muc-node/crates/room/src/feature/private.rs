@@ -9,6 +9,7 @@ use warren_xmpp::{Condition, Content, El, ErrorType, Head, Kind, MessageType, St
 use super::message::sanitize_message;
 use super::settings::{ControlledBy, Kind as Values, Setting};
 use super::{Feature, Incoming};
+use crate::attachment;
 use crate::room::Room;
 use crate::state::{Nick, Occupants, Outbox, Refusal, RoomInfo};
 
@@ -167,8 +168,9 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let content = sanitize_message(&incoming.stanza.content);
     let message = PrivateMessage { author: &incoming.from, author_nick: sender, to, head, content: &content };
-    if let Err((kind, condition, text)) = route(room, message) {
-        room.outbox.refuse(head, kind, condition, text);
+    match route(room, message) {
+        Ok(()) => attachment::warn_if_unposted(room, &incoming.from, &content),
+        Err((kind, condition, text)) => room.outbox.refuse(head, kind, condition, text),
     }
     true
 }

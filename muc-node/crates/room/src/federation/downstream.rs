@@ -142,7 +142,9 @@ impl Federation<'_> {
             self.handle_total(peer, fmuc.total);
             self.negotiate_early_copies(peer, fmuc);
             self.adopt_extensions(peer, fmuc.extensions);
+            self.begin_transfers(peer, self.room.federation.peering(peer).map(Peering::resync_after));
             self.room.federation.save(peer, &mut self.room.outbox);
+            self.replace_outdated_offer(peer, fmuc.extensions);
         } else {
             self.drive_peering(peer, Event::Lost(Loss::Gap));
         }
@@ -200,6 +202,7 @@ impl Federation<'_> {
             &mut self.room.outbox,
         );
         self.start_early_copies(peer);
+        self.room.federation.transfers.invalidate();
         self.announce_path_to_root();
         self.announce_maintenance_to(peer);
     }
@@ -234,6 +237,9 @@ impl Federation<'_> {
     pub(super) fn handle_peer_error(&mut self, peer: &BareJid, stanza: &Stanza) {
         let Some(error) = StanzaError::read(&stanza.content) else { return };
         let from_peer = error.by.as_ref().is_some_and(|by| by.to_bare() == *peer);
+        if from_peer && stanza.head.kind() == Kind::Presence && error.condition == Condition::ItemNotFound {
+            self.fail_file_requests(peer);
+        }
         let is_transport_error =
             error.by.as_ref().is_some_and(|by| by.domain().as_str() == &*self.room.info.site().domain)
                 || [Condition::RemoteServerTimeout, Condition::RemoteServerNotFound, Condition::RecipientUnavailable]

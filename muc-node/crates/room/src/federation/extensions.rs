@@ -5,6 +5,8 @@ use warren_model::UnixMs;
 use warren_xmpp::{ChildRef, El};
 
 use super::Federation;
+use super::attachments::offers_files;
+use crate::io::Site;
 
 /// One side's offer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -13,6 +15,8 @@ pub(super) struct Extensions {
     pub duplex: bool,
     /// Private messages are confirmed.
     pub receipts: bool,
+    /// Files travel with their messages.
+    pub files: bool,
     /// The sender's time, if it takes part in measuring the clocks.
     pub time: Option<UnixMs>,
 }
@@ -23,19 +27,21 @@ impl Extensions {
         Self {
             duplex: flag("duplex"),
             receipts: flag("receipts"),
+            files: flag("files"),
             time: element.attr("t").and_then(|t| t.parse().ok()),
         }
     }
 
     /// The response that accepts this offer at the time `now`.
-    pub(super) fn accept(self, now: UnixMs) -> Self {
-        Self { time: self.time.and(Some(now)), ..self }
+    pub(super) fn accept(self, site: &Site, now: UnixMs) -> Self {
+        Self { files: self.files && offers_files(site), time: self.time.and(Some(now)), ..self }
     }
 
     pub(super) fn add_to(self, element: El) -> El {
         element
             .attr_opt("duplex", self.duplex.then_some("true"))
             .attr_opt("receipts", self.receipts.then_some("true"))
+            .attr_opt("files", self.files.then_some("true"))
             .attr_opt("t", self.time.map(|time| time.to_string()))
     }
 }
@@ -45,7 +51,7 @@ impl Federation<'_> {
     pub(super) fn offered_extensions(&self, peer: &BareJid) -> Extensions {
         // A replica's messages would time out behind the backlog, and an archive transfer lists the occupants last.
         let duplex = !self.room.info.is_replica() && !self.topology().requests_full_archive(peer);
-        Extensions { duplex, receipts: true, time: Some(self.now.wall) }
+        Extensions { duplex, receipts: true, files: offers_files(self.room.info.site()), time: Some(self.now.wall) }
     }
 
     /// Applies the extensions of the peer's join, or of its response to a join.
@@ -54,7 +60,8 @@ impl Federation<'_> {
         let has_priority_acks =
             extensions.duplex && self.room.info.has_slow_link(peer) && self.room.federation.conversation.is_none();
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.extensions = extensions;
+            peering.extensions =
+                Extensions { files: extensions.files && offers_files(self.room.info.site()), ..extensions };
             peering.set_priority_acks(has_priority_acks);
         }
         self.compare_clocks(peer, extensions.time);

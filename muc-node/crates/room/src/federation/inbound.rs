@@ -16,6 +16,7 @@ use super::peering::{Event, Peering, SequenceCheck};
 use super::replica::reflection;
 use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, Loss, admission, nicks};
+use crate::attachment;
 use crate::feature::{
     Moderation, is_reserved_element, is_transient_message, message, retract, sanitize_message, subject_only, transient,
     webhook,
@@ -337,6 +338,7 @@ impl Federation<'_> {
         if !self.admits_conversation_entry(kind) {
             return self.record_refusal(peer, stanza);
         }
+        let file_source = reflection::file_source(self.topology(), peer, fmuc, stanza_id.as_ref());
         let reflected_author = stanza_id
             .as_ref()
             .filter(|_| moderation.is_none())
@@ -390,9 +392,11 @@ impl Federation<'_> {
                 early: fmuc.early.is_some(),
                 // All sites must compare subjects by the same time.
                 written_at: if kind == LogKind::Message { self.local_written_at(peer, fmuc) } else { None },
+                files: file_source.files(self.room.info.site(), author.as_deref(), &content, kind),
             }),
         };
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
+        self.attach_files(&logged, &content, &file_source);
         self.record_arrival(&logged);
         if let (Some(origin), Some(id)) = (origin, id) {
             let row = FmucKeyRow { origin, id, digest, seq: logged.row.seq, at: logged.row.at };
@@ -463,9 +467,13 @@ fn normalize_delay(content: &Content) -> Content {
 }
 
 /// Computes a digest that is equal for all copies of a message, whichever route they took. It is FNV-1a over the
-/// stanza's `id` attribute and its child elements, except the delay elements that relaying rooms add.
+/// stanza's `id` attribute and its child elements, except the delay elements that relaying rooms add and the base
+/// URLs of files, which they replace for some peers.
 pub fn digest(id: Option<&str>, content: &Content) -> u64 {
-    let parts = content
+    let neutral = attachment::without_bases(content);
+    let parts = neutral
+        .as_ref()
+        .unwrap_or(content)
         .iter()
         .filter(|child| !matches!(child.ns, ns::DELAY | ns::LEGACY_DELAY))
         .flat_map(|child| child.bytes.iter().copied());

@@ -47,16 +47,19 @@
 //! - `records`: storage for the state of `remote_bans`, `held`, `outage` and `disclosure`
 //! - `conversation`: private conversations between users of different sites
 //! - `erasures`: the erasure of a user on the other sites
+//! - `files`: the replication of files
 //! - `awake`: the mark of a room that must be loaded although it is empty
 //! - `maintenance`: announced downtime of a site
 //! - `on_demand`: local rooms that are created to join a peer's room
 //! - `shared`: the form fields that list and configure federated rooms
 //! - `sharing`: offers, with which a room creates its copies on other sites
 //! - `health`, `reason`: the state of each peering and its cause, for administrators
+//! - `attachments`: the list of a message's files
 //! - `openfire`: workarounds for Openfire
 //! - `throttle`: limits on bulk transfers and on peerings per service
 
 mod admission;
+mod attachments;
 mod awake;
 mod clock;
 pub(crate) mod conversation;
@@ -66,6 +69,7 @@ mod downstream;
 mod early;
 pub(crate) mod erasures;
 mod extensions;
+mod files;
 mod gap;
 mod health;
 mod held;
@@ -160,6 +164,8 @@ impl<'a> Federation<'a> {
         self.recheck_remote_occupants();
         self.readmit_vouched_users();
         self.renegotiate_summaries(old);
+        self.reconfigure_transfers(old);
+        self.renegotiate_files(old);
         self.review_held_messages();
         self.report_lifted_service_bans(old);
     }
@@ -221,7 +227,11 @@ impl<'a> Federation<'a> {
             peering.save_rows_in_transit(&mut self.room.outbox);
             self.room.federation.status.on_disconnected(peer, &mut self.room.outbox);
         }
-        if direction == Direction::Uplink && self.room.federation.peering_state(peer) != Some(before) {
+        let has_changed = self.room.federation.peering_state(peer) != Some(before);
+        if has_changed {
+            self.room.federation.transfers.invalidate();
+        }
+        if direction == Direction::Uplink && has_changed {
             self.select_uplink();
             self.announce_path_to_root();
             self.schedule_totals();
@@ -246,6 +256,7 @@ impl<'a> Federation<'a> {
     pub(crate) fn tick(&mut self) {
         self.drive_all_peerings(Event::Tick);
         self.replica_tick();
+        self.room.federation.transfers.on_tick();
         self.expire_private_messages();
         self.send_due_offers();
         self.send_due_totals();
@@ -272,6 +283,7 @@ impl<'a> Federation<'a> {
     /// the room's configuration or the site's list of allowed peers.
     fn apply_policy(&mut self) {
         self.room.federation.sharing.invalidate();
+        self.room.federation.transfers.invalidate();
         self.update_disclosure(true);
         let lapsed: Vec<_> = self
             .room
@@ -335,6 +347,7 @@ impl<'a> Federation<'a> {
         let event = match state {
             PathState::Up => {
                 self.room.federation.erasures.retry_site(remote);
+                self.room.federation.transfers.recover(remote, self.now.mono);
                 Event::Reachable
             }
             PathState::Suspect => return,

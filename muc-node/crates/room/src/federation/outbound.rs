@@ -79,7 +79,10 @@ impl Federation<'_> {
         }
         match (&logged.payload, &row.jid) {
             (Payload::Message(message), _) => self.send_message_to_peer(peer, logged, message, false),
-            (Payload::Turn(turn), _) => self.send_turn(peer, logged, turn),
+            (Payload::Turn(turn), _) => {
+                self.introduce_early_author(peer, turn.seq);
+                self.send_turn(peer, logged, turn);
+            }
             (Payload::Join(_) | Payload::Leave(_) | Payload::Nick(_) | Payload::Role(_), Some(user))
                 if self.room.federation.withholds(peer, user) => {}
             (Payload::Join(join), Some(user)) if !join.again => {
@@ -153,7 +156,7 @@ impl Federation<'_> {
         }
         let id = self.room.info.position_id(row);
         let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc).children(extension);
-        let bytes = render::message(&self.room.info, peer, logged, message, fmuc, delayed);
+        let bytes = render::message(self.topology(), peer, logged, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
     }
 
@@ -176,7 +179,7 @@ impl Federation<'_> {
         }
         let current = subject.as_ref().map(|logged| (logged, &logged.payload));
         let bytes = if let Some((logged, Payload::Message(message))) = current {
-            render::message(&self.room.info, peer, logged, message, fmuc, true)
+            render::message(self.topology(), peer, logged, message, fmuc, true)
         } else {
             let none = StanzaWriter::new(MessageType::Groupchat).from(self.room.info.jid().as_str());
             none.el(El::new("subject")).el(fmuc).finish().to(&Jid::from(peer.clone()))

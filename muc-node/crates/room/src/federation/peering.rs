@@ -70,6 +70,8 @@ pub(super) struct Peering {
     pub(super) summary: Summary,
     pub(super) early: EarlyCopies,
     pub(super) extensions: Extensions,
+    /// The site's offer of files has changed while a join was unanswered.
+    pub(super) has_outdated_offer: bool,
     pub(super) clock: PeerClock,
     /// The chain of upstream rooms up to the root of the federation tree, as listed in the last `<path/>` element
     /// exchanged with the peer. An upstream room sends that element, and a downstream room receives it.
@@ -117,6 +119,7 @@ impl Peering {
             summary: Summary::default(),
             early: EarlyCopies::default(),
             extensions: Extensions::default(),
+            has_outdated_offer: false,
             clock: PeerClock::default(),
             path_to_root: Vec::new(),
             echo_times: VecDeque::new(),

@@ -6,26 +6,29 @@ use warren_model::Role;
 use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::downstream::peer_occupant_jid;
+use super::{Topology, attachments};
 use crate::payload::{Leave, Message, RoleChange};
 use crate::render::{Item, delay, status_bytes};
 use crate::state::{DecodedRow, Occupants, RoomInfo, RoomView};
 
 /// Serialises a logged message or subject for a peer.
 pub(super) fn message(
-    info: &RoomInfo,
+    topology: Topology<'_>,
     peer: &BareJid,
     logged: &DecodedRow,
     message: &Message,
     fmuc: El,
     delayed: bool,
 ) -> Bytes {
+    let info = topology.info;
+    let (content, fmuc) = attachments::for_peer(topology, peer, &message.content, &message.files, fmuc);
     let (row, origin) = (&logged.row, message.origin.as_ref().unwrap_or(info.jid()));
     let written = message.written_at.map(|at| El::ns("written", ns::WARREN_FMUC).attr("t", at.to_string()));
     let mut writer = StanzaWriter::new(MessageType::Groupchat)
         .from(if row.nick.is_empty() { info.jid().to_string() } else { info.occupant_jid(&row.nick) })
         .id(message.id.as_deref())
         .lang(message.lang.as_deref())
-        .raw(&message.content)
+        .raw(&content)
         .el(fmuc.children(written))
         .el(El::ns("stanza-id", ns::SID).attr("by", origin.as_str()).attr("id", info.id_of(row)));
     if delayed {

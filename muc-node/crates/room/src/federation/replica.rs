@@ -18,6 +18,7 @@ use jid::{BareJid, Jid};
 use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
+use super::attachments::{self, FileSource};
 use super::peering::{Event, Peering};
 use super::policy::Policy;
 use super::topology::Topology;
@@ -120,6 +121,11 @@ impl ReplicaQueue {
 impl PendingMessage {
     fn has_id(&self, origin: &BareJid, id: &str) -> bool {
         self.origin == *origin && *self.id == *id
+    }
+
+    fn file_source(&self) -> FileSource {
+        let Some(room) = self.downstream.clone() else { return FileSource::Uploads };
+        FileSource::Peer { room, announced: Fmuc::read(&self.stanza.content).unwrap_or_default().attachments }
     }
 }
 
@@ -256,11 +262,13 @@ impl Federation<'_> {
             }
             let content =
                 message.stanza.content.filter(|child| child.ns != ns::FMUC && !child.is("stanza-id", ns::SID));
+            let files = message.file_source().files(self.room.info.site(), Some(&message.user), &content, message.kind);
+            let (content, fmuc) = attachments::for_peer(self.topology(), primary, content.bytes(), &files, fmuc);
             let mut writer = StanzaWriter::new(MessageType::Groupchat)
                 .from(self.room.info.occupant_jid(&message.nick))
                 .id(message.stanza.head.id.as_deref())
                 .lang(message.stanza.head.lang.as_deref())
-                .raw(content.bytes())
+                .raw(&content)
                 .el(fmuc)
                 .el(El::ns("stanza-id", ns::SID).attr("by", message.origin.as_str()).attr("id", &*message.id));
             // Mark the message as delayed if it is being resent or its author has left. Without a delay element, the
@@ -301,7 +309,8 @@ impl Federation<'_> {
         persistence::clear_pending_row(&mut self.room.outbox, row);
         if let Some(downstream) = downstream {
             let from = stanza.head.from.clone().unwrap_or_else(|| user.clone());
-            let fmuc = Fmuc { from: Some(user), ..Fmuc::default() };
+            let attachments = Fmuc::read(&stanza.content).unwrap_or_default().attachments;
+            let fmuc = Fmuc { from: Some(user), attachments, ..Fmuc::default() };
             return self.ingest_peer_message(&downstream, &from, &stanza, &fmuc, kind, false);
         }
         let nick = current_nick_of(&self.room.occupants, None, &user).unwrap_or(nick);

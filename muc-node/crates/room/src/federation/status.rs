@@ -8,12 +8,14 @@
 //! - `estimate`: the wait behind a backlog
 //! - `answers`: what a peer has reported
 //! - `messages`: the messages whose status is wanted, and those that this room has refused
+//! - `files`: this site's progress with the files of those messages
 //! - `report`: the status of one message
 //! - `review`: sends the due questions, answers and notifications
 //! - `signal`: the elements between sites
 
 mod answers;
 mod estimate;
+mod files;
 mod ledger;
 mod messages;
 pub(crate) mod report;
@@ -24,6 +26,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::files::FileId;
 use warren_model::{Direction, PeeringState, QueryResult, RecordRow, Seq};
 use warren_xmpp::{El, Head, Stanza, ns};
 
@@ -34,6 +37,7 @@ use crate::io::ReadId;
 use crate::state::{DecodedRow, Outbox};
 use answers::Answers;
 use estimate::Progress;
+use files::LocalFiles;
 use ledger::Ledger;
 use messages::{Messages, Refusals};
 use report::{Report, Routes, State};
@@ -97,6 +101,7 @@ struct PeerStatus {
 pub(crate) struct DeliveryStatus {
     peers: BTreeMap<BareJid, PeerStatus>,
     messages: Messages,
+    files: LocalFiles,
     refusals: Refusals,
     clients: BTreeMap<Jid, VecDeque<Watch>>,
     commands: Vec<PendingCommand>,
@@ -121,7 +126,7 @@ impl DeliveryStatus {
     }
 
     pub(super) fn is_reading(&self) -> bool {
-        self.messages.is_reading()
+        self.messages.is_reading() || self.files.is_reading()
     }
 
     pub(super) fn has_refused(&self, id: &str) -> bool {
@@ -220,6 +225,11 @@ impl Federation<'_> {
         }
     }
 
+    /// Called after a change of a file's state has been persisted.
+    pub(super) fn on_file_progress(&mut self, id: &FileId) {
+        self.room.federation.status.files.on_change(*id);
+    }
+
     pub(super) fn handle_status_signal(&mut self, peer: &BareJid, signal: &Signal) {
         let state = self.room.federation.peering_state(peer);
         if matches!(state, Some(PeeringState::Syncing | PeeringState::Up)) {
@@ -307,6 +317,8 @@ impl Federation<'_> {
 
     /// Handles the store's result for a wanted message. Returns false if `read` belongs to another query.
     pub(crate) fn on_status_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
-        self.room.federation.status.messages.on_read(read, answer, self.room.info.id(), &mut self.room.outbox)
+        let status = &mut self.room.federation.status;
+        status.messages.on_read(read, answer, self.room.info.id(), &mut self.room.outbox)
+            || status.files.on_read(read, answer, self.room.info.id(), &mut self.room.outbox)
     }
 }

@@ -89,10 +89,11 @@ impl Federation<'_> {
                 .attr_opt("status", fmuc.status.is_offered.then_some("true"))
                 .attr_opt("h", rx_last.as_deref())
                 .attr_opt("p", h);
-            let resumed = fmuc.extensions.accept(now.wall).add_to(resumed);
+            let resumed = fmuc.extensions.accept(self.room.info.site(), now.wall).add_to(resumed);
             self.send_resumed(peer, resumed, fmuc, diff.as_ref());
         }
         self.adopt_extensions(peer, fmuc.extensions);
+        self.begin_transfers(peer, position);
         // XEP-0289 listing 4: the existing occupants come first and the joining user last, as in a local join.
         for nick in nicks {
             self.announce_occupant(peer, &nick, false);

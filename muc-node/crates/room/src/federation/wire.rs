@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use jid::{BareJid, Jid, ResourcePart};
+use warren_model::files::FileId;
 use warren_model::{Affiliation, Role, RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
@@ -14,6 +15,8 @@ use super::conversation::signal::{Delivery, parse_members};
 use super::early::{EarlyOffer, EarlySignal};
 use super::erasures::EraseSignal;
 use super::extensions::Extensions;
+use crate::attachment::MAX_FILES;
+use super::files::FileSignal;
 use super::gap::Gap;
 use super::outage::MAX_REPORTED_ROOMS;
 use super::reconcile::{OccupantDiff, OccupantSketch};
@@ -58,6 +61,8 @@ pub(super) struct Fmuc {
     pub total: Option<u32>,
     pub resumed: Option<Resumed>,
     pub extensions: Extensions,
+    /// The files that travel with the message.
+    pub attachments: Vec<FileId>,
     /// The upstream room has listed its occupants, and the missed messages follow.
     pub backlog: bool,
     pub clock: Option<ClockSignal>,
@@ -106,6 +111,7 @@ pub(super) struct Fmuc {
     pub status: StatusParts,
     pub unheard: Option<Unheard>,
     pub erase: Option<EraseSignal>,
+    pub transfer: Option<FileSignal>,
     /// The members of a private conversation whose copy the receiver may create.
     pub conversation: Option<Box<[BareJid; 2]>>,
     pub delivery: Option<Delivery>,
@@ -216,6 +222,10 @@ impl Fmuc {
                 ("conversation", ns::WARREN_FMUC) => parsed.conversation = parse_members(&child),
                 ("delivery", ns::WARREN_FMUC) => parsed.delivery = Some(Delivery::parse(&child)),
                 ("early", ns::WARREN_FMUC) => parsed.early = EarlySignal::parse(&child),
+                ("file", ns::WARREN_FILES) if parsed.attachments.len() < MAX_FILES => {
+                    parsed.attachments.extend(child.attr("id").and_then(|id| id.parse::<FileId>().ok()));
+                }
+                (_, ns::WARREN_FILES) => parsed.transfer = FileSignal::parse(&child),
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,
                 ("people", ns::WARREN_FMUC) => {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{PeerConfig, RecordRow, RoomInstance, Secret, Vouch};
+use warren_model::files::{Blob, FileId, FileQuery, Manifest, Variant};
+use warren_model::{FilesConfig, PeerConfig, Query, QueryResult, RecordRow, RoomInstance, Secret, Vouch};
 use warren_room::command::{EraseStep, Response};
 use warren_room::conversation::{self, Arrival, Verdict};
 use warren_room::{Effect, Input, NewRoom, Site, authorize_creation};
@@ -260,5 +261,25 @@ fn erasure_reports_a_suspended_site_and_reaches_it_when_repeated() {
         chain.settle();
         assert!(chain.sent.concat().contains(report), "{:#?}", chain.sent);
         assert_eq!(chain.count("question"), [0, kept, 0]);
+    }
+}
+
+#[test]
+fn file_of_a_member_who_has_not_joined_reaches_the_whole_route() {
+    let mut chain = Chain::after_exchange();
+    for at in [A, B, HUB] {
+        let files = Some(FilesConfig::new(format!("https://{}", DOMAINS[at])));
+        let effects = chain.copy(at).handle(Input::Site(Site { files, ..config_of(at) }.into()));
+        chain.collect(&effects);
+    }
+    chain.settle();
+    for (ship, other) in [(A, B), (B, A)] {
+        let id = FileId::new(&Secret::default(), [0; 16], &user(ship));
+        let manifest = Manifest { name: "plan".into(), original: Blob::of(b"data"), ..Manifest::default() };
+        chain.copy(ship).store.upload(id, &user(ship), manifest, &[(Variant::Original, b"data")]);
+        chain.write(ship, &format!("https://{}/files/{id}/plan", DOMAINS[ship]));
+        chain.settle();
+        let found = chain.copy(other).store.run_query(&Query::File(FileQuery::Get(id)));
+        assert!(matches!(&found, QueryResult::Files(files) if files[0].is_complete(Variant::Original)), "{found:?}");
     }
 }

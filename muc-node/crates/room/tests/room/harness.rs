@@ -29,7 +29,7 @@ pub struct RoomHarness {
     /// The time of the next input. Setting it runs no timers; [`RoomHarness::advance`] does.
     pub now: Now,
     site: Arc<Site>,
-    store: Model,
+    pub store: Model,
     lane: Lane,
     epoch: Epoch,
     write_count: u64,

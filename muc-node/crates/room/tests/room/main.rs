@@ -5,6 +5,7 @@
 
 mod affiliations;
 mod archive;
+mod attachments;
 mod chain;
 mod declared_presence;
 mod erase;

@@ -20,7 +20,7 @@ use warren_testkit::peers::Site;
 use super::super::fixture::Fixture;
 use super::super::network::descendant;
 use super::{check_mixed_federation, previous_binary, start_slow_sites};
-use crate::{conversations, search};
+use crate::{conversations, file_fleet, search};
 
 /// Long enough that a busy machine does not cause a takeover.
 const TTL: &str = "20s";
@@ -203,4 +203,10 @@ async fn conversation_starts_after_the_upgrade_adopts_no_room_and_survives_a_rol
     old.login("hatter").await?.join(&room, "Hatter").await?;
     ensure!(old.login("hare").await?.join(&room, "Hare").await.is_err(), "the previous release admits a third user");
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn previous_release_gets_a_working_link_to_its_direct_peers_copy_of_a_file() -> Result<()> {
+    file_fleet::check_link_for(previous_binary()).await
 }

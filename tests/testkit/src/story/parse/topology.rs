@@ -22,6 +22,7 @@ impl Parser {
         let mut home = BTreeSet::from([parent_domain(domain)]);
         let (mut room_creation, mut limits) = (RoomCreation::default(), ServiceLimits::default());
         let mut staff = Staff::default();
+        let mut uploaders: Option<Vec<_>> = None;
         let mut rest = rest;
         while !rest.is_empty() {
             rest = match rest {
@@ -58,6 +59,11 @@ impl Parser {
                     staff.contacts.abuse.push(setting["abuse=".len()..].to_owned());
                     rest
                 }
+                [setting, rest @ ..] if *setting == "files" || setting.starts_with("upload=") => {
+                    let uploader = setting.strip_prefix("upload=").map(parse_bare_jid).transpose()?;
+                    uploaders.get_or_insert_default().extend(uploader);
+                    rest
+                }
                 ["creation=Nobody", rest @ ..] => {
                     room_creation = RoomCreation::Nobody;
                     rest
@@ -72,7 +78,7 @@ impl Parser {
             };
         }
         let (name, domain, rooms, allows) = (name.into(), domain.into(), Vec::new(), Vec::new());
-        let site = SiteDecl { name, domain, home, rooms, allow_list: allows, room_creation, limits, staff };
+        let site = SiteDecl { name, domain, home, rooms, allow_list: allows, room_creation, limits, staff, uploaders };
         self.scene.sites.push(site);
         Ok(())
     }

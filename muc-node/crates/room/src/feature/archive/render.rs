@@ -3,10 +3,10 @@
 use warren_model::Role;
 use warren_xmpp::{El, MessageType, StanzaWriter, Template, ns};
 
-use crate::notice;
 use crate::payload::Message;
 use crate::render::{DELAY_THRESHOLD, Item, delay};
 use crate::state::{DecodedRow, RoomView};
+use crate::{attachment, notice};
 
 /// Renders one archive result. `full` adds the author's real JID (XEP-0313 5.1.2).
 pub(super) fn render_archive_result(
@@ -37,9 +37,11 @@ pub(crate) fn render_forwarded(view: RoomView<'_>, id: &str, logged: &DecodedRow
     if row.at.since(logged.written_at()) > DELAY_THRESHOLD {
         stanza = stanza.child(delay(view.info.jid().as_str(), logged.written_at()));
     }
-    stanza = stanza
-        .raw(message.retracted.as_ref().unwrap_or(&message.content))
-        .child(El::ns("stanza-id", ns::SID).attr("by", view.info.jid().as_str()).attr("id", id));
+    stanza = match &message.retracted {
+        Some(tombstone) => stanza.raw(tombstone),
+        None => stanza.raw(&attachment::for_clients(view.info.site(), message)),
+    };
+    stanza = stanza.child(El::ns("stanza-id", ns::SID).attr("by", view.info.jid().as_str()).attr("id", id));
     let occupant_id = view.occupants.id_of_author(logged, view.info);
     if !occupant_id.is_empty() {
         stanza = stanza.child(El::ns("occupant-id", ns::OCCUPANT_ID).attr("id", occupant_id));

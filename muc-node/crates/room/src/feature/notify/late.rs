@@ -8,6 +8,7 @@ use warren_model::{Seq, UnixMs};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template};
 
 use super::{accepts_notifications, is_absent_reader, new_text, render_notification};
+use crate::attachment;
 use crate::notice;
 use crate::payload::Payload;
 use crate::room::{Parts, Room};
@@ -77,7 +78,8 @@ fn render(view: RoomView<'_>, mentions: &Mentions) -> Template {
     // The text comes from the join history, which drops a message that has been retracted or erased meanwhile.
     if let Some(logged) = view.log.history().iter().find(|logged| logged.row.seq == mentions.newest)
         && let Payload::Message(message) = &logged.payload
-        && let Some(body) = Content::parse(&message.content).ok().as_ref().and_then(new_text)
+        && let Some(body) =
+            Content::parse(&attachment::for_clients(view.info.site(), message)).ok().as_ref().and_then(new_text)
     {
         return render_notification(view, logged, message, &format!("{summary} {}: {body}", logged.row.nick), true);
     }

@@ -254,7 +254,8 @@ impl Federation<'_> {
             .child(EarlySignal::Copy.to_element());
         let is_late = self.room.federation.peering(peer).is_some_and(|it| logged.row.seq <= it.early.backlog_through);
         let class = if priority == Priority::Urgent { PeerClass::Urgent } else { PeerClass::Live };
-        self.room.outbox.send_to_peer_as(peer, class, render::message(info, peer, logged, message, fmuc, is_late));
+        let bytes = render::message(self.topology(), peer, logged, message, fmuc, is_late);
+        self.room.outbox.send_to_peer_as(peer, class, bytes);
         true
     }
 }

@@ -7,6 +7,7 @@ use warren_xmpp::{ChildRef, Condition, ErrorType, Kind, Stanza, StanzaError, ns}
 use super::{
     DELIVERY_UNCONFIRMED, PRIMARY_UNREACHABLE, PendingMessage, REJECTED_BY_PRIMARY, current_nick_of, persistence,
 };
+use crate::federation::attachments::FileSource;
 use crate::federation::peering::Peering;
 use crate::federation::topology::Topology;
 use crate::federation::wire::{self, Fmuc};
@@ -76,12 +77,7 @@ impl Federation<'_> {
                 current_nick_of(&self.room.occupants, None, &user).unwrap_or_else(|| remote_nick.as_str().into());
             return Some((user, nick));
         }
-        let downstream = |(room, peering): &(&BareJid, &Peering)| {
-            peering.direction() == Direction::Downlink
-                && self.policy().may_vouch(room, &user)
-                && !self.policy().may_vouch(peer, &user)
-        };
-        let downstream = self.room.federation.peerings().find(downstream).map(|(room, _)| room.clone())?;
+        let downstream = downstream_of(self.topology(), peer, &user)?;
         let nick = current_nick_of(&self.room.occupants, Some(&downstream), &user)
             .unwrap_or_else(|| nicks::local_nick_for(self.room.view(), &downstream, Some(&user), remote_nick));
         Some((user, nick))
@@ -112,6 +108,38 @@ impl Federation<'_> {
         }
         true
     }
+}
+
+/// The downstream room that has forwarded a message of `user`, if `primary` cannot be its source.
+fn downstream_of(topology: Topology<'_>, primary: &BareJid, user: &Jid) -> Option<BareJid> {
+    let policy = topology.policy();
+    let has_forwarded = |(room, peering): &(&BareJid, &Peering)| {
+        peering.direction() == Direction::Downlink && policy.may_vouch(room, user) && !policy.may_vouch(primary, user)
+    };
+    topology.state.peerings().find(has_forwarded).map(|(room, _)| room.clone())
+}
+
+/// Where the files of a message from `peer` are. Those of a reflection come from the opposite direction.
+pub(in crate::federation) fn file_source(
+    topology: Topology<'_>,
+    peer: &BareJid,
+    fmuc: &Fmuc,
+    stanza_id: Option<&(BareJid, Box<str>)>,
+) -> FileSource {
+    let from = |room| FileSource::Peer { room, announced: fmuc.attachments.clone() };
+    let Some((origin, id)) = stanza_id.filter(|_| topology.is_primary(peer)) else { return from(peer.clone()) };
+    if origin == topology.info.jid() && topology.info.keys().is_replica_id(id) {
+        return FileSource::Uploads;
+    }
+    let queue = &topology.state.replica;
+    if let Some(forwarded) = queue.pending.iter().chain(&queue.timed_out).find(|message| message.has_id(origin, id)) {
+        return forwarded.file_source();
+    }
+    // A reloaded room has forgotten what it forwarded.
+    let downstream =
+        topology.state.peers().find(|room| *room == origin).filter(|room| !topology.state.has_uplink_to(room));
+    let downstream = downstream.cloned().or_else(|| downstream_of(topology, peer, fmuc.from.as_ref()?));
+    from(downstream.unwrap_or_else(|| peer.clone()))
 }
 
 /// Identifies a message that the primary room sends back to this replica. Returns the room that first forwarded the

@@ -1,10 +1,11 @@
 //! Finds the messages whose status is wanted in this room's log, and remembers those that the room has refused.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_model::files::FileId;
 use warren_model::{ArchiveRef, LogKind, Query, QueryResult, RoomId, Seq};
 use warren_xmpp::Content;
 
@@ -33,6 +34,7 @@ pub(super) struct Logged {
     pub seq: Seq,
     pub ingress: Option<BareJid>,
     pub is_urgent: bool,
+    pub files: Vec<FileId>,
     /// The stanza id, if the message arrived as an early copy.
     early_id: Option<Box<str>>,
 }
@@ -68,7 +70,8 @@ impl Lookup {
             Payload::Message(message) if row.kind == LogKind::Message && !row.nick.is_empty() => {
                 let is_urgent = is_urgent_bytes(&message.content);
                 let early_id = if message.early { row.id.clone() } else { None };
-                Self::Found(Logged { seq: row.seq, ingress: row.ingress.clone(), is_urgent, early_id })
+                let files = message.files.clone();
+                Self::Found(Logged { seq: row.seq, ingress: row.ingress.clone(), is_urgent, files, early_id })
             }
             _ => Self::Absent,
         }
@@ -107,6 +110,15 @@ impl Messages {
 
     pub(super) fn logged(&self, id: &str) -> Option<&Logged> {
         if let Lookup::Found(logged) = &self.get(id)?.lookup { Some(logged) } else { None }
+    }
+
+    /// The files of all wanted messages.
+    pub(super) fn files(&self) -> BTreeSet<FileId> {
+        let files = self.wanted.values().flat_map(|wanted| match &wanted.lookup {
+            Lookup::Found(logged) => logged.files.as_slice(),
+            _ => &[],
+        });
+        files.copied().collect()
     }
 
     pub(super) fn is_reading(&self) -> bool {

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::fault::injected;
 use warren_model::{Direction, PeeringState, PeeringStatus, Seq};
 
+use super::files::FileStatus;
 use super::messages::{Logged, Lookup};
 use super::signal::{MAX_SITE_LIST_BYTES, MAX_SITES, States};
 use super::{DeliveryStatus, PeerStatus};
@@ -35,6 +36,8 @@ pub enum State {
     Withheld,
     /// The site has committed the message to its room log.
     Stored,
+    /// Replaces `Stored` for a message with files.
+    WithFiles(FileStatus),
 }
 
 impl State {
@@ -45,7 +48,38 @@ impl State {
             Self::Idle | Self::Unreachable | Self::Queued(_) | Self::InTransit => "waiting",
             Self::Missing => "missing",
             Self::Withheld => "withheld",
-            Self::Stored => "stored",
+            Self::Stored | Self::WithFiles(_) => "stored",
+        }
+    }
+
+    /// Whether the site has the message, whatever the state of its files.
+    pub fn is_stored(self) -> bool {
+        matches!(self, Self::Stored | Self::WithFiles(_))
+    }
+
+    /// Whether the site has everything that it will get.
+    pub(super) fn is_complete(self) -> bool {
+        matches!(self, Self::Stored | Self::WithFiles(FileStatus::Stored | FileStatus::Link))
+    }
+
+    /// Why a site that has stored the message lacks its files.
+    pub fn file(self) -> Option<&'static str> {
+        let Self::WithFiles(status) = self else { return None };
+        match status {
+            FileStatus::Unreported | FileStatus::Waiting => Some("waiting"),
+            FileStatus::OnRequest => Some("on-request"),
+            FileStatus::Missing => Some("missing"),
+            FileStatus::Link => Some("link"),
+            FileStatus::Stored => None,
+        }
+    }
+
+    /// Interprets another site's state. A site that got only a link does not know that the message has files.
+    fn relative_to(self, message: &Logged) -> Self {
+        match self {
+            Self::WithFiles(_) if message.files.is_empty() => Self::Stored,
+            Self::Stored if !message.files.is_empty() => Self::WithFiles(FileStatus::Link),
+            state => state,
         }
     }
 
@@ -67,7 +101,7 @@ impl State {
 /// The delivery status of one message.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Report {
-    /// The state on this site. Unless it is `Stored`, no other site is listed.
+    /// The state on this site. Unless the message is stored here, no other site is listed.
     pub local: State,
     /// The other sites, by the domain of their room service.
     pub sites: BTreeMap<Arc<str>, State>,
@@ -76,14 +110,18 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether every site has stored the message.
+    /// Whether every site has stored the message and its files.
     pub fn is_complete(&self) -> bool {
-        self.local == State::Stored && !self.is_partial && self.sites.values().all(|state| *state == State::Stored)
+        self.local.is_complete() && !self.is_partial && self.sites.values().all(|state| state.is_complete())
     }
 
     /// Whether more is likely to be known in a moment.
     pub fn is_provisional(&self) -> bool {
-        self.is_partial || self.sites.values().any(|state| *state == State::InTransit)
+        self.is_partial
+            || self
+                .sites
+                .values()
+                .any(|state| matches!(state, State::InTransit | State::WithFiles(FileStatus::Unreported)))
     }
 
     pub(super) fn fingerprint(&self) -> u64 {
@@ -173,7 +211,7 @@ impl<'a> Route<'a> {
     /// Whether the peer can tell more about the message than its acknowledgements do.
     pub(super) fn is_worth_asking(&self, message: &Logged) -> bool {
         if self.is_proven(message) {
-            return self.relays();
+            return self.relays() || !message.files.is_empty();
         }
         // A reloaded room has forgotten the receipts for its early copies.
         self.has_passed(message)
@@ -200,8 +238,14 @@ impl<'a> Route<'a> {
         let has_passed = is_proven || self.has_passed(message) || message.ingress.as_ref() == Some(self.peer);
         let unanswered = self.unanswered(message, has_passed);
         let answer = self.status.and_then(|status| status.answers.get(message.seq));
-        let own = if is_proven { State::Stored } else { answer.and_then(States::own).unwrap_or(unanswered) };
-        report.add(&self.site, own);
+        let own = match answer.and_then(States::own) {
+            Some(state) if state.is_stored() || !is_proven => state,
+            // An acknowledgement proves nothing about files.
+            _ if is_proven && self.is_up() => State::WithFiles(FileStatus::Unreported),
+            _ if is_proven => State::WithFiles(FileStatus::Waiting),
+            _ => unanswered,
+        };
+        report.add(&self.site, own.relative_to(message));
         if !self.relays() && answer.is_none() {
             return;
         }
@@ -212,7 +256,7 @@ impl<'a> Route<'a> {
                 state => state.unwrap_or(unanswered),
             };
             if let Some(site) = site {
-                report.add(site, state);
+                report.add(site, state.relative_to(message));
             }
         }
         let has_list = self.status.is_some_and(|status| status.answers.sites().is_some());
@@ -250,6 +294,9 @@ impl<'a> Routes<'a> {
             Lookup::Absent if !self.status.refusals.contains(id) => report.local = State::Missing,
             Lookup::Absent | Lookup::Removed => report.local = State::Withheld,
             Lookup::Found(message) => {
+                if !message.files.is_empty() {
+                    report.local = State::WithFiles(self.status.files.status(&message.files)?);
+                }
                 for route in self.all.iter().filter(|route| Some(route.peer) != asker) {
                     route.add_to(&mut report, message);
                 }

@@ -10,7 +10,7 @@ use jid::{BareJid, Jid};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, PresenceType, StanzaWriter};
 
-use super::report::{Report, Route, Routes, State};
+use super::report::{Report, Route, Routes};
 use super::signal::{Answer, MAX_ITEMS, MAX_ITEMS_BYTES, Question, States, list_version};
 use super::{Asked, DeliveryStatus, Watch};
 use crate::feature::delivery;
@@ -224,6 +224,7 @@ impl Federation<'_> {
             return status.schedule.on_change(now);
         }
         status.expire(|client| self.room.occupants.nick_of(client).is_some(), now);
+        status.files.refresh(&status.messages.files(), &mut self.room.outbox);
         self.review_status();
     }
 
@@ -262,7 +263,7 @@ impl Federation<'_> {
         }
         for (client, updates) in notifications {
             delivery::notify(&self.room.info, &mut self.room.outbox, &client, &updates);
-            let is_last = |report: &Report| report.is_complete() || report.local != State::Stored;
+            let is_last = |report: &Report| report.is_complete() || !report.local.is_stored();
             record_sent(status.clients.entry(client).or_default(), &updates, is_last);
         }
         for (peer, question) in questions {

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use warren_xmpp::{ChildRef, El, ns};
 
+use super::files::FileStatus;
 use super::report::State;
 
 /// The limits on a site list, on the messages in one stanza, and on their ids and states together. They keep a stanza
@@ -159,7 +160,7 @@ impl States {
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        !self.is_partial() && self.all().all(|state| state == State::Stored)
+        !self.is_partial() && self.all().all(State::is_complete)
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -171,7 +172,11 @@ fn encode(state: State) -> String {
     let letter = match state {
         State::Queued(seconds) => return format!("w{seconds}"),
         State::InTransit => 'w',
-        State::Stored => 's',
+        State::Stored | State::WithFiles(FileStatus::Link) => 's',
+        State::WithFiles(FileStatus::Stored) => 'c',
+        State::WithFiles(FileStatus::Waiting | FileStatus::Unreported) => 'f',
+        State::WithFiles(FileStatus::OnRequest) => 'r',
+        State::WithFiles(FileStatus::Missing) => 'x',
         State::Unreachable => 'd',
         State::Idle => 'i',
         State::Withheld => 'h',
@@ -187,6 +192,10 @@ fn decode(run: &str) -> Option<(usize, State)> {
         ("w", "") => State::InTransit,
         ("w", seconds) => State::Queued(seconds.parse().ok()?),
         ("s", "") => State::Stored,
+        ("c", "") => State::WithFiles(FileStatus::Stored),
+        ("f", "") => State::WithFiles(FileStatus::Waiting),
+        ("r", "") => State::WithFiles(FileStatus::OnRequest),
+        ("x", "") => State::WithFiles(FileStatus::Missing),
         ("d", _) => State::Unreachable,
         ("i", _) => State::Idle,
         ("h", _) => State::Withheld,

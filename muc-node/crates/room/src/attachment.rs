@@ -1,0 +1,172 @@
+//! Ties files to the messages that post them, and points their URLs to this site's copies.
+//!
+//! The room log keeps a message's content as its author wrote it, and lists its files beside it. Only output is
+//! rewritten. `federation::attachments` passes that list between sites.
+
+mod links;
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use jid::Jid;
+use memchr::memmem::Finder;
+use warren_model::files::{FileChange, FileId, FileQuery};
+use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq};
+use warren_xmpp::{Content, El, ns};
+
+use crate::io::{ReadId, Site};
+use crate::notice::{self, NoticeKind};
+use crate::payload::{Message, Payload};
+use crate::room::Room;
+use crate::state::DecodedRow;
+
+/// A message with more files, or more links to them, has only plain links. This bounds its growth on output.
+pub(crate) const MAX_FILES: usize = 16;
+const MAX_LINKS: usize = 4 * MAX_FILES;
+
+const NOT_POSTED: &str = "The file was sent only as a link to this site. The link expires unless you also post the file \
+                          in an ordinary message, in a room or a private conversation, with at most 16 files.";
+const IN_OTHER_ROOM: &str = "You have already posted this file in another room. It will be deleted with that message, \
+                             and may not open on other sites. Upload it again to share it here.";
+const ENDED: &str = "The file in your message has expired or was deleted. Upload it again.";
+
+/// The reads that find out whether a posted upload now belongs to this room, each with its author and message.
+#[derive(Debug, Default)]
+pub(crate) struct UploadChecks(BTreeMap<ReadId, (Jid, Seq)>);
+
+fn may_have_links(content: &Content) -> bool {
+    static PATH: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(links::PATH));
+    PATH.find(content.bytes()).is_some()
+}
+
+/// The chosen files to which a message links.
+pub(crate) fn linked_files(content: &Content, kind: LogKind, is_chosen: impl Fn(&FileId) -> bool) -> Vec<FileId> {
+    if kind != LogKind::Message || !may_have_links(content) {
+        return Vec::new();
+    }
+    let mut files = Vec::new();
+    for (index, id) in links::in_content(content).map(|link| link.id).filter(is_chosen).enumerate() {
+        if !files.contains(&id) {
+            files.push(id);
+        }
+        if index >= MAX_LINKS || files.len() > MAX_FILES {
+            return Vec::new();
+        }
+    }
+    files
+}
+
+/// The files that a local user's message posts.
+pub(crate) fn uploads(site: &Site, author: &Jid, content: &Content, kind: LogKind) -> Vec<FileId> {
+    if site.files.is_none() {
+        return Vec::new();
+    }
+    linked_files(content, kind, |id| id.is_from(&site.file_key, &author.to_bare()))
+}
+
+/// Attaches the [`uploads`] of a message that was just logged, in the same transaction.
+pub(crate) fn attach_uploads(room: &mut Room, logged: &DecodedRow, content: &Content) {
+    let (Payload::Message(message), Some(author)) = (&logged.payload, &logged.row.jid) else { return };
+    if message.files.is_empty() {
+        return warn_if_unposted(room, author, content);
+    }
+    let seq = logged.row.seq;
+    for &id in &message.files {
+        room.outbox.persist(Row::File(id, FileChange::Attach { uploader: author.to_bare(), seq }));
+        let read = room.outbox.query_store(Query::File(FileQuery::Get(id)));
+        room.features.upload_checks.0.insert(read, (author.clone(), seq));
+    }
+}
+
+/// Warns an author who has sent an upload in a stanza that cannot keep files.
+pub(crate) fn warn_if_unposted(room: &mut Room, author: &Jid, content: &Content) {
+    let site = room.info.site();
+    if site.files.is_some()
+        && may_have_links(content)
+        && links::in_content(content).any(|link| link.id.is_from(&site.file_key, &author.to_bare()))
+    {
+        warn(room, author, NOT_POSTED);
+    }
+}
+
+fn warn(room: &mut Room, author: &Jid, text: &str) {
+    room.outbox.send(author, notice::transient(&room.info, NoticeKind::FileNotKept, None, text).to(author));
+}
+
+/// Handles the result of an upload check. Returns false if `read` belongs to another query.
+pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &QueryResult) -> bool {
+    let Some((author, seq)) = room.features.upload_checks.0.remove(&read) else { return false };
+    let QueryResult::Files(files) = answer else { return true };
+    match files.first().and_then(|file| file.room) {
+        Some(owner) if owner == room.info.id() => {}
+        Some(_) => {
+            warn(room, &author, IN_OTHER_ROOM);
+            make_plain_link(room, seq);
+        }
+        None => warn(room, &author, ENDED),
+    }
+    true
+}
+
+/// Stops announcing another room's file. After an outage, this message could otherwise reach a peer first, which would
+/// then tie the file to the wrong room.
+fn make_plain_link(room: &mut Room, seq: Seq) {
+    // Rewriting an entry would also end its other files.
+    if let Some(logged) = room.log.history().iter().rfind(|logged| logged.row.seq == seq).cloned()
+        && let Payload::Message(message) = &logged.payload
+        && message.files.len() == 1
+    {
+        let payload = Payload::Message(Message { files: Vec::new(), ..message.clone() }).encode();
+        room.log.rewrite(LogRow { payload, ..logged.row.clone() }, &mut room.outbox);
+    }
+}
+
+/// The content with links to this site's copies of `files`. `None` if there are no such copies.
+pub(crate) fn with_local_links(site: &Site, content: &[u8], files: &[FileId]) -> Option<Content> {
+    if files.is_empty() {
+        return None;
+    }
+    let base = &site.files.as_ref()?.base_url;
+    Some(links::rebase(&Content::from_canonical(content)?, base, |id| files.contains(&id)))
+}
+
+/// A message's content as this site's clients get it.
+pub(crate) fn for_clients<'a>(site: &Site, message: &'a Message) -> Cow<'a, [u8]> {
+    let (Some(content), Some(config)) = (with_local_links(site, &message.content, &message.files), &site.files) else {
+        return Cow::Borrowed(&message.content);
+    };
+    let marker = |id: &FileId| {
+        let link = links::in_content(&content).find(|link| link.id == *id)?;
+        Some(file_element(*id).attr("url", link.url_at(&config.base_url)))
+    };
+    Cow::Owned(content.concat(&message.files.iter().filter_map(marker).collect()).bytes().to_vec())
+}
+
+pub(crate) fn file_element(id: FileId) -> El {
+    El::ns("file", ns::WARREN_FILES).attr("id", id.to_string())
+}
+
+/// The content in a form that no site's rewriting changes. `None` if it has no link.
+pub(crate) fn without_bases(content: &Content) -> Option<Content> {
+    may_have_links(content).then(|| links::rebase(content, "", |_| true))
+}
+
+/// `text` without the links to `files`, followed by the names of those files.
+pub(crate) fn with_names(text: String, content: &Content, files: &[FileId]) -> String {
+    if files.is_empty() {
+        return text;
+    }
+    let mut parts = Vec::new();
+    let mut done = 0;
+    for link in links::in_text(&text).filter(|link| files.contains(&link.id)) {
+        parts.push(text[done..link.range.start].trim().to_owned());
+        done = link.range.end;
+    }
+    parts.push(text[done..].trim().to_owned());
+    parts.extend(
+        files.iter().filter_map(|id| Some(links::in_content(content).find(|link| link.id == *id)?.file_name())),
+    );
+    parts.retain(|part| !part.is_empty());
+    parts.join(" ")
+}

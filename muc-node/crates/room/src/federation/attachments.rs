@@ -1,0 +1,115 @@
+//! Tells a peer which files a message has, and records the files of a peer's messages.
+
+use std::borrow::Cow;
+
+use jid::{BareJid, Jid};
+use warren_model::files::{FileChange, FileId};
+use warren_model::{LogKind, PeeringState, Row};
+use warren_xmpp::{Content, El};
+
+use super::Federation;
+use super::extensions::Extensions;
+use super::peering::Event;
+use super::topology::Topology;
+use crate::attachment;
+use crate::io::Site;
+use crate::payload::Payload;
+use crate::state::DecodedRow;
+
+/// Where the files of a message from a peer are.
+pub(super) enum FileSource {
+    /// The primary room has reflected a local user's message.
+    Uploads,
+    Peer {
+        room: BareJid,
+        announced: Vec<FileId>,
+    },
+}
+
+impl FileSource {
+    pub(super) fn files(&self, site: &Site, author: Option<&Jid>, content: &Content, kind: LogKind) -> Vec<FileId> {
+        match (self, author) {
+            (Self::Uploads, Some(author)) => attachment::uploads(site, author, content, kind),
+            (Self::Peer { announced, .. }, Some(_)) if site.files.is_some() && !announced.is_empty() => {
+                attachment::linked_files(content, kind, |id| announced.contains(id))
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// An older node would neither fetch a peer's files nor serve them.
+pub(super) fn offers_files(site: &Site) -> bool {
+    site.files.is_some() && !site.has_older_nodes
+}
+
+/// Returns the content and the `<fmuc/>` of a message for `peer`, which either gets the files or links to them.
+pub(super) fn for_peer<'a>(
+    topology: Topology<'_>,
+    peer: &BareJid,
+    content: &'a [u8],
+    files: &[FileId],
+    fmuc: El,
+) -> (Cow<'a, [u8]>, El) {
+    if files.is_empty() || topology.shares_files_with(peer) {
+        return (Cow::Borrowed(content), fmuc.children(files.iter().copied().map(attachment::file_element)));
+    }
+    let linked = attachment::with_local_links(topology.info.site(), content, files);
+    (linked.map_or(Cow::Borrowed(content), |linked| Cow::Owned(linked.bytes().to_vec())), fmuc)
+}
+
+impl Topology<'_> {
+    /// Whether the last join has negotiated files.
+    pub(super) fn shares_files_with(self, peer: &BareJid) -> bool {
+        self.state.peering(peer).is_some_and(|peering| peering.is_warren() && peering.extensions.files)
+    }
+}
+
+impl Federation<'_> {
+    /// Ties the files of a peer's message to its new log entry, in the same transaction.
+    pub(super) fn attach_files(&mut self, logged: &DecodedRow, content: &Content, source: &FileSource) {
+        let Payload::Message(message) = &logged.payload else { return };
+        match source {
+            FileSource::Uploads => attachment::attach_uploads(self.room, logged, content),
+            FileSource::Peer { .. } if message.files.is_empty() => {}
+            FileSource::Peer { room, .. } => {
+                for id in &message.files {
+                    let change = FileChange::Announce { source: room.clone(), seq: logged.row.seq };
+                    self.room.outbox.persist(Row::File(*id, change));
+                    self.on_file_progress(id);
+                }
+                self.on_file_announced();
+            }
+        }
+    }
+
+    /// Joins again if the response may refer to an offer that no longer applies.
+    pub(super) fn replace_outdated_offer(&mut self, peer: &BareJid, response: Extensions) {
+        if self.room.federation.peering_mut(peer).is_some_and(|peering| std::mem::take(&mut peering.has_outdated_offer))
+            && response.files != offers_files(self.room.info.site())
+        {
+            self.drive_peering(peer, Event::RejoinRequested);
+        }
+    }
+
+    /// Repeats the joins when this site starts or stops offering files.
+    pub(super) fn renegotiate_files(&mut self, old: &Site) {
+        if offers_files(old) == offers_files(self.room.info.site()) {
+            return;
+        }
+        for (_, peering) in self.room.federation.peerings_mut() {
+            peering.has_outdated_offer = peering.state() == PeeringState::Joining;
+        }
+        let state = &self.room.federation;
+        let has_negotiated = |peer: &&BareJid| {
+            state.is_warren(peer) && matches!(state.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up))
+        };
+        for peer in state.peers().filter(has_negotiated).cloned().collect::<Vec<_>>() {
+            if self.room.federation.has_uplink_to(&peer) {
+                self.drive_peering(&peer, Event::RejoinRequested);
+            } else {
+                self.send_resync_request(&peer);
+            }
+        }
+    }
+}

@@ -1,0 +1,379 @@
+//! Messages with files in a chain of three sites. The links drop the transfers, so a test decides when a file arrives.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::files::{Blob, FileChange, FileId, FileQuery, FileRow, FileState, Manifest, Variant};
+use warren_model::{
+    FederationConfig, FilesConfig, OutagePolicy, PeerConfig, Query, QueryResult, RoomConfig, RoomInstance, Row, Secret,
+    Seq, Uplink, Vouch,
+};
+use warren_room::search::SearchText;
+use warren_room::store_tools::digest;
+use warren_room::{Effect, Input, NewRoom, Site};
+use warren_xmpp::broadcast::{Output, PeerClass};
+use warren_xmpp::{Content, Stanza, ns};
+
+use crate::harness::{Effects, NOW, RoomHarness, declared, incoming, peer, site};
+
+/// Each site joins the next one.
+const SHIP: usize = 0;
+const HUB: usize = 1;
+const SHORE: usize = 2;
+const ALL: [usize; 3] = [SHIP, HUB, SHORE];
+const BASES: [&str; 3] = ["https://ship.lit", "https://chat.hub.example:8443", "http://s.lit"];
+
+fn address(at: usize) -> BareJid {
+    format!("ops@rooms.s{at}.lit").parse().unwrap()
+}
+
+fn user(at: usize) -> String {
+    format!("user@s{at}.lit/r")
+}
+
+fn uploader() -> BareJid {
+    "user@s0.lit".parse().unwrap()
+}
+
+fn id(number: u8) -> FileId {
+    FileId::new(&Secret::default(), [number; 16], &uploader())
+}
+
+fn url(at: usize) -> String {
+    format!("{}/files/{}/Sea%20chart%20K%C3%B6ln.png", BASES[at], id(0))
+}
+
+fn body(at: usize) -> String {
+    format!("<body>{}</body>", url(at))
+}
+
+fn marker(at: usize) -> String {
+    format!("<file xmlns='{}' id='{}' url='{}'/>", ns::WARREN_FILES, id(0), url(at))
+}
+
+/// A caption with offsets before, around and after the link.
+fn captioned(at: usize) -> String {
+    let end = 4 + url(at).len();
+    let reference = |rest: String| format!("<reference xmlns='{}' {rest}/>", ns::REFERENCE);
+    [
+        format!("<body>é&amp;🚢 {}. Bob</body>", url(at)),
+        reference("begin='0' end='3'".to_owned()),
+        reference(format!("begin='{}' end='{}'", end + 2, end + 5)),
+        reference("anchor='xmpp:other' begin='50' end='60'".to_owned()),
+        format!("<fallback xmlns='{}'><body end='{end}' start='4'/><subject end='9'/></fallback>", ns::FALLBACK),
+    ]
+    .concat()
+}
+
+fn config_of(at: usize) -> Site {
+    let peers = ALL.into_iter().filter(|to| to.abs_diff(at) == 1);
+    let peers = peers.map(|to| PeerConfig { vouch: Vouch::Any, ..peer(address(to).domain().as_str(), &[]) });
+    Site {
+        home_domains: [format!("s{at}.lit").into()].into(),
+        files: Some(FilesConfig::new(BASES[at])),
+        ..site(address(at).domain().as_str(), peers)
+    }
+}
+
+#[derive(Default)]
+struct Chain {
+    rooms: Vec<RoomHarness>,
+    in_transit: VecDeque<(usize, String)>,
+    /// What each site has sent to users.
+    shown: [String; 3],
+    drops_ordered: bool,
+}
+
+impl Chain {
+    fn new(replica: Option<OutagePolicy>) -> Self {
+        let mut chain = Self::default();
+        for (at, seed) in ALL.into_iter().zip(1_u8..) {
+            let uplink = (at != SHORE).then(|| Uplink { replica, ..Uplink::to(address(at + 1)) });
+            let federation = Some(FederationConfig { uplink, ..FederationConfig::default() });
+            let room = declared(address(at).as_str(), RoomConfig { federation, ..RoomConfig::default() });
+            let room = NewRoom { instance: RoomInstance(u128::from(seed) << 100), secret: Secret([seed; 32]), ..room };
+            chain.rooms.push(RoomHarness::create(room, config_of(at), NOW));
+        }
+        let manifest = Manifest { original: Blob::of(b"data"), ..Manifest::default() };
+        chain.rooms[SHIP].store.upload(id(0), &uploader(), manifest, &[(Variant::Original, b"data")]);
+        for at in [SHORE, HUB, SHIP] {
+            chain.act(at, |room| room.join(&user(at), &format!("user{at}")));
+        }
+        chain.wait(5);
+        chain
+    }
+
+    fn collect(&mut self, from: usize, effects: &Effects) {
+        for effect in effects.iter() {
+            match effect {
+                Effect::Out(Output::Peer { class: PeerClass::Ordered, .. }) if self.drops_ordered => {}
+                Effect::Out(Output::Peer { peer, class, bytes }) if !class.is_file() => {
+                    let to = ALL.into_iter().find(|to| address(*to) == *peer).unwrap();
+                    self.in_transit.push_back((to, String::from_utf8_lossy(bytes).into_owned()));
+                }
+                _ => {}
+            }
+        }
+        for broadcast in effects.broadcasts() {
+            self.shown[from] += str::from_utf8(&broadcast.variants.plain.to(&uploader())).unwrap();
+        }
+        self.shown[from] += &effects.sent().concat();
+    }
+
+    fn act(&mut self, at: usize, input: impl FnOnce(&mut RoomHarness) -> Effects) {
+        let effects = input(&mut self.rooms[at]);
+        self.collect(at, &effects);
+        while let Some((to, xml)) = self.in_transit.pop_front() {
+            let effects = self.rooms[to].handle(incoming(&xml));
+            self.collect(to, &effects);
+        }
+    }
+
+    fn wait(&mut self, seconds: usize) {
+        for at in ALL.repeat(seconds) {
+            self.act(at, |room| room.advance(Duration::from_secs(1)));
+        }
+    }
+
+    fn configure(&mut self, at: usize, site: Site) {
+        self.act(at, |room| room.handle(Input::Site(site.into())));
+        self.wait(20);
+    }
+
+    fn post(&mut self, children: &str) {
+        self.shown = Default::default();
+        self.act(SHIP, |room| room.send_message(&user(SHIP), children));
+    }
+
+    fn file(&self, at: usize) -> Option<FileRow> {
+        let QueryResult::Files(mut files) = self.rooms[at].store.run_query(&Query::File(FileQuery::Get(id(0)))) else {
+            panic!("not a list of files")
+        };
+        files.pop().filter(|file| file.seq.is_some())
+    }
+
+    /// Checks the site's output since the last check.
+    #[track_caller]
+    fn expect(&mut self, at: usize, parts: &[&str]) -> String {
+        let shown = std::mem::take(&mut self.shown[at]);
+        assert!(parts.iter().all(|part| shown.contains(part)), "site {at}: expected {parts:#?} in {shown}");
+        shown
+    }
+
+    #[track_caller]
+    fn expect_everywhere(&mut self, content: fn(usize) -> String) {
+        for at in ALL {
+            let shown = self.expect(at, &[&content(at), &marker(at)]);
+            assert!(!shown.contains("file-not-kept"), "{shown}");
+            assert_eq!(self.file(at).unwrap().source, at.checked_sub(1).map(address));
+        }
+    }
+}
+
+#[test]
+fn each_site_rewrites_links_and_offsets_on_output_only() {
+    let oob = |at| format!("{}<x xmlns='{}'><url>{}</url></x>", body(at), ns::OOB, url(at));
+    let only_oob = |at| format!("<body>Look</body><x xmlns='{}'><url>{}</url></x>", ns::OOB, url(at));
+    let sfs = |at| format!("<file-sharing xmlns='urn:xmpp:sfs:0'><url-data target='{}'/></file-sharing>", url(at));
+    let forms: [fn(usize) -> String; 5] = [body, oob, only_oob, sfs, captioned];
+    for form in forms {
+        let mut chain = Chain::new(None);
+        chain.post(&form(SHIP));
+        chain.expect_everywhere(form);
+        assert!(chain.rooms[SHORE].log_contains(&form(SHIP)) && !chain.rooms[SHORE].log_contains(BASES[SHORE]));
+        let digests = ALL.map(|at| digest(None, &Content::parse(form(at).as_bytes()).unwrap()));
+        assert_eq!(digests, [digests[0]; 3]);
+    }
+}
+
+#[test]
+fn notification_history_archive_and_replay_link_to_the_local_copy() {
+    let mut chain = Chain::new(None);
+    let mut config = chain.rooms[SHORE].room.config().clone();
+    config.affiliations.insert("bob@s2.lit".parse().unwrap(), warren_model::Affiliation::Member);
+    chain.act(SHORE, |room| room.declare(config));
+    chain.post(&format!("{}<reference xmlns='{}' type='mention' uri='xmpp:bob@s2.lit'/>", body(SHIP), ns::REFERENCE));
+    let shown = chain.expect(SHORE, &[&format!("<body>user0: {}</body>", url(SHORE)), ns::MENTIONS]);
+    assert!(!shown.contains(BASES[SHIP]), "{shown}");
+
+    chain.rooms[SHORE].restart();
+    let paths: [fn(&mut RoomHarness) -> Effects; 3] = [
+        |room| room.join("bob@s2.lit/r", "Bob"),
+        |room| room.send_iq(&user(SHORE), "set", &format!("<query xmlns='{}'/>", ns::MAM)),
+        |room| room.handle(Input::Replay { remote: "s2.lit".into(), after: Seq(0) }),
+    ];
+    for path in paths {
+        let output = format!("{:?}", path(&mut chain.rooms[SHORE]));
+        assert!(output.contains(&url(SHORE)) && !output.contains(BASES[SHIP]), "{output}");
+    }
+}
+
+#[test]
+fn search_finds_the_name_and_the_caption_but_not_the_rest_of_the_link() {
+    let mut chain = Chain::new(None);
+    chain.post(&captioned(SHIP));
+    let finds = |text| chain.rooms[SHORE].log().iter().any(|row| SearchText::parse(text).unwrap().matches(row));
+    assert_eq!(["chart", "koln.png", "bob", "files", "ship"].map(finds), [true, true, true, false, false]);
+}
+
+#[test]
+fn another_users_paste_and_forged_element_attach_nothing() {
+    let mut chain = Chain::new(None);
+    chain.act(SHIP, |room| room.join("eve@s0.lit/r", "Eve"));
+    chain.act(SHIP, |room| room.send_message("eve@s0.lit/r", &(body(SHIP) + &marker(SHIP))));
+    for at in ALL {
+        assert!(!chain.expect(at, &[&body(SHIP)]).contains(ns::WARREN_FILES));
+        assert_eq!(chain.file(at), None);
+    }
+}
+
+#[test]
+fn repeat_and_correction_keep_the_file_and_a_retraction_ends_it() {
+    let mut chain = Chain::new(None);
+    let original = format!("{}<origin-id xmlns='{}' id='o'/>", body(SHIP), ns::SID);
+    chain.post(&original);
+    let positions = ALL.map(|at| chain.file(at).unwrap().seq);
+    chain.post(&original);
+    chain.expect(SHIP, &[&marker(SHIP)]);
+    assert_eq!(chain.shown[HUB], "");
+    chain.post(&format!("{}<replace xmlns='{}' id='1'/>", captioned(SHIP), ns::CORRECT));
+    chain.expect_everywhere(captioned);
+    assert_eq!(ALL.map(|at| chain.file(at).unwrap().seq), positions);
+
+    let correction = chain.rooms[HUB].logged_ids().pop().unwrap();
+    chain.post(&format!("<retract xmlns='{}' id='{correction}'/>", ns::RETRACT));
+    assert_eq!(ALL.map(|at| chain.file(at)), [None, None, None]);
+    chain.post(&body(SHIP));
+    chain.expect(SHIP, &["has expired or was deleted"]);
+}
+
+#[test]
+fn message_with_too_many_files_or_links_stays_plain_and_warns() {
+    let files: Vec<_> = (0..17).map(|number| format!("{}/files/{}/a", BASES[SHIP], id(number))).collect();
+    for links in [files, vec![url(SHIP); 65]] {
+        let mut chain = Chain::new(None);
+        chain.post(&format!("<body>{}</body>", links.join(" ")));
+        chain.expect(SHIP, &["sent only as a link"]);
+        chain.expect(HUB, &[&links.join(" ")]);
+        assert_eq!(chain.file(HUB), None);
+    }
+}
+
+#[test]
+fn links_in_namespaces_and_bad_offsets_leave_the_stanza_well_formed() {
+    let mut chain = Chain::new(None);
+    let prefixed = format!("<x xmlns='urn:x' xmlns:a='{}' xmlns:b='{}' a:k='1' b:k='2'/>", url(SHIP), url(SHORE));
+    let reference = format!("<reference xmlns='{}' begin='-1' end='{}'/>", ns::REFERENCE, usize::MAX);
+    chain.post(&[body(SHIP), prefixed, reference.clone()].concat());
+    Stanza::parse(chain.expect(HUB, &[&body(HUB), &reference]).as_bytes()).unwrap();
+}
+
+#[test]
+fn replicas_take_a_reflected_file_from_the_authors_side() {
+    let mut chain = Chain::new(Some(OutagePolicy::Refuse));
+    chain.post(&body(SHIP));
+    chain.expect_everywhere(body);
+
+    let mut chain = Chain::new(Some(OutagePolicy::Refuse));
+    chain.configure(SHORE, Site { files: None, ..config_of(SHORE) });
+    chain.post(&captioned(SHIP));
+    for (at, copy) in [(SHIP, SHIP), (HUB, HUB), (SHORE, HUB)] {
+        chain.expect(at, &[&captioned(copy)]);
+    }
+    assert_eq!(ALL.map(|at| chain.file(at).map(|file| file.source)), [Some(None), Some(Some(address(SHIP))), None]);
+}
+
+#[test]
+fn replica_that_continues_in_an_outage_attaches_the_file() {
+    let mut chain = Chain::new(Some(OutagePolicy::Continue));
+    chain.drops_ordered = true;
+    chain.post(&body(SHIP));
+    chain.wait(120);
+    assert!(chain.file(SHIP).is_some() && chain.file(HUB).is_none());
+    chain.drops_ordered = false;
+    chain.wait(300);
+    chain.expect_everywhere(body);
+}
+
+#[test]
+fn early_copy_announces_its_file() {
+    let mut chain = Chain::new(None);
+    chain.drops_ordered = true;
+    for _ in 0..150 {
+        chain.post("<body>routine</body>");
+    }
+    chain.post(&format!("{}<headers xmlns='{}'><header name='Urgency'>high</header></headers>", body(SHIP), ns::SHIM));
+    chain.expect_everywhere(body);
+}
+
+#[test]
+fn held_message_announces_its_file_only_when_it_is_published() {
+    let mut chain = Chain::new(None);
+    let mut strict = config_of(SHORE);
+    strict.peers.insert("rooms.s1.lit".into(), peer("rooms.s1.lit", &["s1.lit"]));
+    chain.configure(SHORE, strict);
+    chain.post(&body(SHIP));
+    assert_eq!(chain.file(SHORE), None);
+    chain.configure(SHORE, config_of(SHORE));
+    chain.expect_everywhere(body);
+}
+
+#[test]
+fn site_with_an_older_node_gets_links_until_that_node_has_left() {
+    let mut chain = Chain::new(None);
+    chain.configure(HUB, Site { has_older_nodes: true, ..config_of(HUB) });
+    chain.post(&body(SHIP));
+    for at in [HUB, SHORE] {
+        chain.expect(at, &[&body(SHIP)]);
+        assert_eq!(chain.file(at), None);
+    }
+    chain.configure(HUB, config_of(HUB));
+    chain.post(&body(SHIP));
+    chain.expect_everywhere(body);
+}
+
+#[test]
+fn offer_that_changes_during_a_join_is_negotiated_again() {
+    let mut chain = Chain::new(None);
+    let join = chain.rooms[SHIP].handle(Input::Site(Site { has_older_nodes: true, ..config_of(SHIP) }.into()));
+    chain.collect(SHIP, &join);
+    chain.configure(SHIP, config_of(SHIP));
+    chain.post(&body(SHIP));
+    chain.expect_everywhere(body);
+}
+
+#[test]
+fn delivery_status_says_why_a_site_lacks_the_file() {
+    for (state, attribute) in [
+        (Some(FileState::Waiting), " file='waiting'"),
+        (Some(FileState::OnRequest), " file='on-request'"),
+        (Some(FileState::Unavailable), " file='missing'"),
+        (Some(FileState::Complete), ""),
+        (None, " file='link'"),
+    ] {
+        let mut chain = Chain::new(None);
+        chain.configure(SHORE, Site { files: state.and(config_of(SHORE).files), ..config_of(SHORE) });
+        chain.post(&body(SHIP));
+        chain.rooms[SHORE].commit(state.map(|state| Row::File(id(0), FileChange::State(state))).into_iter().collect());
+        let message = chain.rooms[HUB].logged_ids().pop().unwrap();
+        let request = format!("<delivery xmlns='urn:warren:delivery:0'><item id='{message}'/></delivery>");
+        chain.act(SHIP, |room| room.send_iq(&user(SHIP), "get", &request));
+        chain.wait(15);
+        let shown = chain.expect(SHIP, &[]);
+        let hub = "<site domain='rooms.s1.lit' state='stored'";
+        let last = format!(
+            "{hub} file='waiting'/><site domain='rooms.s2.lit' state='stored'{attribute}/></delivery></message>"
+        );
+        assert!(shown.ends_with(&last) && !shown.contains(&format!("{hub}/>")), "{shown}");
+
+        let command = format!(
+            "<command xmlns='{}' node='urn:warren:delivery:0'><x xmlns='jabber:x:data' type='submit'/></command>",
+            ns::COMMANDS
+        );
+        chain.act(SHIP, |room| room.send_iq(&user(SHIP), "set", &command));
+        chain.wait(4);
+        let note = format!("The file is not stored on {} of them.", 1 + usize::from(!attribute.is_empty()));
+        chain.expect(SHIP, &[&note, "<field var='file'><value>waiting</value>"]);
+    }
+}
