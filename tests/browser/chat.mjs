@@ -16,6 +16,7 @@ import "./chat/people.mjs";
 import "./chat/economy.mjs";
 import "./chat/outages.mjs";
 import "./chat/delivery.mjs";
+import "./chat/files.mjs";
 import { runTests } from "./chat/world.mjs";
 
 await runTests();

@@ -1,5 +1,6 @@
 // Starts the client.
 import { render } from "preact";
+import { fileService } from "./browser/files";
 import { language, loadTranslation } from "./browser/language";
 import { notify } from "./browser/notifications";
 import { identify, openStores, stayConnected } from "./browser/session";
@@ -23,7 +24,7 @@ async function start() {
   const { account, session } = await identity;
   const { store, tabStore } = openStores(account);
   const connection = new Connection(`${location.origin.replace(/^http/, "ws")}/xmpp-websocket`);
-  const client = new Client(connection, account, store, tabStore);
+  const client = new Client(connection, account, store, tabStore, fileService);
   client.onAlert = (alert) => notify(alert, client.preferences.sound);
   render(<App client={client} />, document.body);
 
@@ -39,7 +40,8 @@ async function start() {
     if (event.persisted) location.reload();
   });
   addEventListener("beforeunload", (event) => {
-    if (client.sortedRooms.some((room) => room.outbox.unsaved.size > 0)) event.preventDefault();
+    if (client.sortedRooms.some((room) => room.outbox.unsaved.size + room.uploads.items.length > 0))
+      event.preventDefault();
   });
   if ("serviceWorker" in navigator)
     navigator.serviceWorker.register(`/client/sw.js?language=${language}`, { scope: "/chat" }).catch(console.warn);

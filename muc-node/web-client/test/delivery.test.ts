@@ -37,6 +37,10 @@ test("the mark shows a fault at once, and an ordinary wait only when it gets lon
     ["state='waiting' link='unreachable'", "delayed delayed delayed"],
     ["state='withheld'", "failed failed failed"],
     ["state='waiting' link='idle'", "none none none"],
+    ["state='stored' file='waiting'", "none underway delayed"],
+    ["state='stored' file='missing'", "failed failed failed"],
+    ["state='stored' file='on-request'", "none none none"],
+    ["state='stored' file='link'", "none none none"],
     ["state='unknown'", "none none none"],
     ["state='stored' link='unreachable'", "none none none"],
   ] as const) {

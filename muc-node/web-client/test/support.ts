@@ -2,8 +2,9 @@
 import { setImmediate as settle } from "node:timers/promises";
 import { parse } from "ltx";
 import { Client } from "../src/state/client";
+import type { FileService, FileStatus } from "../src/state/files";
 import { type Backend, Store } from "../src/state/store";
-import type { Link } from "../src/xmpp/link";
+import { Failure, type Link } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
 import type { Element } from "../src/xmpp/stanza";
 
@@ -60,6 +61,28 @@ export class FakeLink implements Link {
   }
 }
 
+export class FakeFiles implements FileService {
+  puts: {
+    path: string;
+    signal: AbortSignal;
+    progress: (bytes: number) => void;
+    resolve: () => void;
+    reject: (error: Failure) => void;
+  }[] = [];
+  requests: string[] = [];
+  response: FileStatus | Failure = Failure.offline();
+
+  put(path: string, _file: File, signal: AbortSignal, progress: (bytes: number) => void) {
+    return new Promise<void>((resolve, reject) => this.puts.push({ path, signal, progress, resolve, reject }));
+  }
+
+  async status(method: string) {
+    this.requests.push(method);
+    if (this.response instanceof Failure) throw this.response;
+    return this.response;
+  }
+}
+
 export function presence(nick: string, codes: number[] = []) {
   const statuses = codes.map((code) => `<status code='${code}'/>`).join("");
   return `<presence from='${ROOM}/${nick}'><occupant-id xmlns='${ns.OCCUPANT_ID}' id='${nick}'/><x xmlns='${ns.MUC_USER}'>${statuses}</x></presence>`;
@@ -73,12 +96,13 @@ export function groupchat(id: string, nick: string, content: string) {
 
 export async function inRoom(backend = memory(), codes?: number[]) {
   const link = new FakeLink();
+  const files = new FakeFiles();
   const account = { jid: "me@example", nick: "me", roomDomain: "rooms.example" };
-  const client = new Client(link, account, new Store(backend, "me"), new Store(undefined, "me"));
+  const client = new Client(link, account, new Store(backend, "me"), new Store(undefined, "me"), files);
   await client.onOnline();
   await Promise.all([client.join({ jid: ROOM }), link.acceptJoin(codes)]);
   const room = client.rooms.get(ROOM);
   if (!room) throw new Error("the room is not in the list");
   room.occupancy.archived = true;
-  return { link, client, room };
+  return { link, files, client, room };
 }

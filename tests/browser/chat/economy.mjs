@@ -26,6 +26,7 @@ test("a first visit takes at most 120 KB until the user can write", async () => 
   await guest.page.evaluate(() => navigator.serviceWorker.ready);
   console.log(`first visit: ${ship.web.bytes} bytes`);
   assert.ok(ship.web.bytes <= 120_000);
+  assert.equal(await guest.page.$("[aria-label='Attach files']"), null, "this site allows no uploads by guests");
 
   const protocol = await guest.page.createCDPSession();
   const { installabilityErrors } = await protocol.send("Page.getInstallabilityErrors");

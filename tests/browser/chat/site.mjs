@@ -11,6 +11,8 @@ export const PASSWORD = "correct horse";
 export const WEBHOOK_TOKEN = "token-of-the-browser-tests";
 /** A room marks a message as late after 10 s. */
 export const LATE_AFTER_MS = 10_500;
+export const MAX_FILE_BYTES = 1024 * 1024;
+export const AUTO_FETCH_BYTES = 512 * 1024;
 const TIMEOUT_MS = 60_000;
 
 /**
@@ -68,6 +70,7 @@ export class Site {
         domain: `rooms.${domain}`,
         homeDomains: [domain],
         archive: { maxMessages: 0 },
+        files: { enabled: true, maxFileBytes: MAX_FILE_BYTES },
         limits: {
           messagesPerSecond: 10_000,
           stanzasPerSecond: 10_000,
@@ -91,6 +94,7 @@ export class Site {
         sharesArchive: true,
         sharesUserRooms: true,
         presence: "Summary",
+        files: { autoFetchBytes: AUTO_FETCH_BYTES },
         vouch: { domains: [peer.domain] },
         rooms: { localparts: ["bridge", "operations"] },
         endpoints: [{ host: "127.0.0.1", port: peer.ports.link }],

@@ -111,6 +111,8 @@ export async function stayConnected(client: Client, connection: Connection, firs
         openStores(session.account);
         return location.reload();
       }
+      // The client may have started from the cached account.
+      client.account.upload = session.account.upload;
       const { refused } = await connection.run(session.account.jid, session.password, () => client.onOnline());
       if (client.connected) attempt = 0;
       client.onOffline();

@@ -8,6 +8,7 @@ import * as ns from "../xmpp/ns";
 import { attr, bare, childText, type Element, newId, resource, xml } from "../xmpp/stanza";
 import { Blocklist } from "./blocklist";
 import type { Account, Alert, Context } from "./context";
+import type { FileService } from "./files";
 import { Invitations } from "./invitations";
 import { PrivateChats } from "./private-chats";
 import { Room } from "./room";
@@ -39,6 +40,7 @@ export class Client implements Context {
     readonly account: Account,
     readonly store: Store,
     readonly tabStore: Store,
+    readonly files: FileService,
   ) {
     this.invitations = new Invitations(this);
     this.privateChats = new PrivateChats(this, tabStore);
@@ -224,7 +226,7 @@ export class Client implements Context {
     const room = this.rooms.get(bookmark.jid);
     if (bookmark.autojoin) this.#add(bookmark);
     // A room stays while it has something to tell the user: unsent messages, or the reason for a removal.
-    else if (room && room.state !== "refused" && room.outbox.items.length === 0) this.#remove(room);
+    else if (room && room.state !== "refused" && !room.hasUnsent) this.#remove(room);
   }
 
   #receive(stanza: Element) {

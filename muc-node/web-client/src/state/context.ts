@@ -1,6 +1,7 @@
 // What the parts of the protocol state share.
 import type { Preferences } from "../xmpp/account";
 import type { Link } from "../xmpp/link";
+import type { FileService } from "./files";
 import type { Store } from "./store";
 
 /** The response of `/session`, without the password. */
@@ -15,6 +16,8 @@ export interface Account {
   conversations?: boolean;
   /** Invitations and conversations can reach the users of other sites. */
   otherSites?: boolean;
+  /** Present if the user may upload files. */
+  upload?: { maxBytes: number } | null;
 }
 
 export interface Alert {
@@ -29,6 +32,7 @@ export interface Alert {
 
 export interface Context {
   readonly link: Link;
+  readonly files: FileService;
   readonly store: Store;
   readonly account: Account;
   readonly preferences: Preferences;

@@ -1,5 +1,5 @@
 // On which sites the user's messages are stored. Nothing is cached, so the room is the only source.
-import { MAX_IDS_PER_REQUEST, parseDelivery, type Status, watchDelivery } from "../xmpp/delivery";
+import { hasFailed, isWaiting, MAX_IDS_PER_REQUEST, parseDelivery, type Status, watchDelivery } from "../xmpp/delivery";
 import { ignoreFailure } from "../xmpp/link";
 import type { Element } from "../xmpp/stanza";
 import type { Context } from "./context";
@@ -24,16 +24,18 @@ interface Watch {
 /** After an edit, what matters is where the new text is. */
 const newestId = (message: Message) => message.versions.at(-1) ?? message.id;
 
+/** Files stay with the first version. */
+const watchedIds = (message: Message) => (message.files ? [message.id, newestId(message)] : [newestId(message)]);
+
 const isComplete = (status?: Status) =>
-  status && !status.partial && status.sites.every(({ state }) => state === "stored");
+  status && !status.partial && status.sites.every(({ state }) => state === "stored" || state === "file-link");
 
 /** A site that is idle or cannot report causes no mark, because every message would have one. */
 function markOf({ status, startedAt }: Watch, now: number): Mark | undefined {
   if (!status) return;
-  const states = new Set(status.sites.map(({ state }) => state));
-  if (states.has("missing") || states.has("withheld")) return "failed";
-  if (states.has("unreachable")) return "delayed";
-  if (!states.has("waiting") && !status.partial) return;
+  if (status.sites.some(hasFailed)) return "failed";
+  if (status.sites.some(({ state }) => state === "unreachable")) return "delayed";
+  if (!status.sites.some(isWaiting) && !status.partial) return;
   const wait = Math.max(now - startedAt, ...status.sites.map(({ waitSeconds }) => waitSeconds * 1000));
   if (wait >= SLOW_CONFIRMATION_MS) return "delayed";
   return wait >= NORMAL_CONFIRMATION_MS ? "underway" : undefined;
@@ -50,12 +52,21 @@ export class Delivery {
   ) {}
 
   of(message: Message): Pick<Watch, "status" | "mark"> {
-    return this.#watches.get(newestId(message)) ?? {};
+    const newest = this.#watches.get(newestId(message));
+    if (!message.files || !newest?.status) return newest ?? {};
+    const first = this.#watches.get(message.id);
+    if (!first?.status) return { mark: newest.mark };
+    const withFiles = new Map(first.status.sites.map((site) => [site.domain, site]));
+    const sites = newest.status.sites.map((site) => (site.state === "stored" && withFiles.get(site.domain)) || site);
+    return {
+      status: { sites, partial: newest.status.partial || first.status.partial },
+      mark: newest.mark ?? first.mark,
+    };
   }
 
   /** Follows exactly these messages. Call it periodically: each call sends at most one request, for the newest due. */
   follow(messages: Message[], now = Date.now()) {
-    const ids = messages.map(newestId);
+    const ids = messages.flatMap(watchedIds);
     this.#watches = new Map(ids.map((id) => [id, this.#watches.get(id) ?? { startedAt: now, renewAt: 0 }]));
     this.#updateMarks(now);
     this.onChange?.();

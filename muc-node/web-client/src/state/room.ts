@@ -1,5 +1,6 @@
 // One room of the user's list. It keeps the occupancy, the history, the unread counts and the outbox in step.
 import { t } from "../text/catalogue";
+import { summaryOf } from "../text/format";
 import { findWord, mentionUri } from "../text/mentions";
 import type { Bookmark } from "../xmpp/account";
 import { submitForm } from "../xmpp/administration";
@@ -22,6 +23,7 @@ import { CACHE_PREFIX } from "./store";
 import type { Message } from "./transcript";
 import { Typing } from "./typing";
 import { Unread, type Weight } from "./unread";
+import { Uploads } from "./uploads";
 
 const MAX_CACHED_ENTRIES = 50;
 /** The join history to request from a room that has no archive. */
@@ -41,6 +43,7 @@ export class Room {
   readonly history: History;
   readonly unread: Unread;
   readonly outbox: Outbox;
+  readonly uploads: Uploads;
   readonly delivery: Delivery;
   readonly typing: Typing;
   state: "waiting" | "entering" | "ready" | "refused" | "left" = "waiting";
@@ -77,6 +80,7 @@ export class Room {
     this.unread.count = cached?.count ?? 0;
     this.unread.mentions = cached?.mentions ?? 0;
     this.outbox = new Outbox(context, jid);
+    this.uploads = new Uploads(context, this);
     this.delivery = new Delivery(context, jid);
     this.typing = new Typing(context, jid);
   }
@@ -142,6 +146,10 @@ export class Room {
     return [...new Set([...this.occupancy.occupants.keys(), ...authors])];
   }
 
+  get hasUnsent() {
+    return this.outbox.items.length + this.uploads.items.length > 0;
+  }
+
   get isShared() {
     return this.sites.length > 0 || isRemote(this.context.account, this.partner?.jid);
   }
@@ -166,7 +174,7 @@ export class Room {
     if (entry.urgent) return "mention";
     const { account, preferences } = this.context;
     const uris = [`xmpp:${account.jid}`, mentionUri(this.jid, this.nick)];
-    const body = `${entry.reply?.quote ?? ""} ${entry.text}`;
+    const body = `${entry.reply?.quote ?? ""} ${summaryOf(entry)}`;
     const isNamed = [this.nick, ...preferences.words].some((word) => findWord(body, word) >= 0);
     return isNamed || entry.mentions?.some((uri) => uris.includes(uri)) ? "mention" : "message";
   }
@@ -195,6 +203,7 @@ export class Room {
       this.alertsOnEntry = false;
       if (this.#notifiable > known) this.context.alert({ room: this.jid, title: this.name, text: t.newMessages });
       this.outbox.flush();
+      this.uploads.flush();
       this.context.changed();
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
@@ -241,6 +250,7 @@ export class Room {
 
   leave() {
     this.state = "left";
+    for (const item of this.uploads.items) this.uploads.cancel(item);
     this.occupancy.leave(this.nick);
     this.context.store.delete(CACHE_PREFIX + this.jid);
   }
@@ -337,7 +347,7 @@ export class Room {
     if (weight !== "none" && (this.notify === "all" || (this.notify === "mentions" && weight === "mention"))) {
       this.alertsOnEntry = false;
       const title = this.partner ? t.privateFrom(this.name) : t.personInRoom(entry.nick, this.name);
-      const alert = { room: this.jid, title, text: entry.text };
+      const alert = { room: this.jid, title, text: summaryOf(entry) };
       this.context.alert(entry.urgent ? { ...alert, title: `${t.urgent} · ${title}`, urgent: true } : alert);
     }
   }

@@ -1,5 +1,6 @@
 // Folds the entries of a room's log into the messages that the user sees. Amendments never move a message.
 import type { Entry, Removal } from "../xmpp/entry";
+import { splitCaption } from "../xmpp/files";
 
 export interface Message extends Entry {
   /** The ids of the entries that hold the original text and its corrections. */
@@ -12,6 +13,7 @@ export const isAmendment = ({ kind }: Entry) => kind === "correction" || kind ==
 
 export const removedContent = (removal: Removal) => ({
   text: "",
+  files: undefined,
   reply: undefined,
   mentions: undefined,
   urgent: undefined,
@@ -22,6 +24,12 @@ export const removedContent = (removal: Removal) => ({
 function remove(message: Message, removal: Removal) {
   Object.assign(message, removedContent(removal));
   message.reactions.clear();
+}
+
+/** A file ends only with its message, so it stays visible even if the correction omits it. */
+function correct(message: Message, { text, mentions, files = [] }: Entry) {
+  const all = new Map([...(message.files ?? []), ...files].map((file) => [file.id, file]));
+  Object.assign(message, { mentions }, splitCaption(text, [...all.values()]));
 }
 
 /** `later` holds amendments from beyond the end of `entries`. */
@@ -62,7 +70,7 @@ export function buildTranscript(entries: Entry[], later: Entry[] = []): Message[
       // A correction, or a further tombstone of the same retraction.
       addVersion(own, entry);
       if (entry.removal) remove(own, entry.removal);
-      if (!own.removal) Object.assign(own, { text: entry.text, mentions: entry.mentions });
+      if (!own.removal) correct(own, entry);
     } else if (entry.kind !== "other" && index < entries.length) {
       // A correction whose original is not loaded stands in for it.
       const message: Message = { ...entry, versions: [], reactions: new Map() };

@@ -1,4 +1,4 @@
-// Formats times and failures for display.
+// Formats times, sizes and failures for display.
 import { t } from "./catalogue";
 
 const formatsFor = (locale?: string) => ({
@@ -7,6 +7,7 @@ const formatsFor = (locale?: string) => ({
   day: new Intl.DateTimeFormat(locale, { dateStyle: "full" }),
   date: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "short" }),
   moment: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "medium" }),
+  size: new Intl.NumberFormat(locale, { maximumFractionDigits: 1 }),
 });
 
 let formats = formatsFor();
@@ -33,6 +34,22 @@ export function formatWait(seconds: number) {
   const minutes = Math.round(seconds / 60);
   return t.about(minutes < 100 ? `${minutes} min` : `${Math.round(minutes / 60)} h`);
 }
+
+const SIZE_UNITS = ["B", "KiB", "MiB", "GiB"];
+
+/** Uses binary units, as the node does for its limits. */
+export function formatSize(bytes: number) {
+  const power = Math.max(
+    0,
+    SIZE_UNITS.findLastIndex((_, index) => bytes >= 1024 ** index),
+  );
+  const value = bytes / 1024 ** power;
+  return `${formats.size.format(value < 100 ? value : Math.round(value))}\u00A0${SIZE_UNITS[power]}`;
+}
+
+/** The text of a message, for places that do not display its files. */
+export const summaryOf = ({ text, files = [] }: { text: string; files?: { name: string }[] }) =>
+  [text, ...files.map(({ name }) => `📎 ${name}`)].filter(Boolean).join("\n");
 
 /** Turns a text, an error or a stored failure into a sentence. */
 export function describe(problem: unknown) {

@@ -5,7 +5,8 @@ import { DRAFT_PREFIX } from "../state/store";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { parseCommand } from "../text/commands";
-import { matches } from "../text/format";
+import { matches, summaryOf } from "../text/format";
+import { Attach, ChosenFile } from "./attach";
 import { useChoices } from "./choices";
 import { Problem } from "./controls";
 import { EmojiPicker } from "./dialogs/emoji-picker";
@@ -93,8 +94,20 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
     ["Enter", "Tab"],
   );
 
+  const { upload } = client.account;
+  const uploads = upload && intent?.kind !== "edit" ? room?.uploads : undefined;
+  const hasFiles = !!(intent?.kind === "edit" ? intent.message.files : uploads?.chosen)?.length;
+  const choose = (files: File[]) => {
+    setProblem(uploads?.choose(files));
+    if (!hasTouchKeyboard()) ref.current?.focus();
+  };
+  const remove = (file: File) => {
+    uploads?.remove(file);
+    if (!hasTouchKeyboard()) ref.current?.focus();
+  };
+
   const command = intent?.kind === "edit" ? undefined : parseCommand(text);
-  const canSubmit = !!command || (!blocked && !!text.trim());
+  const canSubmit = !!command || (!blocked && (hasFiles || !!text.trim()));
   const execute = ({ name, rest }: { name: string; rest: string }) => {
     if (!room) return setProblem(t.unknownCommand(name));
     update("");
@@ -123,7 +136,7 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
     setPartial(undefined);
     if (event.key === "Enter" && !event.shiftKey && !hasTouchKeyboard()) submit(event);
     else if (event.key === "Escape" && !choices.list) onIntentDone?.();
-    else if (event.key === "ArrowUp" && !text) {
+    else if (event.key === "ArrowUp" && !text && !hasFiles) {
       event.preventDefault();
       onEditLast?.();
     }
@@ -141,7 +154,7 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
       {intent && (
         <p class="intent">
           <b>{intent.kind === "edit" ? t.editing : t.replyingTo(intent.message.nick)}</b>
-          <span class="grow">{intent.message.text}</span>
+          <span class="grow">{summaryOf(intent.message)}</span>
           <IconButton icon="close" label={t.cancel} onClick={() => onIntentDone?.()} />
         </p>
       )}
@@ -151,6 +164,13 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
           {t.urgentHint}
         </p>
       )}
+      {uploads && (
+        <div class="chosen" aria-live="polite">
+          {uploads.chosen.map((file) => (
+            <ChosenFile key={file} file={file} onRemove={() => remove(file)} />
+          ))}
+        </div>
+      )}
       <div class="field">
         <textarea
           ref={ref}
@@ -158,12 +178,13 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
           dir="auto"
           value={text}
           aria-label={label}
-          placeholder={label}
+          placeholder={hasFiles ? t.addCaption : label}
           {...choices.fieldAttributes}
           onInput={({ currentTarget }) => update(currentTarget.value, currentTarget.selectionStart)}
           onClick={() => setPartial(undefined)}
           onKeyDown={handleKey}
         />
+        {upload && uploads && !blocked && <Attach maxBytes={upload.maxBytes} onChoose={choose} />}
         {room?.maySendUrgent && intent?.kind !== "edit" && (
           <button
             type="button"

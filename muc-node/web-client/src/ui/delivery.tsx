@@ -3,8 +3,8 @@ import { useEffect, useState } from "preact/hooks";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
-import { compareNames, formatWait, matches } from "../text/format";
-import { SITE_STATES, type SiteStatus, type Status } from "../xmpp/delivery";
+import { compareNames, formatWait, matches, summaryOf } from "../text/format";
+import { hasFailed, isWaiting, SITE_STATES, type SiteStatus, type Status } from "../xmpp/delivery";
 import { Filter, Shortened } from "./controls";
 import { Dialog } from "./dialogs/dialog";
 import { useShell } from "./hooks";
@@ -31,13 +31,14 @@ export function useDeliveryStatus(room: Room) {
 }
 
 function summarise({ sites, partial }: Status) {
-  const failed = sites.filter(({ state }) => state === "missing" || state === "withheld");
-  const waiting = sites.filter(({ state }) => state === "unreachable" || state === "waiting");
+  const failed = sites.filter(hasFailed);
+  const waiting = sites.filter(isWaiting);
   const name = (some: SiteStatus[]) => (some.length === 1 && some[0] ? some[0].domain : t.siteCount(some.length));
   const waits = waiting.map(({ waitSeconds }) => waitSeconds);
+  const onlyFile = (some: SiteStatus[]) => some.every(({ state }) => state.startsWith("file-"));
   const parts = [];
-  if (failed.length > 0) parts.push(t.notDeliveredTo(name(failed)));
-  if (waiting.length > 0) parts.push(t.waitingFor(name(waiting)));
+  if (failed.length > 0) parts.push((onlyFile(failed) ? t.fileNotDeliveredTo : t.notDeliveredTo)(name(failed)));
+  if (waiting.length > 0) parts.push((onlyFile(waiting) ? t.fileUnderwayTo : t.waitingFor)(name(waiting)));
   if (waiting.length > 0 && !partial && !waits.includes(0)) parts.push(formatWait(Math.max(...waits)));
   return parts.join(" · ") || t.awaitingSites;
 }
@@ -96,7 +97,7 @@ export function DeliveryDialog({ room, message }: Props) {
   return (
     <Dialog title={t.deliveryStatus}>
       <div class="stack">
-        <blockquote class="grow">{message.text}</blockquote>
+        <blockquote class="grow">{summaryOf(message)}</blockquote>
         <p role="status">
           <b>{!status || status.partial ? t.awaitingSites : t.storedOn(stored, sites.length)}</b>
           {room.state !== "ready" && <small>{t.statusOffline}</small>}

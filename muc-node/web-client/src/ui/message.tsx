@@ -4,7 +4,7 @@ import { href } from "../browser/route";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
-import { formatEarlier, formatMoment, formatTime, isSameDay } from "../text/format";
+import { formatEarlier, formatMoment, formatTime, isSameDay, summaryOf } from "../text/format";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { DeliveryDialog, DeliveryMark } from "./delivery";
@@ -12,6 +12,7 @@ import { EmojiPicker } from "./dialogs/emoji-picker";
 import { NewConversation } from "./dialogs/new-conversation";
 import { Person } from "./dialogs/person";
 import { DeleteMessage } from "./dialogs/room-actions";
+import { FileCard } from "./file";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { StyledText } from "./styled";
@@ -23,6 +24,8 @@ const GROUP_INTERVAL_MS = 5 * 60_000;
 export function continues(previous: Message | undefined, message: Message) {
   if (previous?.kind !== "text" || previous.writtenAt || message.writtenAt || message.reply) return false;
   if (previous.urgent || message.urgent) return false;
+  // The heading makes room for the actions, which would cover a file's buttons.
+  if (previous.files || message.files) return false;
   return (
     previous.author === message.author &&
     previous.nick === message.nick &&
@@ -36,7 +39,9 @@ export function MessageText({ message }: { message: Message }) {
   if (removal) return <p class="removed">{removal.moderated ? t.moderated(removal.reason) : t.deleted}</p>;
   return (
     <>
-      <StyledText text={text.startsWith("/me ") ? `* ${nick}${text.slice(3)}` : text} mentions={message.mentions} />
+      {text && (
+        <StyledText text={text.startsWith("/me ") ? `* ${nick}${text.slice(3)}` : text} mentions={message.mentions} />
+      )}
       {(message.versions.length > 1 || message.kind === "correction") && <small>{t.edited}</small>}
     </>
   );
@@ -170,10 +175,13 @@ export function RoomMessage({ room, message, original, grouped, linked, onIntent
         <a class="quote" tabIndex={tabIndex} href={href({ room: room.jid, message: reply.id })}>
           <Icon name="reply" />
           {original && <bdi>{original.nick}</bdi>}
-          <span class="grow">{original ? original.text || t.deleted : t.earlierMessage}</span>
+          <span class="grow">{original ? summaryOf(original) || t.deleted : t.earlierMessage}</span>
         </a>
       )}
       <MessageText message={message} />
+      {message.files?.map((file) => (
+        <FileCard key={file.id} file={file} tabIndex={tabIndex} />
+      ))}
       {room.isOwn(message) && <DeliveryMark room={room} message={message} tabIndex={tabIndex} />}
       <Reactions room={room} message={message} tabIndex={tabIndex} />
       {(hovered || focused) && !message.removal && <Actions room={room} message={message} onIntent={onIntent} />}

@@ -8,13 +8,14 @@ export function RoomLabel({ room }: { room: Room }) {
   const { partner, presentPartner } = room;
   const { count, mentions, more } = room.unread;
   const total = `${count}${more ? "+" : ""}`;
+  const hasFailure = room.outbox.items.some((item) => item.held) || room.uploads.items.some((item) => item.error);
   return (
     <>
       {partner ? <Avatar name={room.name} jid={partner.jid} hash={presentPartner?.avatar} /> : <Icon name="room" />}
       <bdi class="grow" title={partner?.jid}>
         {room.name}
       </bdi>
-      {room.outbox.items.some((item) => item.held || room.state !== "ready") && <small>{t.unsent}</small>}
+      {(hasFailure || (room.hasUnsent && room.state !== "ready")) && <small>{t.unsent}</small>}
       {mentions > 0 && !partner && (
         <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>
           @{mentions}

@@ -94,10 +94,12 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
 
   const send = (text: string, urgent: boolean) => {
     if (intent?.kind === "edit") {
-      const { target, senderId, reply } = intent.message;
-      room.send({ text, urgent, replaces: target ?? senderId, reply: reply && { id: reply.id, nick: "" } });
+      const { target, senderId, reply, files } = intent.message;
+      room.send({ text, urgent, files, replaces: target ?? senderId, reply: reply && { id: reply.id, nick: "" } });
     } else {
-      room.send({ text, urgent, reply: intent && { id: intent.message.id, nick: intent.message.nick } });
+      const draft = { text, urgent, reply: intent && { id: intent.message.id, nick: intent.message.nick } };
+      if (room.uploads.chosen.length > 0) room.uploads.send(draft);
+      else room.send(draft);
       jumpToLatest(room);
     }
   };

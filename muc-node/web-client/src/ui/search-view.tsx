@@ -13,7 +13,7 @@ import { Input, Select } from "./controls";
 import { Header } from "./header";
 import { arrowStep, useShell } from "./hooks";
 import { Icon } from "./icon";
-import { StyledText } from "./styled";
+import { emphasise, StyledText } from "./styled";
 
 const MAX_SUGGESTED_AUTHORS = 200;
 const MAX_NAMED_FAILURES = 3;
@@ -49,7 +49,13 @@ function Result({ jid, room, entry, text }: { jid: string; room?: Room; entry: E
         </span>
         <time class="time">{formatDate(entry.at)}</time>
       </div>
-      <StyledText text={excerpt(entry.text, text)} search={text} />
+      {entry.text && <StyledText text={excerpt(entry.text, text)} search={text} />}
+      {entry.files?.map(({ id, name }) => (
+        <p key={id} class="found-file">
+          <Icon name="attach" />
+          <bdi>{emphasise(name, { search: text })}</bdi>
+        </p>
+      ))}
     </a>
   );
 }

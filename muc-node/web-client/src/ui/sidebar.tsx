@@ -62,7 +62,7 @@ export function Sidebar({ route }: { route: Route }) {
       // Only a node can end the session.
       event.preventDefault();
       client.report(Failure.offline());
-    } else if (sortedRooms.some((room) => room.outbox.items.length > 0) && !confirm(t.logOutUnsent)) {
+    } else if (sortedRooms.some((room) => room.hasUnsent) && !confirm(t.logOutUnsent)) {
       event.preventDefault();
     } else {
       forgetSession();

@@ -13,7 +13,7 @@ interface Emphasis {
   mentions?: string[];
 }
 
-function emphasise(text: string, { search, mentions = [] }: Emphasis) {
+export function emphasise(text: string, { search, mentions = [] }: Emphasis) {
   const parts = search ? splitMatches(text, search) : splitMentions(text, mentions);
   return parts.map((part, index) => (index % 2 ? h(search ? "mark" : "b", null, part) : part));
 }

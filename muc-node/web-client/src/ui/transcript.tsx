@@ -86,7 +86,7 @@ export function Transcript({
         onKeyDown={moveFocus}
         onScroll={(event) => scroller.onScroll(event.currentTarget)}
       >
-        {atStart && messages.length + room.outbox.items.length === 0 ? (
+        {atStart && messages.length === 0 && !room.hasUnsent ? (
           <Welcome room={room} />
         ) : (
           <p class="edge">{atStart ? t.beginning : room.context.link.online ? t.loading : t.olderOffline}</p>

@@ -1,33 +1,99 @@
-// The messages in a room's outbox.
+// The messages in a room's outbox, and the files that are being uploaded.
+import type { ComponentChildren } from "preact";
 import type { Room } from "../state/room";
+import type { Upload } from "../state/uploads";
 import { t } from "../text/catalogue";
-import { describe } from "../text/format";
+import { describe, formatSize } from "../text/format";
+import { displayName } from "../xmpp/files";
+import type { Draft } from "../xmpp/outgoing";
+import { useThumbnail } from "./attach";
 import { Avatar } from "./avatar";
+import { FileRow } from "./file";
 import { StyledText } from "./styled";
 import { UrgentLabel } from "./urgent";
 
-export function Unsent({ room }: { room: Room }) {
-  const { outbox, state } = room;
+interface Props {
+  room: Room;
+  draft: Draft;
+  problem: unknown;
+  onRetry: () => void;
+  discard?: { label: string; run: () => void };
+  children: ComponentChildren;
+}
+
+/** Keeps the focus in the transcript when the button that has it disappears. */
+const keepingFocus = (action: () => void) => (event: Event) => {
+  (event.currentTarget as HTMLElement).closest<HTMLElement>(".transcript")?.focus();
+  action();
+};
+
+function PendingMessage({ room: { nick, state }, draft, problem, onRetry, discard, children }: Props) {
   const progress = state === "ready" ? t.sending : state === "refused" ? t.notSent : t.queued;
+  return (
+    <div class="message pending">
+      <Avatar name={nick} />
+      <header>
+        <bdi class="author">{nick}</bdi>
+        {draft.urgent && <UrgentLabel />}
+        {problem ? <button onClick={keepingFocus(onRetry)}>{t.sendAgain}</button> : <small>{progress}</small>}
+        {discard && <button onClick={keepingFocus(discard.run)}>{discard.label}</button>}
+      </header>
+      {draft.text && <StyledText text={draft.text} />}
+      {children}
+      {!!problem && (
+        <p class="problem">
+          {t.notSent} {describe(problem)}
+        </p>
+      )}
+    </div>
+  );
+}
+
+function PendingUpload({ room, item }: { room: Room; item: Upload }) {
+  const { file, draft, error, controller, sentBytes } = item;
+  const size = formatSize(file.size);
+  return (
+    <PendingMessage
+      room={room}
+      draft={draft}
+      problem={error}
+      onRetry={() => room.uploads.retry(item)}
+      discard={{ label: error ? t.discard : t.cancel, run: () => room.uploads.cancel(item) }}
+    >
+      <div class="file">
+        <FileRow
+          name={displayName(file.name)}
+          thumbnail={useThumbnail(file)}
+          detail={controller ? t.uploading(formatSize(sentBytes), size) : size}
+          progress={controller && sentBytes / file.size}
+        />
+      </div>
+    </PendingMessage>
+  );
+}
+
+export function Unsent({ room }: { room: Room }) {
+  const { outbox, uploads, state } = room;
   return (
     <>
       {outbox.items.map((item) => (
-        <div key={item.id} class="message pending">
-          <Avatar name={room.nick} />
-          <header>
-            <bdi class="author">{room.nick}</bdi>
-            {item.draft.urgent && <UrgentLabel />}
-            {!item.held && <small>{progress}</small>}
-            {item.held && <button onClick={() => outbox.retry(item)}>{t.sendAgain}</button>}
-            {(item.held || state !== "ready") && <button onClick={() => outbox.remove(item.id)}>{t.discard}</button>}
-          </header>
-          <StyledText text={item.draft.text} />
-          {item.held && (
-            <p class="problem">
-              {t.notSent} {describe(item.held)}
-            </p>
-          )}
-        </div>
+        <PendingMessage
+          key={item.id}
+          room={room}
+          draft={item.draft}
+          problem={item.held}
+          onRetry={() => outbox.retry(item)}
+          discard={item.held || state !== "ready" ? { label: t.discard, run: () => outbox.remove(item.id) } : undefined}
+        >
+          {item.draft.files?.map(({ name, url }) => (
+            <div key={url} class="file">
+              <FileRow name={name} />
+            </div>
+          ))}
+        </PendingMessage>
+      ))}
+      {uploads.items.map((item) => (
+        <PendingUpload key={item} room={room} item={item} />
       ))}
     </>
   );

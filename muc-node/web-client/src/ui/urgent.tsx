@@ -2,6 +2,7 @@
 import { href } from "../browser/route";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
+import { summaryOf } from "../text/format";
 import { Icon, IconButton } from "./icon";
 
 export function UrgentLabel() {
@@ -24,7 +25,7 @@ export function UrgentBar({ room }: { room: Room }) {
     <p class="urgent-bar">
       <UrgentLabel />
       <a class="grow" href={href({ room: room.jid, message: pinned.id })}>
-        <bdi class="author">{pinned.nick}</bdi> {message?.text}
+        <bdi class="author">{pinned.nick}</bdi> {message && summaryOf(message)}
       </a>
       <IconButton icon="close" label={t.close} onClick={() => room.unpin()} />
     </p>

@@ -5,14 +5,29 @@ import { attr, type Element, isTrue, xml } from "./stanza";
 
 export const MAX_IDS_PER_REQUEST = 64;
 
-/** Ordered by how much they need the sender's attention. */
-export const SITE_STATES = ["missing", "withheld", "unreachable", "waiting", "idle", "unknown", "stored"] as const;
+/** Ordered by how much they need the sender's attention. A site in a `file-` state has only the message. */
+export const SITE_STATES = [
+  "missing",
+  "withheld",
+  "file-missing",
+  "unreachable",
+  "waiting",
+  "file-waiting",
+  "idle",
+  "unknown",
+  "file-on-request",
+  "file-link",
+  "stored",
+] as const;
 
 export interface SiteStatus {
   domain: string;
   state: (typeof SITE_STATES)[number];
   waitSeconds: number;
 }
+
+export const hasFailed = ({ state }: SiteStatus) => ["missing", "withheld", "file-missing"].includes(state);
+export const isWaiting = ({ state }: SiteStatus) => ["unreachable", "waiting", "file-waiting"].includes(state);
 
 export interface Status {
   sites: SiteStatus[];
@@ -27,11 +42,12 @@ export function watchDelivery(link: Link, room: string, ids: string[]) {
 }
 
 function parseSite(site: Element): SiteStatus {
-  const known = (name: string) => SITE_STATES.find((state) => state === attr(site, name));
-  const state = known("state") ?? "unknown";
+  const known = (name: string) => SITE_STATES.find((state) => state === name);
+  const lacksFile = attr(site, "state") === "stored" && attr(site, "file");
+  const state = known(lacksFile ? `file-${attr(site, "file")}` : attr(site, "state")) ?? "unknown";
   return {
     domain: attr(site, "domain"),
-    state: state === "waiting" ? (known("link") ?? state) : state,
+    state: state === "waiting" ? (known(attr(site, "link")) ?? state) : state,
     waitSeconds: Number(attr(site, "wait")) || 0,
   };
 }

@@ -1,4 +1,5 @@
 // Parses a message stanza into an entry of a room's log.
+import { type Attachment, parseAttachments, splitCaption } from "./files";
 import * as ns from "./ns";
 import { attr, bare, childText, type Element, newId, resource } from "./stanza";
 
@@ -22,7 +23,9 @@ export interface Entry {
   /** When the entry was written, if it arrived late. */
   writtenAt?: number;
   kind: "text" | "notice" | "topic" | "correction" | "reaction" | "retraction" | "other";
+  /** The body, without the links to `files`. */
   text: string;
+  files?: Attachment[];
   /** The message that a correction, reaction or retraction amends. A tombstone names its retraction here. */
   target?: string;
   reply?: { id: string; quote: string };
@@ -92,12 +95,14 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
     .getChildren("reference", ns.REFERENCE)
     .filter((reference) => attr(reference, "type") === "mention");
   const mentions = references.map((reference) => attr(reference, "uri"));
+  const content = splitReply(message, text);
   return {
     kind: target ? "correction" : "text",
     target,
     mentions,
     ...(isUrgent(message) && { urgent: true }),
-    ...splitReply(message, text),
+    ...content,
+    ...splitCaption(content.text, parseAttachments(message)),
   };
 }
 

@@ -12,6 +12,7 @@ export interface Draft {
   replaces?: string;
   reply?: { id: string; nick: string };
   urgent?: boolean;
+  files?: { name: string; url: string }[];
 }
 
 const codePoints = (text: string) => [...text].length;
@@ -24,10 +25,12 @@ export function message(type: "groupchat" | "chat", to: string, id: string, cont
 }
 
 /** The result depends only on the arguments, because a room recognises a repeat by its content. */
-export function textContent(room: string, { text, mentions = [], replaces, reply, urgent }: Draft) {
+export function textContent(room: string, { text, mentions = [], replaces, reply, urgent, files = [] }: Draft) {
   // The fallback names the author and quotes nothing, because a quotation would outlive the deletion of its original.
   const prefix = reply?.nick ? `${reply.nick}: ` : "";
-  const content = [xml("body", {}, prefix + text)];
+  const urls = files.map(({ url }) => url);
+  const content = [xml("body", {}, prefix + [text, ...urls].filter(Boolean).join("\n"))];
+  if (!replaces) content.push(...urls.map((url) => xml("x", { xmlns: ns.OOB }, xml("url", {}, url))));
   if (urgent) content.push(urgencyHeader());
   if (replaces) content.push(xml("replace", { xmlns: ns.CORRECT, id: replaces }));
   if (reply)

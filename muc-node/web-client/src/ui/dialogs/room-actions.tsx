@@ -4,6 +4,7 @@ import { navigate } from "../../browser/route";
 import type { Room } from "../../state/room";
 import type { Message } from "../../state/transcript";
 import { t } from "../../text/catalogue";
+import { summaryOf } from "../../text/format";
 import { destroy, fetchForm, moderate, setTopic, submitForm } from "../../xmpp/administration";
 import { Input, Problem } from "../controls";
 import { useLoaded, useShell } from "../hooks";
@@ -61,7 +62,7 @@ export function DeleteMessage({ room, message }: { room: Room; message: Message 
     isOwn ? room.retract(message) : moderate(room.context.link, room.jid, message.id, reason);
   return (
     <FormDialog title={t.deleteMessage} action={t.delete} danger onSubmit={(field) => submit(field("reason"))}>
-      <blockquote class="grow">{message.text}</blockquote>
+      <blockquote class="grow">{summaryOf(message)}</blockquote>
       {!isOwn && <Input label={t.reason} name="reason" />}
     </FormDialog>
   );
