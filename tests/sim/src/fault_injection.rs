@@ -39,11 +39,13 @@ pub enum FaultInjection {
     RepeatFilterOff,
     /// The delivery status reports a message as stored as soon as it is sent. It needs `--delivery`.
     StoredWhenSent,
+    /// A room does not request the lost pieces of a file again. It needs `--files`.
+    LostPiecesIgnored,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -60,6 +62,7 @@ impl FaultInjection {
         Self::AckOnReceipt,
         Self::RepeatFilterOff,
         Self::StoredWhenSent,
+        Self::LostPiecesIgnored,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -81,6 +84,7 @@ impl FaultInjection {
             Self::AckOnReceipt => "ack-on-receipt",
             Self::RepeatFilterOff => "repeat-filter-off",
             Self::StoredWhenSent => "stored-when-sent",
+            Self::LostPiecesIgnored => "lost-pieces-ignored",
         }
     }
 
@@ -102,6 +106,7 @@ impl FaultInjection {
                 ban_not_stored: injection == Some(Self::BanNotStored),
                 repeat_filter_off: injection == Some(Self::RepeatFilterOff),
                 stored_when_sent: injection == Some(Self::StoredWhenSent),
+                lost_pieces_ignored: injection == Some(Self::LostPiecesIgnored),
             },
         }
     }

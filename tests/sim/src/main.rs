@@ -21,6 +21,8 @@ const MIN_FAULT_COUNT: u64 = 40;
 const MIN_ACTION_COUNT: u64 = 100;
 /// Minimum number of messages that overtake in a run of 1,000 seeds or more with `--delivery`.
 const MIN_OVERTAKINGS: usize = 100;
+/// Minimum number of replicated files in a run of 1,000 seeds or more with `--files`.
+const MIN_FILE_COPIES: usize = 1000;
 /// Minimum number of cuts inside a frame in a run of 1,000 seeds or more over the compact link.
 const MIN_CUTS_INSIDE_FRAME: u64 = 500;
 
@@ -82,6 +84,9 @@ struct Args {
     /// Add urgent messages, and set `catchUp: LiveFirst` on random links.
     #[arg(long)]
     delivery: bool,
+    /// Add files to some messages.
+    #[arg(long)]
+    files: bool,
     /// With --seed, print the full trace.
     #[arg(long)]
     verbose: bool,
@@ -102,8 +107,12 @@ struct Args {
 impl Args {
     fn plan(&self, seed: u64) -> Plan {
         let plan = if self.tree { Plan::with_tree(seed) } else { Plan::new(seed) };
-        let plan =
-            Plan { reconfigures: self.reconfigure, delivery: self.delivery, ..plan.with_link(self.link.profile()) };
+        let plan = Plan {
+            reconfigures: self.reconfigure,
+            delivery: self.delivery,
+            files: self.files,
+            ..plan.with_link(self.link.profile())
+        };
         if self.direct { plan.with_direct_users() } else { plan }
     }
 }
@@ -121,6 +130,7 @@ struct Totals {
     outdated_views: usize,
     late_deliveries: usize,
     overtakings: usize,
+    file_copies: usize,
     /// The wrapping sum of all trace hashes, which does not depend on the order in which the runs finish.
     traces: u64,
     fault_counts: FaultCounts,
@@ -141,6 +151,7 @@ impl Totals {
         self.outdated_views += outcome.outdated_views;
         self.late_deliveries += outcome.late_deliveries;
         self.overtakings += outcome.overtakings;
+        self.file_copies += outcome.file_copies;
         self.traces = self.traces.wrapping_add(outcome.hash);
         self.fault_counts.add(&outcome.fault_counts);
         self.action_counts.add(&outcome.action_counts);
@@ -227,9 +238,10 @@ fn report_failure(outcome: &Outcome, args: &Args, injection: Option<FaultInjecti
     let reconfigure = if args.reconfigure { " --reconfigure" } else { "" };
     let tree = if args.tree { " --tree" } else { "" };
     let delivery = if args.delivery { " --delivery" } else { "" };
+    let files = if args.files { " --files" } else { "" };
     let options =
         format!("{tree}{}{}{reconfigure}{injection}", args.link.option(), if args.direct { " --direct" } else { "" });
-    println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{options}{delivery}", outcome.seed);
+    println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{options}{delivery}{files}", outcome.seed);
 }
 
 #[allow(clippy::cast_precision_loss)] // the rate is only displayed
@@ -263,6 +275,13 @@ fn summarize(totals: &Totals, args: &Args, seconds: f64) -> ExitCode {
         println!("delivery: {} messages overtook an older one", totals.overtakings);
         if args.seeds >= 1000 && totals.overtakings < MIN_OVERTAKINGS {
             println!("error: insufficient coverage: fewer than {MIN_OVERTAKINGS} messages overtook");
+            return ExitCode::FAILURE;
+        }
+    }
+    if args.files {
+        println!("files: {} copies reached other sites", totals.file_copies);
+        if args.seeds >= 1000 && totals.file_copies < MIN_FILE_COPIES {
+            println!("error: insufficient coverage: fewer than {MIN_FILE_COPIES} copies of files");
             return ExitCode::FAILURE;
         }
     }

@@ -104,6 +104,8 @@ pub struct Plan {
     pub reconfigures: bool,
     /// Some messages are urgent, and some links have `catchUp: LiveFirst`.
     pub delivery: bool,
+    /// Some messages have files.
+    pub files: bool,
 }
 
 /// The parameters of the compact link between the sites.
@@ -171,6 +173,7 @@ impl Plan {
             direct_users: Vec::new(),
             reconfigures: false,
             delivery: false,
+            files: false,
         }
         .with_replica()
     }

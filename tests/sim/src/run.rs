@@ -37,6 +37,8 @@ pub struct Outcome {
     pub late_deliveries: usize,
     /// Number of times that a site logged a message before an older one of the same origin, where that is allowed.
     pub overtakings: usize,
+    /// Number of files that have reached another site, counted once for each site.
+    pub file_copies: usize,
     /// Occurrences of each fault at each step.
     pub fault_counts: FaultCounts,
     /// Occurrences of each user action.
@@ -83,6 +85,7 @@ pub fn run_plan(plan: Plan, injection: Option<FaultInjection>, verbose: bool) ->
         outdated_views: findings.outdated_views,
         late_deliveries: findings.late_deliveries,
         overtakings: findings.overtakings,
+        file_copies: world.file_copies,
         cuts: world.cuts(),
         direct: world.history.direct.counts,
         hash: world.trace.hash(),

@@ -121,3 +121,13 @@ fn detects_delivery_status_that_claims_too_much() {
     let seed = (0..MAX_SEEDS).find(|seed| overclaims(*seed, Some(FaultInjection::StoredWhenSent)));
     assert!(seed.is_some_and(|seed| !overclaims(seed, None)), "{seed:?}");
 }
+
+#[test]
+fn detects_file_that_stays_incomplete() {
+    let is_incomplete = |seed, injection| {
+        let outcome = run_plan(Plan { files: true, ..Plan::new(seed) }, injection, false);
+        outcome.violations.iter().any(|violation| violation.details.starts_with("file "))
+    };
+    let seed = (0..MAX_SEEDS).find(|seed| is_incomplete(*seed, Some(FaultInjection::LostPiecesIgnored)));
+    assert!(seed.is_some_and(|seed| !is_incomplete(seed, None)), "{seed:?}");
+}

@@ -191,3 +191,16 @@ fn messages_that_overtake_are_logged_once_on_each_site() {
     }
     assert!(overtakings > 0);
 }
+
+#[test]
+fn files_reach_every_site() {
+    let mut copies = 0;
+    for seed in 0..3 {
+        for plan in [Plan::with_tree(seed), Plan::new(seed).with_link(LinkProfile::Slow)] {
+            let outcome = run_plan(Plan { files: true, ..plan }, None, false);
+            assert!(outcome.violations.is_empty(), "seed {seed} with --files: {:?}", outcome.violations);
+            copies += outcome.file_copies;
+        }
+    }
+    assert!(copies >= 20, "{copies}");
+}

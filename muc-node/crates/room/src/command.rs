@@ -6,6 +6,7 @@ use std::fmt;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_model::files::FileId;
 use warren_model::{Affiliation, Ban, Role};
 
 use crate::erasure::Report;
@@ -45,6 +46,9 @@ pub enum RoomCommand {
     /// Looks up the message with this stanza id, or the newest one from this site. Results in [`Response::Delivery`].
     /// The room also asks other sites, so a repetition may report more.
     Delivery(Option<String>),
+    /// Fetches one of the room's files from another site, although it exceeds a link's size limit or an earlier
+    /// transfer has failed. The file's record changes shortly after the response.
+    FetchFile(FileId),
 }
 
 /// A message from a webhook whose token the caller has checked.

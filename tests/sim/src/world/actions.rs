@@ -122,6 +122,8 @@ impl World {
         }
         if let Some(tampering) = tampering {
             stanza = tamper(stanza, &tampering);
+        } else if matches!(kind, MessageKind::Groupchat) {
+            stanza = self.attach_file(client, token, stanza);
         }
         if let Some(action) = UserAction::for_message(&kind) {
             self.action_counts.record(action);
@@ -129,7 +131,7 @@ impl World {
         self.history.sent.push(SentMessage {
             kind,
             session: client,
-            site: session.site,
+            site: self.clients[client].site,
             heads,
             at: self.now,
             ..SentMessage::default()

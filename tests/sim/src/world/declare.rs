@@ -49,6 +49,7 @@ impl World {
             unset: warren_model::Unset::default(),
             staff: warren_model::Staff::default(),
             maintenance_until: None,
+            files: self.files_config(site),
             clients,
         };
         self.history.peer_timers = self.peer_config(0, 1).timers;
@@ -127,6 +128,7 @@ impl World {
             presence_summary: is_upstream && tree.summarises(peer, site),
             flavour: FlavourHint::Warren,
             live_first: self.plan.is_live_first(site, peer),
+            files: self.peer_files(),
             shares_archive: self.plan.always_join,
             limits: PeerLimits { stanzas_per_second: rate_limit, ..PeerLimits::default() },
             ..PeerConfig::default()

@@ -7,6 +7,7 @@ mod compact;
 mod conversation;
 mod declare;
 mod direct;
+mod files;
 mod finish;
 mod inject;
 mod invitation;
@@ -48,6 +49,7 @@ use client::Client;
 use compact::CompactLink;
 use conversation::Conversation;
 use direct::DirectWorld;
+use files::Files;
 use invitation::Invitation;
 use ledger::Ledger;
 use queue::{ChannelId, Event, Queue};
@@ -96,6 +98,9 @@ pub struct World {
     conversation: Option<Conversation>,
     invitation: Option<Invitation>,
     status: StatusProbe,
+    files: Files,
+    /// Number of files that have reached another site, counted once for each site.
+    pub file_copies: usize,
     /// The record for the checker.
     pub history: History,
     arrivals: u64,
@@ -140,6 +145,8 @@ impl World {
             conversation: Conversation::plan(&plan),
             invitation: Invitation::plan(&plan),
             status: StatusProbe::new(&plan),
+            files: Files::new(&plan),
+            file_copies: 0,
             history: History { tree: plan.tree.clone(), ..History::default() },
             arrivals: 0,
             forged_stanzas: 0,
@@ -182,6 +189,7 @@ impl World {
         if self.history.errors.is_empty() {
             self.check_configuration();
             self.check_final_delivery_status();
+            self.check_final_files();
         }
     }
 
@@ -228,6 +236,9 @@ impl World {
         if self.plan.delivery {
             self.queue.push(self.plan.faults_start, Event::DeliveryStatus);
         }
+        if self.plan.files {
+            self.queue.push(self.plan.faults_start, Event::Files);
+        }
         if self.plan.forgery_target.is_some() {
             self.queue.push(self.plan.faults_start, Event::Forge);
         }
@@ -273,6 +284,7 @@ impl World {
             Event::Forge => self.send_forgeries(),
             Event::Conversation => self.advance_conversation(),
             Event::DeliveryStatus => self.poll_delivery_status(),
+            Event::Files => self.poll_files(),
             Event::Invitation => self.advance_invitation(),
             Event::Respawn(user) => self.respawn(user),
             Event::EndHibernation(client) => self.end_hibernation(client),

@@ -92,6 +92,7 @@ pub(crate) enum Event {
     Forge,
     Invitation,
     DeliveryStatus,
+    Files,
     Conversation,
     Respawn(usize),
     EndHibernation(usize),

@@ -8,6 +8,7 @@
 #![allow(clippy::unwrap_used)] // Clippy exempts only `#[test]` functions, not their helpers.
 
 mod duplex;
+mod files;
 mod link;
 mod link_timers;
 mod overtaking;

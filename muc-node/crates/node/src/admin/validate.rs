@@ -55,6 +55,7 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
         | RoomCommand::Bans
         | RoomCommand::Unban(_)
         | RoomCommand::Erase(_)
+        | RoomCommand::FetchFile(_)
         | RoomCommand::Delivery(_) => Ok(()),
     }
 }

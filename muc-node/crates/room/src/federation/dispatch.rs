@@ -62,6 +62,10 @@ impl Federation<'_> {
             }
             return;
         }
+        // File data is no sign of progress for the peering's own timeouts.
+        if let Some(signal) = fmuc.transfer.take() {
+            return self.handle_file_signal(peer, signal);
+        }
         let now = self.now.mono;
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.record_received(now);

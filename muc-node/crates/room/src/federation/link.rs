@@ -39,6 +39,7 @@ impl Federation<'_> {
 
     /// Handles the end of a connection to the domain `remote`, which may have lost the stanzas in transit.
     pub(crate) fn on_link_interrupted(&mut self, remote: &str) {
+        self.room.federation.transfers.recover(remote, self.now.mono);
         let peers: Vec<BareJid> =
             self.room.federation.peers().filter(|peer| peer.domain().as_str() == remote).cloned().collect();
         for peer in peers {

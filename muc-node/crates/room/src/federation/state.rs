@@ -16,6 +16,7 @@ use super::conversation::Conversation;
 use super::disclosure::Disclosure;
 use super::early::Overtaking;
 use super::erasures::Erasures;
+use super::files::Transfers;
 use super::health::PeeringHealth;
 use super::held::HeldMessages;
 use super::outage::Outages;
@@ -54,6 +55,7 @@ pub(crate) struct FederationState {
     /// Set in a private conversation between users of different sites.
     pub(super) conversation: Option<Box<Conversation>>,
     pub(super) erasures: Erasures,
+    pub(super) transfers: Transfers,
     pub(super) status: DeliveryStatus,
     /// Whether the record [`RecordRow::AWAKE`] exists.
     pub(super) is_awake: bool,
@@ -75,6 +77,7 @@ impl FederationState {
             disclosure: Disclosure::restore(records),
             conversation: Conversation::restore(records),
             erasures: Erasures::restore(records),
+            transfers: Transfers::restore(records),
             status: DeliveryStatus::restore(records),
             is_awake: records.iter().any(|record| &*record.key == RecordRow::AWAKE),
             ..Self::default()
@@ -164,13 +167,14 @@ impl FederationState {
         }
         self.remote_bans.forget_peer(peer, outbox);
         self.status.forget_peer(peer, outbox);
+        self.transfers.forget_peer(peer);
         self.held.forget_peer(peer, outbox);
         self.held.forget_idle_erasures(outbox);
     }
 
-    /// Whether the room is reading held messages, entries to erase, or a message for its status from the store.
+    /// Whether the room is reading held messages, entries to erase, a file, or a message for its status from the store.
     pub(crate) fn is_reading(&self) -> bool {
-        self.held.is_scanning() || self.erasures.is_scanning() || self.status.is_reading()
+        self.held.is_scanning() || self.erasures.is_scanning() || self.status.is_reading() || self.transfers.is_reading()
     }
 
     /// The time by which the upstream room must answer this room's first join. Set only in a new on-demand room, which

@@ -206,6 +206,7 @@ impl<'a> Topology<'a> {
             replica::replica_deadline(self, delivery),
             self.state.upstream_deadline(),
             self.state.erasures.deadline(),
+            self.state.transfers.deadline(),
             self.state.conversation.as_ref().and_then(|conversation| conversation.deadline()),
             self.state.sharing.deadline(),
             self.state.totals_due,

@@ -16,6 +16,8 @@ pub struct FaultInjection {
     pub repeat_filter_off: bool,
     /// Reports a message as stored on a connected site without waiting for its acknowledgement.
     pub stored_when_sent: bool,
+    /// Does not request the lost pieces of a file again.
+    pub lost_pieces_ignored: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -20,6 +20,11 @@ impl Peering {
     pub(in crate::federation) fn record_link_activity(&mut self, activity: LinkActivity) {
         self.link.busy_until = self.link.busy_until.max(activity.busy_until);
         self.link.blocked_until = self.link.blocked_until.max(activity.blocked_until);
+        self.link.is_compact = activity.is_compact;
+    }
+
+    pub(in crate::federation) fn has_compact_link(&self) -> bool {
+        self.link.is_compact
     }
 
     /// The time from which the peer's silence counts, if this room has been waiting for the peer since `since`.

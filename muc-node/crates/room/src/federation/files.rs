@@ -1,0 +1,222 @@
+//! Replicates the files of a room's messages (docs/protocol-files.md, docs/design/0019-file-replication.md).
+//!
+//! The room pulls each file from a peer, block by block. The stored prefix is the only durable state of a transfer.
+//!
+//! - `access`: the peers that exchange files with this room, and the messages that they may see
+//! - `pending`: the files that this room lacks
+//! - `download`: the state and the verification of one such file
+//! - `fetch`: sends requests, and handles their responses
+//! - `window`: the outstanding requests to one peer, and loss detection
+//! - `pace`: the size of requests
+//! - `serve`: responds to the requests of peers
+//! - `signal`: the elements between sites
+
+mod access;
+mod download;
+mod fetch;
+mod pace;
+mod pending;
+mod serve;
+mod signal;
+mod window;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::files::{FileId, FileQuery};
+use warren_model::{Query, QueryResult, RecordRow};
+
+use self::access::Grant;
+use self::pending::Pending;
+use self::serve::Requester;
+pub(super) use self::signal::Signal as FileSignal;
+use self::signal::{Demand, Lane};
+use self::window::Window;
+use super::records::Record;
+use super::{Federation, wire};
+use crate::io::{ReadId, Site};
+
+/// What the result of a store read is for.
+#[derive(Debug, PartialEq, Eq)]
+enum Purpose {
+    /// The next page of the files that this room lacks.
+    List,
+    /// Whether a file still exists, and has the space that the room has reserved.
+    Check(FileId),
+    /// A user has asked for a file.
+    Demand(FileId),
+    /// The first request in a peer's queue.
+    Serve(BareJid, Lane),
+}
+
+#[derive(Debug)]
+struct Read {
+    purpose: Purpose,
+    /// The files for which the result may be out of date.
+    changed: BTreeSet<FileId>,
+}
+
+/// The state of file replication in one room.
+#[derive(Debug, Default)]
+pub(super) struct Transfers {
+    /// By the domain of the peer's rooms.
+    grants: BTreeMap<BareJid, Grant>,
+    pending: Pending,
+    windows: BTreeMap<(BareJid, Lane), Window>,
+    requesters: BTreeMap<(BareJid, Lane), Requester>,
+    reads: BTreeMap<ReadId, Read>,
+    /// Whether something has happened that may allow a request. Chat alone must not cause a pass over all files.
+    needs_review: bool,
+    next_review: Option<Duration>,
+    /// Asks for a tick, before which the node reports whether a link is compact.
+    link_report_at: Option<Duration>,
+}
+
+impl Transfers {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        let mut transfers = Self { grants: Grant::restore(rows).collect(), ..Self::default() };
+        if !transfers.grants.is_empty() && rows.iter().any(|row| &*row.key == RecordRow::AWAKE) {
+            transfers.pending.expect_more();
+            transfers.invalidate();
+        }
+        transfers
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.next_review.into_iter().chain(self.link_report_at).min()
+    }
+
+    pub(super) fn on_tick(&mut self) {
+        self.needs_review |= self.link_report_at.take().is_some();
+    }
+
+    pub(super) fn is_reading(&self) -> bool {
+        !self.reads.is_empty()
+    }
+
+    /// Whether the room may lack a file.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.pending.is_empty()
+    }
+
+    pub(super) fn invalidate(&mut self) {
+        self.needs_review = true;
+    }
+
+    pub(super) fn forget_peer(&mut self, peer: &BareJid) {
+        for lane in Lane::ALL {
+            self.windows.remove(&(peer.clone(), lane));
+            self.requesters.remove(&(peer.clone(), lane));
+        }
+        self.invalidate();
+    }
+
+    /// Finds out what has become of the requests to the site `domain`, because stanzas may have been lost.
+    pub(super) fn recover(&mut self, domain: &str, now: Duration) {
+        for (_, window) in self.windows.iter_mut().filter(|((peer, _), _)| peer.domain().as_str() == domain) {
+            window.suspect_loss();
+        }
+        self.pending.retry_site(domain, now);
+        self.invalidate();
+    }
+
+    /// Forgets the outstanding requests for a file.
+    fn cancel(&mut self, id: FileId) {
+        self.windows.values_mut().for_each(|window| window.cancel(id));
+        self.invalidate();
+    }
+
+    fn mark_changed(&mut self, id: FileId) {
+        for read in self.reads.values_mut() {
+            read.changed.insert(id);
+        }
+    }
+}
+
+impl Federation<'_> {
+    /// Called after a peer's message has added files to the store.
+    pub(super) fn on_file_announced(&mut self) {
+        self.room.federation.transfers.pending.expect_more();
+        self.room.federation.transfers.invalidate();
+    }
+
+    /// Retries the files that a new quota may admit.
+    pub(super) fn reconfigure_transfers(&mut self, old: &Site) {
+        let site = self.room.info.site();
+        let transfers = &mut self.room.federation.transfers;
+        if old.files.is_none() && site.files.is_some() && !transfers.grants.is_empty() {
+            transfers.pending.expect_more();
+        }
+        if old.files != site.files || old.peers != site.peers {
+            transfers.pending.retry_over_quota();
+        }
+        transfers.invalidate();
+    }
+
+    /// Sends the requests that are due. Called after each input.
+    pub(super) fn continue_transfers(&mut self) {
+        let transfers = &mut self.room.federation.transfers;
+        if !transfers.needs_review && transfers.next_review.is_none_or(|at| at > self.now.mono) {
+            return;
+        }
+        if self.room.info.site().files.is_none() {
+            transfers.pending = Pending::default();
+            transfers.windows.clear();
+        }
+        self.audit_downloads();
+        self.request_blocks();
+        let next_ping = self.send_due_pings();
+        self.list_pending_files();
+        let transfers = &mut self.room.federation.transfers;
+        transfers.needs_review = false;
+        transfers.next_review = transfers.pending.schedule(self.now.mono).into_iter().chain(next_ping).min();
+    }
+
+    pub(super) fn handle_file_signal(&mut self, peer: &BareJid, signal: FileSignal) {
+        match signal {
+            FileSignal::Request(request) => self.queue_file_request(peer, request),
+            FileSignal::Response(number, response) => self.handle_file_response(peer, number, response),
+            FileSignal::Ready(id) => {
+                self.room.federation.transfers.pending.on_ready(peer, id, self.now.mono);
+                self.room.federation.transfers.invalidate();
+            }
+        }
+    }
+
+    /// Handles the store's result. Returns false if `id` belongs to another query.
+    pub(crate) fn on_transfer_read(&mut self, id: ReadId, answer: &mut QueryResult) -> bool {
+        let Some(Read { purpose, changed }) = self.room.federation.transfers.reads.remove(&id) else { return false };
+        let (mut files, data) = match answer {
+            QueryResult::Files(files) => (std::mem::take(files), Vec::new()),
+            QueryResult::FileData { file, data } => (Vec::from_iter(file.take().map(|it| *it)), std::mem::take(data)),
+            _ => Default::default(),
+        };
+        files.retain(|file| file.room == Some(self.room.info.id()));
+        match purpose {
+            Purpose::List => self.add_listed_files(files, &changed),
+            Purpose::Check(file) => self.finish_file_check(file, id, files.first()),
+            Purpose::Demand(file) if changed.contains(&file) => drop(self.read_files(purpose, FileQuery::Get(file))),
+            Purpose::Demand(_) => files.into_iter().for_each(|file| self.demand_download(file, Demand::Retry)),
+            Purpose::Serve(peer, lane) => self.serve_block(&(peer, lane), id, files.pop(), &data, &changed),
+        }
+        true
+    }
+
+    fn read_files(&mut self, purpose: Purpose, query: FileQuery) -> ReadId {
+        let id = self.room.outbox.query_store(Query::File(query));
+        self.room.federation.transfers.reads.insert(id, Read { purpose, changed: BTreeSet::new() });
+        id
+    }
+
+    fn send_file_signal(&mut self, peer: &BareJid, lane: Lane, signal: &FileSignal) {
+        self.send_control_as(peer, lane.class(), wire::control_element().child(signal.to_element()));
+    }
+
+    /// Announces that a variant has arrived, or that the file has a new state.
+    fn publish_file_change(&mut self, id: FileId) {
+        self.room.federation.transfers.mark_changed(id);
+        self.notify_requesters(id);
+        self.on_file_progress(&id);
+    }
+}

@@ -1,0 +1,178 @@
+//! One file that the room is fetching: its stored record, its verification and its retries.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use sha2::digest::common::hazmat::{SerializableState, SerializedState};
+use sha2::{Digest, Sha256};
+use warren_model::Row;
+use warren_model::files::{FileChange, FileRow, FileState, Manifest, Quota, StoredVariant, Variant};
+
+use super::signal::Demand;
+use super::window::Wanted;
+use crate::io::ReadId;
+use crate::state::Outbox;
+
+const MAX_RETRY_DELAY: Duration = Duration::from_hours(1);
+
+/// The limits on the files from one peer.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    /// A larger original is fetched only for a user.
+    pub automatic_bytes: u64,
+    /// A larger original is never fetched.
+    pub max_bytes: u64,
+    pub quota: Quota,
+}
+
+pub(super) enum Step {
+    Reserve(Variant),
+    Fetch(Wanted),
+    End(FileState),
+}
+
+#[derive(Debug)]
+pub(super) struct Download {
+    /// The record as of the room's latest write, assuming that each reservation succeeds.
+    row: FileRow,
+    /// The peer that announced the file.
+    pub source: BareJid,
+    /// The peer that was asked last.
+    pub supplier: BareJid,
+    pub demand: Demand,
+    /// The read that shows whether the last reservation has succeeded.
+    pub reservation: Option<ReadId>,
+    pub retry_at: Option<Duration>,
+    /// The supplier lacked the data when it was last asked.
+    pub is_polling: bool,
+    /// The number of postponements so far.
+    pub attempts: u32,
+    pub unknown_responses: u32,
+    pub corrupt_transfers: u32,
+}
+
+impl Download {
+    /// Returns `None` for a file that was uploaded to this site.
+    pub(super) fn new(row: FileRow) -> Option<Self> {
+        let source = row.source.clone()?;
+        Some(Self {
+            demand: if row.state == FileState::Requested { Demand::User } else { Demand::Automatic },
+            row,
+            supplier: source.clone(),
+            source,
+            reservation: None,
+            retry_at: None,
+            is_polling: false,
+            attempts: 0,
+            unknown_responses: 0,
+            corrupt_transfers: 0,
+        })
+    }
+
+    pub(super) fn row(&self) -> &FileRow {
+        &self.row
+    }
+
+    fn size(&self, variant: Variant) -> Option<u64> {
+        Some(self.row.manifest.as_ref()?.blob(variant)?.size)
+    }
+
+    pub(super) fn next_step(&self, limits: Limits) -> Step {
+        let fetch = |variant, size| {
+            let offset = self.row.received(variant);
+            Step::Fetch(Wanted { id: self.row.id, variant, offset, size, demand: self.demand })
+        };
+        if self.row.manifest.is_none() {
+            return fetch(Variant::Preview, None);
+        }
+        let mut incomplete = Variant::ALL.into_iter().filter(|variant| !self.row.is_complete(*variant));
+        match incomplete.find_map(|variant| Some((variant, self.size(variant)?))) {
+            None => Step::End(FileState::Complete),
+            Some((Variant::Original, size)) if size > limits.max_bytes => Step::End(FileState::Unavailable),
+            Some((Variant::Original, size)) if size > limits.automatic_bytes && self.demand == Demand::Automatic => {
+                Step::End(FileState::OnRequest)
+            }
+            Some((variant, _)) if self.row.stored(variant).is_none() => Step::Reserve(variant),
+            Some((variant, size)) => fetch(variant, Some(size)),
+        }
+    }
+
+    /// Waits for `min_delay`, and twice as long on each further call.
+    pub(super) fn postpone(&mut self, min_delay: Duration, now: Duration) {
+        self.retry_at = Some(now + min_delay.saturating_mul(2_u32.saturating_pow(self.attempts)).min(MAX_RETRY_DELAY));
+        self.attempts = self.attempts.wrapping_add(1);
+    }
+
+    fn persist(&self, change: FileChange, outbox: &mut Outbox) {
+        outbox.persist(Row::File(self.row.id, change));
+    }
+
+    /// The state of the file while it is being transferred.
+    pub(super) fn active_state(&self) -> FileState {
+        if self.demand == Demand::Automatic { FileState::Waiting } else { FileState::Requested }
+    }
+
+    /// Returns whether the state has changed.
+    pub(super) fn set_state(&mut self, state: FileState, outbox: &mut Outbox) -> bool {
+        let has_changed = std::mem::replace(&mut self.row.state, state) != state;
+        if has_changed {
+            self.persist(FileChange::State(state), outbox);
+        }
+        has_changed
+    }
+
+    pub(super) fn set_manifest(&mut self, manifest: Box<Manifest>, outbox: &mut Outbox) {
+        self.is_polling = false;
+        self.row.manifest = Some((*manifest).clone());
+        self.persist(FileChange::Manifest(manifest), outbox);
+    }
+
+    pub(super) fn reserve(&mut self, variant: Variant, quota: Quota, outbox: &mut Outbox) {
+        let Some(size) = self.size(variant) else { return };
+        self.row.variants.push(StoredVariant { variant, size, received: 0, checkpoint: Vec::new() });
+        self.persist(FileChange::Reserve { variant, size, quota }, outbox);
+    }
+
+    /// Forgets the reservations that `stored` lacks. Returns whether it has all of them.
+    pub(super) fn confirm_reservations(&mut self, stored: &FileRow) -> bool {
+        let expected = self.row.variants.len();
+        self.row.variants.retain(|reserved| stored.stored(reserved.variant).is_some());
+        self.reservation = None;
+        self.row.variants.len() == expected
+    }
+
+    /// Stores the next block. The last one makes the variant available, so it is refused if the digest is wrong.
+    pub(super) fn append(&mut self, variant: Variant, data: Vec<u8>, outbox: &mut Outbox) -> bool {
+        let blob = self.row.manifest.as_ref().and_then(|manifest| manifest.blob(variant));
+        let stored = self.row.variants.iter_mut().find(|stored| stored.variant == variant);
+        let Some((blob, stored)) = blob.zip(stored) else { return false };
+        let offset = stored.received;
+        let end = offset + data.len() as u64;
+        let hasher = if offset == 0 { Some(Sha256::new()) } else { resume_hasher(&stored.checkpoint) };
+        let Some(hasher) = hasher.map(|hasher| hasher.chain_update(&data)) else { return false };
+        let checkpoint = if end < blob.size {
+            hasher.serialize().to_vec()
+        } else if hasher.finalize()[..] == blob.hash.0 {
+            Vec::new()
+        } else {
+            return false;
+        };
+        self.is_polling = false;
+        stored.received = end;
+        stored.checkpoint.clone_from(&checkpoint);
+        self.persist(FileChange::Chunk { variant, offset, data, checkpoint }, outbox);
+        true
+    }
+
+    pub(super) fn restart(&mut self, variant: Variant, outbox: &mut Outbox) {
+        for stored in self.row.variants.iter_mut().filter(|stored| stored.variant == variant) {
+            stored.received = 0;
+        }
+        self.persist(FileChange::Restart(variant), outbox);
+    }
+}
+
+/// A checkpoint from an incompatible version of `sha2` fails here or at the end, and the transfer then starts again.
+fn resume_hasher(checkpoint: &[u8]) -> Option<Sha256> {
+    Sha256::deserialize(&SerializedState::<Sha256>::try_from(checkpoint).ok()?).ok()
+}

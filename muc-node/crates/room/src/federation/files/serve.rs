@@ -1,0 +1,138 @@
+//! Responds to the requests of peers, in order within each lane. Only verified variants are passed on.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use jid::BareJid;
+use warren_model::files::{FileId, FileQuery, FileRow, FileState};
+
+use super::Purpose;
+use super::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
+use crate::federation::Federation;
+use crate::io::ReadId;
+
+/// Further requests are dropped, and the peer recovers as from a loss.
+const MAX_QUEUED_REQUESTS: usize = 16;
+/// A peer learns of further files by asking again.
+const MAX_AWAITED_FILES: usize = 1024;
+
+/// The requests of one peer in one lane.
+#[derive(Debug, Default)]
+pub(super) struct Requester {
+    queue: VecDeque<Request>,
+    /// The read for the first request.
+    read: Option<ReadId>,
+    /// The files for which the peer has been told to wait.
+    awaited: BTreeSet<FileId>,
+}
+
+/// Why `get` cannot be served from `file`.
+fn absence(file: &FileRow, get: &Get) -> Option<Absence> {
+    match file.manifest.as_ref().map(|manifest| manifest.blob(get.variant)) {
+        Some(None) if get.with_manifest => return None,
+        Some(None) => return Some(Absence::Unknown),
+        Some(Some(blob)) if get.offset >= blob.size && !get.with_manifest => return Some(Absence::Unknown),
+        _ => {}
+    }
+    match file.state {
+        _ if file.is_complete(get.variant) => None,
+        FileState::Unavailable if get.demand != Demand::Retry => Some(Absence::Unavailable),
+        FileState::OnRequest if get.demand == Demand::Automatic => Some(Absence::OnRequest),
+        _ => Some(Absence::Waiting),
+    }
+}
+
+impl Federation<'_> {
+    pub(super) fn queue_file_request(&mut self, peer: &BareJid, request: Request) {
+        if !self.exchanges_files_with(peer) {
+            let response = match request {
+                Request::Get(get) => Signal::Response(get.number, Response::Absent(Absence::Unknown)),
+                Request::Ping(number, lane) => Signal::Response(number, Response::Pong(lane)),
+            };
+            return self.send_file_signal(peer, request.lane(), &response);
+        }
+        let key = (peer.clone(), request.lane());
+        let requester = self.room.federation.transfers.requesters.entry(key.clone()).or_default();
+        if requester.queue.len() < MAX_QUEUED_REQUESTS {
+            requester.queue.push_back(request);
+            self.serve_next_request(&key);
+        }
+    }
+
+    fn serve_next_request(&mut self, key: &(BareJid, Lane)) {
+        let Some(mut requester) = self.room.federation.transfers.requesters.remove(key) else { return };
+        let (peer, lane) = key;
+        while requester.read.is_none()
+            && let Some(request) = requester.queue.front().copied()
+        {
+            match request {
+                Request::Get(Get { id, variant, offset, length, .. }) => {
+                    let query = FileQuery::Read { room: Some(self.room.info.id()), id, variant, offset, max: length };
+                    requester.read = Some(self.read_files(Purpose::Serve(peer.clone(), *lane), query));
+                }
+                Request::Ping(number, _) => {
+                    requester.queue.pop_front();
+                    self.send_file_signal(peer, *lane, &Signal::Response(number, Response::Pong(*lane)));
+                }
+            }
+        }
+        self.room.federation.transfers.requesters.insert(key.clone(), requester);
+    }
+
+    /// Responds to a peer's first request with the result of `read`.
+    pub(super) fn serve_block(
+        &mut self,
+        key: &(BareJid, Lane),
+        read: ReadId,
+        file: Option<FileRow>,
+        data: &[u8],
+        changed: &BTreeSet<FileId>,
+    ) {
+        let (peer, lane) = key;
+        let file = file.filter(|file| self.may_obtain(peer, file));
+        let requester = self.room.federation.transfers.requesters.get_mut(key);
+        let Some(requester) = requester.filter(|requester| requester.read == Some(read)) else { return };
+        requester.read = None;
+        let Some(Request::Get(get)) = requester.queue.pop_front() else { return };
+        match file.as_ref().map_or(Some(Absence::Unknown), |file| absence(file, &get)) {
+            None => self.send_block(peer, &get, file, data),
+            Some(_) if changed.contains(&get.id) => requester.queue.push_front(Request::Get(get)),
+            Some(absence) => {
+                if let (Absence::Waiting, Some(file)) = (absence, file) {
+                    if requester.awaited.len() >= MAX_AWAITED_FILES {
+                        requester.awaited.pop_first();
+                    }
+                    requester.awaited.insert(get.id);
+                    if get.demand != Demand::Automatic {
+                        self.demand_download(file, get.demand);
+                    }
+                }
+                self.send_file_signal(peer, *lane, &Signal::Response(get.number, Response::Absent(absence)));
+            }
+        }
+        self.serve_next_request(key);
+    }
+
+    fn send_block(&mut self, peer: &BareJid, get: &Get, file: Option<FileRow>, data: &[u8]) {
+        let lane = Lane::of(get.variant);
+        if get.with_manifest
+            && let Some(manifest) = file.and_then(|file| file.manifest)
+        {
+            self.send_file_signal(peer, lane, &Signal::Response(get.number, Response::Manifest(Box::new(manifest))));
+        }
+        for (index, piece) in (0..).zip(data.chunks(get.piece_bytes)) {
+            let response = Signal::Response(get.number.wrapping_add(index), Response::Data(piece.to_vec()));
+            self.send_file_signal(peer, lane, &response);
+        }
+    }
+
+    /// Tells the peers that wait for a file to ask again.
+    pub(super) fn notify_requesters(&mut self, id: FileId) {
+        let requesters = self.room.federation.transfers.requesters.iter_mut();
+        let waiting: Vec<_> = requesters.filter_map(|(key, it)| it.awaited.remove(&id).then(|| key.clone())).collect();
+        for (peer, lane) in waiting {
+            if self.exchanges_files_with(&peer) {
+                self.send_file_signal(&peer, lane, &Signal::Ready(id));
+            }
+        }
+    }
+}
