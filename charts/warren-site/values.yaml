@@ -23,6 +23,8 @@ pairing:
 # Additional fields for the `spec` of the MucService, such as admins or archive (see `kubectl explain mucs.spec`). A field set here
 # replaces the value that the chart would generate, except that `networking`, `clients` and `podTemplate` are merged with it.
 # Without `resources`, each node of a new installation gets limits.memory: 1Gi.
+# `files: {enabled: true}` lets direct users share files. In the chart's database, files.siteQuotaBytes defaults to 40 % of
+# storage.size, and may be at most half of it.
 service: {}
 # The type of the XMPP Services. Use LoadBalancer to let clients and other servers connect from outside the cluster. In S2S
 # mode, docs/production.md#loss-of-a-machine recommends further settings under service.networking.

@@ -21,7 +21,8 @@ pub struct ClientsSpec {
     #[schemars(length(min = 1, max = 253), regex(pattern = DOMAIN))]
     pub domain: String,
     /// The address at which browsers reach the service, without a path, such as `https://chat.example.org`. It is the
-    /// base of the web client, the WebSocket endpoint, the OIDC redirect and the webhooks. Required with oidc.
+    /// base of the web client, the WebSocket endpoint, the OIDC redirect, the webhooks and the URLs of files. Required
+    /// with oidc or files.
     #[schemars(length(min = 1, max = 512))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub public_url: Option<String>,

@@ -17,6 +17,7 @@ pub mod build;
 mod cel;
 pub mod clients;
 mod deprecated;
+pub mod files;
 pub mod manifests;
 pub mod pairing;
 pub mod password;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::deprecated::LabelsSpec;
 pub use crate::deprecated::PeerDirection;
+use crate::files::PeerFilesSpec;
 use crate::room::JidExposureSpec;
 use crate::service::{Mechanism, RoomNamespaces};
 use crate::status::FederationPeerStatus;
@@ -158,6 +159,10 @@ pub struct FederationPeerSpec {
     /// archive.maxAge of the room still applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<BacklogSpec>,
+
+    /// Limits on the files that this site fetches from the peer. Sizes may be quantities, such as 256Ki.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub files: Option<PeerFilesSpec>,
 
     /// Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
     /// refused.

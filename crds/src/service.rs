@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::clients::ClientsSpec;
 use crate::deprecated::LabelsSpec;
 pub use crate::deprecated::{ServiceDeletion, StatusDetail};
+use crate::files::FilesSpec;
 use crate::status::MucServiceStatus;
 use crate::types::{DOMAIN, DurationText, OBJECT_NAME, SecretKeyRef};
 use crate::units;
@@ -79,6 +80,11 @@ pub struct MucServiceSpec {
     /// another server. Default: the service accepts no clients.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsSpec>,
+
+    /// Lets users share files and pictures, which the site stores in its database. Sizes may be quantities, such as
+    /// 100Mi. Default: the site stores no files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub files: Option<FilesSpec>,
 
     /// Restricts which FederatedRooms may use this service. Default: only those in the service's namespace.
     #[serde(skip_serializing_if = "Option::is_none")]

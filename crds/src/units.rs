@@ -84,6 +84,15 @@ pub(crate) fn parse_bytes(text: &str) -> Option<u128> {
     Some(number.times(factor))
 }
 
+/// Writes a size as a quantity, in the largest binary unit that divides it.
+pub(crate) fn format_bytes(bytes: u64) -> String {
+    let units = [("Pi", 50), ("Ti", 40), ("Gi", 30), ("Mi", 20), ("Ki", 10)];
+    match units.into_iter().find(|(_, shift)| bytes > 0 && bytes.trailing_zeros() >= *shift) {
+        Some((unit, shift)) => format!("{}{unit}", bytes >> shift),
+        None => bytes.to_string(),
+    }
+}
+
 /// Whether `text` matches [`QUANTITY`].
 pub(crate) fn is_quantity(text: &str) -> bool {
     let is_fraction = |suffix: &str| {
@@ -123,11 +132,16 @@ pub(crate) fn optional_text<'de, D: Deserializer<'de>>(deserializer: D) -> Resul
 /// Deserializes an optional size in bytes. A size that does not fit in an `i32` becomes `i32::MAX` instead of an error,
 /// so that validation can reject it with a message that gives the field's range.
 pub(crate) fn optional_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i32>, D::Error> {
+    Ok(optional_large_bytes(deserializer)?.map(|bytes| bytes.try_into().unwrap_or(i32::MAX)))
+}
+
+/// [`optional_bytes`] for a size that may exceed 2 GiB.
+pub(crate) fn optional_large_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
     match Option::<IntOrString>::deserialize(deserializer)? {
         None => Ok(None),
-        Some(IntOrString::Int(bytes)) => Ok(Some(bytes.try_into().unwrap_or(i32::MAX))),
+        Some(IntOrString::Int(bytes)) => Ok(Some(bytes)),
         Some(IntOrString::String(text)) => match parse_bytes(&text) {
-            Some(bytes) => Ok(Some(bytes.try_into().unwrap_or(i32::MAX))),
+            Some(bytes) => Ok(Some(bytes.try_into().unwrap_or(i64::MAX))),
             None => Err(D::Error::custom(format!("{text:?} is not a size in bytes"))),
         },
     }

@@ -7,6 +7,7 @@ mod accounts;
 mod clients;
 mod common;
 mod deprecated;
+mod files;
 mod pairing;
 mod peer;
 mod room;

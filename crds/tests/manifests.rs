@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 
 use warren_crds::manifests::{self, Manifests, Severity};
 use warren_crds::{Reason, Resource};
-use warren_model::{Body, Generation, ObjectKind, Transport};
+use warren_model::{
+    Body, FilesConfig, Generation, ObjectKind, PeerConfig, RoomConfig, ServiceConfig, Transport, UrgentPolicy,
+    UrgentSenders,
+};
 
 const SERVICE: &str = "\
 apiVersion: warren.chat/v1alpha1
@@ -216,4 +219,102 @@ fn fields_for_kubernetes_get_a_warning() {
     let warning = |field, line| (Reason::NotRead, Severity::Warning, field, Some(line));
     assert_eq!(fields, [warning("spec.replicas", 6), warning("spec.store", 7), warning("spec.tls", 8)]);
     assert_eq!(read.into_objects().unwrap().len(), 1);
+}
+
+/// Reads a service with direct clients, a peer and a room whose specs have these further entries.
+fn site([service, peer, room]: [&str; 3]) -> Manifests {
+    let clients = "transport: {s2s: {}}, clients: {domain: a.lit, publicUrl: 'https://A.lit/'}";
+    let documents = [
+        ("MucService", format!("domain: rooms.a.lit, homeDomains: [a.lit], {clients}, {service}")),
+        ("FederationPeer", format!("domain: rooms.b.lit, vouch: {{any: true}}, {peer}")),
+        ("FederatedRoom", format!("serviceRef: {{name: a}}, {room}")),
+    ];
+    let documents = documents.map(|(kind, spec)| {
+        format!("---\napiVersion: warren.chat/v1alpha1\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}\n")
+    });
+    parse(&[("site.yaml", &documents.concat())])
+}
+
+fn configs(entries: [&str; 3]) -> (ServiceConfig, PeerConfig, RoomConfig) {
+    let bodies: Vec<_> = site(entries).into_objects().unwrap().into_iter().map(|object| object.body).collect();
+    let [Body::Service(service), Body::Peer(peer), Body::Room { config, .. }] = &bodies[..] else {
+        panic!("{bodies:?}")
+    };
+    (service.clone(), peer.clone(), config.clone())
+}
+
+#[test]
+fn catch_up_and_urgent_are_converted() {
+    for (peer, expected) in [("profile: HF", false), ("catchUp: InOrder", false), ("catchUp: LiveFirst", true)] {
+        assert_eq!(configs(["", peer, ""]).1.live_first, expected, "{peer}");
+    }
+    assert_eq!(configs(["", "", "config: {}"]).2.urgent, None);
+    for (urgent, senders, prefix) in [
+        ("", UrgentSenders::Participants, false),
+        ("senders: Members, prefix: true", UrgentSenders::Members, true),
+        ("senders: Moderators", UrgentSenders::Moderators, false),
+        ("senders: Nobody", UrgentSenders::Nobody, false),
+    ] {
+        let room = format!("config: {{urgent: {{{urgent}}}}}");
+        assert_eq!(configs(["", "", &room]).2.urgent, Some(UrgentPolicy { senders, prefix }));
+    }
+}
+
+#[test]
+fn site_without_files_is_serialised_as_before() {
+    for service in ["", "files: {enabled: false, maxFileBytes: 1Mi}"] {
+        let stored = serde_json::to_string(&configs([service, "profile: Slow", ""])).unwrap();
+        assert!(!stored.contains("\"files\""), "{stored}");
+    }
+}
+
+#[test]
+fn omitted_file_limits_adapt_to_the_given_ones() {
+    assert_eq!(configs(["files: {enabled: true}", "", ""]).0.files, Some(FilesConfig::new("https://a.lit")));
+    for (limits, mebibytes) in [
+        ("", [100, 1024, 4096]),
+        ("siteQuotaBytes: 50Mi", [50, 50, 50]),
+        ("userQuotaBytes: 10Mi, siteQuotaBytes: 1Ti", [10, 10, 1 << 20]),
+        ("maxFileBytes: 3221225472", [3072, 3072, 4096]),
+    ] {
+        let files = configs([&format!("files: {{enabled: true, {limits}}}"), "", ""]).0.files.unwrap();
+        let bytes = [files.max_file_bytes, files.user_quota_bytes, files.site_quota_bytes];
+        assert_eq!(bytes.map(|bytes| bytes >> 20), mebibytes, "{limits}");
+    }
+}
+
+#[test]
+fn file_limits_of_a_peer_default_to_those_of_its_profile() {
+    let files = FilesConfig::new("https://a.lit");
+    for (spec, expected) in [
+        ("", [100 << 20, 3 << 30]),
+        ("profile: Slow", [1 << 20, 3 << 30]),
+        ("profile: HF", [32 << 10, 3 << 30]),
+        ("profile: HF, files: {autoFetchBytes: 0, quotaBytes: 1Gi}", [0, 1 << 30]),
+    ] {
+        let peer = configs(["files: {enabled: true}", spec, ""]).1;
+        assert_eq!([files.auto_fetch_bytes(&peer), files.peer_quota(&peer).owner_bytes], expected, "{spec}");
+    }
+}
+
+#[test]
+fn mistakes_in_the_settings_for_files_name_a_remedy() {
+    let with = |limits: &str, peer| site([&format!("files: {{enabled: true, {limits}}}"), peer, ""]);
+    let without_url = SERVICE.replace("spec:\n", "spec:\n  files: {enabled: true}\n");
+    for (read, is_valid, expected) in [
+        (parse(&[("site.yaml", &without_url)]), false, "files need spec.clients.publicUrl"),
+        (site(["files: {maxFileBytes: 1Mi}", "", ""]), false, "spec.files.enabled"),
+        (with("maxFileBytes: 100", ""), false, "write 1Ki to 4Gi"),
+        (with("maxFileBytes: 100MB", ""), false, "is not a size"),
+        (with("siteQuotaBytes: 99Ei", ""), false, "write 1Ki to 1Pi"),
+        (with("maxFileBytes: 2Gi, userQuotaBytes: 1Gi", ""), false, "raise spec.files.userQuotaBytes"),
+        (with("maxFileBytes: 2Gi, siteQuotaBytes: 1Gi", ""), false, "raise spec.files.siteQuotaBytes"),
+        (with("", "flavour: Openfire, files: {quotaBytes: 1Gi}"), false, "only a Warren site"),
+        (site(["", "files: {quotaBytes: 1Gi}", ""]), true, "set spec.files.enabled"),
+        (site(["files: {enabled: true}, resources: {limits: {memory: 256Mi}}", "", ""]), true, "at least 512Mi"),
+    ] {
+        let text = report(&read);
+        assert!(text.contains(expected), "{expected}: {text}");
+        assert_eq!(read.into_objects().is_ok(), is_valid, "{text}");
+    }
 }

@@ -623,7 +623,8 @@ spec:
                   publicUrl:
                     description: |-
                       The address at which browsers reach the service, without a path, such as `https://chat.example.org`. It is the
-                      base of the web client, the WebSocket endpoint, the OIDC redirect and the webhooks. Required with oidc.
+                      base of the web client, the WebSocket endpoint, the OIDC redirect, the webhooks and the URLs of files. Required
+                      with oidc or files.
                     maxLength: 512
                     minLength: 1
                     nullable: true
@@ -767,6 +768,53 @@ spec:
                 x-kubernetes-validations:
                 - message: "domain is immutable: delete and re-create"
                   rule: self == oldSelf
+              files:
+                description: |-
+                  Lets users share files and pictures, which the site stores in its database. Sizes may be quantities, such as
+                  100Mi. Default: the site stores no files.
+                nullable: true
+                properties:
+                  enabled:
+                    description: |-
+                      Whether direct users can upload files, and the site keeps copies of the files in its federated rooms. Requires
+                      clients.publicUrl. Setting it to false deletes no file.
+                    type: boolean
+                  guestUploads:
+                    description: |-
+                      Whether guests may upload. Each new guest has a quota of their own, so with clients.guests: Open, anybody can
+                      fill the site's quota. Default false.
+                    nullable: true
+                    type: boolean
+                  maxFileBytes:
+                    description: >-
+                      The maximum size of one file. 1Ki to 4Gi. Default 100Mi, or the smallest quota
+                      if that is less.
+                    maxLength: 32
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                  siteQuotaBytes:
+                    description: |-
+                      The maximum total size of all files, including those from other sites. Keep it at or below half of the
+                      database's volume. 1Ki to 1Pi. Default 4Gi.
+                    maxLength: 32
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                  userQuotaBytes:
+                    description: |-
+                      The maximum total size of one user's uploads. 1Ki to 1Pi. Default 1Gi, but at least maxFileBytes and at most
+                      siteQuotaBytes.
+                    maxLength: 32
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                required:
+                - enabled
+                type: object
               homeDomains:
                 description: >-
                   The domains of this site's own users. No FederationPeer may vouch for users of

@@ -190,6 +190,7 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
 /// without the unknown fields, so they would stay lost after its upgrade.
 fn recent_field(object: &Object) -> Option<&'static str> {
     match &object.body {
+        Body::Service(service) if service.files.is_some() => Some("spec.files"),
         Body::Peer(peer) => recent_peer_field(peer),
         Body::Room { config, .. } if config.urgent.is_some() => Some("spec.config.urgent"),
         Body::Room { config, .. } if config.clients.webhooks.values().any(|webhook| webhook.urgent.is_some()) => {
@@ -208,6 +209,7 @@ fn recent_peer_field(peer: &PeerConfig) -> Option<&'static str> {
         ("spec.sharesUserRooms", peer.shares_user_rooms),
         ("spec.presence", peer.presence_summary),
         ("spec.catchUp", peer.live_first),
+        ("spec.files", !peer.files.is_unset()),
         ("spec.vouch.domains", has_suffix),
     ];
     fields.into_iter().find_map(|(field, is_set)| is_set.then_some(field))
@@ -407,6 +409,31 @@ mod tests {
         assert!(!is_declared(Some(&meta(json!({"uid": "v"}))), "u"), "a different object with the same name");
         let held = json!({"uid": "u", "deletionTimestamp": "2026-01-01T00:00:00Z"});
         assert!(!is_declared(Some(&meta(held)), "u"), "deleted, but held by a finalizer");
+    }
+
+    /// The gated fields of a service, a peer and a room whose specs have these further entries.
+    fn recent_fields([service, peer, room]: [&str; 3]) -> Vec<&'static str> {
+        let clients = "clients: {domain: a.lit, publicUrl: 'https://a.lit'}";
+        let documents = [
+            ("MucService", format!("domain: rooms.a.lit, homeDomains: [a.lit], {clients}, {service}")),
+            ("FederationPeer", format!("domain: rooms.b.lit, vouch: {{any: true}}, {peer}")),
+            ("FederatedRoom", format!("serviceRef: {{name: a}}, {room}")),
+        ];
+        let documents = documents.map(|(kind, spec)| {
+            format!("---\napiVersion: warren.chat/v1alpha1\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}\n")
+        });
+        let manifests = warren_crds::manifests::parse(&[("site.yaml".into(), documents.concat().into_bytes())]);
+        manifests.into_objects().unwrap().iter().filter_map(recent_field).collect()
+    }
+
+    #[test]
+    fn only_settings_that_an_earlier_release_would_ignore_are_gated() {
+        assert!(recent_fields(["files: {enabled: false}", "profile: HF, catchUp: InOrder", "config: {}"]).is_empty());
+        assert_eq!(
+            recent_fields(["files: {enabled: true}", "catchUp: LiveFirst", "config: {urgent: {}}"]),
+            ["spec.files", "spec.catchUp", "spec.config.urgent"]
+        );
+        assert_eq!(recent_fields(["", "files: {autoFetchBytes: 0}", ""]), ["spec.files"]);
     }
 
     fn deployment(manager: &str) -> Value {

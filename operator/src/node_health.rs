@@ -88,7 +88,8 @@ impl NodeHealth {
         monitors.get(service)?.health.borrow().store_id.clone()
     }
 
-    /// Whether all nodes of `service` understand the fleet settings of a peer. `None` means unknown.
+    /// Whether all nodes of `service` understand the settings for fleets, urgent messages and files. `None` means
+    /// unknown.
     pub fn supports_fleets(&self, service: &ServiceKey) -> Option<bool> {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
         monitors.get(service)?.health.borrow().supports_fleets

@@ -117,6 +117,11 @@ At your OpenID provider, register the redirect URI {{ $clients.publicUrl }}/oidc
 {{- else if and (or $clients.ingress.enabled $clients.httpRoute.enabled) (not ($spec.proxy).trustedNetworks) }}
   proxy          List the proxy's networks in service.clients.proxy.trustedNetworks. Otherwise all browsers share one address's login limits.
 {{- end }}
+{{- if not (.Values.service.files).enabled }}
+  files          Set service.files.enabled=true to let users share files and pictures.
+{{- else if $clients.ingress.enabled }}
+  files          The Ingress is annotated for ingress-nginx. Any other controller must allow large and slow uploads: docs/files.md#behind-a-proxy
+{{- end }}
 {{- if not $spec.oidc }}
   accounts       Set clients.oidc for company login, or run: kubectl warren account add NAME -n {{ .Release.Namespace }}
 {{- end }}

@@ -83,6 +83,9 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- if $clients }}
 {{- $_ := set $own "clients" (include "site.clientsSpec" . | fromYaml) }}
 {{- end }}
+{{- with include "site.files" . | fromYaml }}
+{{- $_ := set $own "files" . }}
+{{- end }}
 {{- $pairs := include "site.pairs" . }}
 {{- if and $pairs (or .Values.server.enabled ($own.transport).component (and $clients (not $clients.s2s))) }}
 {{- fail "pairing: it needs S2S mode. Set server.enabled=false,clients.enabled=true, leave clients.s2s at true, and omit service.transport.component" }}

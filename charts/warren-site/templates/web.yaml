@@ -9,7 +9,7 @@ metadata:
   name: {{ $name }}
   namespace: {{ .Release.Namespace }}
   labels: {{- include "warren.common" . | nindent 4 }}
-  {{- with $clients.ingress.annotations }}
+  {{- with include "site.ingressAnnotations" . | fromYaml }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 spec:
@@ -46,4 +46,21 @@ spec:
   hostnames: [{{ quote $clients.host }}]
   rules:
   - backendRefs: [{name: {{ $name }}, port: 80}]
+{{- if include "site.files" . }}
+{{- /* Some Gateways end every request after 15 s. This route is separate, because a Gateway without `timeouts` may reject it. */}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata:
+  name: {{ include "warren.name" . }}-files
+  namespace: {{ .Release.Namespace }}
+  labels: {{- include "warren.common" . | nindent 4 }}
+spec:
+  parentRefs: {{- toYaml $clients.httpRoute.parentRefs | nindent 2 }}
+  hostnames: [{{ quote $clients.host }}]
+  rules:
+  - matches: [{path: {type: PathPrefix, value: /files}}]
+    timeouts: {request: 1h}
+    backendRefs: [{name: {{ $name }}, port: 80}]
+{{- end }}
 {{- end }}

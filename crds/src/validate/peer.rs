@@ -12,7 +12,7 @@ use super::common::{
     GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, duration, invalid_host_remedy,
     limits, localpart,
 };
-use super::{ValidationContext, deprecated, name, namespace, pairing};
+use super::{ValidationContext, deprecated, files, name, namespace, pairing};
 use crate::peer::{
     BacklogSpec, CatchUp, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec,
     RemoteKick, RemoteModeration, VouchSpec,
@@ -54,6 +54,7 @@ pub(super) fn check(
     let timers = timers(spec.timers.as_ref(), default_timers, finding);
     let limits = limits("spec.limits", spec.limits.as_ref(), finding);
     let backlog = backlog(spec.backlog.as_ref(), finding);
+    let files = files::peer(object, context, finding);
     let (domain, vouch, rooms, their_rooms) = (peer_domain?, vouch?, local_rooms?, remote_rooms?);
     let (suspended, shares_archive) = (spec.suspended, spec.shares_archive);
     Some(PeerConfig {
@@ -72,6 +73,7 @@ pub(super) fn check(
         live_first: spec.catch_up == Some(CatchUp::LiveFirst),
         limits,
         backlog,
+        files,
         suspended,
         shares_archive,
         remote,
@@ -87,6 +89,7 @@ fn check_extensions(object: &FederationPeer, finding: &mut Findings) {
         ("spec.subscribe", spec.subscribe),
         ("spec.sharesUserRooms", spec.shares_user_rooms),
         ("spec.catchUp", spec.catch_up.map(|order| order == CatchUp::LiveFirst)),
+        ("spec.files", Some(spec.files.is_some())),
     ] {
         if value == Some(true) && matches!(spec.flavour, FlavourSpec::Openfire | FlavourSpec::Xep) {
             let remedy = "delete the field, or correct spec.flavour";

@@ -7,7 +7,7 @@ use super::common::{
     GRACE_RANGE_MS, PING_RANGE_MS, SUSPECT_RANGE_MS, TIMEOUT_RANGE_MS, domain, domains, duration, invalid_host_remedy,
     limits, networks, retention, unset,
 };
-use super::{Declared, ValidationContext, clients, deprecated, namespace, users, workload};
+use super::{Declared, ValidationContext, clients, deprecated, files, namespace, users, workload};
 use crate::problem::{Findings, Reason};
 use crate::service::{
     ComponentSpec, ContactsSpec, Mechanism, MucService, MucServiceSpec, NamespacesFrom, RoomCreation, S2sSpec,
@@ -51,6 +51,7 @@ pub(super) fn check(
     };
     let clients =
         spec.clients.as_ref().and_then(|spec| clients::service(spec, &home_domains, ns, context.secrets, finding));
+    let files = files::service(spec, clients.as_ref(), finding);
     if spec.networking.is_some() && spec.transport.s2s.is_none() {
         finding.refuse(
             "spec.networking",
@@ -86,6 +87,7 @@ pub(super) fn check(
             .as_ref()
             .map(|Time(until)| UnixMs(u64::try_from(until.as_millisecond()).unwrap_or_default())),
         clients,
+        files,
     })
 }
 

@@ -127,6 +127,7 @@ impl Api {
     pub fn set_running(&self, domain: &str) {
         backup::remove_leftover(self.context.store());
         identity::record(self.context.store().clone(), self.context.health().clone());
+        self.context.runtime().spawn(super::status::files::poll(self.context.clone()));
         self.context.set_domain(domain);
     }
 }

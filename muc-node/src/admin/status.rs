@@ -2,6 +2,7 @@
 
 mod certificates;
 mod domains;
+pub(crate) mod files;
 pub(crate) mod identity;
 pub(crate) mod monitor;
 mod node;
@@ -17,7 +18,8 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use warren_admin::{NodeStatus, Problem, Status, StoreStatus};
+use warren_admin::{FileStatus, NodeStatus, Problem, Status, StoreStatus};
+use warren_model::files::Usage;
 use warren_model::{Now, UnixMs};
 
 pub(crate) use self::certificates::{CertificateState, Purpose};
@@ -40,6 +42,7 @@ pub(crate) struct Observations {
     store_id: OnceLock<String>,
     sample: Mutex<Option<Arc<Sample>>>,
     certificates: Mutex<Vec<CertificateState>>,
+    file_usage: Mutex<Option<Usage>>,
     reload_error: Mutex<Option<String>>,
     web: WebObservations,
     tracker: Mutex<Tracker>,
@@ -52,6 +55,7 @@ impl Default for Observations {
             store_id: OnceLock::new(),
             sample: Mutex::default(),
             certificates: Mutex::default(),
+            file_usage: Mutex::default(),
             reload_error: Mutex::default(),
             web: WebObservations::default(),
             tracker: Mutex::default(),
@@ -83,6 +87,8 @@ pub(crate) struct Snapshot {
     pub sample: Arc<Sample>,
     /// The certificates that are in use.
     pub certificates: Vec<CertificateState>,
+    /// `None` if files are off, or if the store has not reported their usage yet.
+    pub files: Option<FileStatus>,
     /// The current problems, the most severe first. Their `nodes` field is not filled in.
     pub problems: Vec<Problem>,
 }
@@ -102,6 +108,11 @@ impl Snapshot {
         } else {
             Some(health.store().not_open())
         });
+        let quotas = sample.file_quotas.as_ref();
+        let files = quotas.and_then(|quotas| lock(&observations.file_usage).as_ref().map(|usage| quotas.status(usage)));
+        if let Some(files) = &files {
+            files::diagnose(files, health.store().free_bytes(), &mut findings);
+        }
         observations.web.diagnose(&mut findings);
         findings.extend(observations.web.diagnose_passwords());
         findings.extend(sample.clients.as_ref().and_then(|clients| observations.web.diagnose_web_client(clients)));
@@ -118,7 +129,7 @@ impl Snapshot {
             peers::diagnose(&sample, &mut findings);
         }
         let problems = lock(&observations.tracker).update(findings, now);
-        Self { sample, certificates, problems }
+        Self { sample, certificates, files, problems }
     }
 
     /// Whether any current problem has one of these reasons.
@@ -164,6 +175,7 @@ pub(crate) fn local(health: &Health, name: &str, store_location: &str) -> Status
         domain: sample.domain.clone(),
         nodes: vec![node],
         peers: sample.peers.iter().map(|peer| peer.summary.clone()).collect(),
+        files: snapshot.files,
         problems: snapshot.problems.into_iter().map(reported_here).collect(),
     }
 }

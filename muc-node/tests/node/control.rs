@@ -41,6 +41,7 @@ fn service(domain: &str, server: SocketAddr, generation: i64) -> Object {
         unset: warren_model::Unset::default(),
         staff: warren_model::Staff::default(),
         maintenance_until: None,
+        files: None,
         clients: None,
     };
     object(ObjectKind::MucService, domain, generation, Body::Service(config))

@@ -1,10 +1,12 @@
-//! The problems that a single node on SQLite reports while no user is active.
+//! The problems that a single node on SQLite reports.
 
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use warren_admin::{Problem, Severity, Status};
 use warren_testkit::acceptor::Acceptor;
+use warren_testkit::direct::{DirectConfig, files};
+use warren_testkit::peers::Port;
 
 use crate::common::{Node, SECRET, Site, TIMEOUT, get, manifest, run};
 
@@ -97,5 +99,36 @@ async fn refused_component_secret_is_reported_with_its_cause() {
     tokio::select! {
         () = refuse_all => {}
         reported = tokio::time::timeout(TIMEOUT * 5, reported) => reported.unwrap(),
+    }
+}
+
+#[tokio::test]
+async fn nearly_full_file_quota_is_a_warning_in_the_status_and_the_metrics() {
+    let dir = tempfile::tempdir().unwrap();
+    let http = Port::reserve().unwrap();
+    let mut config = DirectConfig::default().uploads(&http, "siteQuotaBytes: 100Ki");
+    config.args.extend(["--socket".into(), dir.path().join("admin.sock").into_os_string()]);
+    let node = config.start().await.unwrap();
+    let mut alice = node.login("alice").await.unwrap();
+    alice.upload("survey.bin", &files::noise(95 << 10, 1)).await.unwrap();
+
+    let deadline = Instant::now() + TIMEOUT * 5;
+    let output = loop {
+        let output = run(&["status", "--socket", "admin.sock"], dir.path()).await;
+        if output.out.contains("! 95.0 KiB of 100.0 KiB used by 1 file\n") {
+            break output;
+        }
+        assert!(Instant::now() < deadline, "{}{}", output.out, output.err);
+        sleep(Duration::from_millis(250)).await;
+    };
+    assert!(output.code == 0 && output.out.contains("FileQuotaAlmostFull (files)"), "{}", output.out);
+    let (_, metrics) = get(node.admin(), "/metrics").await;
+    for expected in [
+        "warren_files 1",
+        "warren_files_used_bytes 97280",
+        "warren_files_quota_bytes 102400",
+        r#"warren_problems{reason="FileQuotaAlmostFull",severity="warning"} 1"#,
+    ] {
+        assert!(metrics.lines().any(|line| line == expected), "{expected} is missing: {metrics}");
     }
 }

@@ -124,6 +124,13 @@ groups:
     annotations:
       summary: The database is almost full.
       runbook_url: docs/troubleshooting.md#storealmostfull
+  - alert: WarrenFileQuotaAlmostFull
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="FileQuotaAlmostFull"}) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: Files have almost filled the quota of the site or of a peer. New files will be refused, and the chat continues.
+      runbook_url: docs/troubleshooting.md#filequotaalmostfull
   - alert: WarrenStoreIsBehind
     expr: warren_store_backlog_bytes > 1e6
     for: 5m

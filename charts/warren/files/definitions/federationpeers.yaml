@@ -263,6 +263,31 @@ spec:
                 - host
                 - port
                 x-kubernetes-list-type: map
+              files:
+                description: >-
+                  Limits on the files that this site fetches from the peer. Sizes may be
+                  quantities, such as 256Ki.
+                nullable: true
+                properties:
+                  autoFetchBytes:
+                    description: |-
+                      The size up to which a file is fetched at once. A larger one is fetched when a user asks for it. 0 to 4Gi.
+                      Default: 32Ki with the profile HF, 1Mi with Slow, and otherwise the MucService's files.maxFileBytes.
+                    maxLength: 32
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                  quotaBytes:
+                    description: |-
+                      The maximum total size of the files from the peer and the sites behind it. 0 to 1Pi, where 0 stores none.
+                      Default: three quarters of the MucService's files.siteQuotaBytes.
+                    maxLength: 32
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                type: object
               flavour:
                 default: Auto
                 description: |-

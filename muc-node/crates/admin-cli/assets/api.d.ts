@@ -6,6 +6,7 @@ export interface Status {
   domain: string;
   nodes: NodeStatus[];
   peers: PeerSummary[];
+  files?: { usedBytes: number; quotaBytes: number; peers: { waiting: number }[] };
   problems: Problem[];
 }
 

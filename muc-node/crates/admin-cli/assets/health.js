@@ -3,7 +3,7 @@
 /** @import { NodeStatus, PeerSummary, Problem, Status } from "./api.js" */
 /** @import { Level } from "./dom.js" */
 import { badge, byId, html, icon, update } from "./dom.js";
-import { PEERING_LEVELS, counted, number, rank, time } from "./format.js";
+import { PEERING_LEVELS, bytes, counted, number, rank, time } from "./format.js";
 
 /** @typedef {{ peer: PeerSummary, level: Level, state: string }} RankedPeer */
 
@@ -78,6 +78,7 @@ export function renderHealth(status) {
     figure("Sessions", total(nodes.map((node) => node.sessions))),
     figure("Peerings joined", `${total(peers.map((peer) => peer.joined))} of ${total(peers.map((peer) => peer.peerings))}`),
     figure("Backlog", total(peers.map((peer) => peer.backlog))),
+    ...fileFigures(status),
   ]);
 
   byId("problems-section").hidden = problems.length === 0;
@@ -90,6 +91,18 @@ export function renderHealth(status) {
     return problemItem({ ...problem, subject, message: `For example: ${problem.message}`, since: null }, false);
   });
   update(byId("problems"), items);
+}
+
+/**
+ * @param {Status} status
+ * @returns {HTMLElement[]}
+ */
+function fileFigures({ files }) {
+  if (!files) return [];
+  return [
+    figure(`Files, of ${bytes(files.quotaBytes)}`, bytes(files.usedBytes)),
+    figure("Files waiting", total(files.peers.map((peer) => peer.waiting))),
+  ];
 }
 
 /**

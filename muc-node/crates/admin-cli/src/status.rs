@@ -47,6 +47,7 @@ impl Report<'_> {
         let sections = [
             ("Nodes", nodes.iter().map(|node| self.node(node)).collect()),
             ("Store", self.stores()),
+            ("Files", self.files()),
             ("Connections", self.connections()),
             ("Certificates", self.certificates()),
             ("Peers", self.peers()),
@@ -173,6 +174,33 @@ impl Report<'_> {
         stores.map(check).collect()
     }
 
+    /// The site's total, and the peers from which files are missing.
+    fn files(&self) -> Vec<Check> {
+        let Some(files) = &self.status.files else { return Vec::new() };
+        let total = format!(
+            "{} of {} used by {}",
+            Bytes(files.used_bytes),
+            Bytes(files.quota_bytes),
+            counted(files.count, "file")
+        );
+        let mut checks = vec![(self.grade(true, |problem| problem.subject == "files"), total)];
+        let peers: Vec<_> = files.peers.iter().filter(|peer| peer.waiting > 0 || peer.over_quota > 0).collect();
+        for group in peers.chunks(if self.is_summary { usize::MAX } else { 1 }) {
+            let source = if let [peer] = group { peer.domain.clone() } else { counted(group.len(), "site") };
+            let waiting: u64 = group.iter().map(|peer| peer.waiting).sum();
+            let mut text = format!("from {source}: {} waiting", counted(waiting, "file"));
+            if let bytes @ 1.. = group.iter().map(|peer| peer.waiting_bytes).sum::<u64>() {
+                let _ = write!(text, " (at least {})", Bytes(bytes));
+            }
+            let over_quota: u64 = group.iter().map(|peer| peer.over_quota).sum();
+            if over_quota > 0 {
+                let _ = write!(text, ", {over_quota} not fetched because a quota was full");
+            }
+            checks.push((if over_quota > 0 { Mark::Warning } else { Mark::Ok }, text));
+        }
+        checks
+    }
+
     fn connections(&self) -> Vec<Check> {
         let connections: Vec<_> = self
             .by_value(|node| node.connections.iter().map(|c| (c.up, c.kind.as_str(), c.remote.as_str(), &c.detail)))
@@ -293,6 +321,24 @@ mod tests {
             "shards": 2048, "rooms": 1, "sessions": 3, "store": {"location": "db/warren", "available": true},
             "connections": streams,
             "certificates": [{"purpose": "s2s", "names": ["rooms.lit"], "expires": "2027-01-20T08:00:00Z"}]})
+    }
+
+    #[test]
+    fn waiting_files_are_listed_by_peer_or_summed_up() {
+        let peers = json!([{"domain": "a.lit", "waiting": 2, "waitingBytes": 2048}, {"domain": "idle.lit"},
+            {"domain": "b.lit", "waiting": 1, "overQuota": 4}]);
+        let status: Status = serde_json::from_value(json!({"files": {"peers": peers}})).unwrap();
+        let lines = |is_summary| {
+            let report = Report { status: &status, now: Timestamp::UNIX_EPOCH, is_summary };
+            report.files().into_iter().skip(1).map(|(_, text)| text).collect::<Vec<_>>()
+        };
+        let expected = [
+            "from a.lit: 2 files waiting (at least 2.0 KiB)",
+            "from b.lit: 1 file waiting, 4 not fetched because a quota was full",
+        ];
+        assert_eq!(lines(false), expected);
+        let expected = ["from 2 sites: 3 files waiting (at least 2.0 KiB), 4 not fetched because a quota was full"];
+        assert_eq!(lines(true), expected);
     }
 
     fn problem(reason: &str, severity: &str, subject: &str) -> Value {

@@ -16,6 +16,9 @@ pub struct Status {
     pub nodes: Vec<NodeStatus>,
     /// The peerings with each peer site, in the order of their domains.
     pub peers: Vec<PeerSummary>,
+    /// The site's files. Absent if files are off, and for a moment after the nodes have started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub files: Option<FileStatus>,
     /// Everything that is degraded, the most severe first.
     pub problems: Vec<Problem>,
 }
@@ -39,7 +42,7 @@ pub struct NodeStatus {
     pub version: String,
     /// The commit from which the program was built. Empty if it is unknown.
     pub commit: String,
-    /// Whether the node understands pairing and the other fleet settings of a FederationPeer.
+    /// Whether the node understands the settings for fleets, urgent messages and files.
     pub supports_fleets: bool,
     /// The start time of the process.
     pub started: Option<Timestamp>,
@@ -71,6 +74,38 @@ pub struct StoreStatus {
     pub available: bool,
     /// The size of the writes that are not committed yet.
     pub backlog_bytes: u64,
+}
+
+/// The files in a site's store. All of its nodes report the same totals.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct FileStatus {
+    /// The number of files.
+    pub count: u64,
+    /// Their size, including the space that is reserved for unfinished uploads and transfers.
+    pub used_bytes: u64,
+    /// The limit for `used_bytes`.
+    pub quota_bytes: u64,
+    /// The peers from which the site has files or expects some, in the order of their domains.
+    pub peers: Vec<PeerFileStatus>,
+}
+
+/// The files that come from one peer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PeerFileStatus {
+    /// The peer's room domain.
+    pub domain: String,
+    /// The peer's share of [`FileStatus::used_bytes`].
+    pub used_bytes: u64,
+    /// The limit for `used_bytes`.
+    pub quota_bytes: u64,
+    /// The number of files that this site is fetching or waiting to fetch.
+    pub waiting: u64,
+    /// The bytes that remain of the transfers that have begun.
+    pub waiting_bytes: u64,
+    /// The number of files that were not fetched because a quota was full.
+    pub over_quota: u64,
 }
 
 /// A connection from a node to an XMPP server or to another node.

@@ -40,6 +40,7 @@ fn service(name: &str, domain: &str) -> Object {
         unset: warren_model::Unset::default(),
         staff,
         maintenance_until: None,
+        files: None,
         clients: None,
     };
     object(ObjectKind::MucService, name, Body::Service(config))

@@ -4,6 +4,7 @@ use std::fmt;
 
 mod clients;
 mod federation;
+mod files;
 mod room;
 mod service;
 mod urgent;
@@ -13,6 +14,7 @@ pub use clients::{
     ScramKeys, Webhook,
 };
 pub use federation::{FederationConfig, OutagePolicy, RemoteMembers, Uplink};
+pub use files::{FilesConfig, PeerFiles};
 pub use room::{
     Affiliation, Anonymity, Hat, History, OccupantIdSalt, OwnersConfig, PrivateMessages, Retention, RoomConfig,
     UserCreated,

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backlog::BacklogLimits;
 use crate::defaults::legacy;
-use crate::{PeerLimits, Secret, UnixMs};
+use crate::{PeerFiles, PeerLimits, Secret, UnixMs};
 
 /// One allow-listed remote domain (`FederationPeer`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +60,9 @@ pub struct PeerConfig {
     /// Limits on the messages that each room retains for the peer.
     #[serde(default)]
     pub backlog: BacklogLimits,
+    /// Limits on the files that come from the peer.
+    #[serde(default, skip_serializing_if = "PeerFiles::is_unset")]
+    pub files: PeerFiles,
     /// Stops all federation with this peer: rooms disconnect from it, and its joins are refused.
     #[serde(default)]
     pub suspended: bool,

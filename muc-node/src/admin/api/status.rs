@@ -81,6 +81,7 @@ fn merge(reports: Vec<(String, Result<Status, Error>)>) -> Status {
         if merged.domain.is_empty() {
             merged.domain = report.domain;
         }
+        merged.files = merged.files.or(report.files);
         merged.nodes.extend(report.nodes);
         for peer in report.peers {
             merge_entry(peers.entry(peer.domain.clone()), peer, merge_peer);
@@ -183,7 +184,7 @@ mod tests {
         };
         let nodes = vec![NodeStatus { name: node.to_owned(), responded: true, ..NodeStatus::default() }];
         let domain = "rooms.wonderland.lit".to_owned();
-        (node.to_owned(), Ok(Status { domain, nodes, peers: vec![peer], problems: vec![problem] }))
+        (node.to_owned(), Ok(Status { domain, nodes, peers: vec![peer], files: None, problems: vec![problem] }))
     }
 
     #[test]

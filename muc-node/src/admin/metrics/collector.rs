@@ -9,7 +9,7 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Unit;
-use warren_admin::{Encoding, PeerLink, PeerSummary, PeeringState, Severity};
+use warren_admin::{Encoding, FileStatus, PeerFileStatus, PeerLink, PeerSummary, PeeringState, Severity};
 use warren_egress::OutageKind;
 use warren_node::monitor::{GapTotals, Histogram};
 use warren_room::GapDirection;
@@ -45,6 +45,7 @@ impl Collector for StatusCollector {
         encode_peers(to, &snapshot.sample.peers)?;
         encode_peer_links(to, &snapshot.sample.peers)?;
         encode_gaps(to, &snapshot.sample.peers)?;
+        encode_files(to, snapshot.files.as_ref())?;
         encode_conditions(to, &snapshot)
     }
 }
@@ -113,6 +114,25 @@ fn encode_gaps(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Res
     counter("peer_gap_messages", "Messages that retention deleted before they reached the other site", |totals| {
         totals.messages
     })
+}
+
+/// The families have no series while files are off.
+fn encode_files(to: &mut DescriptorEncoder<'_>, files: Option<&FileStatus>) -> fmt::Result {
+    let mut site = |name, unit: Option<Unit>, help, value: fn(&FileStatus) -> u64| {
+        let mut metric = to.encode_descriptor(name, help, unit.as_ref(), MetricType::Gauge)?;
+        files.map_or(Ok(()), |files| metric.encode_gauge(&value(files)))
+    };
+    site("files", None, "Files in the site's store", |files| files.count)?;
+    site("files_used", Some(Unit::Bytes), "Space that files use or have reserved", |files| files.used_bytes)?;
+    site("files_quota", Some(Unit::Bytes), "The site's quota for files", |files| files.quota_bytes)?;
+    let mut peers = |name, unit, help, value: fn(&PeerFileStatus) -> u64| {
+        let peers = files.into_iter().flat_map(|files| &files.peers);
+        gauges(to, (name, unit), help, peers.map(|peer| ([("peer", peer.domain.as_str())], value(peer))))
+    };
+    peers("peer_files_used", Some(Unit::Bytes), "Space that the files from the peer use", |peer| peer.used_bytes)?;
+    peers("peer_files_quota", Some(Unit::Bytes), "The quota for the files from the peer", |peer| peer.quota_bytes)?;
+    peers("peer_files_waiting", None, "Files that have yet to arrive from the peer", |peer| peer.waiting)?;
+    peers("peer_files_over_quota", None, "Files from the peer that did not fit in a quota", |peer| peer.over_quota)
 }
 
 fn encode_conditions(to: &mut DescriptorEncoder<'_>, snapshot: &Snapshot) -> fmt::Result {

@@ -42,6 +42,7 @@ reasons! {
     StoreUnavailable,
     StoreFull,
     StoreAlmostFull,
+    FileQuotaAlmostFull,
     NoService,
     ReloadFailed,
     WeakPassword,

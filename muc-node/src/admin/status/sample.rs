@@ -6,6 +6,7 @@ use warren_node::Node;
 use warren_node::monitor::Histogram;
 
 use super::domains::Domains;
+use super::files::Quotas;
 use super::peers::{self, PeerSample};
 use crate::cluster::Cluster;
 use crate::link::Link;
@@ -18,6 +19,8 @@ pub(crate) struct Sample {
     pub domain: String,
     pub uses_s2s: bool,
     pub clients: Option<Clients>,
+    /// `None` if files are off.
+    pub file_quotas: Option<Quotas>,
     /// In component mode, the XMPP server's address, if this node is the one that should connect to it.
     pub component_server: Option<String>,
     /// Why the last attempt to connect to the XMPP network failed.
@@ -53,6 +56,7 @@ impl Sample {
             Some(Transport::Component(server)) if node.has_link() => Some(format!("{}:{}", server.host, server.port)),
             _ => None,
         };
+        let files = service.and_then(|service| service.files.as_ref());
         let domains = Domains::sample(node, link, now.mono);
         Self {
             domain: service.map(|service| service.domain.to_string()).unwrap_or_default(),
@@ -62,6 +66,7 @@ impl Sample {
                 public_url: clients.public_url.as_ref().and_then(|url| url.parse().ok()),
                 has_http_proxy: !clients.proxy.protocol && !clients.proxy.trusted_networks.is_empty(),
             }),
+            file_quotas: files.map(|files| Quotas::new(files, node.site().peers.values())),
             component_server,
             link_error: node.link_error().to_owned(),
             mesh: cluster.map(Cluster::other_nodes).unwrap_or_default(),

@@ -97,6 +97,11 @@ impl StoreHealth {
         lock(&self.0).space = Some(space);
     }
 
+    /// The space that an SQLite store can still use.
+    pub(super) fn free_bytes(&self) -> Option<u64> {
+        lock(&self.0).space.map(|space| space.on_disk.min(space.below_limit.unwrap_or(u64::MAX)))
+    }
+
     /// The durations of the successful group commits.
     pub(crate) fn commit_duration(&self) -> Histogram {
         lock(&self.0).commit_duration.clone()

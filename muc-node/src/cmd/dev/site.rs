@@ -186,6 +186,7 @@ spec:
   homeDomains: [{domain:?}]
   roomCreation: Anybody
   archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
+  files: {{enabled: true, guestUploads: true}}
   clients:
     domain: {domain:?}
     publicUrl: {url}

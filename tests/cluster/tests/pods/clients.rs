@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 use warren_cluster::eventually;
 use warren_testkit::{
-    direct::{Connector, Crowd, CrowdConfig, PASSWORD},
+    direct::{Connector, Crowd, CrowdConfig, DirectClient, PASSWORD, files},
     figure, node,
 };
 
@@ -21,6 +21,7 @@ use crate::{
 
 /// The values that select direct clients, as in the quick start.
 const DIRECT: &str = "clients.enabled=true,server.enabled=false";
+const FILES: &str = "service.files.enabled=true,service.files.guestUploads=true";
 const RETENTION: &str = "service.archive.maxAge=365d,service.archive.maxMessages=0,service.archive.maxBytes=1Gi";
 pub const LOCAL_DATABASE: &str = "database.image=localhost/postgres:1,storage.size=1Gi";
 const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
@@ -29,16 +30,14 @@ const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
 fn quick_start_needs_no_xmpp_server() {
     world::scenario(async |cluster| {
-        ensure!(
-            INSTALL_DOC
-                .contains(&format!("helm install chat charts/warren-site --set {DIRECT} \\\n  --set {RETENTION} "))
-        );
+        ensure!(INSTALL_DOC.contains(&format!(
+            "helm install chat charts/warren-site --set {DIRECT} \\\n  --set {FILES} \\\n  --set {RETENTION} "
+        )));
         let (system, chat) = (World::new(cluster, "operator").await?, World::new(cluster, "direct").await?);
         system.install().await?;
         let begin = Instant::now();
-        let notes = chat
-            .helm(&["install", "chat", SITE_CHART, "--set", DIRECT, "--set", RETENTION, "--set", LOCAL_DATABASE])
-            .await?;
+        let set = [DIRECT, FILES, RETENTION, LOCAL_DATABASE].join(",");
+        let notes = chat.helm(&["install", "chat", SITE_CHART, "--set", &set]).await?;
         let commands = world::commands(&notes);
         let [ready, accounts, forward] = &commands[..] else { bail!("expected three commands in the notes: {notes}") };
         chat.shell(ready).await?;
@@ -69,10 +68,36 @@ fn quick_start_needs_no_xmpp_server() {
         carol.join(ROOM, "Carol").await?;
         ensure!(pods(&chat).await? == running, "the pods were replaced");
 
+        with_logs(&[&chat], file_outlives_the_pods(&chat, &mut carol, addr).await).await?;
+
         system.uninstall().await?;
         tokio::try_join!(within(60, chat.delete()), within(30, system.delete()))?;
         world::delete_crds(cluster).await
     });
+}
+
+/// Uploads a file through the HTTP listener at `web`, deletes all nodes, and downloads the file from each new one.
+async fn file_outlives_the_pods(chat: &World, user: &mut DirectClient, web: SocketAddr) -> Result<()> {
+    let volumes = chat.kubectl(&["get", "deployment/chat", "-o", "jsonpath={.spec.template.spec.volumes}"]).await?;
+    ensure!(!volumes.contains("persistentVolumeClaim") && !volumes.contains("hostPath"), "{volumes}");
+    let content = files::noise(3_000_000, 1);
+    let slot = user.request_slot("survey.bin", content.len()).await?;
+    let response = files::request_at(web, "PUT", &slot.put, &[], &content).await?;
+    ensure!(response.status == 201, "the upload failed with {}: {}", response.status, response.text());
+    user.post_file(ROOM, &slot.get).await?;
+    user.expect_body(&slot.get).await?;
+
+    let old = pods(chat).await?;
+    chat.shell(&format!("kubectl delete pod {} --timeout=55s", old.join(" "))).await?;
+    wait_for_rollout(chat, "{.status.readyReplicas}", "2").await?;
+    let new = pods(chat).await?;
+    ensure!(new.len() == 2 && new.iter().all(|pod| !old.contains(pod)), "{old:?} were replaced by {new:?}");
+    for pod in new {
+        let (_forward, addr) = chat.forward(&format!("pod/{pod}"), "5280").await?;
+        let response = files::request_at(addr, "GET", &slot.get, &[], &[]).await?;
+        ensure!(response.body == content, "{pod} sent status {} and {} bytes", response.status, response.body.len());
+    }
+    Ok(())
 }
 
 /// Three pods, 50 users and 100 messages a second, through the Service. Each pod is killed in turn, and then all are

@@ -84,6 +84,7 @@ pub fn configuration_writes(decl: &SiteDecl, transport: &Transport) -> Vec<Work>
         unset: warren_model::Unset::default(),
         staff: decl.staff.clone(),
         maintenance_until: None,
+        files: None,
         clients: None,
     };
     let mut bodies = vec![(ObjectKind::MucService, "service".to_owned(), Body::Service(service))];

@@ -84,3 +84,23 @@ fn peer(namespace: &str, name: &str, code: &Code, mut spec: Value) -> Value {
 fn metadata(namespace: &str, name: &str) -> Value {
     if namespace.is_empty() { json!({"name": name}) } else { json!({"name": name, "namespace": namespace}) }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_slow_links_get_live_first_and_presence_summaries() {
+        for (profile, expected) in [
+            ("Normal", json!([null, null, null])),
+            ("Slow", json!(["Slow", "LiveFirst", "Summary"])),
+            ("HF", json!(["HF", "LiveFirst", "Summary"])),
+        ] {
+            let code = json!({"hub": "rooms.hq.lit", "addresses": [], "key": "", "secret": "", "expires": 0,
+                "site": "rooms.ship.lit", "users": ["ship.lit"], "profile": profile, "userRooms": true});
+            let manifests = Manifests::for_site("", "hub", &serde_json::from_value(code).unwrap());
+            let spec = &manifests.peer["spec"];
+            assert_eq!(json!([spec["profile"], spec["catchUp"], spec["presence"]]), expected);
+        }
+    }
+}

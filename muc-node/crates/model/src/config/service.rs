@@ -7,7 +7,7 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use super::{ClientsConfig, Redacted, Retention};
+use super::{ClientsConfig, FilesConfig, Redacted, Retention};
 use crate::defaults::legacy;
 use crate::{IpNetwork, ServiceLimits, UnixMs, Unset};
 
@@ -50,6 +50,9 @@ pub struct ServiceConfig {
     /// Direct client access, if the nodes accept clients themselves.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsConfig>,
+    /// The limits for files, if the site stores any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<FilesConfig>,
 }
 
 /// The administrators and contact addresses of a service.

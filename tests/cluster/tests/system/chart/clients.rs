@@ -12,6 +12,7 @@ use super::{
 };
 
 const PUBLIC: &str = "clients.publicUrl=https://chat.example.org,certificate.issuer=public";
+const FILES: &str = "service.files.enabled=true";
 
 fn direct(set: &str) -> Vec<(String, Value)> {
     site(&[CERT_MANAGER, GATEWAY_API, "--set", DIRECT, "--set", set])
@@ -87,6 +88,35 @@ fn routes_lead_to_the_web_service_and_the_certificate_covers_their_host() {
 }
 
 #[test]
+fn files_are_off_by_default_and_their_quota_follows_the_volume() {
+    assert_eq!(service("replicas=2").get("files"), None);
+    for (set, quota) in [
+        ("storage.size=2.5Gi", json!("1024Mi")),
+        ("service.files.siteQuotaBytes=5Gi", json!("5Gi")),
+        ("database.secret=own,service.files.siteQuotaBytes=1Ti", json!("1Ti")),
+    ] {
+        assert_eq!(service(&format!("{FILES},{set}"))["files"]["siteQuotaBytes"], quota, "{set}");
+    }
+}
+
+#[test]
+fn routes_admit_the_largest_file() {
+    let ingress = format!("{PUBLIC},{FILES},clients.ingress.enabled=true");
+    for (set, size) in [
+        ("replicas=2", "104857600"),
+        ("service.files.maxFileBytes=500000000", "500000000"),
+        (r"clients.ingress.annotations.nginx\.ingress\.kubernetes\.io/proxy-body-size=2g", "2g"),
+    ] {
+        let all = direct(&format!("{ingress},{set}"));
+        let annotations = &find(&all, "Ingress warren-web")["metadata"]["annotations"];
+        assert_eq!(annotations["nginx.ingress.kubernetes.io/proxy-body-size"], size);
+    }
+    let all =
+        direct(&format!("{PUBLIC},{FILES},clients.httpRoute.enabled=true,clients.httpRoute.parentRefs[0].name=a"));
+    assert_eq!(find(&all, "HTTPRoute warren-files")["spec"]["rules"][0]["timeouts"]["request"], "1h");
+}
+
+#[test]
 fn contradictory_values_are_refused_with_a_remedy() {
     let with = |more: &str| format!("{DIRECT},{more}");
     for (set, remedy) in [
@@ -99,6 +129,8 @@ fn contradictory_values_are_refused_with_a_remedy() {
         ),
         (with("clients.publicUrl=https://chat.lit/path"), "publicUrl"),
         (with("clients.oidc.issuer=https://login.lit"), "clientId"),
+        (FILES.to_owned(), "only a site with direct clients"),
+        (with(&format!("{FILES},service.files.siteQuotaBytes=6G")), "raise storage.size"),
         (with("clients.users={guest-1}"), "users"),
         (with("service.clients.publicUrl=https://chat.lit"), "set the value clients.publicUrl instead"),
         (with("peers.a.domain=rooms.a.lit,peers.a.vouch.domains={a.lit}"), "federation needs S2S mode"),

@@ -69,6 +69,7 @@ impl Site {
             unset: Unset::default(),
             staff: Staff::default(),
             maintenance_until: None,
+            files: None,
             clients: Some(clients),
         };
         let mut site = Self {

@@ -1,0 +1,49 @@
+//! The fields for files: `MucService.spec.files` and `FederationPeer.spec.files`.
+
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::units;
+
+/// Whether the site stores files, and how much space they may use.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FilesSpec {
+    /// Whether direct users can upload files, and the site keeps copies of the files in its federated rooms. Requires
+    /// clients.publicUrl. Setting it to false deletes no file.
+    pub enabled: bool,
+    /// The maximum size of one file. 1Ki to 4Gi. Default 100Mi, or the smallest quota if that is less.
+    #[schemars(range(min = 0), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
+    pub max_file_bytes: Option<i64>,
+    /// The maximum total size of one user's uploads. 1Ki to 1Pi. Default 1Gi, but at least maxFileBytes and at most
+    /// siteQuotaBytes.
+    #[schemars(range(min = 0), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
+    pub user_quota_bytes: Option<i64>,
+    /// The maximum total size of all files, including those from other sites. Keep it at or below half of the
+    /// database's volume. 1Ki to 1Pi. Default 4Gi.
+    #[schemars(range(min = 0), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
+    pub site_quota_bytes: Option<i64>,
+    /// Whether guests may upload. Each new guest has a quota of their own, so with clients.guests: Open, anybody can
+    /// fill the site's quota. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guest_uploads: Option<bool>,
+}
+
+/// The limits for the files that come from one peer.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PeerFilesSpec {
+    /// The maximum total size of the files from the peer and the sites behind it. 0 to 1Pi, where 0 stores none.
+    /// Default: three quarters of the MucService's files.siteQuotaBytes.
+    #[schemars(range(min = 0), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
+    pub quota_bytes: Option<i64>,
+    /// The size up to which a file is fetched at once. A larger one is fetched when a user asks for it. 0 to 4Gi.
+    /// Default: 32Ki with the profile HF, 1Mi with Slow, and otherwise the MucService's files.maxFileBytes.
+    #[schemars(range(min = 0), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
+    pub auto_fetch_bytes: Option<i64>,
+}
