@@ -51,6 +51,7 @@ struct Options {
     is_b_replica: bool,
     /// Ship B has no user at first, so it does not join.
     is_b_empty: bool,
+    summarises_presence: bool,
 }
 
 #[derive(Default)]
@@ -93,6 +94,7 @@ impl Fleet {
         let peers = [HUB, A, B].into_iter().filter(|to| (*to == HUB) != (at == HUB)).map(|to| PeerConfig {
             vouch: vouch.clone(),
             slow: true,
+            presence_summary: self.options.summarises_presence,
             live_first: at == HUB && self.options.live_first,
             ..peer(&format!("rooms.s{to}.lit"), &[])
         });
@@ -399,6 +401,19 @@ fn early_copy_does_not_make_its_author_an_occupant() {
     });
     assert_eq!(fleet.texts(B), ["mayday"]);
     assert!(fleet.rooms.iter().all(|it| it.room.roster().iter().all(|(nick, ..)| nick != "guest")));
+}
+
+#[test]
+fn summarised_presence_lists_the_author_of_an_early_copy_at_its_turn() {
+    let mut fleet = Fleet::new(Options { summarises_presence: true, ..Options::default() });
+    let is_listed = |fleet: &Fleet| fleet.rooms[B].room.roster().iter().any(|(nick, ..)| nick == "guest");
+    fleet.act(A, |room| room.join("guest@s1.lit/r", "guest"));
+    fleet.write_backlog(1);
+    fleet.act(A, |room| room.send_message("guest@s1.lit/r", &format!("<body>mayday</body>{URGENT}")));
+    assert_eq!(fleet.texts(B), ["mayday"]);
+    assert!(!is_listed(&fleet));
+    fleet.drain();
+    assert!(is_listed(&fleet));
 }
 
 #[test]

@@ -11,7 +11,7 @@ use warren_xmpp::{El, MessageType, StanzaWriter, ns};
 use super::EarlySignal;
 use crate::catchup;
 use crate::federation::peering::Peering;
-use crate::federation::{Federation, Gap, wire};
+use crate::federation::{Federation, Gap, render, wire};
 use crate::io::ReadId;
 use crate::payload::{Message, Payload, Turn};
 use crate::state::{DecodedRow, Target};
@@ -117,6 +117,16 @@ impl Federation<'_> {
         self.room.federation.early.lookups.found.clear();
     }
 
+    /// With summarised presence, lists the author of the recent message at `seq`, which its early copy does not do.
+    pub(in crate::federation) fn introduce_early_author(&mut self, peer: &BareJid, seq: Seq) {
+        let Some(logged) = self.recent_message(seq) else { return };
+        let author = render::author_jid(&self.room.info, &self.room.occupants, &logged);
+        let nick = &logged.row.nick;
+        if self.room.occupants.get(nick).is_some_and(|occupant| Some(&occupant.sessions[0].jid) == author.as_ref()) {
+            self.introduce(peer, nick);
+        }
+    }
+
     /// Sends the message to which the log entry `logged` gives its turn.
     pub(in crate::federation) fn send_turn(&mut self, peer: &BareJid, logged: &DecodedRow, turn: &Turn) {
         if self.has_stored_copy(peer, turn.seq) {
@@ -155,6 +165,9 @@ impl Federation<'_> {
         }
         let seq = logged.row.seq;
         let signal = if self.has_stored_copy(peer, seq) {
+            if !delayed {
+                self.introduce_early_author(peer, seq);
+            }
             EarlySignal::Turn
         } else if message.retracted.is_some() && self.may_have_early_copy(peer, seq) {
             self.room.federation.status.on_omitted(peer, seq);
