@@ -6,10 +6,11 @@ use crate::StoreError;
 use crate::files::Connection;
 
 /// The migration step. The triggers on the log also cover the writes of earlier releases. Most files are compressed
-/// already, so `EXTERNAL` spares the server the attempt.
+/// already, so `EXTERNAL` spares the server the attempt. The key avoids `gen_random_uuid`, which needs version 13.
 pub const TABLES: &str = r#"
 CREATE TABLE IF NOT EXISTS file_key (one bool PRIMARY KEY CHECK (one), secret bytea NOT NULL);
-INSERT INTO file_key VALUES (true, uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())) ON CONFLICT DO NOTHING;
+INSERT INTO file_key VALUES (true, sha256(convert_to(concat(random(), random(), random(), clock_timestamp()), 'UTF8')))
+    ON CONFLICT DO NOTHING;
 CREATE TABLE IF NOT EXISTS file (
     id text COLLATE "C" PRIMARY KEY,
     owner text COLLATE "C" NOT NULL,
