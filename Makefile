@@ -94,7 +94,8 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --direct
 	for link in slow hf; do $(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link $$link || exit 1; done
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --link slow --delivery
-	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --link slow --files
+	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link slow --files
+	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --files
 	SEEDS=300 $(TEST) --test trees
 	PROPTEST_CASES=1000 $(TEST) --test lease
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::

@@ -5,7 +5,7 @@ use warren_model::files::{Blob, FileId, FileQuery, FileRow, FileState, Manifest,
 use warren_model::{FilesConfig, LinkProfile, PeerFiles, Query, QueryResult, Secret};
 use warren_node::Input;
 use warren_node::admin::{Command, RoomCommand};
-use warren_xmpp::{El, Stanza, ns};
+use warren_xmpp::{El, Kind, Stanza, ns};
 
 use super::World;
 use super::queue::Event;
@@ -87,6 +87,19 @@ impl World {
         posted.push(File { id, token, origin, variants, is_large: original.size > limit, wanted_by });
         let url = El::new("url").text(&format!("{}/files/{id}/f", config.base_url));
         Stanza::new(stanza.head, stanza.content.with(El::ns("x", ns::OOB).child(url)))
+    }
+
+    /// Without the compact link, a transfer is too short for the other faults to interrupt it often.
+    pub(super) fn loses_transfer_stanza(&mut self, stanza: &Stanza) -> bool {
+        if !self.plan.files
+            || !self.faults_enabled
+            || self.plan.compact.is_some()
+            || stanza.head.kind() != Kind::Presence
+        {
+            return false;
+        }
+        let children = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
+        children.iter().any(|child| child.ns == ns::WARREN_FILES) && self.files.rng.percent(15)
     }
 
     fn read_file(&self, site: usize, id: FileId, variant: Variant) -> Option<(FileRow, Vec<u8>)> {

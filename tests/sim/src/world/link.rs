@@ -349,7 +349,9 @@ impl World {
         {
             self.clients[client].is_join_lost = false;
         }
-        self.feed_node(at, Input::Stanza(stanza));
+        if !self.loses_transfer_stanza(&stanza) {
+            self.feed_node(at, Input::Stanza(stanza));
+        }
     }
 
     /// Records that a user's message reached a node.

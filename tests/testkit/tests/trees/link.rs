@@ -39,7 +39,7 @@ pub struct Sites {
     pub sites: [MemorySite; 2],
     pub now: Now,
     /// `None` is an unlimited link between the sites' XMPP servers.
-    shape: Option<Shape>,
+    pub shape: Option<Shape>,
     wires: [Wire; 2],
     /// The link silently drops everything.
     pub is_cut: bool,

@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::files::{FileId, FileQuery};
-use warren_model::{Query, QueryResult, RecordRow};
+use warren_model::{PeerConfig, Query, QueryResult, RecordRow};
 
 use self::access::Grant;
 use self::pending::Pending;
@@ -141,7 +141,7 @@ impl Federation<'_> {
         self.room.federation.transfers.invalidate();
     }
 
-    /// Retries the files that a new quota may admit.
+    /// Retries the files that a new quota may admit, and paces a link with a new profile afresh.
     pub(super) fn reconfigure_transfers(&mut self, old: &Site) {
         let site = self.room.info.site();
         let transfers = &mut self.room.federation.transfers;
@@ -151,6 +151,8 @@ impl Federation<'_> {
         if old.files != site.files || old.peers != site.peers {
             transfers.pending.retry_over_quota();
         }
+        let profile = |site: &Site, peer: &BareJid| site.peers.get(peer.domain().as_str()).map(PeerConfig::profile);
+        transfers.windows.retain(|(peer, _), _| profile(old, peer) == profile(site, peer));
         transfers.invalidate();
     }
 

@@ -58,3 +58,18 @@ fn closed_connection_costs_only_the_data_in_transit() {
     file.assert_stored(&mut sites.sites[UPSTREAM]);
     assert!(data_bytes(&sites) < FILE_BYTES + 10 * 1500, "{}", data_bytes(&sites));
 }
+
+#[test]
+fn pieces_stay_short_when_a_fast_link_becomes_slow() {
+    let (mut sites, file) = transferring();
+    let slow = sites.shape.replace(Shape { bits_per_second: 20_000, round_trip: Duration::ZERO });
+    sites.run_until(MINUTE, |sites| data_bytes(sites) > FILE_BYTES / 2);
+    sites.shape = slow;
+    for count in 2..6 {
+        sites.send(DOWNSTREAM, "tea", "chat");
+        sites.run_until(Duration::from_secs(3), |sites| sites.received[UPSTREAM].len() == count);
+    }
+    assert!(data_bytes(&sites) < FILE_BYTES);
+    sites.run(3 * MINUTE);
+    file.assert_stored(&mut sites.sites[UPSTREAM]);
+}

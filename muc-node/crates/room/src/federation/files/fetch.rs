@@ -119,7 +119,7 @@ impl Federation<'_> {
                 }
             }
             (Response::Manifest(manifest), Some(get)) if get.with_manifest => {
-                self.store_manifest(peer, get.id, manifest)
+                self.store_manifest(peer, get.id, manifest);
             }
             (Response::Data(data), Some(get)) if !get.with_manifest => self.store_piece(peer, &get, number, data),
             (Response::Absent(absence), Some(get)) => self.handle_absence(peer, &get, absence),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use warren_model::PeerConfig;
+use warren_model::{LinkProfile, PeerConfig};
 
 use super::signal::{MAX_BLOCK_BYTES, MAX_BLOCK_PIECES, MAX_PIECE_BYTES, MIN_PIECE_BYTES};
 
@@ -22,6 +22,9 @@ const MAX_RATE_STEP: usize = 4;
 #[derive(Debug)]
 pub(super) struct Pace {
     bytes_per_second: usize,
+    initial_rate: usize,
+    /// Suits the profile's lowest rates, to which the link may drop while large blocks are outstanding.
+    max_piece_bytes: usize,
     /// The shortest time from a request to a response.
     round_trip: Option<Duration>,
     queue_time: Duration,
@@ -29,12 +32,23 @@ pub(super) struct Pace {
 
 impl Pace {
     pub(super) fn new(peer: &PeerConfig) -> Self {
-        let bytes_per_second = match (peer.hf, peer.slow) {
-            (true, _) => 256,
-            (_, true) => 1024,
-            _ => 64 << 10,
+        let (initial_rate, max_piece_bytes) = match peer.profile() {
+            LinkProfile::Hf => (256, MIN_PIECE_BYTES),
+            LinkProfile::Slow => (1024, 768),
+            LinkProfile::Normal => (64 << 10, MAX_PIECE_BYTES),
         };
-        Self { bytes_per_second, round_trip: None, queue_time: XML_QUEUE_TIME }
+        Self {
+            bytes_per_second: initial_rate,
+            initial_rate,
+            max_piece_bytes,
+            round_trip: None,
+            queue_time: XML_QUEUE_TIME,
+        }
+    }
+
+    /// Returns to slow start, because the link may have changed since the last measurement.
+    pub(super) fn restart(&mut self) {
+        self.bytes_per_second = self.bytes_per_second.min(self.initial_rate);
     }
 
     pub(super) fn set_compact(&mut self, is_compact: bool) {
@@ -46,7 +60,7 @@ impl Pace {
     }
 
     pub(super) fn piece_bytes(&self) -> usize {
-        self.bytes_in(PIECE_TIME).clamp(MIN_PIECE_BYTES, MAX_PIECE_BYTES)
+        self.bytes_in(PIECE_TIME).clamp(MIN_PIECE_BYTES, self.max_piece_bytes)
     }
 
     /// The data that should be outstanding.

@@ -14,6 +14,7 @@ use super::signal::{Demand, Get, Lane, MAX_BLOCK_PIECES};
 const FIRST_BLOCK_BYTES: usize = 4096;
 /// The interval between unanswered pings doubles this many times.
 const MAX_PING_DOUBLINGS: u32 = 4;
+const MAX_RATE_AGE: Duration = Duration::from_mins(1);
 
 /// The part of a file that has not been stored.
 #[derive(Clone, Copy, Debug)]
@@ -102,6 +103,9 @@ impl Window {
             return None;
         }
         if self.blocks.is_empty() {
+            if self.quiet_since.is_none_or(|since| now > since + MAX_RATE_AGE) {
+                self.pace.restart();
+            }
             self.record_progress(now);
         }
         let max_length = if size.is_some() { self.pace.block_bytes() } else { FIRST_BLOCK_BYTES };
