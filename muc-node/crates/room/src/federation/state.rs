@@ -174,7 +174,10 @@ impl FederationState {
 
     /// Whether the room is reading held messages, entries to erase, a file, or a message for its status from the store.
     pub(crate) fn is_reading(&self) -> bool {
-        self.held.is_scanning() || self.erasures.is_scanning() || self.status.is_reading() || self.transfers.is_reading()
+        self.held.is_scanning()
+            || self.erasures.is_scanning()
+            || self.status.is_reading()
+            || self.transfers.is_reading()
     }
 
     /// The time by which the upstream room must answer this room's first join. Set only in a new on-demand room, which

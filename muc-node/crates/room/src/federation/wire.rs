@@ -15,7 +15,6 @@ use super::conversation::signal::{Delivery, parse_members};
 use super::early::{EarlyOffer, EarlySignal};
 use super::erasures::EraseSignal;
 use super::extensions::Extensions;
-use crate::attachment::MAX_FILES;
 use super::files::FileSignal;
 use super::gap::Gap;
 use super::outage::MAX_REPORTED_ROOMS;
@@ -25,6 +24,7 @@ use super::sketch::Sketch;
 use super::status::signal::StatusParts;
 use super::summary::SummaryOffer;
 use super::unheard::Unheard;
+use crate::attachment::MAX_FILES;
 
 /// A parsed `<fmuc/>` element.
 #[expect(clippy::struct_excessive_bools, reason = "each is the presence of one child")]
