@@ -3,6 +3,7 @@
 //! The nodes run in network namespaces, and use TLS over a [`ShapedLink`]. The figures depend on the link and not on
 //! the machine, so their bounds are absolute. The measurements mostly wait, and therefore all run at the same time.
 
+mod files;
 mod overtaking;
 mod sites;
 mod users;
@@ -20,7 +21,7 @@ use crate::{Bound, Limit};
 /// The name that selects all measurements.
 const ALL: &str = "link";
 type Measurement = fn() -> Result<Vec<Bound>>;
-const MEASUREMENTS: [(&str, Measurement); 11] = [
+const MEASUREMENTS: [(&str, Measurement); 14] = [
     ("link-bytes", compact_bytes),
     ("link-bytes", xml_bytes),
     ("link-300", at_300_bits_per_second),
@@ -32,6 +33,9 @@ const MEASUREMENTS: [(&str, Measurement); 11] = [
     ("link-burst", overtaking::live_first_after_burst),
     ("link-duplex", overtaking::against_backlog),
     ("link-hub", overtaking::through_hub),
+    ("link-preview", files::preview),
+    ("link-file", files::rate_and_delay),
+    ("link-resume", files::through_outages),
 ];
 
 /// A link that is fast enough for TCP to retransmit nothing.

@@ -1,6 +1,7 @@
 //! Sites that share a room over shaped links. Each has one node, and a mock XMPP server for its users.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -133,9 +134,9 @@ impl Sites {
             runtime.block_on(dns.srv_to("xmpps-server", cast.home, "servers.lit", &[listener.local_addr()?.port()]))?;
             let dir = dir.path().join(cast.home);
             std::fs::create_dir_all(dir.join("manifests"))?;
-            std::fs::write(dir.join("manifests/site.yaml"), manifests(index, profile, &links))?;
+            std::fs::write(dir.join("manifests/site.yaml"), manifests(index, profile, &links, ""))?;
             started_at = Instant::now();
-            let node = runtime.block_on(start_node(&host, &dir, cast, dns.addr(), &ca))?;
+            let node = runtime.block_on(start_node(&host, &dir, cast, dns.addr(), &ca, &[]))?;
             let screen = Arc::<Mutex<Screen>>::default();
             let recorder = screen.clone();
             let record = move |text: &str| recorder.lock().unwrap_or_else(PoisonError::into_inner).record(text);
@@ -248,7 +249,8 @@ impl Drop for Sites {
 }
 
 /// The manifests of one site. All timers have their defaults. The rate limits let a user post a backlog at once.
-fn manifests(site: usize, profile: Profile, links: &[ShapedLink]) -> String {
+/// `extra` continues the MucService's `spec`.
+pub fn manifests(site: usize, profile: Profile, links: &[ShapedLink], extra: &str) -> String {
     let Cast { home, service, room, .. } = &CASTS[site];
     let profile = match profile {
         Profile::Default => "",
@@ -292,7 +294,7 @@ spec:
   homeDomains: [{home}]
   transport: {{s2s: {{}}}}
   limits: {{messagesPerSecond: 1000, stanzasPerSecond: 1000, bytesPerSecond: 1000000, sentBytesPerSecond: 100000000}}
-{peers}---
+{extra}{peers}---
 apiVersion: warren.chat/v1alpha1
 kind: FederatedRoom
 metadata: {{name: {room}}}
@@ -305,12 +307,20 @@ spec:
     )
 }
 
-async fn start_node(host: &Host, dir: &Path, cast: &Cast, dns: SocketAddr, ca: &Ca) -> Result<Child> {
+pub async fn start_node(
+    host: &Host,
+    dir: &Path,
+    cast: &Cast,
+    dns: SocketAddr,
+    ca: &Ca,
+    flags: &[OsString],
+) -> Result<Child> {
     let admin: SocketAddr = (host.addr(), ADMIN_PORT).into();
     let store = format!("sqlite:{}", dir.join("rooms.sqlite").display());
     let mut node = program("muc-node", ["serve", "--store", &store, "--admin", &admin.to_string(), "--manifests"])?;
     node.args.push(dir.join("manifests").into());
     node.args.extend(s2s_args((Ipv4Addr::UNSPECIFIED, S2S_PORT).into(), dns, Some(ca), cast.service)?);
+    node.args.extend_from_slice(flags);
     let (nsenter, args) = host.command_prefix();
     node.args.splice(..0, args.into_iter().chain([node.name.into()]));
     (node.name, node.packages) = (nsenter, "util-linux");

@@ -58,7 +58,7 @@ const CLIENTS: [(&str, &str, &str); 3] = [
 ];
 
 /// Sentences of about 50 bytes. They are not taken from the compact link's dictionary.
-const SENTENCES: [&str; 10] = [
+pub const SENTENCES: [&str; 10] = [
     "Generator two is running hot, shutting it down now",
     "ETA at the northern buoy is 14:35 if the fog lifts",
     "Who has the key to the storage container on deck 3?",
