@@ -337,6 +337,24 @@ fn returned_message_may_use_a_nick_whose_change_the_database_lost() {
 }
 
 #[test]
+fn relayed_message_may_use_the_nick_of_its_lost_entry() {
+    let has_wrong_nick = |site: usize, lost_id: &str, lost_nick: &str| {
+        let rules = violated_rules(|history| {
+            history.sites[1].log[3].nick = "rose".into();
+            history.sites[1].log.retain(|entry| entry.seq != 2);
+            let lost = entry(4, lost_id, EntryKind::Message(1), ALICE, false);
+            history.sites[site].lost_tail = vec![Entry { nick: lost_nick.into(), ..lost }];
+        });
+        rules.contains("wrong nick")
+    };
+    for site in 0..2 {
+        assert!(!has_wrong_nick(site, "d", "rose"));
+        assert!(has_wrong_nick(site, "d", "lily"));
+        assert!(has_wrong_nick(site, "c", "rose"));
+    }
+}
+
+#[test]
 fn detects_accepted_forgeries() {
     let with_forgery = |change: fn(&mut Entry)| {
         move |h: &mut History| {

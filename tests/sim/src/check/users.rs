@@ -61,17 +61,17 @@ fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: 
         let nick = visits.nick_at(&entry.jid, entry.seq);
         // `origin` is the same message's entry in the log of the site from which it arrived. It is ignored if
         // that site's room is a replica, because the primary room replaces the timestamps of a replica's messages.
-        let origin = match history.tree.route(site, message.site).first() {
-            Some(&peer) if !history.is_replica(peer) => {
-                history.sites[peer].log.iter().find(|other| other.id == entry.id)
-            }
-            _ => None,
-        };
+        let peer = history.tree.route(site, message.site).first().copied().filter(|peer| !history.is_replica(*peer));
+        let origin = peer.and_then(|peer| history.sites[peer].log.iter().find(|other| other.id == entry.id));
         let nick_matches = match (nick, origin) {
             (Some(nick), _) => entry.nick == nick || has_nick_from_lost_tail(&history.sites[site].lost_tail, entry),
             // The author has left this room. The logged nick must be the author's nick on the originating site,
-            // possibly with a suffix.
-            (None, Some(origin)) => entry.nick.starts_with(&origin.nick),
+            // possibly with a suffix. Either site may also have relayed an entry that its database then lost, and a
+            // peer returns such an entry with the nick that it had.
+            (None, Some(origin)) => {
+                let lost = peer.into_iter().chain([site]).flat_map(|site| &history.sites[site].lost_tail);
+                lost.chain([origin]).any(|relayed| relayed.id == entry.id && entry.nick.starts_with(&relayed.nick))
+            }
             // A replica room forwards its own users' messages to the primary room, and logs them only when they come
             // back. The author may have left by then.
             (None, None) => entry.remote || history.is_replica(site),
