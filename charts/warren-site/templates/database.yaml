@@ -54,6 +54,8 @@ spec:
   affinity: {{- toYaml . | nindent 4 }}
   {{- end }}
   postgresql:
+    # Zero-filling a new WAL segment stalls all commits, and uploads need many segments.
+    parameters: {wal_init_zero: "off"}
     # A commit is confirmed only after a second instance has stored it.
     synchronous:
       method: any

@@ -11,8 +11,9 @@ use crate::{Query, QueryResult};
 
 /// Begins a transaction that reads a consistent snapshot.
 pub const SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
-/// See [`Database::DECLARED_ROOM`].
-pub const DECLARED_ROOM: &str = "(body::json #>> '{Room,jid}')";
+/// See [`Database::DECLARED_ROOM`]. Without the collation of the index, a comparison with a column of `room` would
+/// use that column's collation, and scan the table.
+pub const DECLARED_ROOM: &str = r#"(body::json #>> '{Room,jid}') COLLATE "default""#;
 
 /// Implements [`crate::Reader::read`].
 pub fn run_query(connection: &mut Connection, shims: &[Shim], query: &Query) -> Result<QueryResult, PgError> {

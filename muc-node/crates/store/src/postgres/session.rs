@@ -22,6 +22,15 @@ pub use super::error::PgError;
 use super::error::describe;
 use crate::sql;
 
+/// Keeps the data of files from stalling all commits, unless the administrator has chosen other values.
+///
+/// Without `backend_flush_after`, that data accumulates in the page cache until a checkpoint syncs it at once. With
+/// `wal_init_zero`, the commit that starts a new WAL segment writes 16 MiB while it holds the WAL lock. Neither setting
+/// affects durability.
+const BULK_WRITE_SETTINGS: &str = "SELECT set_config(name, wanted, false) FROM pg_settings \
+    JOIN (VALUES ('backend_flush_after', '256kB'), ('wal_init_zero', 'off')) AS settings (name, wanted) USING (name) \
+    WHERE source = 'default' AND (context = 'user' OR current_setting('is_superuser') = 'on')";
+
 /// A parameter of a statement.
 pub type Param<'a> = Box<dyn ToSql + Send + Sync + 'a>;
 
@@ -194,6 +203,7 @@ impl Wire {
             // Disabling bitmap and sequential scans inflates the planner's cost estimates, which would trigger JIT
             // compilation.
             "SET jit = off".to_owned(),
+            BULK_WRITE_SETTINGS.to_owned(),
         ] {
             match self.client.batch_execute(&setting).await.map_err(PgError::from) {
                 Ok(()) | Err(PgError::Constraint(_) | PgError::Refused(_)) => {}

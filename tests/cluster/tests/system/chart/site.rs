@@ -53,6 +53,7 @@ fn cloudnativepg_is_verified_and_fails_over_only_with_a_quorum() {
     assert_eq!(postgres["caSecretRef"], json!({"name": "warren-database-ca", "key": "ca.crt"}));
     let synchronous = &find(&all, "Cluster warren-database")["spec"]["postgresql"]["synchronous"];
     assert_eq!(synchronous, &json!({"method": "any", "number": 1, "failoverQuorum": true}));
+    assert_eq!(find(&all, "Cluster warren-database")["spec"]["postgresql"]["parameters"]["wal_init_zero"], "off");
 }
 
 #[test]

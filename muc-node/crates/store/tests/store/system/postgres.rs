@@ -38,6 +38,39 @@ fn open_error(dsn: &str) -> (StoreError, String) {
     (error, text)
 }
 
+fn create_room(store: &mut Postgres) {
+    let lane = store.take_over(Incarnation(1), NOW).unwrap().lane;
+    store.commit(lane, &[work(1, vec![Row::Room(room(1, "tea@rooms.lit"))])]).unwrap();
+}
+
+#[test]
+fn room_list_finds_declarations_by_index() {
+    let (dsn, name) = database();
+    let mut store = open(&dsn).unwrap();
+    create_room(&mut store);
+    assert_eq!(store.rooms("rooms.lit", None, 10).unwrap().len(), 1);
+    // A session reports its statistics at the latest when it ends.
+    drop(store);
+    let was_used = |_| {
+        thread::sleep(Duration::from_millis(100));
+        sql(&name, "SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'object_room'") != "0"
+    };
+    assert!((0..100).any(was_used), "the query reads all objects for each room");
+}
+
+#[test]
+fn writer_replaces_only_the_default_settings_for_bulk_writes() {
+    for (configured, expected) in [("RESET ALL", "256kB off"), ("SET wal_init_zero = on", "256kB on")] {
+        let (dsn, name) = database();
+        drop(open(&dsn).unwrap());
+        sql(&name, &format!("ALTER DATABASE {name} {configured}"));
+        let settings = "current_setting('backend_flush_after') || ' ' || current_setting('wal_init_zero')";
+        sql(&name, &format!("ALTER TABLE room ADD COLUMN settings text DEFAULT {settings}"));
+        create_room(&mut open(&dsn).unwrap());
+        assert_eq!(sql(&name, "SELECT settings FROM room"), expected);
+    }
+}
+
 #[test]
 fn the_writer_does_not_commit_asynchronously() {
     let (dsn, name) = database();
