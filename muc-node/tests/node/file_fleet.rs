@@ -1,9 +1,11 @@
 //! A picture on the real nodes of a hub and its ships.
 
 use std::fmt::Write;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use minidom::Element;
+use tokio::time::sleep;
 use warren_faults::compact::TIMEOUT;
 use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, files};
 use warren_testkit::node::s2s_args;
@@ -86,7 +88,8 @@ impl Fleet {
                 args: s2s_args(ports[site].addr(), dns.addr(), Some(&ca), &format!("rooms.{domain}"))?,
                 ..DirectConfig::default()
             };
-            let config = if config.binary.is_some() { config } else { config.uploads(&web_ports[site], "") };
+            let limits = if site == HIDING { "maxFileBytes: 1Mi" } else { "" };
+            let config = if config.binary.is_some() { config } else { config.uploads(&web_ports[site], limits) };
             nodes.push(config.service("transport: {s2s: {}}").start().await?);
             users.push(nodes[site].login("alice").await?);
             users[site].join(&room(site), domain).await?;
@@ -169,6 +172,28 @@ async fn moderation_ends_a_file_on_every_site_that_does_not_ignore_it() -> Resul
             let status = files::get(&format!("{link}{query}")).await?.status;
             assert_eq!(status, if site == IGNORING { 200 } else { 404 }, "{}{query}", DOMAINS[site]);
         }
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn file_above_a_ships_limit_is_logged_without_its_id_and_retries_are_limited() -> Result<()> {
+    let mut fleet = Fleet::start(None).await?;
+    let url = fleet.users[ORIGIN].upload("chart.bin", &files::noise((1 << 20) + 1, 1)).await?;
+    fleet.users[ORIGIN].post_file(&room(ORIGIN), &url).await?;
+    let message = fleet.users[HIDING].expect("the file", |stanza| stanza.has_child("x", ns::OOB)).await?;
+    let link = message.get_child("body", ns::CLIENT).context("no body")?.text();
+    let deadline = Instant::now() + TIMEOUT;
+    while !fleet.nodes[HIDING].report().contains("it has 1048577 bytes, and the limit is 1048576") {
+        assert!(Instant::now() < deadline, "{}", fleet.nodes[HIDING].report());
+        sleep(Duration::from_millis(50)).await;
+    }
+    assert!(!fleet.nodes[HIDING].report().contains(link.rsplit('/').nth(1).context("no id")?));
+    assert_eq!(files::get(&format!("{link}?status")).await?.json()?["state"], "unavailable");
+
+    let deadline = Instant::now() + TIMEOUT;
+    while files::request("POST", &link, &[], &[]).await?.status != 429 {
+        assert!(Instant::now() < deadline, "the node accepted every retry");
     }
     Ok(())
 }

@@ -44,8 +44,8 @@ pub use feature::{
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
 pub use federation::sharing::{CopyKind, Retry, copy};
 pub use federation::{
-    Gap, GapDirection, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, is_peer_join, received_bytes,
-    rejection,
+    Gap, GapDirection, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, TransferFailure, is_peer_join,
+    received_bytes, rejection,
 };
 pub use io::{Effect, Input, ReadId, Site};
 pub use load::{NewRoom, stored_config};

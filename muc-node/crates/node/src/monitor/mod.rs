@@ -27,6 +27,7 @@ use refusals::Refusals;
 /// limit is needed because any domain can send a join.
 const MAX_UNKNOWN_SITES: usize = 8;
 const UNKNOWN_SITE_LOG_RATE: Rate = Rate::per_minute(6);
+const FAILED_TRANSFER_LOG_RATE: Rate = Rate::per_minute(10);
 
 /// The measurements of one node.
 #[derive(Debug, Default)]
@@ -44,6 +45,7 @@ struct Peer {
     traffic: PeerTraffic,
     refusals: Refusals,
     log: ChangeLog,
+    failed_transfer_log: Gcra,
 }
 
 /// The traffic between this node's rooms and one peer site, since the node started.
@@ -195,6 +197,14 @@ impl Monitor {
                 if let Some(peer) = self.peer(domain, site) {
                     let GapTotals { gaps, messages } = &mut peer.traffic.gaps[*direction as usize];
                     (*gaps, *messages) = (*gaps + 1, messages.saturating_add(gap.messages));
+                }
+            }
+            PeeringEvent::TransferFailed(failure) => {
+                let limiter = &mut self.peers.entry(domain.into()).or_default().failed_transfer_log;
+                if limiter.fits_at(1, FAILED_TRANSFER_LOG_RATE) <= now.mono {
+                    limiter.charge(1, FAILED_TRANSFER_LOG_RATE, now.mono);
+                    // The file's id would let a reader of the log download it.
+                    tracing::warn!(%room, peer = %remote, reason = %failure, "cannot fetch a file");
                 }
             }
             PeeringEvent::JoinRefused(refusal) => match self.peer(domain, site) {

@@ -7,7 +7,7 @@ use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use warren_model::{PeerConfig, UnixMs};
-use warren_room::{Gap, GapDirection, Loss};
+use warren_room::{Gap, GapDirection, Loss, TransferFailure};
 
 use super::refusals::{MAX_REFUSALS_PER_ROOM, MAX_ROOMS};
 use super::*;
@@ -125,6 +125,24 @@ fn outage_of_many_peerings_is_summarised() {
     fixture.advance(10);
     let log = fixture.take_log();
     assert!(matches!(&log[..], [line] if line.starts_with("WARN") && line.contains("changes=9940")), "{log:?}");
+}
+
+#[test]
+fn failed_transfers_are_logged_at_a_limited_rate() {
+    let mut fixture = Fixture::new();
+    for _ in 0..2 {
+        for _ in 0..1000 {
+            fixture.observe(
+                "lobby",
+                "elsinore@talk.denmark.lit",
+                &PeeringEvent::TransferFailed(TransferFailure::Corrupt),
+            );
+        }
+        let log = fixture.take_log();
+        assert_eq!(log.len(), 10);
+        assert!(log[0].contains("room=lobby@rooms.lit peer=elsinore@talk.denmark.lit reason=its data"), "{log:?}");
+        fixture.advance(60);
+    }
 }
 
 #[test]

@@ -58,7 +58,7 @@ pub(super) fn in_text(text: &str) -> impl Iterator<Item = Link<'_>> {
     })
 }
 
-/// The links in all texts and attributes, so that XEP-0066, XEP-0385 and XEP-0447 need no code of their own.
+/// The links in all texts and attributes, so that XEP-0066, XEP-0385 and XEP-0447 need no special handling.
 pub(super) fn in_content(content: &Content) -> impl Iterator<Item = Link<'_>> {
     in_text(str::from_utf8(content.bytes()).unwrap_or_default())
 }

@@ -5,6 +5,7 @@
 //! - `access`: the peers that exchange files with this room, and the messages that they may see
 //! - `pending`: the files that this room lacks
 //! - `download`: the state and the verification of one such file
+//! - `failure`: why a transfer has failed
 //! - `fetch`: sends requests, and handles their responses
 //! - `window`: the outstanding requests to one peer, and loss detection
 //! - `pace`: the size of requests
@@ -13,6 +14,7 @@
 
 mod access;
 mod download;
+mod failure;
 mod fetch;
 mod pace;
 mod pending;
@@ -28,6 +30,7 @@ use warren_model::files::{FileId, FileQuery};
 use warren_model::{PeerConfig, Query, QueryResult, RecordRow};
 
 use self::access::Grant;
+pub use self::failure::TransferFailure;
 use self::pending::Pending;
 use self::serve::Requester;
 pub(super) use self::signal::Signal as FileSignal;
@@ -112,7 +115,7 @@ impl Transfers {
         self.invalidate();
     }
 
-    /// Finds out what has become of the requests to the site `domain`, because stanzas may have been lost.
+    /// Starts loss detection for the requests to the site `domain`, because stanzas may have been lost.
     pub(super) fn recover(&mut self, domain: &str, now: Duration) {
         for (_, window) in self.windows.iter_mut().filter(|((peer, _), _)| peer.domain().as_str() == domain) {
             window.suspect_loss();

@@ -10,7 +10,7 @@ use warren_xmpp::{Stanza, ns};
 use super::peering::{Event, Surroundings};
 use super::policy::Policy;
 use super::reason::{JoinRefusal, Loss, PeeringReason};
-use super::{Federation, Gap, GapDirection, is_join};
+use super::{Federation, Gap, GapDirection, TransferFailure, is_join};
 use crate::io::Effect;
 
 /// A snapshot of one peering.
@@ -49,6 +49,8 @@ pub enum PeeringEvent {
     JoinRefused(JoinRefusal),
     /// Retention has deleted messages before one of the two rooms received them.
     Gap(GapDirection, Gap),
+    /// This room has stopped fetching a file from the remote room.
+    TransferFailed(TransferFailure),
 }
 
 /// Whether a stanza is the join of a federated room.

@@ -126,6 +126,7 @@ use crate::state::Target;
 
 pub use admission::rejection;
 pub(crate) use downstream::peer_occupant_jid;
+pub use files::TransferFailure;
 pub use gap::{Gap, GapDirection};
 pub use health::{PeeringEvent, PeeringHealth, is_peer_join, received_bytes};
 pub use inbound::digest;

@@ -8,6 +8,7 @@ use sha2::{Digest, Sha256};
 use warren_model::Row;
 use warren_model::files::{FileChange, FileRow, FileState, Manifest, Quota, StoredVariant, Variant};
 
+use super::TransferFailure;
 use super::signal::Demand;
 use super::window::Wanted;
 use crate::io::ReadId;
@@ -29,6 +30,7 @@ pub(super) enum Step {
     Reserve(Variant),
     Fetch(Wanted),
     End(FileState),
+    Fail(TransferFailure),
 }
 
 #[derive(Debug)]
@@ -88,7 +90,9 @@ impl Download {
         let mut incomplete = Variant::ALL.into_iter().filter(|variant| !self.row.is_complete(*variant));
         match incomplete.find_map(|variant| Some((variant, self.size(variant)?))) {
             None => Step::End(FileState::Complete),
-            Some((Variant::Original, size)) if size > limits.max_bytes => Step::End(FileState::Unavailable),
+            Some((Variant::Original, size)) if size > limits.max_bytes => {
+                Step::Fail(TransferFailure::TooLarge { bytes: size, max_bytes: limits.max_bytes })
+            }
             Some((Variant::Original, size)) if size > limits.automatic_bytes && self.demand == Demand::Automatic => {
                 Step::End(FileState::OnRequest)
             }

@@ -7,6 +7,7 @@ use sha2::{Digest, Sha256};
 use warren_model::fault::injected;
 use warren_model::files::{FileId, FileState, Manifest, Variant};
 
+use super::TransferFailure;
 use super::download::Step;
 use super::pace::Pace;
 use super::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
@@ -52,6 +53,7 @@ impl Federation<'_> {
         let supplier = self.supplier_of(download);
         match download.next_step(self.file_limits(supplier.as_ref().unwrap_or(&download.source))?) {
             Step::End(state) => self.end_download(id, state),
+            Step::Fail(failure) => self.fail_download(id, failure),
             Step::Reserve(variant) => self.reserve_variant(&supplier?, id, variant),
             Step::Fetch(wanted) => {
                 let peer = supplier?;
@@ -178,7 +180,7 @@ impl Federation<'_> {
         download.restart(variant, &mut self.room.outbox);
         download.corrupt_transfers += 1;
         if download.corrupt_transfers >= MAX_CORRUPT_TRANSFERS {
-            self.end_download(id, FileState::Unavailable);
+            self.fail_download(id, TransferFailure::Corrupt);
         }
     }
 
@@ -204,8 +206,10 @@ impl Federation<'_> {
         }
         download.demand = download.demand.min(Demand::User);
         download.unknown_responses += u32::from(absence == Absence::Unknown && !may_be_early);
-        if absence == Absence::Unavailable || download.unknown_responses >= MAX_UNKNOWN_RESPONSES {
-            self.end_download(get.id, FileState::Unavailable);
+        if absence == Absence::Unavailable {
+            self.fail_download(get.id, TransferFailure::FailedAtPeer);
+        } else if download.unknown_responses >= MAX_UNKNOWN_RESPONSES {
+            self.fail_download(get.id, TransferFailure::UnknownToPeer);
         } else if absence == Absence::OnRequest {
             self.end_download(get.id, FileState::OnRequest);
         } else {

@@ -7,12 +7,12 @@ use jid::BareJid;
 use warren_model::Seq;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState, Variant};
 
-use super::Purpose;
 use super::download::Download;
 use super::signal::{Demand, Lane};
+use super::{Purpose, TransferFailure};
 use crate::command::{Error, Impact};
-use crate::federation::Federation;
-use crate::io::ReadId;
+use crate::federation::{Federation, PeeringEvent};
+use crate::io::{Effect, ReadId};
 
 /// The room lists no further files while it has this many in memory.
 const MAX_LISTED_FILES: usize = 256;
@@ -204,7 +204,7 @@ impl Federation<'_> {
             pending.has_more = true;
         }
         for id in self.downloads_where(Self::is_orphaned) {
-            self.end_download(id, FileState::Unavailable);
+            self.fail_download(id, TransferFailure::NoSupplier);
         }
         for id in self.downloads_where(Self::is_stalled) {
             self.check_file(id);
@@ -240,6 +240,12 @@ impl Federation<'_> {
         if has_changed {
             self.on_file_progress(&id);
         }
+    }
+
+    pub(super) fn fail_download(&mut self, id: FileId, failure: TransferFailure) {
+        let Some(download) = self.room.federation.transfers.pending.downloads.get(&id) else { return };
+        self.room.outbox.push(Effect::Peering(download.supplier.clone(), PeeringEvent::TransferFailed(failure)));
+        self.end_download(id, FileState::Unavailable);
     }
 
     pub(super) fn end_download(&mut self, id: FileId, state: FileState) {

@@ -21,7 +21,7 @@ pub(super) struct Requester {
     queue: VecDeque<Request>,
     /// The read for the first request.
     read: Option<ReadId>,
-    /// The files for which the peer has been told to wait.
+    /// The files that the peer requested before this site had them.
     awaited: BTreeSet<FileId>,
 }
 
