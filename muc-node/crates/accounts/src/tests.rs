@@ -3,6 +3,7 @@
 mod data;
 mod logins;
 mod references;
+mod uploads;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
@@ -32,6 +33,7 @@ struct Recorder {
     /// Stanzas and disconnections, as text.
     output: Mutex<Vec<String>>,
     groups: Mutex<Arc<Groups>>,
+    has_older_nodes: Mutex<bool>,
 }
 
 impl Host for Recorder {
@@ -52,7 +54,7 @@ impl Host for Recorder {
     }
 
     fn has_older_nodes(&self) -> bool {
-        false
+        *self.has_older_nodes.lock().unwrap()
     }
 
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {

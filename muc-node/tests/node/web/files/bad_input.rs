@@ -88,6 +88,28 @@ async fn interrupted_upload_is_never_served_and_frees_its_quota() -> Result<()> 
 }
 
 #[tokio::test]
+async fn stalled_upload_is_evicted_when_the_node_has_too_many() -> Result<()> {
+    let mut site = Site::start("").await?;
+    let oldest = site.alice.request_slot("a", 1 << 20).await?;
+    let mut socket = files::send_head(site.port.addr(), "PUT", &oldest.put, &[("Content-Length", "1048576")]).await?;
+    socket.write_all(&noise(256 << 10, 1)).await?;
+    site.wait_until(|site| site.rows("file_chunk") > 0).await?;
+
+    let mut stalled = Vec::new();
+    for name in ["alice", "hatter", "hare"] {
+        let mut user = site.node.login(name).await?;
+        for _ in 0..43 {
+            let slot = user.request_slot("b", 1).await?;
+            stalled.push(files::send_head(site.port.addr(), "PUT", &slot.put, &[("Content-Length", "1")]).await?);
+        }
+    }
+    assert_refused(&Response::read(socket).await?, 503, "too many uploads");
+    assert_eq!(site.rows("file_chunk"), 0);
+    assert_eq!(site.put("text/plain", b"tea").await?.0.status, 201);
+    Ok(())
+}
+
+#[tokio::test]
 async fn file_name_stays_text() -> Result<()> {
     let mut site = Site::start("").await?;
     let url = site.alice.upload("../&lt;b>\"é?&#13;&#10;x: y&#x202e;.txt", b"tea").await?;
