@@ -26,7 +26,7 @@ pub struct FilesSpec {
     #[schemars(range(min = 0), transform = units::bytes_schema)]
     #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
     pub site_quota_bytes: Option<i64>,
-    /// Whether guests may upload. Each new guest has a quota of their own, so with clients.guests: Open, anybody can
+    /// Whether guests may upload. Each new guest has a separate quota, so with clients.guests: Open, any visitor can
     /// fill the site's quota. Default false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guest_uploads: Option<bool>,

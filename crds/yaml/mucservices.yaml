@@ -781,7 +781,7 @@ spec:
                     type: boolean
                   guestUploads:
                     description: |-
-                      Whether guests may upload. Each new guest has a quota of their own, so with clients.guests: Open, anybody can
+                      Whether guests may upload. Each new guest has a separate quota, so with clients.guests: Open, any visitor can
                       fill the site's quota. Default false.
                     nullable: true
                     type: boolean

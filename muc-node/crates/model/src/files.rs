@@ -105,7 +105,7 @@ pub enum FileState {
     Waiting,
     /// The room fetches the file regardless of that limit, because a user or another site has asked for it.
     Requested,
-    /// The rest of the file is fetched when somebody asks for it.
+    /// The rest of the file is fetched when a user requests it.
     OnRequest,
     /// The rest of the file does not fit in a quota.
     OverQuota,

@@ -55,7 +55,7 @@ pub(crate) async fn poll(context: Arc<Context>) {
             let usage = context.read(|store| store.file_usage()).await;
             match usage {
                 Ok(usage) => *lock(&observations.file_usage) = Some(usage),
-                // An outage of the store is a problem of its own.
+                // The status reports an outage of the store separately.
                 Err(error) => tracing::debug!(%error, "cannot read the space that files use"),
             }
         }

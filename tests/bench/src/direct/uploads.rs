@@ -76,7 +76,7 @@ async fn measure(config: DirectConfig, [memory_label, latency_label]: [&'static 
     ])
 }
 
-/// Uses a runtime of its own, so that the uploads do not delay the receivers that measure the latency.
+/// Uses a separate runtime, so that the uploads do not delay the receivers that measure the latency.
 fn upload_all(slots: &[Slot], content: &[u8]) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let requests = slots.iter().map(|slot| files::request("PUT", &slot.put, &[], content));

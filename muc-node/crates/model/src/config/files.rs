@@ -37,7 +37,7 @@ impl FilesConfig {
         Quota { owner_bytes: self.user_quota_bytes, site_bytes: self.site_quota_bytes }
     }
 
-    /// The limits for a file from `peer`. By default, one peer leaves a quarter of the space to everybody else.
+    /// The limits for a file from `peer`. By default, one peer may use three quarters of the site's quota.
     pub fn peer_quota(&self, peer: &PeerConfig) -> Quota {
         let owner_bytes = peer.files.quota_bytes.unwrap_or(self.site_quota_bytes / 4 * 3);
         Quota { owner_bytes, site_bytes: self.site_quota_bytes }
