@@ -7,6 +7,9 @@ use crate::files::Connection;
 
 /// The migration step. The triggers on the log also cover the writes of earlier releases. Most files are compressed
 /// already, so `EXTERNAL` spares the server the attempt. The key avoids `gen_random_uuid`, which needs version 13.
+///
+/// Only deletions trigger a vacuum of the data. A vacuum after inserts would write each page again for its hint bits,
+/// and commits would stall while the next checkpoint syncs those pages.
 pub const TABLES: &str = r#"
 CREATE TABLE IF NOT EXISTS file_key (one bool PRIMARY KEY CHECK (one), secret bytea NOT NULL);
 INSERT INTO file_key VALUES (true, sha256(convert_to(concat(random(), random(), random(), clock_timestamp()), 'UTF8')))
@@ -45,6 +48,11 @@ CREATE TABLE IF NOT EXISTS file_chunk (
     PRIMARY KEY (file, variant, start)
 );
 ALTER TABLE file_chunk ALTER data SET STORAGE EXTERNAL, ALTER data SET STATISTICS 0;
+DO $$ BEGIN
+    IF current_setting('server_version_num')::int4 >= 130000 THEN
+        ALTER TABLE file_chunk SET (toast.autovacuum_vacuum_insert_threshold = -1);
+    END IF;
+END $$;
 CREATE TABLE IF NOT EXISTS file_usage (owner text COLLATE "C" PRIMARY KEY, bytes int8 NOT NULL, files int8 NOT NULL);
 INSERT INTO file_usage VALUES ('', 0, 0) ON CONFLICT DO NOTHING;
 DROP FUNCTION IF EXISTS file_charge, file_release, file_end CASCADE;

@@ -52,6 +52,7 @@ fn room_list_finds_declarations_by_index() {
     // A session reports its statistics at the latest when it ends.
     drop(store);
     let was_used = |_| {
+        #[expect(clippy::disallowed_methods, reason = "the server updates its statistics asynchronously")]
         thread::sleep(Duration::from_millis(100));
         sql(&name, "SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'object_room'") != "0"
     };
