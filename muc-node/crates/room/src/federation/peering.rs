@@ -149,7 +149,7 @@ impl Peering {
                 self.clear_in_flight();
                 self.reconnect.lost_since.get_or_insert(context.now.mono);
                 self.set_state(PeeringState::Rejected, context.now);
-                // Only an administrator of the other site can lift a rejection, so retry with the longest backoff.
+                // A rejection usually lasts until an administrator of the other site acts.
                 self.reconnect.schedule_late_retry(context);
             }
             Event::Left => self.on_left(context, &mut actions),

@@ -35,23 +35,32 @@ pub(super) struct Reconnect {
 impl Reconnect {
     /// Limits the backoff to 16 times the initial delay.
     const MAX_DOUBLINGS: u32 = 4;
+    /// The longest backoff of the default timers.
+    const LATE_RETRY_DELAY: Duration = Duration::from_secs(80);
 
     pub(super) fn new(away_until: Duration) -> Self {
         Self { away_until, ..Self::default() }
     }
 
+    fn delay(&self, context: &PeeringContext) -> Duration {
+        context.timers.retry * 2_u32.pow(self.doublings)
+    }
+
     /// Schedules the next attempt with exponential backoff.
     pub(super) fn schedule_retry(&mut self, context: &PeeringContext) {
-        self.retry_at = Some(context.now.mono + context.timers.retry * 2_u32.pow(self.doublings));
+        self.retry_at = Some(context.now.mono + self.delay(context));
         self.retry_since = context.now.mono;
         self.attempts = self.attempts.saturating_add(1);
         self.doublings = Self::MAX_DOUBLINGS.min(self.doublings + 1);
     }
 
-    /// Schedules the next attempt with the longest backoff.
+    /// Schedules the next attempt without the short delays of the backoff. A slow link does not start with its longest
+    /// delay, because the cause may be brief: a hub's copy of the room can appear just after a ship's first join.
     pub(super) fn schedule_late_retry(&mut self, context: &PeeringContext) {
         self.attempts = self.attempts.max(1);
-        self.doublings = Self::MAX_DOUBLINGS;
+        while self.doublings < Self::MAX_DOUBLINGS && self.delay(context) < Self::LATE_RETRY_DELAY {
+            self.doublings += 1;
+        }
         self.schedule_retry(context);
     }
 
