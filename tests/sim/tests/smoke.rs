@@ -192,6 +192,26 @@ fn messages_that_overtake_are_logged_once_on_each_site() {
     assert!(overtakings > 0);
 }
 
+fn assert_slow_tree_passes(seed: u64) {
+    let outcome = run_plan(Plan::with_tree(seed).with_link(LinkProfile::Slow).with_delivery(), None, false);
+    assert!(outcome.violations.is_empty(), "seed {seed} with --tree --link slow --delivery: {:?}", outcome.violations);
+}
+
+#[test]
+fn ship_soon_repeats_a_join_that_preceded_the_hubs_copy() {
+    assert_slow_tree_passes(1_800_410_108);
+}
+
+#[test]
+fn hub_repeats_a_lost_status_question_for_a_ship() {
+    assert_slow_tree_passes(1_800_410_180);
+}
+
+#[test]
+fn status_covers_a_site_that_joins_after_the_answer() {
+    assert_slow_tree_passes(1_800_410_196);
+}
+
 #[test]
 fn files_reach_every_site() {
     let mut copies = 0;

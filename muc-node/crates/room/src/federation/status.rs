@@ -260,6 +260,10 @@ impl Federation<'_> {
         let lasting: Vec<_> = lasting.collect();
         let Some(known) = self.room.federation.status.peers.get_mut(peer) else { return };
         if let Some(sites) = &answer.sites {
+            if known.answers.sites() != Some(sites) {
+                // Earlier answers say nothing about a new site, and the peer has stopped following the complete ones.
+                known.asked.retain(|_, asked| !asked.is_answered);
+            }
             known.answers.set_sites(sites);
         }
         if known.answers.version().as_ref() != Some(&answer.version) {

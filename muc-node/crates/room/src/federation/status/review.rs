@@ -59,8 +59,9 @@ struct Pace {
     interval: Duration,
     /// How long a first answer waits for confirmations, so that one answer usually suffices.
     patience: Duration,
-    /// The age at which a new request repeats an unanswered question, and an answered one.
+    /// The age at which an unanswered question is repeated. This needs no new request, which a slow peer seldom sends.
     retry: Duration,
+    /// The age at which a new request repeats an answered question.
     refresh: Duration,
 }
 
@@ -105,8 +106,13 @@ impl Review<'_> {
             let message = messages.logged(id).filter(|message| route.is_worth_asking(message))?;
             let requested_at = messages.get(id)?.requested_at;
             let is_final = pace.is_slow && known.answers.get(message.seq).is_some_and(States::is_complete);
-            let is_fresh =
-                |asked: &Asked| requested_at < asked.at + if asked.is_answered { pace.refresh } else { pace.retry };
+            let is_fresh = |asked: &Asked| {
+                if asked.is_answered {
+                    requested_at < asked.at + pace.refresh
+                } else {
+                    !self.has_reached(asked.at + pace.retry)
+                }
+            };
             (!is_final && !known.asked.get(*id).is_some_and(is_fresh)).then_some((message.seq, *id))
         });
         let due: BTreeSet<_> = due.collect();
