@@ -58,6 +58,8 @@ impl Reconnect {
     /// delay, because the cause may be brief: a hub's copy of the room can appear just after a ship's first join.
     pub(super) fn schedule_late_retry(&mut self, context: &PeeringContext) {
         self.attempts = self.attempts.max(1);
+        // A temporary error for a first join already causes one doubling.
+        self.doublings = self.doublings.max(2);
         while self.doublings < Self::MAX_DOUBLINGS && self.delay(context) < Self::LATE_RETRY_DELAY {
             self.doublings += 1;
         }
