@@ -259,7 +259,7 @@ impl Monitor {
     }
 }
 
-/// How long a refusal stays listed if the remote room does not repeat its join. A rejected room retries after 16 times
+/// How long a refusal stays listed if the remote room does not repeat its join. A rejected room retries within 16 times
 /// `timers.retry`, so the timeout is somewhat longer.
 fn refusal_timeout(timers: PeerTimers) -> Duration {
     timers.retry * 18 + timers.ack_timeout

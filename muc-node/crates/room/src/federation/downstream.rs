@@ -225,7 +225,7 @@ impl Federation<'_> {
         }
     }
 
-    /// Marks the peering as rejected, so that this room joins the peer again only after the longest backoff.
+    /// Marks the peering as rejected, so that this room joins the peer again only after a long backoff.
     pub(super) fn back_off(&mut self, peer: &BareJid, reason: PeeringReason) {
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.health_mut().record_rejection(reason);

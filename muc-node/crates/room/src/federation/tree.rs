@@ -51,7 +51,7 @@ impl Federation<'_> {
     }
 
     /// Breaks a cycle by ending the peering with `peer`. If `peer` is upstream, this room tries to join it again only
-    /// after the longest backoff.
+    /// after a long backoff.
     fn break_cycle(&mut self, peer: &BareJid) {
         if !self.room.federation.has_uplink_to(peer) {
             return self.close_peering(peer);

@@ -59,7 +59,7 @@ struct Pace {
     interval: Duration,
     /// How long a first answer waits for confirmations, so that one answer usually suffices.
     patience: Duration,
-    /// The age at which an unanswered question is repeated. This needs no new request, which a slow peer seldom sends.
+    /// The age at which an unanswered question is repeated. A timer does this, because slow peers rarely ask again.
     retry: Duration,
     /// The age at which a new request repeats an answered question.
     refresh: Duration,
