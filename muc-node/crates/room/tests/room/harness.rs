@@ -110,14 +110,30 @@ impl RoomHarness {
     }
 
     /// Executes one step of an erasure, and leaves the room's other store reads unanswered.
-    pub fn erase(&mut self, mut step: EraseStep) -> Response {
+    pub fn erase(&mut self, step: EraseStep) -> Response {
+        self.run_erase_step(step).0
+    }
+
+    /// Executes all steps of an erasure.
+    pub fn erase_user(&mut self, user: &str) -> Effects {
+        let mut step = EraseStep::first(user.parse().unwrap());
+        let mut all = Effects::default();
+        loop {
+            let (response, effects) = self.run_erase_step(step);
+            all = all.followed_by(effects).followed_by(self.complete_reads());
+            let Response::Erasing(next) = response else { return all };
+            step = *next;
+        }
+    }
+
+    fn run_erase_step(&mut self, mut step: EraseStep) -> (Response, Effects) {
         if let Some(QueryResult::Log(page)) = step.query().map(|query| self.store.run_query(&query)) {
             step.set_page(page);
         }
         let mut effects = Vec::new();
         let response = self.room.execute(&RoomCommand::Erase(Box::new(step)), self.now, &mut effects).unwrap();
         self.execute(&effects);
-        response
+        (response, effects.into())
     }
 
     /// Advances the monotonic clock and the wall clock, and runs each timer when it is due.

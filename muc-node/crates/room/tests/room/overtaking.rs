@@ -379,6 +379,47 @@ fn early_copy_that_arrives_after_its_retraction_is_refused() {
     fleet.assert_complete(HUB, &[]);
 }
 
+/// A guest of ship A sends an urgent message behind a backlog. Its early copy is still on the link.
+fn with_urgent_guest(options: Options) -> Fleet {
+    let mut fleet = after_outage(options, |_| {});
+    fleet.act(A, |room| room.join("guest@s1.lit/r", "guest"));
+    let effects = fleet.rooms[A].send_message("guest@s1.lit/r", &format!("<body>mayday</body>{URGENT}"));
+    fleet.collect(A, &effects);
+    fleet
+}
+
+#[test]
+fn erasure_covers_an_early_copy_that_arrives_before_or_after_it() {
+    for link in [Link::Congested, Link::OrderedOnly] {
+        let mut fleet = with_urgent_guest(Options::default());
+        let effects = fleet.rooms[A].erase_user("guest@s1.lit");
+        fleet.collect(A, &effects);
+        fleet.link = link;
+        fleet.wait(5);
+        assert_eq!(fleet.texts(B) == ["mayday"], link == Link::Congested);
+        fleet.drain();
+        fleet.act(HUB, |room| room.handle(Input::Tick));
+        assert_eq!(fleet.count_received(HUB, "<body>mayday"), 1);
+        for at in [HUB, B] {
+            assert_eq!(fleet.texts(at).len(), BACKLOG);
+            assert!(!fleet.rooms[at].record_keys().iter().any(|key| key.starts_with("early ")));
+        }
+    }
+}
+
+#[test]
+fn early_copy_that_the_hub_has_erased_does_not_return_at_its_turn() {
+    let mut fleet = with_urgent_guest(Options { is_b_old: true, ..Options::default() });
+    fleet.wait(1);
+    assert_eq!(fleet.texts(HUB), ["mayday"]);
+    fleet.act(HUB, |room| room.erase_user("guest@s1.lit"));
+    // The ship forgets the receipt, and sends the text again.
+    fleet.restart(A);
+    fleet.drain();
+    assert!(fleet.count_received(HUB, "<body>mayday") > 1);
+    assert_eq!([HUB, B].map(|at| fleet.texts(at).len()), [BACKLOG; 2]);
+}
+
 #[test]
 fn correction_overtakes_only_behind_every_earlier_version() {
     let mut fleet = after_outage(Options::default(), |fleet| {
