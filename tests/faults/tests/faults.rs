@@ -10,6 +10,7 @@ mod system {
     mod dialback;
     mod direct_clients;
     mod failover;
+    mod files;
     mod forged;
     mod health;
     mod host_loss;

@@ -63,8 +63,8 @@ pub struct Config {
     shared: Option<SharedStore>,
     host: Option<Host>,
     binary: Option<&'static str>,
-    /// The address of the client listener, if the manifests enable direct clients.
-    client_addr: Option<SocketAddr>,
+    /// The flag and the address of each listener for direct users.
+    listeners: Vec<(&'static str, SocketAddr)>,
     errors: Vec<String>,
 }
 
@@ -136,7 +136,7 @@ impl Node {
             shared: None,
             host: None,
             binary: None,
-            client_addr: None,
+            listeners: Vec::new(),
             errors: Vec::new(),
         };
         Ok(if world.sites().contains(&Site::Verona) { config.for_three_sites(WONDERLAND[0].1) } else { config })

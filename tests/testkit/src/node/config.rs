@@ -74,7 +74,14 @@ impl Config {
     /// Accepts direct clients on `port`. The manifests must also set `spec.clients`.
     #[must_use]
     pub fn client_port(mut self, port: &Port) -> Self {
-        self.client_addr = Some(port.addr());
+        self.listeners.push(("--c2s", port.addr()));
+        self
+    }
+
+    /// Serves the web client and files on `port`.
+    #[must_use]
+    pub fn http_port(mut self, port: &Port) -> Self {
+        self.listeners.push(("--http", port.addr()));
         self
     }
 
@@ -193,8 +200,8 @@ impl Config {
         if let TransportMode::S2s(args) = &self.mode {
             node.args.extend_from_slice(args);
         }
-        if let Some(addr) = self.client_addr {
-            node.args.extend(["--c2s", &addr.to_string()].map(Into::into));
+        for &(flag, addr) in &self.listeners {
+            node.args.extend([flag, &addr.to_string()].map(Into::into));
             node.env.push(("WARREN_HTTP", "off".into()));
         }
         if let Some(host) = &self.host {
