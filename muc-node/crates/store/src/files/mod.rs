@@ -41,12 +41,14 @@ pub(crate) trait Connection: accounts::Connection {
 pub struct FileStore {
     connection: Box<dyn Connection>,
     is_remote: bool,
+    needs_wal_check: bool,
 }
 
 impl FileStore {
     /// Uses the SQLite store at `path`.
     pub fn sqlite(path: impl Into<PathBuf>, options: Options) -> Self {
-        Self { connection: Box::new(SqliteAccounts::new(path.into(), options)), is_remote: false }
+        let connection = Box::new(SqliteAccounts::new(path.into(), options));
+        Self { connection, is_remote: false, needs_wal_check: false }
     }
 
     /// Uses the PostgreSQL store at `dsn`.
@@ -55,7 +57,7 @@ impl FileStore {
     ///
     /// [`StoreError::Unreachable`] if `dsn` is invalid.
     pub fn postgres(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
-        Ok(Self { connection: Box::new(PostgresAccounts::new(dsn, options)?), is_remote: true })
+        Ok(Self { connection: Box::new(PostgresAccounts::new(dsn, options)?), is_remote: true, needs_wal_check: true })
     }
 
     /// Reads a file's record ([`FileQuery::Get`]).

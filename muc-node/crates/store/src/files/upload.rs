@@ -75,7 +75,23 @@ impl FileStore {
 
     /// Appends to the original. `offset` must be the length so far.
     pub fn append(&mut self, id: FileId, offset: u64, data: &[u8], expires_at: UnixMs) -> Result {
+        if self.needs_wal_check {
+            self.check_wal_settings()?;
+            self.needs_wal_check = false;
+        }
         self.append_to(id, Variant::Original, offset, data, expires_at)
+    }
+
+    /// Warns if the PostgreSQL session could not replace the default of `wal_init_zero`.
+    fn check_wal_settings(&mut self) -> Result {
+        let sql = "SELECT count(*) FROM pg_settings WHERE name = 'wal_init_zero' AND source = 'default'";
+        if self.snapshot(|tx| tx.first(sql, []))? == Some(1_u64) {
+            tracing::warn!(
+                "large uploads delay chat, because PostgreSQL's wal_init_zero is on and only a superuser may change \
+                 it: set wal_init_zero = off on the server"
+            );
+        }
+        Ok(())
     }
 
     /// Stores the smaller variants, and makes the file available. Those variants count towards the quotas, but are

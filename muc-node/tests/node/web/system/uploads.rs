@@ -1,4 +1,4 @@
-//! Uploads from go-sendxmpp, and across the nodes of a cluster.
+//! Uploads from go-sendxmpp, and on PostgreSQL.
 
 use std::process::Stdio;
 
@@ -52,5 +52,24 @@ async fn any_node_accepts_a_slot_and_serves_its_file() -> Result<()> {
     second.kill9().await?;
     assert!(files::get(&slot.get).await?.body == content);
     assert!(files::request("GET", &slot.get, &[("Range", "bytes=262100-")], &[]).await?.body == content[262_100..]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn node_warns_once_if_it_cannot_turn_wal_init_zero_off() -> Result<()> {
+    let server = Server::shared();
+    server.sql("postgres", "CREATE ROLE unprivileged LOGIN")?;
+    server.sql("postgres", "CREATE DATABASE unprivileged OWNER unprivileged")?;
+    let unprivileged = format!("postgres://unprivileged@{}/unprivileged?sslmode=disable", server.addr());
+    for (database, warnings) in [(server.database_url()?, 0), (unprivileged, 1)] {
+        let port = Port::reserve()?;
+        let mut node =
+            DirectConfig::default().uploads(&port, "").shared_store(&database, "only", "20s").start().await?;
+        let content = noise(600_000, 1);
+        let url = node.login("alice").await?.upload("noise.bin", &content).await?;
+        assert!(files::get(&url).await?.body == content);
+        node.stop().await?;
+        assert_eq!(node.child().log().matches("large uploads delay chat").count(), warnings, "{}", node.report());
+    }
     Ok(())
 }
