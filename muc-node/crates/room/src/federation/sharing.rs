@@ -186,12 +186,16 @@ impl Federation<'_> {
         }
         let Err(peer) = from.try_as_full() else { return false };
         let Some(children) = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()) else { return false };
+        if children.has("reject", ns::FMUC) && self.room.info.shares().source() == Some(peer) {
+            // The source may not know that this copy exists.
+            self.report_stored_offer(peer);
+        }
         let Some(signal) = children.iter().find(|child| child.ns == ns::WARREN_FMUC) else { return false };
         match signal.name {
             "subscribe" => self.check_copies_at(peer.domain().as_str()),
             "offer" => self.handle_offer(peer, stanza, &signal),
             "withdraw" => self.handle_withdrawal(peer, stanza, &signal),
-            "check" => self.handle_check(peer),
+            "check" => self.report_stored_offer(peer),
             "accepted" => self.handle_acceptance(peer, stanza.head.id.as_deref()),
             "undelivered" => self.handle_undelivered(peer, &signal),
             "noted" => self.handle_noted(peer, &signal),

@@ -174,6 +174,13 @@ impl Fleet {
         self.wait(1);
     }
 
+    /// Delivers the last offer to `site` again, as a node does that was cut off from the room's owner for a while.
+    pub fn replay_offer(&mut self, site: usize) {
+        let offer = self.arrived[site].split_inclusive("</presence>").filter(|xml| xml.contains("<offer")).last();
+        let (_, offer) = offer.unwrap().rsplit_once("<presence ").unwrap();
+        self.inject(site, &format!("<presence {offer}"));
+    }
+
     /// Takes what the user has received.
     pub fn read(&mut self, (site, name): User) -> String {
         self.inboxes.remove(&(site, connection(name))).unwrap_or_default()

@@ -156,6 +156,16 @@ fn withdrawn_room_keeps_its_archive_and_can_return() {
 }
 
 #[test]
+fn offer_that_arrives_after_its_withdrawal_does_not_restore_a_membership() {
+    let mut fleet = Fleet::new(1);
+    fleet.declare(HUB, "ops", members_only(&[("ann@s1.lit", Member)]));
+    fleet.declare(HUB, "ops", members_only(&[]));
+    fleet.wait(3);
+    fleet.replay_offer(1);
+    assert_has(&fleet.join((1, "ann"), "ops"), "registration-required");
+}
+
+#[test]
 fn new_room_at_the_hub_does_not_inherit_a_private_archive() {
     let mut fleet = Fleet::new(1);
     fleet.declare(HUB, "ops", members_only(&[("ann@s1.lit", Member)]));

@@ -182,3 +182,18 @@ fn copies_end_after_an_outage_during_which_the_room_was_destroyed() {
     fleet.wait(20);
     assert!(fleet.stored(HUB, COPY).is_none() && fleet.stored(2, COPY).is_none());
 }
+
+#[test]
+fn offer_that_arrives_after_its_withdrawal_leaves_no_copy() {
+    for site in [HUB, 2] {
+        for lost in [None, Some("<accepted"), Some("<withdraw")] {
+            let mut fleet = fleet_with_shared_room();
+            fleet.query(ANN, "plans", ns::MUC_ADMIN, "<item jid='bob@s2.lit' affiliation='none'/>");
+            fleet.wait(3);
+            fleet.lose = lost;
+            fleet.replay_offer(site);
+            fleet.wait(30);
+            assert!(fleet.stored(HUB, COPY).is_none() && fleet.stored(2, COPY).is_none(), "site {site}, {lost:?}");
+        }
+    }
+}

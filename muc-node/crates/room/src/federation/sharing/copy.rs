@@ -209,7 +209,7 @@ impl Federation<'_> {
     }
 
     /// Tells `peer` which of its offers this room has.
-    pub(super) fn handle_check(&mut self, peer: &BareJid) {
+    pub(super) fn report_stored_offer(&mut self, peer: &BareJid) {
         let source = self.room.info.shares().active_source().filter(|source| source.room == *peer);
         let id = source.and_then(|source| source.offer.clone());
         self.send_signal(peer, id.as_deref(), signal("accepted"));

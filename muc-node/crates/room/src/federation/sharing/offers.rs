@@ -235,7 +235,16 @@ impl Federation<'_> {
     }
 
     pub(super) fn handle_acceptance(&mut self, copy: &BareJid, id: Option<&str>) {
-        let Some(offer) = self.room.federation.sharing.offers.get_mut(copy) else { return };
+        let Some(offer) = self.room.federation.sharing.offers.get_mut(copy) else {
+            // A delayed offer or a restored backup has revived the copy. The response to this withdrawal has no id,
+            // which ends the exchange.
+            if id.is_some()
+                && let Terms::Withdrawn(withdrawal) = self.terms_for(copy, &self.shared_entries())
+            {
+                self.send_signal(copy, None, withdrawal);
+            }
+            return;
+        };
         if id != Some(&offer.id()) {
             self.repeat_offer(copy);
         } else if offer.is_withdrawn {
