@@ -225,13 +225,13 @@ impl Store {
     ///
     /// # Errors
     /// If the writer has died.
-    pub fn trim(&mut self, awaited: Vec<Path>) -> Result<(), WriterDied> {
+    pub fn trim(&mut self, released: Batch, awaited: Vec<Path>) -> Result<(), WriterDied> {
         // Submit the queued writes first. They include the watermarks (how far each domain has confirmed delivery), on
         // which the deletion depends.
         self.submit_queued()?;
         let lane = self.lane;
         // Ignore a failure. The backend logs it, and the node requests this deletion again later.
-        let task = move |backend: &mut dyn Backend| drop(backend.trim_batches(lane, &awaited));
+        let task = move |backend: &mut dyn Backend| drop(backend.trim_batches(lane, released, &awaited));
         drop(self.submitter.run(Box::new(task)));
         Ok(())
     }

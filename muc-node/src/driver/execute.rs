@@ -70,7 +70,7 @@ impl Driver {
                     }
                 }
                 Request::Write(work) => self.store.write(work),
-                Request::Trim(awaited) => submitted = submitted.and(self.store.trim(awaited)),
+                Request::Trim { released, awaited } => submitted = submitted.and(self.store.trim(released, awaited)),
                 Request::CallResult { call, outcome } => {
                     self.config_changed |= matches!(outcome, Outcome::Done(Applied::New | Applied::Changed));
                     if let Some(reply) = self.pending_changes.remove(&call) {

@@ -120,8 +120,8 @@ impl Backend for Logged<dyn Backend> {
         self.log("commit recovery", None, result)
     }
 
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        let (result, _) = self.health.store().watch(|| self.inner.trim_batches(lane, awaited));
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        let (result, _) = self.health.store().watch(|| self.inner.trim_batches(lane, released, awaited));
         self.finish_write("checkpoint", result)
     }
 

@@ -23,13 +23,21 @@ pub(crate) struct Checkpoint {
     lane: Lane,
     batch: Batch,
     due_at: Duration,
-    /// Whether the last checkpoint stored new delivery progress for any remote domain.
-    watermarks_advanced: bool,
+    /// The value of `batch` at the last checkpoint.
+    previous_batch: Batch,
+    /// Whether the last checkpoint found new commits or new delivery progress.
+    is_trim_due: bool,
 }
 
 impl Checkpoint {
     pub(crate) fn new(lane: Lane, now: Now) -> Self {
-        Self { lane, batch: Batch(0), due_at: now.mono + CHECKPOINT_INTERVAL, watermarks_advanced: false }
+        Self {
+            lane,
+            batch: Batch(0),
+            due_at: now.mono + CHECKPOINT_INTERVAL,
+            previous_batch: Batch(0),
+            is_trim_due: false,
+        }
     }
 
     pub(crate) fn lane(&self) -> Lane {
@@ -56,14 +64,37 @@ impl Checkpoint {
     pub(crate) fn write(&mut self, egress: &mut Egress, now: Now, requests: &mut Vec<Request>) {
         self.due_at = now.mono + CHECKPOINT_INTERVAL;
         let advanced = egress.watermarks(self.batch);
+        // A node without occupants, such as a hub that only relays, has commits but no watermarks.
+        let has_commits = std::mem::replace(&mut self.previous_batch, self.batch) != self.batch;
         // Delete the records of commits that all domains have confirmed. This happens one checkpoint after the
         // watermarks advanced, so that the new watermarks are stored first.
-        let trim = std::mem::replace(&mut self.watermarks_advanced, !advanced.is_empty());
+        let trim = std::mem::replace(&mut self.is_trim_due, has_commits || !advanced.is_empty());
         for (path, batch) in advanced {
             requests.push(Request::Write(Work::Watermark { lane: self.lane, path, batch }));
         }
         if trim {
-            requests.push(Request::Trim(egress.paths().cloned().collect()));
+            requests.push(Request::Trim { released: self.batch, awaited: egress.paths().cloned().collect() });
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warren_egress::Settings;
+    use warren_model::UnixMs;
+
+    use super::*;
+
+    #[test]
+    fn node_without_occupants_trims_its_released_commits_once() {
+        let now = Now { mono: Duration::ZERO, wall: UnixMs(0) };
+        let mut egress = Egress::new("rooms.example", Settings::default());
+        let mut checkpoint = Checkpoint::new(Lane(1), now);
+        let mut requests = Vec::new();
+        checkpoint.mark_released(Batch(7));
+        for _ in 0..5 {
+            checkpoint.write(&mut egress, now, &mut requests);
+        }
+        assert!(matches!(&requests[..], [Request::Trim { released: Batch(7), awaited }] if awaited.is_empty()));
     }
 }

@@ -4,7 +4,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
-use warren_model::{ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard};
+use warren_model::{
+    Batch, ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard,
+};
 use warren_room::ReadId;
 use warren_store::Work;
 use warren_xmpp::Stanza;
@@ -146,7 +148,12 @@ pub enum Request {
     Write(Work),
     /// Deletes the store's records of this node's old commits. A record is deleted if every listed remote domain has
     /// confirmed that it received the commit's output. The caller must run this after the preceding writes.
-    Trim(Vec<Path>),
+    Trim {
+        /// The newest commit whose recipients are in `awaited`. Later records must stay.
+        released: Batch,
+        /// The domains that may need a resend.
+        awaited: Vec<Path>,
+    },
     /// The result of an [`Input::Change`].
     CallResult {
         /// The call's id.

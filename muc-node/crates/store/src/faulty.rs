@@ -89,8 +89,8 @@ impl FaultyStore {
     /// # Errors
     ///
     /// [`CommitError::Fenced`] if the node that writes on `lane` has been fenced.
-    pub fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        self.durable.trim_batches(lane, awaited)
+    pub fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        self.durable.trim_batches(lane, released, awaited)
     }
 
     /// Starts a transaction on a node's [`Lane`]. `known` is the number of the last commit that the node knows to have

@@ -255,8 +255,10 @@ pub trait Backend: Reader {
     /// all those domains have confirmed its delivery. A domain without a stored confirmation (watermark) has confirmed
     /// nothing. Returns the number of deleted records.
     ///
+    /// The commits after `released` keep their records, because they may have added a domain that `awaited` lacks.
+    ///
     /// For every node that was fenced or has left, it also deletes the node's [`Lane`] and stored confirmations.
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError>;
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError>;
 
     /// Checks that a commit could start now, and reports the size of the store's file. Changes nothing.
     ///

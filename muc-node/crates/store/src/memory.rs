@@ -60,7 +60,7 @@ impl Backend for Memory {
     fn resolve(&mut self, lane: Lane, known: Batch) -> Result<Resolved, StoreError> {
         Ok(self.model().resolve(lane, known))
     }
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        self.model().trim_batches(lane, awaited)
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        self.model().trim_batches(lane, released, awaited)
     }
 }

@@ -146,7 +146,7 @@ impl World {
                     }
                     process.queue.push(work);
                 }
-                Request::Trim(paths) => process.trim = Some(paths),
+                Request::Trim { released, awaited } => process.trim = Some((released, awaited)),
                 Request::CallResult { .. } | Request::Reports { .. } => {}
                 Request::AdminResult { result, .. } => match *result {
                     Ok(Response::Delivery { id, report: Some(report) }) => {

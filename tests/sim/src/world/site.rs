@@ -30,7 +30,7 @@ pub(crate) struct Process {
     pub tx: Option<TxId>,
     /// The process is waiting for the store's response about `tx`.
     pub awaiting_store: bool,
-    pub trim: Option<Vec<Path>>,
+    pub trim: Option<(Batch, Vec<Path>)>,
     pub tick_at: Option<Micros>,
     pub write_scheduled: bool,
     /// The cluster membership state, or `None` on a site with a single node.

@@ -37,10 +37,10 @@ impl World {
             let mut completions = Vec::new();
             match process.queue.next(&mut completions) {
                 LaneStep::Idle => {
-                    if let Some(paths) = process.trim.take().filter(|_| reachable) {
+                    if let Some((released, paths)) = process.trim.take().filter(|_| reachable) {
                         // Delete the store's records of this node's old commits. Errors are ignored, because the node
                         // will request the deletion again later.
-                        state.store.trim_batches(process.lane, &paths).ok();
+                        state.store.trim_batches(process.lane, released, &paths).ok();
                     }
                     if completions.is_empty() {
                         return;

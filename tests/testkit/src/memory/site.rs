@@ -315,8 +315,8 @@ impl MemorySite {
                 Some(completion) => Input::Store(vec![completion]),
                 None => return Ok(None),
             },
-            Request::Trim(awaited) => {
-                self.store.trim_batches(lane, &awaited).context("trim")?;
+            Request::Trim { released, awaited } => {
+                self.store.trim_batches(lane, released, &awaited).context("trim")?;
                 return Ok(None);
             }
             Request::CallResult { outcome, .. } => {

@@ -310,7 +310,7 @@ fn only_a_closed_node_without_shards_or_lanes_is_forgotten(store: &mut dyn Backe
     };
     assert!(!cluster.forget(A).expect("forget"), "the node still has a lane");
     assert_eq!(sources(store), [A, B]);
-    store.trim_batches(other, &[]).expect("trim");
+    store.trim_batches(other, Batch(u64::MAX), &[]).expect("trim");
     assert!(cluster.forget(A).expect("forget") && !cluster.forget(A).expect("forget"));
     assert_eq!(state(cluster, A), None);
     assert_eq!(sources(store), [B]);

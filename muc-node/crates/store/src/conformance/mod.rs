@@ -130,7 +130,7 @@ fn take_over_raises_the_epoch_and_closes_lanes(store: &mut dyn Backend) {
     assert_eq!(lanes.iter().map(|l| l.open).collect::<Vec<_>>(), [false, false, true]);
     assert_eq!(lanes[0].incarnation, Incarnation(u128::MAX));
     assert_eq!(lanes[1].epoch, second.epoch);
-    store.trim_batches(third.lane, &[]).expect("trim_batches");
+    store.trim_batches(third.lane, Batch(u64::MAX), &[]).expect("trim_batches");
     assert_eq!(store.backlog().expect("backlog").lanes.len(), 1);
     let fourth = store.take_over(Incarnation(4), NOW).expect("take_over");
     assert!(fourth.lane > third.lane, "lane ids are never reused");
@@ -142,7 +142,7 @@ fn stale_owner_is_fenced(store: &mut dyn Backend) {
     let before = read_all(store);
     assert_eq!(store.commit(old, &[work(1, vec![Row::Log(message(1))])]), Err(CommitError::Fenced));
     assert_eq!(store.commit(old, &[]), Err(CommitError::Fenced));
-    assert_eq!(store.trim_batches(old, &[]), Err(CommitError::Fenced));
+    assert_eq!(store.trim_batches(old, Batch(u64::MAX), &[]), Err(CommitError::Fenced));
     assert_eq!(store.commit(old, &[trim(1, 1, 1)]), Err(CommitError::Fenced));
     assert_eq!(store.resolve(old, Batch(0)).expect("resolve"), Resolved::Fenced);
     assert_eq!(read_all(store), before, "a fenced commit changes nothing");
@@ -248,14 +248,25 @@ fn batches_are_trimmed_up_to_the_awaited_watermarks(store: &mut dyn Backend) {
         "watermarks never decrease"
     );
     let awaited = [near.clone(), far.clone()];
-    assert_eq!(store.trim_batches(first, &awaited).expect("trim"), 0, "the far path has no watermark yet");
+    for outdated in [&[], &awaited[..1]] {
+        assert_eq!(store.trim_batches(first, Batch(2), outdated).expect("trim"), 0, "the list predates the commits");
+    }
+    assert_eq!(
+        store.trim_batches(first, Batch(u64::MAX), &awaited).expect("trim"),
+        0,
+        "the far path has no watermark yet"
+    );
     commit(store, first, &[mark(first, &far, 3)]);
-    assert_eq!(store.trim_batches(first, &awaited).expect("trim"), 1);
+    assert_eq!(store.trim_batches(first, Batch(u64::MAX), &awaited).expect("trim"), 1);
     assert_eq!(spans(store, first, 0), [(1, 4, 4, 4)]);
-    assert_eq!(store.trim_batches(first, &awaited[..1]).expect("trim"), 1, "the far path is no longer awaited");
+    assert_eq!(
+        store.trim_batches(first, Batch(u64::MAX), &awaited[..1]).expect("trim"),
+        1,
+        "the far path is no longer awaited"
+    );
 
     let second = store.take_over(Incarnation(2), NOW).expect("take_over").lane;
-    store.trim_batches(second, &awaited).expect("trim");
+    store.trim_batches(second, Batch(u64::MAX), &awaited).expect("trim");
     assert_eq!(store.backlog().expect("backlog").lanes.iter().map(|l| l.lane).collect::<Vec<_>>(), [second]);
     assert!(store.backlog().expect("backlog").watermarks.is_empty(), "watermarks are deleted with their lane");
     commit(store, second, &[mark(first, &near, 5)]);
@@ -319,7 +330,7 @@ fn backlog_is_a_consistent_snapshot<B: Backend + 'static>(mut store: B) {
             // well as new ones appear.
             if seq % 64 == 0 {
                 let path = [Path::new("rooms.example", "b.example")];
-                store.trim_batches(lane, &path).expect("trim");
+                store.trim_batches(lane, Batch(u64::MAX), &path).expect("trim");
             }
             if stop_flag.load(Ordering::Relaxed) {
                 return store;

@@ -127,7 +127,7 @@ pub(super) fn handover_reassigns_shards_and_closes_the_node(store: &mut dyn Back
     let again = cluster.take_over_node(A, None, B, &[], NOW).expect("take over");
     assert_eq!(again, Ok(TakeOver::Already { by: None }), "there is nothing left to take");
     assert_eq!(claim(cluster, B, &[(Shard(2), EPOCH.0)]).len(), 1, "an unassigned shard can be claimed");
-    store.trim_batches(other, &[]).expect("trim");
+    store.trim_batches(other, Batch(u64::MAX), &[]).expect("trim");
     assert!(cluster.forget(A).expect("forget"));
 }
 

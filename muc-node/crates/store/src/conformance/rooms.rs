@@ -1,6 +1,6 @@
 //! Conformance cases for a room's rows.
 
-use warren_model::{Affiliation, LogKind, LogRow, RecordRow, Role, RoomId, RoomWrite, Row, Seq, UnixMs};
+use warren_model::{Affiliation, Batch, LogKind, LogRow, RecordRow, Role, RoomId, RoomWrite, Row, Seq, UnixMs};
 
 use super::rows::{ALL, NOW, affiliation, bare, jid, key, message, occupant, peering, room, trim, work};
 use super::{commit, positions, read_all, rejected_at, take_over, with_room};
@@ -283,7 +283,7 @@ pub(super) fn rows_report_their_size_and_delivery_state(store: &mut dyn Backend)
     };
     // Log entries count as undelivered until `trim_batches` deletes the record of the commit that wrote them.
     assert_eq!(undelivered(store), [1, 3, 4]);
-    store.trim_batches(lane, &[]).expect("trim_batches");
+    store.trim_batches(lane, Batch(u64::MAX), &[]).expect("trim_batches");
     assert!(undelivered(store).is_empty());
     assert!(store.row_sizes(RoomId(9), Seq(0), 9).expect("row_sizes").is_empty());
 }

@@ -429,10 +429,10 @@ impl Model {
     }
 
     /// See [`Backend::trim_batches`].
-    pub fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
+    pub fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
         self.fence(lane)?;
         let confirmed = |path: &Path| self.watermarks.get(&(lane, path.clone())).copied().unwrap_or_default();
-        let through = awaited.iter().map(confirmed).min().unwrap_or(Batch(u64::MAX));
+        let through = awaited.iter().map(confirmed).fold(released, Batch::min);
         let before = self.batches.len();
         self.batches.retain(|(of, batch), _| *of != lane || *batch > through);
         self.lanes.retain(|_, row| row.open);
@@ -503,7 +503,7 @@ impl Backend for Model {
     fn resolve(&mut self, lane: Lane, known: Batch) -> Result<Resolved, StoreError> {
         Ok(Model::resolve(self, lane, known))
     }
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        Model::trim_batches(self, lane, awaited)
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        Model::trim_batches(self, lane, released, awaited)
     }
 }

@@ -220,8 +220,8 @@ impl Backend for Postgres {
         Ok(with_wire!(self.writer, |wire| write::resolve(wire, lane, known))?)
     }
 
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        retry_once!(self.writer, |wire| write::trim_batches(wire, lane, awaited))
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        retry_once!(self.writer, |wire| write::trim_batches(wire, lane, released, awaited))
     }
 }
 

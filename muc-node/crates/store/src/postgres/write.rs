@@ -339,24 +339,29 @@ async fn lock_lane(wire: &mut Wire, lane: Lane) -> Result<(), PgError> {
 }
 
 /// See [`crate::Backend::trim_batches`].
-pub async fn trim_batches(wire: &mut Wire, lane: Lane, awaited: &[Path]) -> Result<u64, PgError> {
+pub async fn trim_batches(wire: &mut Wire, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, PgError> {
     begin(wire).await?;
-    let result = trim_batches_in_transaction(wire, lane, awaited).await;
+    let result = trim_batches_in_transaction(wire, lane, released, awaited).await;
     end(wire, result).await
 }
 
-async fn trim_batches_in_transaction(wire: &mut Wire, lane: Lane, awaited: &[Path]) -> Result<u64, PgError> {
+async fn trim_batches_in_transaction(
+    wire: &mut Wire,
+    lane: Lane,
+    released: Batch,
+    awaited: &[Path],
+) -> Result<u64, PgError> {
     lock_lane(wire, lane).await?;
     let locals: Vec<&str> = awaited.iter().map(|path| &*path.local).collect();
     let remotes: Vec<&str> = awaited.iter().map(|path| &*path.remote).collect();
     let calls = [
         Call::new(
-            "WITH passed AS (SELECT coalesce(min(coalesce(w.batch, 0)), 9223372036854775807) AS through \
+            "WITH passed AS (SELECT least(min(coalesce(w.batch, 0)), $4::int8) AS through \
              FROM unnest($2::text[], $3::text[]) AS p(local, remote) \
              LEFT JOIN watermark w ON w.lane = $1 AND w.local = p.local AND w.remote = p.remote), \
              gone AS (DELETE FROM batch USING passed WHERE batch.lane = $1 AND batch.batch <= passed.through \
              RETURNING 1) SELECT count(*) FROM gone",
-            [number(lane.0), Box::new(locals), Box::new(remotes)],
+            [number(lane.0), Box::new(locals), Box::new(remotes), number(released.0)],
         ),
         Call::plain("DELETE FROM watermark WHERE lane IN (SELECT id FROM lane WHERE NOT open)"),
         Call::plain("DELETE FROM lane WHERE NOT open"),

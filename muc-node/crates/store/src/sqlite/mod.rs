@@ -272,8 +272,8 @@ impl Backend for Sqlite {
         })
     }
 
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        self.transaction(|conn| write::trim_batches(conn, lane, awaited))
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        self.transaction(|conn| write::trim_batches(conn, lane, released, awaited))
     }
 
     fn probe(&mut self) -> Result<Option<FileUsage>, CommitError> {

@@ -290,10 +290,10 @@ pub fn last_batch(conn: &Connection, lane: Lane) -> rusqlite::Result<Option<Batc
 }
 
 /// See [`crate::Backend::trim_batches`].
-pub fn trim_batches(conn: &Connection, lane: Lane, awaited: &[Path]) -> Result<u64, SqlError> {
+pub fn trim_batches(conn: &Connection, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, SqlError> {
     last_batch(conn, lane)?.ok_or(SqlError::Fenced)?;
     let lane = int(lane.0);
-    let mut through = i64::MAX;
+    let mut through = int(released.0);
     for path in awaited {
         let confirmed = conn
             .prepare_cached("SELECT batch FROM watermark WHERE lane = ?1 AND local = ?2 AND remote = ?3")?

@@ -179,7 +179,7 @@ fn apply(store: &mut dyn Backend, ops: &[Op]) -> Vec<String> {
             }
             Op::TrimBatches(lane, n) => {
                 let awaited: Vec<_> = PATHS[..*n].iter().map(|remote| Path::new(DOMAINS[0], *remote)).collect();
-                format!("{:?}", normalize(store.trim_batches(at(*lane), &awaited)))
+                format!("{:?}", normalize(store.trim_batches(at(*lane), Batch(u64::MAX), &awaited)))
             }
         });
     }

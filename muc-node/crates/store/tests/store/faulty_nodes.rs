@@ -52,8 +52,8 @@ impl Backend for Shared {
     fn resolve(&mut self, lane: Lane, known: Batch) -> Result<Resolved, StoreError> {
         Ok(self.faulty().durable().resolve(lane, known))
     }
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        self.change(|model| model.trim_batches(lane, awaited))
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        self.change(|model| model.trim_batches(lane, released, awaited))
     }
 }
 

@@ -170,7 +170,7 @@ impl World {
             Op::Forget(node) => {
                 let (node, lanes) = (self.node(node)?, self.store.durable().lanes());
                 let open = lanes.iter().find(|row| row.open)?.lane;
-                self.change(|model, _| model.trim_batches(open, &[])).unwrap();
+                self.change(|model, _| model.trim_batches(open, Batch(u64::MAX), &[])).unwrap();
                 self.change(|model, _| model.forget(node));
             }
             Op::Write(node, shard) => {

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use warren_model::backlog::BacklogLimits;
 use warren_model::{
-    Completion, Direction, Epoch, LogKind, LogRow, PeeringRow, PeeringState, Retention, RoomId, Row, Seq, Shard, UnixMs,
+    Batch, Completion, Direction, Epoch, LogKind, LogRow, PeeringRow, PeeringState, Retention, RoomId, Row, Seq, Shard,
+    UnixMs,
 };
 use warren_store::conformance::rows::{NOW, message, peering, room, work};
 use warren_store::{
@@ -84,7 +85,7 @@ impl Store {
     /// Marks all committed log entries as delivered, as a node does once every remote domain has confirmed them.
     fn confirm_delivery(&self) {
         let lane = self.ownership.lane;
-        let task = move |backend: &mut dyn Backend| drop(backend.trim_batches(lane, &[]));
+        let task = move |backend: &mut dyn Backend| drop(backend.trim_batches(lane, Batch(u64::MAX), &[]));
         self.submitter.run(Box::new(task)).unwrap();
     }
 

@@ -101,7 +101,7 @@ fn housekeeping_runs_between_commits() {
     (1..=9).for_each(|_| drop(completions.recv_timeout(TIMEOUT).unwrap()));
     let (send, trimmed) = channel();
     let task = Box::new(move |backend: &mut dyn Backend| {
-        send.send(backend.trim_batches(ownership.lane, &[])).unwrap();
+        send.send(backend.trim_batches(ownership.lane, Batch(u64::MAX), &[])).unwrap();
     });
     submitter.run(task).unwrap();
     assert!(matches!(trimmed.recv_timeout(TIMEOUT), Ok(Ok(1..))));
@@ -167,8 +167,8 @@ impl Backend for Lossy {
             _ => self.inner.resolve(lane, known),
         }
     }
-    fn trim_batches(&mut self, lane: Lane, awaited: &[Path]) -> Result<u64, CommitError> {
-        self.inner.trim_batches(lane, awaited)
+    fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
+        self.inner.trim_batches(lane, released, awaited)
     }
 }
 

@@ -164,7 +164,7 @@ fn apply(store: &mut dyn Backend, cluster: &mut dyn Cluster, ops: &[Op]) -> Vec<
             Op::Trim(lane) => {
                 let lanes = store.backlog().unwrap().lanes;
                 let Some(row) = lanes.get(lanes.len().wrapping_sub(1 + lane)) else { continue };
-                format!("{:?}", store.trim_batches(row.lane, &[]).map_err(drop))
+                format!("{:?}", store.trim_batches(row.lane, Batch(u64::MAX), &[]).map_err(drop))
             }
             Op::TakeOverStore(ahead) => format!("{:?}", store.take_over(Incarnation(99), now(*ahead)).unwrap()),
             Op::Write(lane, shard, correct) => {
