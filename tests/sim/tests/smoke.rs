@@ -192,6 +192,17 @@ fn messages_that_overtake_are_logged_once_on_each_site() {
     assert!(overtakings > 0);
 }
 
+#[test]
+fn rare_races_with_delivery_status_pass() {
+    for (seed, race) in [
+        (1_800_800_092, "a node crashes after a user has joined during a store outage"),
+        (1_800_901_330, "the primary relays a replica's message, and its store then loses it"),
+    ] {
+        let violations = run_plan(Plan::with_tree(seed).with_delivery(), None, false).violations;
+        assert!(violations.is_empty(), "{race}: {violations:?}");
+    }
+}
+
 fn assert_slow_tree_passes(seed: u64) {
     let outcome = run_plan(Plan::with_tree(seed).with_link(LinkProfile::Slow).with_delivery(), None, false);
     assert!(outcome.violations.is_empty(), "seed {seed} with --tree --link slow --delivery: {:?}", outcome.violations);

@@ -6,7 +6,7 @@ use warren_model::Role;
 use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::downstream::peer_occupant_jid;
-use super::{Topology, attachments};
+use super::{Topology, attachments, wire};
 use crate::payload::{Leave, Message, RoleChange};
 use crate::render::{Item, delay, status_bytes};
 use crate::state::{DecodedRow, Occupants, RoomInfo, RoomView};
@@ -23,7 +23,7 @@ pub(super) fn message(
     let info = topology.info;
     let (content, fmuc) = attachments::for_peer(topology, peer, &message.content, &message.files, fmuc);
     let (row, origin) = (&logged.row, message.origin.as_ref().unwrap_or(info.jid()));
-    let written = message.written_at.map(|at| El::ns("written", ns::WARREN_FMUC).attr("t", at.to_string()));
+    let written = message.written_at.map(wire::written_element);
     let mut writer = StanzaWriter::new(MessageType::Groupchat)
         .from(if row.nick.is_empty() { info.jid().to_string() } else { info.occupant_jid(&row.nick) })
         .id(message.id.as_deref())

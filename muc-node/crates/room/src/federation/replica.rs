@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq};
+use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq, UnixMs};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
 use super::attachments::{self, FileSource};
@@ -258,7 +258,11 @@ impl Federation<'_> {
             let mut fmuc = wire::user_element(author);
             let previous_id = last.replace(message.id.clone());
             if warren {
-                fmuc = fmuc.child(El::ns("s", ns::WARREN_FMUC).attr_opt("p", previous_id));
+                let (time, corrected) = self.times_for_primary(primary, message);
+                let s = El::ns("s", ns::WARREN_FMUC)
+                    .attr_opt("p", previous_id)
+                    .attr_opt("t", time.map(|time| time.to_string()));
+                fmuc = fmuc.child(s).children(corrected.map(wire::written_element));
             }
             let content =
                 message.stanza.content.filter(|child| child.ns != ns::FMUC && !child.is("stanza-id", ns::SID));
@@ -283,6 +287,22 @@ impl Federation<'_> {
             message.sent_at = Some(self.now.mono);
         }
         (self.room.federation.replica.pending, self.room.federation.replica.last_sent_id) = (pending, last);
+    }
+
+    /// The time at which the author's room received `message`, and that time on this site's clock if the two differ.
+    /// Every copy carries them, so a primary whose store has lost the first copy logs the next with the same time.
+    ///
+    /// The primary uses the time of arrival for a subject, because that time orders the subjects. So does a primary
+    /// that cannot correct a wrong clock.
+    fn times_for_primary(&self, primary: &BareJid, message: &PendingMessage) -> (Option<UnixMs>, Option<UnixMs>) {
+        let corrects_clocks =
+            self.room.federation.peering(primary).is_some_and(|peering| peering.extensions.time.is_some());
+        if message.kind == LogKind::Subject || !corrects_clocks {
+            return (None, None);
+        }
+        let Some(downstream) = &message.downstream else { return (Some(message.queued_at.wall), None) };
+        let fmuc = Fmuc::read(&message.stanza.content).unwrap_or_default();
+        (fmuc.t, self.local_written_at(downstream, &fmuc))
     }
 
     /// Shows all pending messages to the occupants without waiting for the primary to confirm them. The primary

@@ -372,6 +372,11 @@ pub(super) fn stanza_id(content: &Content, peer: &BareJid) -> Option<(BareJid, B
     last
 }
 
+/// The time of a message on this site's clock.
+pub(super) fn written_element(time: UnixMs) -> El {
+    El::ns("written", ns::WARREN_FMUC).attr("t", time.to_string())
+}
+
 /// Returns the timestamp of a delayed stanza, in the format of XEP-0203 or that of the listings in XEP-0289.
 pub(super) fn delay_stamp(content: &Content) -> Option<UnixMs> {
     content

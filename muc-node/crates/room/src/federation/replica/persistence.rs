@@ -34,6 +34,7 @@ impl Federation<'_> {
             jid: Some(&pending.user),
             nick: &pending.nick,
             id: Some(pending.id.clone()),
+            sent_at: Some(pending.queued_at.wall),
             ..Entry::new(LogKind::Waiting, Payload::Waiting(Some(to_payload(pending))))
         };
         self.room.append(entry).row.clone()
@@ -134,7 +135,7 @@ impl Federation<'_> {
             downstream: None,
             origin: self.room.info.jid().clone(),
             id,
-            queued_at: Now { wall: row.at, ..self.now },
+            queued_at: Now { wall: row.sent_at, ..self.now },
             sent_at: Some(self.now.mono),
             row: Some(row),
         };
