@@ -197,6 +197,7 @@ fn rare_races_with_delivery_status_pass() {
     for (seed, race) in [
         (1_800_800_092, "a node crashes after a user has joined during a store outage"),
         (1_800_901_330, "the primary relays a replica's message, and its store then loses it"),
+        (1_801_100_162, "a replica shows a message by itself after a request for its status"),
     ] {
         let violations = run_plan(Plan::with_tree(seed).with_delivery(), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");

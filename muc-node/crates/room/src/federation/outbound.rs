@@ -22,6 +22,7 @@ impl Federation<'_> {
     /// Sends a new log entry to every peer that is connected and up to date, except the peer that it came from.
     pub(crate) fn federate_row(&mut self, logged: &Arc<DecodedRow>) {
         self.room.federation.record_own_message_id(logged, &self.room.info);
+        self.room.federation.status.on_logged(logged);
         if self.room.federation.has_peers() {
             self.room.federation.outages.outgoing.record(logged);
         }

@@ -140,6 +140,11 @@ impl DeliveryStatus {
         }
     }
 
+    /// Updates the lookup of a message whose status was requested before it was logged.
+    pub(super) fn on_logged(&mut self, logged: &DecodedRow) {
+        self.messages.on_logged(logged);
+    }
+
     /// Stores the peer's watermark, because the peer can no longer be asked.
     pub(super) fn on_disconnected(&mut self, peer: &BareJid, outbox: &mut Outbox) {
         if let Some(status) = self.peers.get_mut(peer) {
@@ -219,7 +224,6 @@ impl Federation<'_> {
 
     /// Called for each message that is logged from a peer.
     pub(super) fn record_arrival(&mut self, logged: &DecodedRow) {
-        self.room.federation.status.messages.on_arrival(logged);
         if messages::is_placeholder(logged) {
             self.record_refused_id(logged.row.id.as_deref());
         }

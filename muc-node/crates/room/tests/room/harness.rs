@@ -10,7 +10,7 @@ use warren_model::{
     Epoch, Generation, Lane, LogKind, LogRow, Now, PeerConfig, PeerRooms, Query, QueryResult, RoomConfig, RoomInstance,
     RoomWrite, Row, Secret, Seq, Shard, UnixMs, Vouch, WriteId,
 };
-use warren_room::command::{EraseStep, Response, RoomCommand};
+use warren_room::command::{self, EraseStep, Response, RoomCommand};
 use warren_room::ids::Keys;
 use warren_room::{Effect, HISTORY_WINDOW, Input, NewRoom, ReadId, Room, Site};
 use warren_store::{Incarnation, Model, Work};
@@ -130,10 +130,15 @@ impl RoomHarness {
         if let Some(QueryResult::Log(page)) = step.query().map(|query| self.store.run_query(&query)) {
             step.set_page(page);
         }
+        self.command(&RoomCommand::Erase(Box::new(step))).unwrap()
+    }
+
+    /// Executes an administrator's command, and leaves its reads pending.
+    pub fn command(&mut self, command: &RoomCommand) -> Result<(Response, Effects), command::Error> {
         let mut effects = Vec::new();
-        let response = self.room.execute(&RoomCommand::Erase(Box::new(step)), self.now, &mut effects).unwrap();
+        let response = self.room.execute(command, self.now, &mut effects);
         self.execute(&effects);
-        (response, effects.into())
+        Ok((response?, effects.into()))
     }
 
     /// Advances the monotonic clock and the wall clock, and runs each timer when it is due.

@@ -26,7 +26,7 @@ mod properties;
 mod remote_occupants;
 mod repeats;
 mod replay;
-mod replica_times;
+mod replicas;
 mod resource_limits;
 mod resync;
 mod service_settings;

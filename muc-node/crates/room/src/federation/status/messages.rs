@@ -159,8 +159,10 @@ impl Messages {
         self.wanted.retain(|id, wanted| now < wanted.requested_at + if is_watched(id) { WANTED_TTL } else { POLL_TTL });
     }
 
-    pub(super) fn on_arrival(&mut self, logged: &DecodedRow) {
-        if let Some(wanted) = logged.row.id.as_ref().and_then(|id| self.wanted.get_mut(id)) {
+    pub(super) fn on_logged(&mut self, logged: &DecodedRow) {
+        if logged.row.kind == LogKind::Message
+            && let Some(wanted) = logged.row.id.as_ref().and_then(|id| self.wanted.get_mut(id))
+        {
             wanted.lookup = Lookup::of(logged);
         }
     }

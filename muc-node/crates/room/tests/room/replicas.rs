@@ -1,4 +1,4 @@
-//! A message that replicas forward to their primary has the time at which its author's room received it.
+//! The time and the delivery status of a message that replicas forward to their primary.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use jid::BareJid;
 use warren_model::{
     FederationConfig, LogKind, Now, OutagePolicy, PeerConfig, RoomConfig, RoomInstance, Secret, UnixMs, Uplink, Vouch,
 };
+use warren_room::command::{Response, RoomCommand};
 use warren_room::{Effect, NewRoom, Site};
 use warren_xmpp::broadcast::Output;
 
@@ -35,10 +36,10 @@ struct Replicas {
 }
 
 impl Replicas {
-    fn new(ship_clock: UnixMs) -> Self {
+    fn new(policy: OutagePolicy, ship_clock: UnixMs) -> Self {
         let mut sites = Self::default();
         for (at, seed) in ALL.into_iter().zip(1_u8..) {
-            let replica = Some(OutagePolicy::Refuse);
+            let replica = Some(policy);
             let uplink = (at != PRIMARY).then(|| Uplink { replica, ..Uplink::to(address(at + 1)) });
             let federation = Some(FederationConfig { uplink, ..FederationConfig::default() });
             let room = declared(address(at).as_str(), RoomConfig { federation, ..RoomConfig::default() });
@@ -91,7 +92,7 @@ impl Replicas {
 #[test]
 fn first_copy_and_resent_copy_have_the_same_time() {
     for (author, is_lost) in [(HUB, true), (HUB, false), (SHIP, true), (SHIP, false)] {
-        let mut sites = Replicas::new(NOW.wall);
+        let mut sites = Replicas::new(OutagePolicy::Refuse, NOW.wall);
         let written_at = sites.rooms[author].now.wall;
         let first_copy = sites.rooms[author].send_message(&user(author), BODY);
         sites.wait(2);
@@ -105,7 +106,7 @@ fn first_copy_and_resent_copy_have_the_same_time() {
 
 #[test]
 fn pending_message_keeps_its_time_through_restarts() {
-    let mut sites = Replicas::new(NOW.wall);
+    let mut sites = Replicas::new(OutagePolicy::Refuse, NOW.wall);
     let ship = &mut sites.rooms[SHIP];
     let written_at = ship.now.wall;
     ship.send_message(&user(SHIP), BODY);
@@ -121,10 +122,24 @@ fn pending_message_keeps_its_time_through_restarts() {
 #[test]
 fn wrong_clock_of_a_replica_makes_no_message_look_delayed() {
     for offset_ms in [-600_000, 60_000, 600_000] {
-        let mut sites = Replicas::new(UnixMs(NOW.wall.0.saturating_add_signed(offset_ms)));
+        let mut sites = Replicas::new(OutagePolicy::Refuse, UnixMs(NOW.wall.0.saturating_add_signed(offset_ms)));
         let sent = sites.rooms[SHIP].send_message(&user(SHIP), BODY);
         sites.deliver(sent);
         assert_eq!(sites.shown.len(), ALL.len());
         assert!(!sites.shown.concat().contains("<delay"), "{offset_ms}: {:?}", sites.shown);
     }
+}
+
+#[test]
+fn status_that_was_requested_too_early_finds_a_message_that_the_replica_shows_by_itself() {
+    let mut sites = Replicas::new(OutagePolicy::Continue, NOW.wall);
+    let ship = &mut sites.rooms[SHIP];
+    let id = ship.send_message(&user(SHIP), BODY).log_rows().remove(0).id;
+    let status = RoomCommand::Delivery(id.map(String::from));
+    ship.command(&status).unwrap();
+    ship.complete_reads();
+    assert!(ship.command(&status).is_err());
+    ship.advance(Duration::from_secs(40));
+    let (response, _) = ship.command(&status).unwrap();
+    assert!(matches!(response, Response::Delivery { report: Some(report), .. } if report.local.is_stored()));
 }
