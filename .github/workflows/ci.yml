@@ -64,11 +64,15 @@ jobs:
 
   simulator-trees:
     if: github.event_name == 'schedule'
+    strategy:
+      fail-fast: false
+      matrix:
+        options: [SEEDS=10000, SEEDS=3000 SIM_DELIVERY=1, SEEDS=3000 SIM_FILES=1]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: make sim SIM_TREE=1 SEEDS=10000 FROM="$(date +%s)000"
+      - run: make sim SIM_TREE=1 ${{ matrix.options }} FROM="$(date +%s)000"
 
   long:
     if: github.event_name == 'schedule'
