@@ -60,6 +60,8 @@ test-build:
 	$(TEST) --no-run
 	$(BUILD)
 
+# Many tests wait for a process or a timer, so two run on each core.
+test: export RUST_TEST_THREADS ?= $(shell expr 2 \* "$$(getconf _NPROCESSORS_ONLN)")
 test: test-build ## Run the tests that need only Rust, make and a C compiler
 	$(TEST) --no-fail-fast -- --skip system::
 
