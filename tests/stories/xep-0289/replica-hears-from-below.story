@@ -22,7 +22,7 @@ hamlet sends
   <message type='groupchat' to='elsinore@talk.denmark.lit' id='m1'><body>To be</body></message>
 denmark sends wonderland
   <message type='groupchat' from='elsinore@talk.denmark.lit/Hamlet' to='rabbithole@rooms.wonderland.lit' id='m1'><body>To be</body>
-    <fmuc xmlns='http://isode.com/protocol/fmuc' from='hamlet@denmark.lit/castle'><s xmlns='urn:warren:fmuc:0'/></fmuc>
+    <fmuc xmlns='http://isode.com/protocol/fmuc' from='hamlet@denmark.lit/castle'><s xmlns='urn:warren:fmuc:0' t='{written}'/></fmuc>
     <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{said}'/></message>
 swallow
 # Only the id of the copy is used, and its body is ignored.
