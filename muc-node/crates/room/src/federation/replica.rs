@@ -292,8 +292,8 @@ impl Federation<'_> {
     /// The time at which the author's room received `message`, and that time on this site's clock if the two differ.
     /// Every copy carries them, so a primary whose store has lost the first copy logs the next with the same time.
     ///
-    /// The primary uses the time of arrival for a subject, because that time orders the subjects. So does a primary
-    /// that cannot correct a wrong clock.
+    /// Both are `None` for a subject, because the primary orders new subjects by their arrival. They are also `None` if
+    /// the primary cannot correct a wrong clock, which would make new messages look delayed.
     fn times_for_primary(&self, primary: &BareJid, message: &PendingMessage) -> (Option<UnixMs>, Option<UnixMs>) {
         let corrects_clocks =
             self.room.federation.peering(primary).is_some_and(|peering| peering.extensions.time.is_some());
