@@ -1,36 +1,17 @@
 //! Messages with files in a chain of three sites. The links drop the transfers, so a test decides when a file arrives.
 
-use std::collections::VecDeque;
-use std::time::Duration;
-
 use jid::BareJid;
 use warren_model::files::{Blob, FileChange, FileId, FileQuery, FileRow, FileState, Manifest, Variant};
-use warren_model::{
-    FederationConfig, FilesConfig, OutagePolicy, PeerConfig, Query, QueryResult, RoomConfig, RoomInstance, Row, Secret,
-    Seq, Uplink, Vouch,
-};
+use warren_model::{FilesConfig, OutagePolicy, Query, QueryResult, Row, Secret, Seq};
 use warren_room::search::SearchText;
 use warren_room::store_tools::digest;
-use warren_room::{Effect, Input, NewRoom, Site};
-use warren_xmpp::broadcast::{Output, PeerClass};
+use warren_room::{Input, Site};
 use warren_xmpp::{Content, Stanza, ns};
 
-use crate::harness::{Effects, NOW, RoomHarness, declared, incoming, peer, site};
+use crate::harness::{Effects, NOW, RoomHarness, peer};
+use crate::three_sites::{ALL, Chain, HUB, SHIP, SHORE, address, site_config, user};
 
-/// Each site joins the next one.
-const SHIP: usize = 0;
-const HUB: usize = 1;
-const SHORE: usize = 2;
-const ALL: [usize; 3] = [SHIP, HUB, SHORE];
 const BASES: [&str; 3] = ["https://ship.lit", "https://chat.hub.example:8443", "http://s.lit"];
-
-fn address(at: usize) -> BareJid {
-    format!("ops@rooms.s{at}.lit").parse().unwrap()
-}
-
-fn user(at: usize) -> String {
-    format!("user@s{at}.lit/r")
-}
 
 fn uploader() -> BareJid {
     "user@s0.lit".parse().unwrap()
@@ -67,73 +48,15 @@ fn captioned(at: usize) -> String {
 }
 
 fn config_of(at: usize) -> Site {
-    let peers = ALL.into_iter().filter(|to| to.abs_diff(at) == 1);
-    let peers = peers.map(|to| PeerConfig { vouch: Vouch::Any, ..peer(address(to).domain().as_str(), &[]) });
-    Site {
-        home_domains: [format!("s{at}.lit").into()].into(),
-        files: Some(FilesConfig::new(BASES[at])),
-        ..site(address(at).domain().as_str(), peers)
-    }
-}
-
-#[derive(Default)]
-struct Chain {
-    rooms: Vec<RoomHarness>,
-    in_transit: VecDeque<(usize, String)>,
-    /// What each site has sent to users.
-    shown: [String; 3],
-    drops_ordered: bool,
+    Site { files: Some(FilesConfig::new(BASES[at])), ..site_config(at) }
 }
 
 impl Chain {
-    fn new(replica: Option<OutagePolicy>) -> Self {
-        let mut chain = Self::default();
-        for (at, seed) in ALL.into_iter().zip(1_u8..) {
-            let uplink = (at != SHORE).then(|| Uplink { replica, ..Uplink::to(address(at + 1)) });
-            let federation = Some(FederationConfig { uplink, ..FederationConfig::default() });
-            let room = declared(address(at).as_str(), RoomConfig { federation, ..RoomConfig::default() });
-            let room = NewRoom { instance: RoomInstance(u128::from(seed) << 100), secret: Secret([seed; 32]), ..room };
-            chain.rooms.push(RoomHarness::create(room, config_of(at), NOW));
-        }
+    fn with_upload(replica: Option<OutagePolicy>) -> Self {
+        let mut chain = Self::new(replica, config_of, NOW.wall);
         let manifest = Manifest { original: Blob::of(b"data"), ..Manifest::default() };
         chain.rooms[SHIP].store.upload(id(0), &uploader(), manifest, &[(Variant::Original, b"data")]);
-        for at in [SHORE, HUB, SHIP] {
-            chain.act(at, |room| room.join(&user(at), &format!("user{at}")));
-        }
-        chain.wait(5);
         chain
-    }
-
-    fn collect(&mut self, from: usize, effects: &Effects) {
-        for effect in effects.iter() {
-            match effect {
-                Effect::Out(Output::Peer { class: PeerClass::Ordered, .. }) if self.drops_ordered => {}
-                Effect::Out(Output::Peer { peer, class, bytes }) if !class.is_file() => {
-                    let to = ALL.into_iter().find(|to| address(*to) == *peer).unwrap();
-                    self.in_transit.push_back((to, String::from_utf8_lossy(bytes).into_owned()));
-                }
-                _ => {}
-            }
-        }
-        for broadcast in effects.broadcasts() {
-            self.shown[from] += str::from_utf8(&broadcast.variants.plain.to(&uploader())).unwrap();
-        }
-        self.shown[from] += &effects.sent().concat();
-    }
-
-    fn act(&mut self, at: usize, input: impl FnOnce(&mut RoomHarness) -> Effects) {
-        let effects = input(&mut self.rooms[at]);
-        self.collect(at, &effects);
-        while let Some((to, xml)) = self.in_transit.pop_front() {
-            let effects = self.rooms[to].handle(incoming(&xml));
-            self.collect(to, &effects);
-        }
-    }
-
-    fn wait(&mut self, seconds: usize) {
-        for at in ALL.repeat(seconds) {
-            self.act(at, |room| room.advance(Duration::from_secs(1)));
-        }
     }
 
     fn configure(&mut self, at: usize, site: Site) {
@@ -178,7 +101,7 @@ fn each_site_rewrites_links_and_offsets_on_output_only() {
     let sfs = |at| format!("<file-sharing xmlns='urn:xmpp:sfs:0'><url-data target='{}'/></file-sharing>", url(at));
     let forms: [fn(usize) -> String; 5] = [body, oob, only_oob, sfs, captioned];
     for form in forms {
-        let mut chain = Chain::new(None);
+        let mut chain = Chain::with_upload(None);
         chain.post(&form(SHIP));
         chain.expect_everywhere(form);
         assert!(chain.rooms[SHORE].log_contains(&form(SHIP)) && !chain.rooms[SHORE].log_contains(BASES[SHORE]));
@@ -189,7 +112,7 @@ fn each_site_rewrites_links_and_offsets_on_output_only() {
 
 #[test]
 fn notification_history_archive_and_replay_link_to_the_local_copy() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     let mut config = chain.rooms[SHORE].room.config().clone();
     config.affiliations.insert("bob@s2.lit".parse().unwrap(), warren_model::Affiliation::Member);
     chain.act(SHORE, |room| room.declare(config));
@@ -211,7 +134,7 @@ fn notification_history_archive_and_replay_link_to_the_local_copy() {
 
 #[test]
 fn search_finds_the_name_and_the_caption_but_not_the_rest_of_the_link() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     chain.post(&captioned(SHIP));
     let finds = |text| chain.rooms[SHORE].log().iter().any(|row| SearchText::parse(text).unwrap().matches(row));
     assert_eq!(["chart", "koln.png", "bob", "files", "ship"].map(finds), [true, true, true, false, false]);
@@ -219,7 +142,7 @@ fn search_finds_the_name_and_the_caption_but_not_the_rest_of_the_link() {
 
 #[test]
 fn another_users_paste_and_forged_element_attach_nothing() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     chain.act(SHIP, |room| room.join("eve@s0.lit/r", "Eve"));
     chain.act(SHIP, |room| room.send_message("eve@s0.lit/r", &(body(SHIP) + &marker(SHIP))));
     for at in ALL {
@@ -230,7 +153,7 @@ fn another_users_paste_and_forged_element_attach_nothing() {
 
 #[test]
 fn repeat_and_correction_keep_the_file_and_a_retraction_ends_it() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     let original = format!("{}<origin-id xmlns='{}' id='o'/>", body(SHIP), ns::SID);
     chain.post(&original);
     let positions = ALL.map(|at| chain.file(at).unwrap().seq);
@@ -252,7 +175,7 @@ fn repeat_and_correction_keep_the_file_and_a_retraction_ends_it() {
 fn message_with_too_many_files_or_links_stays_plain_and_warns() {
     let files: Vec<_> = (0..17).map(|number| format!("{}/files/{}/a", BASES[SHIP], id(number))).collect();
     for links in [files, vec![url(SHIP); 65]] {
-        let mut chain = Chain::new(None);
+        let mut chain = Chain::with_upload(None);
         chain.post(&format!("<body>{}</body>", links.join(" ")));
         chain.expect(SHIP, &["sent only as a link"]);
         chain.expect(HUB, &[&links.join(" ")]);
@@ -262,7 +185,7 @@ fn message_with_too_many_files_or_links_stays_plain_and_warns() {
 
 #[test]
 fn links_in_namespaces_and_bad_offsets_leave_the_stanza_well_formed() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     let prefixed = format!("<x xmlns='urn:x' xmlns:a='{}' xmlns:b='{}' a:k='1' b:k='2'/>", url(SHIP), url(SHORE));
     let reference = format!("<reference xmlns='{}' begin='-1' end='{}'/>", ns::REFERENCE, usize::MAX);
     chain.post(&[body(SHIP), prefixed, reference.clone()].concat());
@@ -271,11 +194,11 @@ fn links_in_namespaces_and_bad_offsets_leave_the_stanza_well_formed() {
 
 #[test]
 fn replicas_take_a_reflected_file_from_the_authors_side() {
-    let mut chain = Chain::new(Some(OutagePolicy::Refuse));
+    let mut chain = Chain::with_upload(Some(OutagePolicy::Refuse));
     chain.post(&body(SHIP));
     chain.expect_everywhere(body);
 
-    let mut chain = Chain::new(Some(OutagePolicy::Refuse));
+    let mut chain = Chain::with_upload(Some(OutagePolicy::Refuse));
     chain.configure(SHORE, Site { files: None, ..config_of(SHORE) });
     chain.post(&captioned(SHIP));
     for (at, copy) in [(SHIP, SHIP), (HUB, HUB), (SHORE, HUB)] {
@@ -286,7 +209,7 @@ fn replicas_take_a_reflected_file_from_the_authors_side() {
 
 #[test]
 fn replica_that_continues_in_an_outage_attaches_the_file() {
-    let mut chain = Chain::new(Some(OutagePolicy::Continue));
+    let mut chain = Chain::with_upload(Some(OutagePolicy::Continue));
     chain.drops_ordered = true;
     chain.post(&body(SHIP));
     chain.wait(120);
@@ -298,7 +221,7 @@ fn replica_that_continues_in_an_outage_attaches_the_file() {
 
 #[test]
 fn early_copy_announces_its_file() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     chain.drops_ordered = true;
     for _ in 0..150 {
         chain.post("<body>routine</body>");
@@ -309,7 +232,7 @@ fn early_copy_announces_its_file() {
 
 #[test]
 fn held_message_announces_its_file_only_when_it_is_published() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     let mut strict = config_of(SHORE);
     strict.peers.insert("rooms.s1.lit".into(), peer("rooms.s1.lit", &["s1.lit"]));
     chain.configure(SHORE, strict);
@@ -321,7 +244,7 @@ fn held_message_announces_its_file_only_when_it_is_published() {
 
 #[test]
 fn site_with_an_older_node_gets_links_until_that_node_has_left() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     chain.configure(HUB, Site { has_older_nodes: true, ..config_of(HUB) });
     chain.post(&body(SHIP));
     for at in [HUB, SHORE] {
@@ -335,7 +258,7 @@ fn site_with_an_older_node_gets_links_until_that_node_has_left() {
 
 #[test]
 fn offer_that_changes_during_a_join_is_negotiated_again() {
-    let mut chain = Chain::new(None);
+    let mut chain = Chain::with_upload(None);
     let join = chain.rooms[SHIP].handle(Input::Site(Site { has_older_nodes: true, ..config_of(SHIP) }.into()));
     chain.collect(SHIP, &join);
     chain.configure(SHIP, config_of(SHIP));
@@ -352,7 +275,7 @@ fn delivery_status_says_why_a_site_lacks_the_file() {
         (Some(FileState::Complete), ""),
         (None, " file='link'"),
     ] {
-        let mut chain = Chain::new(None);
+        let mut chain = Chain::with_upload(None);
         chain.configure(SHORE, Site { files: state.and(config_of(SHORE).files), ..config_of(SHORE) });
         chain.post(&body(SHIP));
         chain.rooms[SHORE].commit(state.map(|state| Row::File(id(0), FileChange::State(state))).into_iter().collect());

@@ -30,3 +30,4 @@ mod replicas;
 mod resource_limits;
 mod resync;
 mod service_settings;
+mod three_sites;
