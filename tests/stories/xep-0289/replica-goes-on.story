@@ -14,7 +14,8 @@ hamlet sends
 time 30s
 hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/Hamlet' id='m1'><body>To be</body>
-    <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/></message>
+    <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/>
+    <delay xmlns='urn:xmpp:delay' from='elsinore@talk.denmark.lit' stamp='{t1}'/></message>
 hamlet sends
   <message type='groupchat' to='elsinore@talk.denmark.lit' id='m2'><body>or not</body></message>
 hamlet receives

@@ -1,5 +1,6 @@
 //! Checks the rooms' subjects and the timestamps of their messages.
 
+use super::users::MAX_PEER_CLOCK_SKEW_MS;
 use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History, MessageKind};
 use crate::stanza::parse_token;
@@ -11,6 +12,9 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
         check_timestamps(history, site, findings);
         if let Some(upstream) = history.tree.upstream(site) {
             check_convergence(history, [upstream, site], findings);
+            if history.is_replica(site) {
+                check_replica_times(history, [upstream, site], findings);
+            }
         }
     }
 }
@@ -76,11 +80,26 @@ fn check_timestamps(history: &History, site: usize, findings: &mut Findings) {
         let Some(first) = message.arrivals.first() else { continue };
         let earliest = (START_UNIX_MS + first.at / 1000).saturating_add_signed(state.clock_skew.0);
         let latest = (START_UNIX_MS + history.end / 1000).saturating_add_signed(state.clock_skew.1);
-        // A replica dates a subject from when it began to wait for the primary.
-        let has_waited = history.is_replica(site) && matches!(entry.kind, EntryKind::Subject(_));
-        if entry.sent_at < earliest || entry.at > latest || entry.sent_at != entry.at && !has_waited {
+        // A replica dates an entry from when it began to wait for the primary.
+        let is_misdated = if history.is_replica(site) { entry.sent_at > latest } else { entry.sent_at != entry.at };
+        if entry.sent_at < earliest || entry.at > latest || is_misdated {
             let text = format!("m{token}, row {} of {}: {}", entry.seq, site_name(site), entry.at);
             findings.add("implausible timestamp", format!("{text}, expected between {earliest} and {latest}"));
+        }
+    }
+}
+
+/// Checks that a message which a replica has logged without its primary has the same time in both rooms.
+fn check_replica_times(history: &History, [primary, replica]: [usize; 2], findings: &mut Findings) {
+    let is_unreflected =
+        |entry: &&Entry| matches!(entry.kind, EntryKind::Message(_)) && !entry.remote && !entry.returned;
+    for entry in history.sites[replica].log.iter().filter(is_unreflected) {
+        let Some(copy) = history.sites[primary].log.iter().find(|copy| copy.id == entry.id) else { continue };
+        // The primary replaces a time that is too far in its future.
+        let was_clamped = entry.sent_at > copy.sent_at + MAX_PEER_CLOCK_SKEW_MS;
+        if copy.sent_at != entry.sent_at && !was_clamped {
+            let text = format!("row {} of {} has {}", entry.seq, site_name(replica), entry.sent_at);
+            findings.add("timestamp differs from primary", format!("{text}, the primary has {}", copy.sent_at));
         }
     }
 }

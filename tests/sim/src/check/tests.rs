@@ -222,6 +222,11 @@ fn detects_wrong_authors_nicks_and_timestamps() {
     assert_violates("wrong nick", |h| h.sites[0].log[3].nick = "hamlet".into());
     assert_violates("wrong nick", |h| h.sites[1].log[3].nick = "hamlet".into());
     assert_violates("timestamp differs from origin", |h| h.sites[1].log[3].sent_at += 1);
+    assert_violates("timestamp differs from primary", |h| {
+        h.replica = Some(OutagePolicy::Continue);
+        h.sites[1].log[3].remote = false;
+        h.sites[1].log[3].sent_at += 1;
+    });
     assert_violates("implausible timestamp", |h| h.sites[0].log[3].at += 1);
     assert_violates("delivered message differs from log", |h| h.receipts[3].nick = "hamlet".into());
     assert_violates("delivered message differs from log", |h| h.receipts[3].stamp = Some(0));

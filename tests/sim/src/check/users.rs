@@ -8,7 +8,7 @@ use crate::history::{AdminCommand, AdminRequest, Entry, EntryKind, History, Mess
 use crate::names::{homoglyph, is_malicious_peer_user};
 
 /// How far a peer's clock may be ahead (docs/limits.md).
-const MAX_PEER_CLOCK_SKEW_MS: u64 = 120_000;
+pub(super) const MAX_PEER_CLOCK_SKEW_MS: u64 = 120_000;
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
     let visits: Vec<_> = history.tree.sites().map(|site| Visits::from_log(&history.sites[site].log)).collect();

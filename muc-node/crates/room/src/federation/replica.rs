@@ -326,16 +326,17 @@ impl Federation<'_> {
             return self.reject_pending_message(&message, ErrorType::Wait, condition, DELIVERY_UNCONFIRMED);
         }
         let PendingMessage { stanza, kind, user, nick, downstream, id, row, queued_at, .. } = message;
+        // The primary may have logged the message while it was pending, so it keeps its time. A subject needs that time
+        // to lose against any subject that has replaced it there.
+        let sent_at = (row.is_some() || kind == LogKind::Subject).then_some(queued_at.wall);
         persistence::clear_pending_row(&mut self.room.outbox, row);
         if let Some(downstream) = downstream {
             let from = stanza.head.from.clone().unwrap_or_else(|| user.clone());
-            let attachments = Fmuc::read(&stanza.content).unwrap_or_default().attachments;
-            let fmuc = Fmuc { from: Some(user), attachments, ..Fmuc::default() };
+            let Fmuc { attachments, t, written_at, .. } = Fmuc::read(&stanza.content).unwrap_or_default();
+            let fmuc = Fmuc { from: Some(user), attachments, t, written_at, ..Fmuc::default() };
             return self.ingest_peer_message(&downstream, &from, &stanza, &fmuc, kind, false);
         }
         let nick = current_nick_of(&self.room.occupants, None, &user).unwrap_or(nick);
-        // The primary may have accepted a subject while it was pending. Any subject that replaced it there must win.
-        let sent_at = (kind == LogKind::Subject).then_some(queued_at.wall);
         let logged = message::log_local_message(
             self.room,
             (&stanza.head, &stanza.content),

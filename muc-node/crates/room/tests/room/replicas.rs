@@ -6,7 +6,7 @@ use warren_model::{LogKind, OutagePolicy, UnixMs};
 use warren_room::command::{Response, RoomCommand};
 
 use crate::harness::NOW;
-use crate::three_sites::{Chain, HUB, SHIP, site_config, user};
+use crate::three_sites::{Chain, HUB, SHIP, SHORE, site_config, user};
 
 const BODY: &str = "<body>position report</body>";
 
@@ -52,6 +52,46 @@ fn pending_message_keeps_its_time_through_restarts() {
     }
     sites.wait(60);
     assert_logged_with(&sites, written_at);
+}
+
+#[test]
+fn message_keeps_its_time_if_its_own_replica_stops_waiting() {
+    for (author, upstream) in [(HUB, SHORE), (SHIP, HUB)] {
+        assert_time_survives_lost_reflection(author, (upstream, author));
+    }
+}
+
+#[test]
+fn message_keeps_its_time_if_a_relaying_replica_stops_waiting() {
+    assert_time_survives_lost_reflection(SHIP, (SHORE, HUB));
+}
+
+fn assert_time_survives_lost_reflection(author: usize, cut_link: (usize, usize)) {
+    let mut sites = replicas(OutagePolicy::Continue, NOW.wall);
+    let written_at = sites.rooms[author].now.wall;
+    sites.filters.insert(cut_link, |_| None);
+    sites.act(author, |room| room.send_message(&user(author), BODY));
+    assert!(sites.shown[SHORE].contains(BODY) && !sites.shown[author].contains(BODY));
+    sites.wait(60);
+    assert_logged_with(&sites, written_at);
+    sites.filters.clear();
+    sites.wait(300);
+    assert_logged_with(&sites, written_at);
+}
+
+#[test]
+fn primary_that_corrects_no_clocks_dates_a_message_by_its_arrival() {
+    let mut sites = replicas(OutagePolicy::Refuse, NOW.wall);
+    let without_clock =
+        |xml: String| Some(if xml.contains("<resumed") { xml.replace(" t=", " unknown=") } else { xml });
+    sites.filters.insert((SHORE, HUB), without_clock);
+    sites.rooms[HUB].restart();
+    sites.rooms[HUB].complete_reads();
+    sites.wait(60);
+    let forwarded = sites.rooms[HUB].send_message(&user(HUB), BODY);
+    sites.wait(2);
+    sites.act(HUB, |_| forwarded);
+    assert_logged_with(&sites, sites.rooms[SHORE].now.wall);
 }
 
 #[test]

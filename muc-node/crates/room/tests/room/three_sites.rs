@@ -1,6 +1,6 @@
 //! A room on a chain of three sites, with one occupant on each. The links drop file transfers.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::BareJid;
@@ -32,6 +32,9 @@ pub fn site_config(at: usize) -> Site {
     Site { home_domains: [format!("s{at}.lit").into()].into(), ..site(address(at).domain().as_str(), peers) }
 }
 
+/// Changes or drops a stanza in transit.
+type Filter = fn(String) -> Option<String>;
+
 #[derive(Default)]
 pub struct Chain {
     pub rooms: Vec<RoomHarness>,
@@ -39,6 +42,8 @@ pub struct Chain {
     /// What each site has sent to users.
     pub shown: [String; 3],
     pub drops_ordered: bool,
+    /// The filters by sending and receiving site.
+    pub filters: BTreeMap<(usize, usize), Filter>,
 }
 
 impl Chain {
@@ -65,7 +70,8 @@ impl Chain {
                 Effect::Out(Output::Peer { class: PeerClass::Ordered, .. }) if self.drops_ordered => {}
                 Effect::Out(Output::Peer { peer, class, bytes }) if !class.is_file() => {
                     let to = ALL.into_iter().find(|to| address(*to) == *peer).unwrap();
-                    self.in_transit.push_back((to, String::from_utf8_lossy(bytes).into_owned()));
+                    let filter = self.filters.get(&(from, to)).copied().unwrap_or(Some);
+                    self.in_transit.extend(filter(String::from_utf8_lossy(bytes).into_owned()).map(|xml| (to, xml)));
                 }
                 _ => {}
             }
