@@ -86,6 +86,10 @@ impl Host for WebHost {
         Box::pin(actions::fetch_file(&self.api, room, id))
     }
 
+    fn set_started(&self) {
+        self.api.health().set_web_starting(false);
+    }
+
     fn set_listener_error(&self, protocol: &'static str, error: Option<String>) {
         self.api.health().observations().web().set_listener_error(protocol, error);
     }

@@ -39,6 +39,7 @@ pub struct Health {
     /// The node is ready even without its link.
     link_optional: AtomicBool,
     client_listeners_down: AtomicBool,
+    web_starting: AtomicBool,
     cut_off: AtomicBool,
     stopping: AtomicBool,
     /// The shards (groups of rooms) that this node owns.
@@ -104,6 +105,12 @@ impl Health {
         self.client_listeners_down.store(down, Ordering::Relaxed);
     }
 
+    /// Records whether the HTTP listeners have yet to try their ports. A port that is in use does not fail readiness,
+    /// because the node can still serve XMPP clients and peers.
+    pub fn set_web_starting(&self, starting: bool) {
+        self.web_starting.store(starting, Ordering::Relaxed);
+    }
+
     /// Records whether the node is ready even while it is not connected to the XMPP network.
     pub fn set_link_optional(&self, optional: bool) {
         self.link_optional.store(optional, Ordering::Relaxed);
@@ -162,6 +169,7 @@ impl Health {
             (&self.manifests, true, "manifests: not applied yet"),
             (link, true, "link: no stream to the XMPP server, and no way to a node that has one"),
             (&self.client_listeners_down, false, "clients: a listener is not open"),
+            (&self.web_starting, false, "web: not listening yet"),
             (&self.cut_off, false, "cluster: cut off from the database and the other nodes"),
             (&self.stopping, false, "stopping"),
         ];

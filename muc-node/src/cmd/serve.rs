@@ -301,6 +301,7 @@ async fn start_node(
     driver.set_first_call(first);
     driver.set_cluster(cluster);
     health.set_client_listeners_down(service.clients.is_some());
+    health.set_web_starting(service.clients.is_some());
     let c2s = C2s::start(&args.c2s, driver.hub(), health.clone(), metrics.clients())?;
     let (accounts, account_threads) = crate::account_host::start(&args.store, &driver.hub(), &c2s, &api.context())?;
     api.set_accounts(accounts.clone());

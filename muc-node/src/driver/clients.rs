@@ -34,6 +34,7 @@ impl Driver {
         let service = self.node.registry().service(self.node.domain());
         if self.link_options.is_some() && service.is_some_and(|service| service.clients.is_none()) {
             self.health.set_client_listeners_down(false);
+            self.health.set_web_starting(false);
         }
     }
 

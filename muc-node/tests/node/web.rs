@@ -9,6 +9,7 @@ mod extensions;
 mod files;
 mod guest_links;
 mod listener;
+mod readiness;
 mod site;
 mod webhooks;
 

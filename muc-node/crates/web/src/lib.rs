@@ -75,6 +75,8 @@ pub trait Host: Send + Sync {
     fn post<'a>(&'a self, room: &'a BareJid, post: Post) -> BoxFuture<'a, Result<PostOutcome, warren_admin::Error>>;
     /// Has a room fetch one of its files from the peer that announced it.
     fn fetch_file<'a>(&'a self, room: &'a BareJid, id: FileId) -> BoxFuture<'a, Result<(), warren_admin::Error>>;
+    /// Reports that each listener is open or has reported an error.
+    fn set_started(&self);
     /// Reports in the node's status why the listener for `protocol` is not open.
     fn set_listener_error(&self, protocol: &'static str, error: Option<String>);
     /// Reports in the node's status what is wrong with the company login.
@@ -203,9 +205,10 @@ impl Listeners {
         let mut tasks = JoinSet::new();
         for &(scheme, addr) in addresses {
             if let Some(addr) = addr {
-                tasks.spawn(listener::run(scheme, addr, receiver.clone()));
+                tasks.spawn(listener::open(scheme, addr, receiver.clone()));
             }
         }
+        receiver.borrow().services().host.set_started();
         tasks.spawn(oidc::refresh::monitor(receiver.clone()));
         Self { sites, tasks, refresher: tokio::spawn(oidc::refresh::run(receiver)) }
     }

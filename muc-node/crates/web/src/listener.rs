@@ -81,21 +81,30 @@ impl Transfer {
     }
 }
 
-/// Listens on `addr` until the future is dropped. Retries while the address cannot be bound.
-pub(super) async fn run(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver<Arc<Website>>) {
+/// Tries to bind `addr` before it returns. The future retries if that has failed, and listens until it is dropped.
+pub(super) fn open(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver<Arc<Website>>) -> impl Future<Output = ()> {
     let name = scheme.name();
     let host = sites.borrow().services().host.clone();
-    let listener = loop {
+    let bind = move || {
         let bound = warren_tls::bind(addr).and_then(TcpListener::from_std);
         let error = bound.as_ref().err().map(|error| format!("cannot listen for {name} on {addr}: {error}"));
         host.set_listener_error(name, error);
-        match bound {
-            Ok(listener) => break listener,
-            Err(_) => sleep(RETRY_INTERVAL).await,
-        }
+        bound
     };
-    tracing::info!(addr = %listener.local_addr().unwrap_or(addr), "the {name} listener is up");
+    let mut bound = bind();
+    async move {
+        loop {
+            if let Ok(listener) = bound {
+                tracing::info!(addr = %listener.local_addr().unwrap_or(addr), "the {name} listener is up");
+                return run(scheme, listener, sites).await;
+            }
+            sleep(RETRY_INTERVAL).await;
+            bound = bind();
+        }
+    }
+}
 
+async fn run(scheme: Scheme, listener: TcpListener, sites: watch::Receiver<Arc<Website>>) {
     let proxy_of = |peer: IpAddr| {
         let site = sites.borrow().clone();
         let config = &site.clients().proxy;
@@ -103,7 +112,7 @@ pub(super) async fn run(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver
     };
     let router = router::new();
     let handle = |socket, from| serve(scheme, socket, from, sites.clone(), router.clone());
-    accept(listener, name, MAX_CONNECTIONS, proxy_of, handle).await;
+    accept(listener, scheme.name(), MAX_CONNECTIONS, proxy_of, handle).await;
 }
 
 /// Passes each connection to `handle`, with the client's address. `proxy_of` returns the configuration for a peer that

@@ -176,8 +176,7 @@ async fn https_listener_serves_discovery_for_the_users_domain() {
         format!("--c2s-cert={}", pem.display()),
         format!("--c2s-key={}", pem.display()),
     ];
-    let site = WebSite::start("publicUrl: 'https://chat.example.test'", &flags.each_ref().map(String::as_str)).await;
-    site.node.wait_for_log("the HTTPS listener is up").await;
+    let _site = WebSite::start("publicUrl: 'https://chat.example.test'", &flags.each_ref().map(String::as_str)).await;
 
     let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
