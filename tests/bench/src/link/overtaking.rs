@@ -23,8 +23,6 @@ const SAMPLES: u32 = 7;
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(27);
 /// For this long, the backlog has the link to itself, and its rate is measured.
 const UNDISTURBED_TIME: Duration = Duration::from_mins(1);
-/// Longer than the acknowledgement timeout of a compact link with `HF`, so that the rooms resynchronise.
-const OUTAGE: Duration = Duration::from_secs(190);
 
 pub fn urgent() -> Result<Vec<Bound>> {
     let mut sites = connect(2, Profile::Hf, AT_300)?;
@@ -91,11 +89,11 @@ impl Backlog {
         Ok(Self { messages, to })
     }
 
+    /// The kernel keeps retransmitting the data of a closed connection. The messages are therefore posted after the
+    /// connection has ended, so that the first one arrives only when the rooms have resynchronised.
     fn post_during_outage(sites: &mut Sites, count: usize) -> Result<Self> {
-        let end = Instant::now() + OUTAGE;
-        sites.link().cut();
+        sites.disconnect(TIMEOUT)?;
         let backlog = Self::post(sites, HUB, SHIP, count)?;
-        sleep(end.saturating_duration_since(Instant::now()));
         sites.link().restore();
         Ok(backlog)
     }

@@ -23,6 +23,7 @@ const ADMIN_PORT: u16 = 9090;
 /// The time allowed for a step that does not involve the shaped link.
 const LOCAL_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+const METRICS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The value of `FederationPeer.spec.profile` at all sites.
 #[derive(Clone, Copy)]
@@ -61,7 +62,7 @@ struct Site {
     node: Child,
     server: Link,
     screen: Arc<Mutex<Screen>>,
-    _host: Host,
+    host: Host,
 }
 
 impl Site {
@@ -111,7 +112,7 @@ pub struct Sites {
     messages_sent: usize,
     started_at: Instant,
     _dns: Dns,
-    _runtime: Runtime,
+    runtime: Runtime,
     _dir: TempDir,
 }
 
@@ -142,7 +143,7 @@ impl Sites {
             let record = move |text: &str| recorder.lock().unwrap_or_else(PoisonError::into_inner).record(text);
             let node_addr = (host.addr(), S2S_PORT).into();
             let server = Link::s2s(listener, node_addr, cast.service, &Tls::new(&ca, cast.home)?, record)?;
-            sites.push(Site { node, server, screen, _host: host });
+            sites.push(Site { node, server, screen, host });
         }
         Ok(Self {
             members: sites,
@@ -151,7 +152,7 @@ impl Sites {
             messages_sent: 0,
             started_at,
             _dns: dns,
-            _runtime: runtime,
+            runtime,
             _dir: dir,
         })
     }
@@ -159,6 +160,21 @@ impl Sites {
     /// The link to site 1.
     pub fn link(&self) -> &ShapedLink {
         &self.links[0]
+    }
+
+    /// Cuts the link to site 1, and returns once site 0 has given up on its connection. The timeout for that depends on
+    /// the measured round trip.
+    pub fn disconnect(&mut self, timeout: Duration) -> Result<()> {
+        self.link().cut();
+        // An unacknowledged message starts the timeout sooner than a keepalive does.
+        self.send(0, Text::Prose)?;
+        let admin = (self.members[0].host.addr(), ADMIN_PORT).into();
+        let series = format!(r#"warren_peerings{{peer="{}",state="unreachable"}} 1"#, CASTS[1].service);
+        self.wait("site 1 is unreachable", timeout, || {
+            sleep(METRICS_INTERVAL);
+            let (_, metrics) = self.runtime.block_on(get(admin, "/metrics")).ok()?;
+            metrics.lines().any(|line| line == series).then_some(())
+        })
     }
 
     /// Joins the users of all sites. Returns the time from the start of the last node until each site shows all
