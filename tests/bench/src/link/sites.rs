@@ -162,11 +162,11 @@ impl Sites {
         &self.links[0]
     }
 
-    /// Cuts the link to site 1, and returns once site 0 has given up on its connection. The timeout for that depends on
-    /// the measured round trip.
+    /// Cuts the link to site 1, and waits until site 0 reports that site as unreachable. A fixed wait is unreliable,
+    /// because the node's acknowledgement timeout grows with the measured round trip.
     pub fn disconnect(&mut self, timeout: Duration) -> Result<()> {
         self.link().cut();
-        // An unacknowledged message starts the timeout sooner than a keepalive does.
+        // Start the acknowledgement timeout now, instead of at the next keepalive.
         self.send(0, Text::Prose)?;
         let admin = (self.members[0].host.addr(), ADMIN_PORT).into();
         let series = format!(r#"warren_peerings{{peer="{}",state="unreachable"}} 1"#, CASTS[1].service);
