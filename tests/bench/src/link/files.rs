@@ -20,8 +20,7 @@ const FILE_BYTES: u32 = 1_000_000;
 /// A message is sent each time that this much more of the file has arrived.
 const BYTES_PER_MESSAGE: usize = 25_000;
 const BYTES_PER_OUTAGE: u32 = 100_000;
-/// Longer than the acknowledgement timeout of a compact link with `Slow`, so that each outage ends the connection.
-const OUTAGE: Duration = Duration::from_secs(45);
+const MIN_OUTAGE: Duration = Duration::from_secs(45);
 /// Places a fault between two writes of the ship, so that received data is at risk.
 const FAULT_DELAY: Duration = Duration::from_secs(4);
 
@@ -83,9 +82,7 @@ pub fn through_outages() -> Result<Vec<Bound>> {
             if fault == outages / 2 {
                 pair.kill_and_restart_ship().await?;
             } else {
-                pair.link.cut();
-                sleep(OUTAGE).await;
-                pair.link.restore();
+                pair.interrupt_link(MIN_OUTAGE).await?;
             }
             let restored_at = Instant::now();
             let stored = pair.wait_for(&file, "original", 0).await?;

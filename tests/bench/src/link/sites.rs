@@ -162,19 +162,12 @@ impl Sites {
         &self.links[0]
     }
 
-    /// Cuts the link to site 1, and waits until site 0 reports that site as unreachable. A fixed wait is unreliable,
-    /// because the node's acknowledgement timeout grows with the measured round trip.
+    /// Cuts the link to site 1, and waits until site 0 has closed its connection.
     pub fn disconnect(&mut self, timeout: Duration) -> Result<()> {
         self.link().cut();
         // Start the acknowledgement timeout now, instead of at the next keepalive.
         self.send(0, Text::Prose)?;
-        let admin = (self.members[0].host.addr(), ADMIN_PORT).into();
-        let series = format!(r#"warren_peerings{{peer="{}",state="unreachable"}} 1"#, CASTS[1].service);
-        self.wait("site 1 is unreachable", timeout, || {
-            sleep(METRICS_INTERVAL);
-            let (_, metrics) = self.runtime.block_on(get(admin, "/metrics")).ok()?;
-            metrics.lines().any(|line| line == series).then_some(())
-        })
+        self.runtime.block_on(wait_until_disconnected(&self.members[0].host, timeout)).with_context(|| self.report())
     }
 
     /// Joins the users of all sites. Returns the time from the start of the last node until each site shows all
@@ -321,6 +314,21 @@ spec:
     {uplink}
 "
     )
+}
+
+/// Waits until the node on `hub` has no compact connection to site 1. A fixed wait is unreliable, because the node's
+/// acknowledgement timeout grows with the measured round trip.
+pub async fn wait_until_disconnected(hub: &Host, timeout: Duration) -> Result<()> {
+    let expected = format!(r#"warren_peer_link_encoding{{peer="{}",encoding="compact"}} 0"#, CASTS[1].service);
+    let deadline = Instant::now() + timeout;
+    loop {
+        let (_, metrics) = get((hub.addr(), ADMIN_PORT).into(), "/metrics").await?;
+        if metrics.lines().any(|line| line == expected) {
+            return Ok(());
+        }
+        ensure!(Instant::now() < deadline, "waited {timeout:?} for the hub to report {expected}");
+        tokio::time::sleep(METRICS_INTERVAL).await;
+    }
 }
 
 pub async fn start_node(

@@ -13,7 +13,7 @@ use warren_testkit::direct::files::{Response, request_at};
 use warren_testkit::direct::{Connector, DirectClient, PASSWORD};
 use warren_testkit::peers::{Ca, Child, Dns};
 
-use crate::link::sites::{Profile, manifests, start_node};
+use crate::link::sites::{Profile, manifests, start_node, wait_until_disconnected};
 use crate::link::users::{CASTS, Cast, SENTENCES};
 
 const C2S_PORT: u16 = 5222;
@@ -121,6 +121,15 @@ impl Pair {
             pair.chat().await.with_context(|| pair.report())?;
         }
         Ok(pair)
+    }
+
+    /// Cuts the link for `minimum`, or until the hub has closed its connection if that takes longer.
+    pub async fn interrupt_link(&self, minimum: Duration) -> Result<()> {
+        self.link.cut();
+        sleep(minimum).await;
+        wait_until_disconnected(&self.hub_machine.host, TIMEOUT).await?;
+        self.link.restore();
+        Ok(())
     }
 
     pub async fn kill_and_restart_ship(&mut self) -> Result<()> {
