@@ -4,6 +4,7 @@
 //! crate depends on no other Warren crate and performs no I/O.
 
 pub mod backlog;
+pub mod backoff;
 pub mod ban;
 pub mod cluster;
 pub mod config;
