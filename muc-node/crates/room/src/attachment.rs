@@ -18,6 +18,7 @@ use warren_xmpp::{Content, El, ns};
 use crate::io::{ReadId, Site};
 use crate::notice::{self, NoticeKind};
 use crate::payload::{Message, Payload};
+use crate::reader::Reader;
 use crate::room::Room;
 use crate::state::DecodedRow;
 
@@ -74,7 +75,7 @@ pub(crate) fn attach_uploads(room: &mut Room, logged: &DecodedRow, content: &Con
     let seq = logged.row.seq;
     for &id in &message.files {
         room.outbox.persist(Row::File(id, FileChange::Attach { uploader: author.to_bare(), seq }));
-        let read = room.outbox.query_store(Query::File(FileQuery::Get(id)));
+        let read = room.outbox.query_store(Reader::Attachments, Query::File(FileQuery::Get(id)));
         room.features.upload_checks.0.insert(read, (author.clone(), seq));
     }
 }
@@ -94,10 +95,10 @@ fn warn(room: &mut Room, author: &Jid, text: &str) {
     room.outbox.send(author, notice::transient(&room.info, NoticeKind::FileNotKept, None, text).to(author));
 }
 
-/// Handles the result of an upload check. Returns false if `read` belongs to another query.
-pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &QueryResult) -> bool {
-    let Some((author, seq)) = room.features.upload_checks.0.remove(&read) else { return false };
-    let QueryResult::Files(files) = answer else { return true };
+/// Handles the result of an upload check.
+pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &QueryResult) {
+    let Some((author, seq)) = room.features.upload_checks.0.remove(&read) else { return };
+    let QueryResult::Files(files) = answer else { return };
     match files.first().and_then(|file| file.room) {
         Some(owner) if owner == room.info.id() => {}
         Some(_) => {
@@ -106,7 +107,6 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &QueryResult) -> bo
         }
         None => warn(room, &author, ENDED),
     }
-    true
 }
 
 /// Stops announcing another room's file. After an outage, this message could otherwise reach a peer first, which would

@@ -28,6 +28,7 @@ mod load;
 mod name;
 mod notice;
 pub mod payload;
+mod reader;
 mod render;
 mod room;
 pub mod search;

@@ -18,11 +18,11 @@ use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::command::{self, Response, RoomCommand};
 use crate::feature::{
-    self, FeatureState, Incoming, activity, archive, change_notices, config, create, destroy, fast_reconnect, grace,
-    groups, pending_joins, repeats, retract, service_ban, service_settings,
+    self, FeatureState, Incoming, activity, archive, change_notices, config, create, destroy, grace, groups,
+    pending_joins, retract, service_ban, service_settings,
 };
 use crate::federation::sharing::Shares;
-use crate::federation::{Federation, FederationState, PeeringHealth, Topology};
+use crate::federation::{Federation, FederationState, PeerFeatures, PeeringHealth, Topology};
 use crate::ids::Keys;
 use crate::io::{Effect, Input, Site};
 use crate::load::{NewRoom, stored_config};
@@ -31,7 +31,7 @@ use crate::state::{
     Affiliations, DecodedRow, Delivery, Entry, FaultInjection, Lifecycle, Occupants, Outbox, RoomInfo, RoomLog,
     RoomView, Target, TestHooks,
 };
-use crate::{attachment, broadcast, catchup, invariants};
+use crate::{broadcast, invariants, reader};
 
 /// A chat room that is loaded in memory.
 #[derive(Debug)]
@@ -42,6 +42,7 @@ pub struct Room {
     pub(crate) affiliations: Affiliations,
     pub(crate) delivery: Delivery,
     pub(crate) federation: FederationState,
+    pub(crate) peer_features: PeerFeatures,
     pub(crate) features: FeatureState,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) outbox: Outbox,
@@ -105,6 +106,7 @@ impl Room {
             log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, &info),
             affiliations: Affiliations::restore(rows.affiliations),
             federation,
+            peer_features: PeerFeatures::restore(&rows.records),
             features: FeatureState::restore(rows.vcard, &rows.records, &messages, &info),
             ..Self::empty(info, now)
         };
@@ -137,6 +139,7 @@ impl Room {
             affiliations: Affiliations::default(),
             delivery: Delivery::default(),
             federation: FederationState::default(),
+            peer_features: PeerFeatures::default(),
             features: FeatureState::default(),
             lifecycle: Lifecycle::default(),
             hooks: TestHooks::default(),
@@ -186,21 +189,8 @@ impl Room {
             Input::Replay { remote, after } => {
                 self.delivery.start_catchup(Target::Path(remote), after, &self.info, &self.log, &mut self.outbox);
             }
-            Input::Answer { read, mut answer } => {
-                if !archive::on_read(self, read, &mut answer)
-                    && !attachment::on_read(self, read, &answer)
-                    && !repeats::on_read(self, read, &answer)
-                    && !retract::on_read(self, read, &mut answer)
-                    && !self.federation().on_read(read, &mut answer)
-                    && !self.federation().on_held_page(read, &mut answer)
-                    && !self.federation().on_erasure_page(read, &mut answer)
-                    && !self.federation().on_status_read(read, &mut answer)
-                    && !self.federation().on_transfer_read(read, &mut answer)
-                    && !fast_reconnect::on_read(self, read, &mut answer)
-                    && !self.federation().on_early_read(read, &mut answer)
-                {
-                    catchup::on_page(self, read, answer);
-                }
+            Input::Answer { read, answer } => {
+                reader::on_result(self, read, answer);
                 if self.lifecycle.may_be_abandoned() {
                     create::destroy_if_abandoned(self);
                 }
@@ -267,6 +257,7 @@ impl Room {
         let deadlines = [
             grace::deadline(&self.info, &self.occupants, &self.delivery),
             self.features.deadline(&self.outbox),
+            self.peer_features.deadline(),
             self.topology().deadline(&self.delivery, self.outbox.now()),
             create::lock_deadline(&self.info, self.outbox.now()),
         ];
@@ -281,6 +272,7 @@ impl Room {
             && !self.federation.sharing.keeps_loaded(self.info.shares())
             && !self.features.is_resuming_join()
             && !self.federation.is_reading()
+            && !self.peer_features.is_reading()
             && self.next_deadline().is_none()
     }
 

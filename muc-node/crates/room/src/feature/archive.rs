@@ -25,6 +25,7 @@ use super::unread::UnreadCount;
 use super::{Feature, Incoming};
 use crate::federation::FederationState;
 use crate::io::ReadId;
+use crate::reader::Reader;
 use crate::room::{Parts, Room};
 use crate::state::{Outbox, RoomView};
 
@@ -104,7 +105,7 @@ impl Archive {
         if let Some(request) = stanza.content.find("unread", ns::WARREN_UNREAD) {
             match UnreadCount::start(&request, from, view.info, federation) {
                 Ok((count, query)) => {
-                    self.counting.insert(outbox.query_store(query), (head.clone(), count));
+                    self.counting.insert(outbox.query_store(Reader::Archive, query), (head.clone(), count));
                 }
                 Err(text) => outbox.refuse(head, ErrorType::Modify, Condition::BadRequest, &text),
             }
@@ -120,7 +121,7 @@ impl Archive {
         match query.map(|query| ArchiveQuery::parse(&query, view.info.jid(), &requester)).transpose() {
             Ok(query) => {
                 let (request, read) = RunningQuery::start(head.clone(), query, &requester, view, federation);
-                self.running.insert(outbox.query_store(read), request);
+                self.running.insert(outbox.query_store(Reader::Archive, read), request);
             }
             Err((kind, condition, text)) => outbox.refuse(head, kind, condition, text),
         }
@@ -235,24 +236,24 @@ pub fn open_archive_queries(room: &Room) -> impl Iterator<Item = (Option<ReadId>
     running.chain(archive.queued.iter().map(|stanza| (None, &stanza.head)))
 }
 
-/// Handles the result of a store read. Returns false if the read does not belong to an archive query.
-pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -> bool {
+/// Handles the result of a store read.
+pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
     if let Some((head, mut count)) = room.features.archive.counting.remove(&read) {
         if let Some(query) = count.advance(answer, &room.info) {
-            room.features.archive.counting.insert(room.outbox.query_store(query), (head, count));
+            room.features.archive.counting.insert(room.outbox.query_store(Reader::Archive, query), (head, count));
         } else {
             room.outbox.send_result(&head, Some(count.to_element()));
             start_queued_queries(room);
         }
-        return true;
+        return;
     }
-    let Some(mut request) = room.features.archive.running.remove(&read) else { return false };
+    let Some(mut request) = room.features.archive.running.remove(&read) else { return };
     let Parts { view, features, outbox, .. } = room.split();
     let reader = request.reader().cloned();
     match request.advance(answer, view) {
         Ok(Some(query)) => {
-            features.archive.running.insert(outbox.query_store(query), request);
-            return true;
+            features.archive.running.insert(outbox.query_store(Reader::Archive, query), request);
+            return;
         }
         Ok(None) => request.send_results(view, outbox),
         Err((kind, condition, text)) => outbox.refuse(&request.head, kind, condition, text),
@@ -261,7 +262,6 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -
         room.federation().disclose_to(&reader);
     }
     start_queued_queries(room);
-    true
 }
 
 /// Starts the queued queries that may now run. Each is handled like a newly arrived stanza, because its sender's rights

@@ -30,7 +30,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
             service::announce(room, text);
             Response::Done(Impact::on_room(room.occupants.any_local(), 0))
         }
-        RoomCommand::FetchFile(id) => Response::Done(room.federation().fetch_file(*id)?),
+        RoomCommand::FetchFile(id) => Response::Done(room.federation().files().fetch_file(*id)?),
         RoomCommand::Erase(step) => erase::run(room, step)?,
         RoomCommand::Post(post) => Response::Posted(webhook::post(room, post)?),
     };

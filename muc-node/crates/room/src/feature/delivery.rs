@@ -66,7 +66,7 @@ fn watch(room: &mut Room, incoming: &Incoming<'_>, request: &ChildRef<'_>) {
         return room.outbox.refuse(head, ErrorType::Wait, Condition::ResourceConstraint, text);
     }
     room.outbox.send_result(head, None);
-    room.federation().watch_delivery(&incoming.from, &ids);
+    room.federation().status().watch_delivery(&incoming.from, &ids);
 }
 
 /// Sends one stanza for each run of messages with the same status.
@@ -125,7 +125,7 @@ fn run_command(room: &mut Room, incoming: &Incoming<'_>, command: &ChildRef<'_>)
     let Some(id) = chosen.as_deref().map(str::trim).or(newest).filter(|id| is_valid_id(id)) else {
         return room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, NO_SUCH_MESSAGE);
     };
-    if !room.federation().queue_delivery_command(head, id) {
+    if !room.federation().status().queue_delivery_command(head, id) {
         complete_command(&mut room.outbox, head, None);
     }
 }
@@ -176,7 +176,7 @@ pub(super) fn inspect(room: &mut Room, id: Option<&str>) -> Result<Response, Err
     if !is_valid_id(&id) {
         return Err(Error::Invalid("the message id is malformed: `log` lists the ids".to_owned()));
     }
-    let report = room.federation().poll_delivery(&id);
+    let report = room.federation().status().poll_delivery(&id);
     if report.as_ref().is_some_and(|report| !report.local.is_stored()) {
         let room = room.info.jid();
         return Err(Error::NotFound(format!("{room} shows no user's message with the id {id}: `log` lists the ids")));

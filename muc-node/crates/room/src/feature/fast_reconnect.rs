@@ -18,6 +18,7 @@ use warren_xmpp::{El, Stanza, ns};
 use super::pending_joins;
 use crate::io::ReadId;
 use crate::payload::Payload;
+use crate::reader::Reader;
 use crate::room::Room;
 use crate::state::{DecodedRow, Nick, Outbox, RoomInfo, RoomLog, RoomView};
 
@@ -96,8 +97,10 @@ impl Reconnects {
         if self.reads.len() >= MAX_CONCURRENT_READS || self.reads.values().any(|other| *other == user) {
             return None;
         }
-        let read =
-            outbox.query_store(Query::Page { room: info.id(), after: Seq(position.seq.0 - 1), max: MAX_RESUME_ROWS });
+        let read = outbox.query_store(
+            Reader::FastReconnect,
+            Query::Page { room: info.id(), after: Seq(position.seq.0 - 1), max: MAX_RESUME_ROWS },
+        );
         self.reads.insert(read, user);
         Some(read)
     }
@@ -266,10 +269,10 @@ pub(super) fn hold_join(room: &mut Room, from: &Jid, join: &Stanza) -> bool {
     true
 }
 
-/// Handles the result of a store read. Returns false if the read does not belong to a resuming join.
-pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -> bool {
+/// Handles the result of a store read.
+pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
     if room.features.reconnects.reads.remove(&read).is_none() {
-        return false;
+        return;
     }
     let rows = if let QueryResult::Log(rows) = answer { std::mem::take(rows) } else { Vec::new() };
     let bytes = rows.iter().map(|row| row.payload.len()).sum();
@@ -287,5 +290,4 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -
     if !room.features.reconnects.is_reading() {
         room.features.reconnects.tail = Vec::new();
     }
-    true
 }

@@ -20,6 +20,7 @@ use super::{sanitize_message, urgent};
 use crate::ids::MessageDigest;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
+use crate::reader::Reader;
 use crate::render::contains;
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, Outbox, RoomInfo, RoomView};
@@ -81,7 +82,7 @@ impl Repeats {
             if original.is_none() && !was_read {
                 let (after, before) = (Seq(seq.0.saturating_sub(1)), view.log.head().next());
                 let query = Query::Messages { room: view.info.id(), after, before, backwards: false, max: READ_ROWS };
-                self.read = Some(outbox.query_store(query));
+                self.read = Some(outbox.query_store(Reader::Repeats, query));
                 return;
             }
             if view.occupants.nick_of(&repeat.sender).is_some() {
@@ -154,15 +155,14 @@ pub(crate) fn answer_if_logged(
     true
 }
 
-/// Handles the result of a store read. Returns false if the read does not belong to a repeat.
-pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &QueryResult) -> bool {
+/// Handles the result of a store read.
+pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &QueryResult) {
     let Parts { view, features, outbox, .. } = room.split();
     if features.repeats.read.take_if(|pending| *pending == read).is_none() {
-        return false;
+        return;
     }
     let page = if let QueryResult::Log(rows) = answer { rows.as_slice() } else { &[] };
     features.repeats.answer_waiting(Some(page), view, outbox);
-    true
 }
 
 /// Renders a logged message, or its tombstone if it was retracted or erased.

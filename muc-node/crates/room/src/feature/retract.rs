@@ -16,6 +16,7 @@ use super::moderate::{self, Request};
 use crate::federation::FederationState;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
+use crate::reader::Reader;
 use crate::render::contains;
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, HISTORY_WINDOW, Occupants, Outbox, RoomInfo, RoomLog, RoomView, content_len};
@@ -72,7 +73,7 @@ impl Retractions {
 
     /// Starts a store read, and remembers what it is for.
     fn search(&mut self, query: Query, search: Search, outbox: &mut Outbox) {
-        self.running.insert(outbox.query_store(query), search);
+        self.running.insert(outbox.query_store(Reader::Retractions, query), search);
     }
 
     /// Starts to search the room log for retractions that were logged but not applied to their target messages.
@@ -201,9 +202,9 @@ fn may_have_older_messages(info: &RoomInfo, messages: &[Arc<DecodedRow>]) -> boo
     messages.len() >= HISTORY_WINDOW.messages || bytes.saturating_add(next) >= HISTORY_WINDOW.bytes
 }
 
-/// Handles the result of a store read. Returns false if the read does not belong to a retraction.
-pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -> bool {
-    let Some(search) = room.features.retractions.running.remove(&read) else { return false };
+/// Handles the result of a store read.
+pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
+    let Some(search) = room.features.retractions.running.remove(&read) else { return };
     let rows = if let QueryResult::Log(rows) = answer { std::mem::take(rows) } else { Vec::new() };
     let first = rows.first().map(|row| row.seq);
     let last = rows.last().map(|row| row.seq);
@@ -255,7 +256,6 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) -
         }
     }
     room.features.retractions.scan_for_unapplied(&room.info, &room.log, &mut room.outbox);
-    true
 }
 
 /// Reads the message at the position `seq`, and those that follow it.

@@ -76,9 +76,8 @@ impl Federation<'_> {
                 for id in &message.files {
                     let change = FileChange::Announce { source: room.clone(), seq: logged.row.seq };
                     self.room.outbox.persist(Row::File(*id, change));
-                    self.on_file_progress(id);
                 }
-                self.on_file_announced();
+                self.files().on_files_announced(&message.files);
             }
         }
     }

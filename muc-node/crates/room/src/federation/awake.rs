@@ -16,14 +16,14 @@ impl Federation<'_> {
         self.maintain_sharing();
         self.continue_erasures();
         self.forget_early_arrivals();
-        self.continue_transfers();
-        self.maintain_status();
+        self.files().continue_transfers();
+        let progressed = self.room.peer_features.transfers.take_progressed();
+        self.status().maintain_status(&progressed);
         self.update_awake();
     }
 
     fn update_awake(&mut self) {
-        let is_awake = self.room.federation.erasures.is_busy()
-            || self.room.federation.transfers.is_busy()
+        let is_awake = self.room.peer_features.is_busy()
             || self.is_conversation_busy()
             || self.room.federation.sharing.keeps_loaded(self.room.info.shares());
         if std::mem::replace(&mut self.room.federation.is_awake, is_awake) != is_awake {

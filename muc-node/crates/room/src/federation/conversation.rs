@@ -17,10 +17,10 @@ use warren_xmpp::{El, Kind, Stanza};
 
 use self::gate::Gate;
 use self::signal::Delivery;
-use super::Federation;
 use super::peering::{Event, Peering};
 use super::records::{self, Record};
 use super::wire::{self, Fmuc};
+use super::{Federation, FederationState};
 use crate::feature::affiliation;
 use crate::notice::{self, NoticeKind};
 
@@ -116,6 +116,21 @@ impl Conversation {
     }
 }
 
+impl FederationState {
+    /// The `<delivery/>` element for `peer`, unless all is well. Each control stanza repeats it.
+    pub(super) fn conversation_delivery(&self, peer: &BareJid) -> Option<El> {
+        let state = &self.conversation.as_ref()?.state;
+        let delivery = state.delivery_for(state.side_of(peer)?);
+        (delivery != Delivery::default()).then(|| delivery.to_element())
+    }
+
+    /// The neighbouring copies that have ever been connected.
+    pub(super) fn conversation_copies(&self) -> impl Iterator<Item = &BareJid> {
+        let sides = self.conversation.iter().flat_map(|conversation| &conversation.state.sides);
+        sides.filter(|side| side.session.is_some()).filter_map(|side| side.room.as_ref())
+    }
+}
+
 impl Federation<'_> {
     /// Gives a new conversation its members, and connects it to their sites.
     pub(crate) fn start_conversation(&mut self, mut members: [BareJid; 2]) {
@@ -179,7 +194,7 @@ impl Federation<'_> {
         let link = &mut state.sides[side];
         link.refused = link.refused.max(delivery.refused);
         if side == UPSTREAM {
-            link.session = link.session.or(fmuc.resumed.and_then(|resumed| resumed.session));
+            link.session = link.session.or(fmuc.resumed().and_then(|resumed| resumed.session));
         } else if fmuc.peering && fmuc.conversation.is_some() {
             link.session = link.session.or(fmuc.session);
         }
@@ -208,19 +223,6 @@ impl Federation<'_> {
         let mut members: Vec<_> = self.members().collect();
         members.sort_by_key(|member| member.as_str());
         Some(signal::members_element(members.try_into().ok()?))
-    }
-
-    /// The `<delivery/>` element for `peer`, unless all is well. Each control stanza repeats it.
-    pub(super) fn conversation_delivery(&self, peer: &BareJid) -> Option<El> {
-        let state = &self.room.federation.conversation.as_ref()?.state;
-        let delivery = state.delivery_for(state.side_of(peer)?);
-        (delivery != Delivery::default()).then(|| delivery.to_element())
-    }
-
-    /// The neighbouring copies that have ever been connected.
-    pub(super) fn conversation_copies(&self) -> impl Iterator<Item = &BareJid> {
-        let sides = self.room.federation.conversation.iter().flat_map(|conversation| &conversation.state.sides);
-        sides.filter(|side| side.session.is_some()).filter_map(|side| side.room.as_ref())
     }
 
     fn members(&self) -> impl Iterator<Item = &BareJid> {

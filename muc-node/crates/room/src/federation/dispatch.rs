@@ -4,7 +4,7 @@ use jid::{BareJid, Jid};
 use warren_model::PeeringState;
 use warren_xmpp::{Kind, PresenceType, Stanza};
 
-use super::early::EarlySignal;
+use super::control::Control;
 use super::peering::Event;
 use super::wire::{Fmuc, is_ack_only};
 use super::{Federation, GapDirection, JoinRefusal, is_join, openfire, received_bytes};
@@ -63,8 +63,8 @@ impl Federation<'_> {
             return;
         }
         // File data is no sign of progress for the peering's own timeouts.
-        if let Some(signal) = fmuc.transfer.take() {
-            return self.handle_file_signal(peer, signal);
+        if let Some(Control::File(signal)) = fmuc.control {
+            return self.files().handle_file_signal(peer, signal);
         }
         let now = self.now.mono;
         if let Some(peering) = self.room.federation.peering_mut(peer) {
@@ -140,44 +140,35 @@ impl Federation<'_> {
             self.handle_upstream_path(peer, path);
         }
         self.handle_peer_ack(peer, fmuc);
-        if let Some(explanation) = &fmuc.reject {
-            self.handle_rejection(peer, explanation);
-        } else if fmuc.left {
-            self.drive_peering(peer, Event::Left);
-        } else if fmuc.resync {
-            self.handle_resync_request(peer);
-        } else if let Some(resumed) = &fmuc.resumed {
-            self.handle_resumed(peer, resumed, fmuc);
-        } else if fmuc.total.is_some() {
-            self.handle_total(peer, fmuc.total);
-        } else if fmuc.synced {
-            self.handle_synced(peer, fmuc);
-        } else if fmuc.backlog {
-            self.handle_backlog(peer, fmuc);
-        } else if let Some(signal) = fmuc.clock {
-            self.handle_clock(peer, signal);
-        } else if let Some(number) = fmuc.receipt {
-            self.room.federation.receipts.confirm(peer, number);
-        } else if fmuc.gone {
-            self.drive_peering(peer, Event::DownstreamEmpty);
-        } else if fmuc.truncated {
-            self.record_gap(peer, GapDirection::Inbound, fmuc.gap.unwrap_or_default());
-        } else if let Some(until) = fmuc.away_until {
-            self.handle_peer_maintenance(peer, until);
-        } else if let Some(rooms) = &fmuc.unreachable {
-            self.handle_outage_report(peer, rooms);
-        } else if let Some(signal) = &fmuc.erase {
-            self.handle_erase_signal(peer, signal, fmuc.p.as_deref());
-        } else if let Some(EarlySignal::Receipt { id, is_stored }) = &fmuc.early {
-            self.handle_early_receipt(peer, id, *is_stored);
-        } else if let Some(signal) = &fmuc.status.signal {
-            self.handle_status_signal(peer, signal);
-        } else if let Some(report) = &fmuc.unheard {
-            self.handle_unheard(peer, report);
-        } else if let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) {
-            self.handle_ban_signal(peer, signal);
-        } else {
-            return fmuc.from.is_none() && !fmuc.peering;
+        let Some(control) = &fmuc.control else {
+            if fmuc.total.is_some() {
+                self.handle_total(peer, fmuc.total);
+            } else if let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) {
+                self.handle_ban_signal(peer, signal);
+            } else {
+                return fmuc.from.is_none() && !fmuc.peering;
+            }
+            return true;
+        };
+        match control {
+            Control::Reject(explanation) => self.handle_rejection(peer, explanation),
+            Control::Left => self.drive_peering(peer, Event::Left),
+            Control::Resync => self.handle_resync_request(peer),
+            Control::Resumed(resumed) => self.handle_resumed(peer, resumed, fmuc),
+            Control::Backlog => self.handle_backlog(peer, fmuc),
+            Control::Synced { confirmed_user } => self.handle_synced(peer, confirmed_user.as_ref(), fmuc),
+            Control::Gone => self.drive_peering(peer, Event::DownstreamEmpty),
+            Control::Truncated => self.record_gap(peer, GapDirection::Inbound, fmuc.gap.unwrap_or_default()),
+            Control::Clock(signal) => self.handle_clock(peer, *signal),
+            Control::Receipt(number) => self.room.federation.receipts.confirm(peer, *number),
+            Control::Away(until) => self.handle_peer_maintenance(peer, *until),
+            Control::Unreachable(rooms) => self.handle_outage_report(peer, rooms),
+            Control::Erase(signal) => self.erasures().handle_erase_signal(peer, signal, fmuc.p.as_deref()),
+            Control::EarlyReceipt(receipt) => self.handle_early_receipt(peer, &receipt.id, receipt.is_stored),
+            Control::Status(signal) => self.status().handle_status_signal(peer, signal),
+            Control::Unheard(report) => self.handle_unheard(peer, report),
+            // `dispatch` has already handled it.
+            Control::File(_) => {}
         }
         true
     }

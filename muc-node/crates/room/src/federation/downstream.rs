@@ -9,9 +9,11 @@ use jid::{BareJid, Jid};
 use warren_model::{Direction, PeeringState, PeeringStatus, Row};
 use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
+use super::control::Resumed;
+use super::feature::{PeerEvent, SyncStart};
 use super::peering::{Event, Peering};
 use super::summary::SummaryOffer;
-use super::wire::{self, Fmuc, Resumed};
+use super::wire::{self, Fmuc};
 use super::{Federation, Loss, PeeringEvent, PeeringReason, openfire, reconcile, render, seen, upstream};
 use crate::feature::leave;
 use crate::io::Effect;
@@ -53,15 +55,16 @@ impl Federation<'_> {
         let mut fmuc = first.as_ref().map_or_else(wire::control_element, |(user, _)| wire::user_element(user));
         if self.policy().may_be_warren(peer) {
             let mode = if self.room.info.is_replica() { "replica" } else { "primary" };
+            let offered = self.offered_extensions(peer);
             let peering = El::ns("peering", ns::WARREN_FMUC)
                 .attr("mode", mode)
                 .attr("node", self.room.info.instance().to_string())
-                .attr_opt("summary", self.topology().summary_offer(peer).map(SummaryOffer::as_str))
-                .attr_opt("early", self.early_offer(peer))
+                .attr_opt("summary", offered.summary.map(SummaryOffer::as_str))
+                .attr_opt("early", offered.early.map(super::early::EarlyOffer::as_str))
                 .attr("status", "true")
                 .attr_opt("always", always.then_some("true"))
                 .attr_opt("all", full_archive.then_some("true"));
-            let peering = self.offered_extensions(peer).add_to(peering);
+            let peering = offered.add_to(peering);
             fmuc = fmuc.child(wire::session_element(self.room.info.instance(), None)).child(peering).child(state);
             if relayed {
                 fmuc = fmuc.child(El::ns("relayed", ns::WARREN_FMUC));
@@ -138,11 +141,10 @@ impl Federation<'_> {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         let resume_point = (resumed.session, resumed.p.as_deref());
         if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
-            self.begin_status(peer, fmuc, position);
+            let sync = SyncStart { extensions: fmuc.extensions, session: resumed.session, is_replica: false, position };
+            self.notify_features(PeerEvent::SyncStarted(peer, sync));
             self.handle_total(peer, fmuc.total);
-            self.negotiate_early_copies(peer, fmuc);
-            self.adopt_extensions(peer, fmuc.extensions);
-            self.begin_transfers(peer, self.room.federation.peering(peer).map(Peering::resync_after));
+            self.compare_clocks(peer, fmuc.extensions.time);
             self.room.federation.save(peer, &mut self.room.outbox);
             self.replace_outdated_offer(peer, fmuc.extensions);
         } else {
@@ -153,7 +155,7 @@ impl Federation<'_> {
     /// Starts receiving the response to this room's join from a peer without Warren's extensions. Such a peer sends no
     /// `<resumed/>` to mark the start.
     pub(super) fn begin_plain_sync(&mut self, peer: &BareJid) {
-        self.room.federation.status.forget_peer(peer, &mut self.room.outbox);
+        self.room.peer_features.status.forget_peer(peer, &mut self.room.outbox);
         self.switch_uplink(peer);
         let (stale, now) = (self.room.occupants.nicks_of_peer(peer), self.now);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
@@ -187,7 +189,7 @@ impl Federation<'_> {
         let (stale, resync_after) = peering.end_sync(fmuc, now);
         self.remove_stale_occupants(peer, stale);
         self.room.federation.save(peer, &mut self.room.outbox);
-        if !fmuc.backlog {
+        if !fmuc.is_backlog() {
             self.schedule_ack(peer);
         }
         if self.room.federation.is_warren(peer) {
@@ -202,7 +204,7 @@ impl Federation<'_> {
             &mut self.room.outbox,
         );
         self.start_early_copies(peer);
-        self.room.federation.transfers.invalidate();
+        self.room.peer_features.transfers.invalidate();
         self.announce_path_to_root();
         self.announce_maintenance_to(peer);
     }
@@ -238,7 +240,7 @@ impl Federation<'_> {
         let Some(error) = StanzaError::read(&stanza.content) else { return };
         let from_peer = error.by.as_ref().is_some_and(|by| by.to_bare() == *peer);
         if from_peer && stanza.head.kind() == Kind::Presence && error.condition == Condition::ItemNotFound {
-            self.fail_file_requests(peer);
+            self.files().fail_file_requests(peer);
         }
         let is_transport_error =
             error.by.as_ref().is_some_and(|by| by.domain().as_str() == &*self.room.info.site().domain)
@@ -308,6 +310,7 @@ impl Federation<'_> {
         self.room.delivery.stop_catchup(&Target::Peer(peer.clone()));
         // Remove the peering before its occupants, so that the peer is not notified when they leave.
         self.room.federation.remove(peer, &mut self.room.outbox);
+        self.notify_features(PeerEvent::Removed(peer));
         self.remove_peer_occupants(peer, Cause::Left);
         self.room.outbox.persist(Row::PeeringGone(peer.clone()));
         let closed = PeeringEvent::Changed(PeeringStatus::Idle, PeeringReason::Closed);

@@ -21,13 +21,12 @@ use std::collections::BTreeSet;
 use jid::BareJid;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use warren_model::{QueryResult, RecordRow, Row, Seq};
+use warren_model::{RecordRow, Row, Seq};
 use warren_xmpp::{ChildRef, El, ns};
 
+use super::feature::SyncStart;
 use super::records::Record;
-use super::wire::Fmuc;
 use super::{Federation, FederationState};
-use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Outbox};
 
@@ -41,19 +40,48 @@ pub(super) enum EarlyOffer {
 }
 
 impl EarlyOffer {
-    /// Reads the attribute `early` of `<peering/>` or `<resumed/>`.
-    pub(super) fn read(element: &ChildRef<'_>) -> Option<Self> {
-        element.attr("early").map(|value| if value == "all" { Self::All } else { Self::Urgent })
+    /// Parses the attribute `early` of `<peering/>` or `<resumed/>`.
+    pub(super) fn parse(text: &str) -> Self {
+        if text == "all" { Self::All } else { Self::Urgent }
+    }
+
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Urgent => "urgent",
+            Self::All => "all",
+        }
     }
 }
 
-/// The `<early/>` element.
+/// The response to an early copy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct EarlyReceipt {
+    /// The stanza id of the message.
+    pub id: Box<str>,
+    pub is_stored: bool,
+}
+
+impl EarlyReceipt {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        let is_stored = match &*element.attr("type")? {
+            "stored" => true,
+            "refused" => false,
+            _ => return None,
+        };
+        Some(Self { id: element.attr("id")?.into(), is_stored })
+    }
+
+    fn to_element(&self) -> El {
+        let outcome = if self.is_stored { "stored" } else { "refused" };
+        El::ns("early", ns::WARREN_FMUC).attr("type", outcome).attr("id", &self.id)
+    }
+}
+
+/// The `<early/>` element in a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum EarlySignal {
     /// An early copy. Only a replica gets it in the sequence, at its position in the primary's log.
     Copy,
-    /// The response to the early copy with this stanza id.
-    Receipt { id: Box<str>, is_stored: bool },
     /// Replaces a message in the sequence, because the receiver has stored its early copy.
     Turn,
     /// Replaces a retracted message in the sequence, because it was queued or the receiver may have its early copy.
@@ -62,11 +90,8 @@ pub(super) enum EarlySignal {
 
 impl EarlySignal {
     pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        let receipt = |is_stored| Some(Self::Receipt { id: element.attr("id")?.into(), is_stored });
         match element.attr("type").as_deref() {
             None => Some(Self::Copy),
-            Some("stored") => receipt(true),
-            Some("refused") => receipt(false),
             Some("turn") => Some(Self::Turn),
             Some("withdrawn") => Some(Self::Withdrawn),
             Some(_) => None,
@@ -77,9 +102,6 @@ impl EarlySignal {
         let early = El::ns("early", ns::WARREN_FMUC);
         match self {
             Self::Copy => early,
-            Self::Receipt { id, is_stored } => {
-                early.attr("type", if *is_stored { "stored" } else { "refused" }).attr("id", id)
-            }
             Self::Turn => early.attr("type", "turn"),
             Self::Withdrawn => early.attr("type", "withdrawn"),
         }
@@ -145,8 +167,8 @@ impl FederationState {
 
 impl Federation<'_> {
     /// The value of the attribute `early` in this room's join, or in its response to a join that had one.
-    pub(super) fn early_offer(&self, peer: &BareJid) -> Option<&'static str> {
-        let offer = if self.prefers_live_first(peer) { "all" } else { "urgent" };
+    pub(super) fn early_offer(&self, peer: &BareJid) -> Option<EarlyOffer> {
+        let offer = if self.prefers_live_first(peer) { EarlyOffer::All } else { EarlyOffer::Urgent };
         // A replica accepts only sequenced copies, which the upstream room infers from its mode.
         let accepts =
             self.supports_overtaking() || self.room.info.is_replica() && self.topology().is_uplink_or_candidate(peer);
@@ -154,27 +176,22 @@ impl Federation<'_> {
     }
 
     /// Applies the offer in a peer's join, or in its response to this room's join.
-    pub(super) fn negotiate_early_copies(&mut self, peer: &BareJid, fmuc: &Fmuc) {
-        let session = fmuc.resumed.as_ref().map_or(fmuc.session, |resumed| resumed.session);
+    pub(super) fn negotiate_early_copies(&mut self, peer: &BareJid, sync: SyncStart) {
         let state = &mut self.room.federation;
         if let Some(peering) = state.peering_mut(peer) {
-            peering
-                .early
-                .negotiate(fmuc.early_offer.filter(|_| !fmuc.replica && !self.room.info.is_replica()), session);
-            peering.early.in_sequence = fmuc.replica && fmuc.early_offer.is_some();
+            peering.early.negotiate(
+                sync.extensions.early.filter(|_| !sync.is_replica && !self.room.info.is_replica()),
+                sync.session,
+            );
+            peering.early.in_sequence = sync.is_replica && sync.extensions.early.is_some();
         }
-        if state.early.durable.replicas.contains(peer) != fmuc.replica {
+        if state.early.durable.replicas.contains(peer) != sync.is_replica {
             let mut replicas = std::mem::take(&mut state.early.durable.replicas);
             replicas.retain(|replica| replica != peer && state.is_peer(replica));
-            replicas.extend(fmuc.replica.then(|| peer.clone()));
+            replicas.extend(sync.is_replica.then(|| peer.clone()));
             state.early.durable.replicas = replicas;
             state.early.durable.save(self.room.info.jid(), &mut self.room.outbox);
         }
-    }
-
-    /// Handles the result of a store read. Returns false if the caller must still pass it on.
-    pub(crate) fn on_early_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
-        self.on_candidate_read(read, answer) || self.on_turn_read(read, answer)
     }
 
     /// A replica follows the order of its primary, and a conversation derives its delivery state from the sequence.

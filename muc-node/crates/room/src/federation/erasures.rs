@@ -17,8 +17,9 @@ use warren_xmpp::{El, ns};
 use self::scan::Scan;
 pub(super) use self::signal::EraseSignal;
 use self::task::{SiteState, SiteStates, Task, merge, needs_request, only};
+use super::feature::{PeerEvent, PeerFeature};
 use super::records::Record;
-use super::{Federation, wire};
+use super::wire;
 
 /// The limit on one peer's unfinished requests. The peer repeats further ones later.
 const MAX_OPEN_TASKS_PER_PEER: usize = 256;
@@ -37,7 +38,7 @@ struct Retry {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Erasures {
+pub(crate) struct Erasures {
     tasks: BTreeMap<BareJid, Task>,
     /// The tasks for which this room has not erased its own log yet.
     unscanned: BTreeSet<BareJid>,
@@ -80,24 +81,34 @@ impl Erasures {
     }
 
     /// Repeats the requests to a site at once, because it has become reachable.
-    pub(super) fn retry_site(&mut self, domain: &str) {
+    fn retry_site(&mut self, domain: &str) {
         for (_, retry) in self.retries.iter_mut().filter(|(peer, _)| peer.domain().as_str() == domain) {
             *retry = Retry::default();
         }
     }
 }
 
-impl Federation<'_> {
+impl PeerFeature<'_, Erasures> {
+    pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
+        match event {
+            PeerEvent::Reachable(site) => self.state.retry_site(site),
+            PeerEvent::SyncStarted(..)
+            | PeerEvent::Disconnected(_)
+            | PeerEvent::Removed(_)
+            | PeerEvent::Interrupted(_) => {}
+        }
+    }
+
     /// Asks the other sites to erase `user`, whom this room has just erased, if that is one of the site's own users.
     /// `is_known` is whether the room had data about the user.
     pub(crate) fn request_erasure(&mut self, user: &BareJid, is_known: bool) {
-        let info = &self.room.info;
-        let is_shared = self.room.federation.has_peers() || self.conversation_copies().next().is_some();
+        let info = self.room.info;
+        let is_shared = self.room.federation.has_peers() || self.room.federation.conversation_copies().next().is_some();
         if !is_shared || !info.site().home_domains.contains(user.domain().as_str()) {
             return;
         }
         let Some(key) = Task::key(info.jid(), user, None) else { return };
-        let earlier = self.room.federation.erasures.tasks.get(&key);
+        let earlier = self.state.tasks.get(&key);
         if needs_request(info.jid(), earlier, is_known) {
             let mut task = Task::new(user, self.now.wall.max(self.room.log.last_at()), None, self.now.wall);
             task.inherit(earlier);
@@ -107,12 +118,12 @@ impl Federation<'_> {
 
     fn pass_erasure_on(&mut self, key: BareJid, mut task: Task) {
         // A copy on a suspended site has no peering, but must appear in the report.
-        for copy in self.conversation_copies().filter(|copy| Some(*copy) != task.source.as_ref()) {
+        for copy in self.room.federation.conversation_copies().filter(|copy| Some(*copy) != task.source.as_ref()) {
             task.peers.insert(copy.clone(), only(copy, SiteState::Failed));
         }
         task.add_peers(self.room.federation.peerings().map(|(_, peering)| peering.row()));
         for peer in task.peers.keys().filter(|peer| task.awaits(peer)) {
-            self.room.federation.erasures.retries.remove(peer);
+            self.state.retries.remove(peer);
         }
         self.store_erasure(key, task);
     }
@@ -120,18 +131,18 @@ impl Federation<'_> {
     /// Stores a new or changed task, and schedules the report to its source.
     fn store_erasure(&mut self, key: BareJid, mut task: Task) {
         task.forget_user_if_finished();
-        task.save(&key, &mut self.room.outbox);
+        task.save(&key, self.outbox);
         let is_open = task.is_open();
         if let Some(source) = &task.source {
             let at = self.now.mono + self.policy().peer_timers(source).retry / 5;
             if is_open {
-                self.room.federation.erasures.reports.entry(key.clone()).or_insert(at);
+                self.state.reports.entry(key.clone()).or_insert(at);
             } else {
-                self.room.federation.erasures.reports.remove(&key);
+                self.state.reports.remove(&key);
                 self.report_erasure(&task);
             }
         }
-        let erasures = &mut self.room.federation.erasures;
+        let erasures = &mut *self.state;
         let finished = erasures.tasks.iter().filter(|(_, task)| task.user.is_none());
         if !is_open
             && finished.clone().count() >= MAX_FINISHED_TASKS
@@ -139,7 +150,7 @@ impl Federation<'_> {
             && oldest != key
         {
             erasures.tasks.remove(&oldest);
-            Task::delete(&oldest, &mut self.room.outbox);
+            Task::delete(&oldest, self.outbox);
         }
         erasures.insert(key, task);
     }
@@ -168,7 +179,7 @@ impl Federation<'_> {
             return self.report_erasure(&Task { own: SiteState::Failed, ..task });
         }
         let Some(key) = Task::key(self.room.info.jid(), user, Some(peer)) else { return };
-        let erasures = &mut self.room.federation.erasures;
+        let erasures = &mut *self.state;
         let earlier = erasures.tasks.get(&key);
         if let Some(known) = earlier.filter(|earlier| earlier.id == task.id).cloned() {
             return self.report_erasure(&known);
@@ -201,42 +212,35 @@ impl Federation<'_> {
 
     /// Changes the tasks that await `peer` and match `filter`.
     fn update_erasures(&mut self, peer: &BareJid, filter: impl Fn(&Task) -> bool, change: impl Fn(&mut Task)) {
-        let tasks = &mut self.room.federation.erasures.tasks;
+        let tasks = &mut self.state.tasks;
         let matching: Vec<_> = tasks.extract_if(.., |_, task| task.awaits(peer) && filter(task)).collect();
         for (key, mut task) in matching {
             change(&mut task);
             self.store_erasure(key, task);
         }
-        let erasures = &mut self.room.federation.erasures;
+        let erasures = &mut *self.state;
         if !erasures.tasks.values().any(|task| task.awaits(peer)) {
             erasures.retries.remove(peer);
         }
     }
 
-    /// Starts the next scan, and sends the requests and reports that are due.
-    pub(super) fn continue_erasures(&mut self) {
-        if let Some((key, own)) = self.take_finished_scan()
-            && let Some(task) = self.room.federation.erasures.tasks.remove(&key)
-        {
-            // After a failover, idle peerings can form a cycle. A request is therefore passed on only once.
-            let mut others = self.room.federation.erasures.tasks.values();
-            if others.any(|other| other.id == task.id && other.own == SiteState::Confirmed) {
-                self.store_erasure(key, Task { own, ..task });
-            } else {
-                self.pass_erasure_on(key, Task { own, ..task });
-            }
+    /// Records the result of erasing this room's own log, and asks the other peers.
+    fn finish_scan(&mut self, key: BareJid, own: SiteState) {
+        let Some(task) = self.state.tasks.remove(&key) else { return };
+        // After a failover, idle peerings can form a cycle. A request is therefore passed on only once.
+        if self.state.tasks.values().any(|other| other.id == task.id && other.own == SiteState::Confirmed) {
+            self.store_erasure(key, Task { own, ..task });
+        } else {
+            self.pass_erasure_on(key, Task { own, ..task });
         }
-        let erasures = &mut self.room.federation.erasures;
-        if erasures.scan.is_none()
-            && let Some(key) = erasures.unscanned.pop_first()
-            && let Some(user) = erasures.tasks.get(&key).and_then(|task| task.user.clone())
-        {
-            self.start_erasure_scan(key, user);
-        }
-        for peer in self.room.federation.erasures.retries.keys().cloned().collect::<Vec<_>>() {
+    }
+
+    /// Sends the requests and reports that are due.
+    fn send_due_signals(&mut self) {
+        for peer in self.state.retries.keys().cloned().collect::<Vec<_>>() {
             self.repeat_erase_requests(&peer);
         }
-        let Erasures { reports, tasks, .. } = &mut self.room.federation.erasures;
+        let Erasures { reports, tasks, .. } = &mut *self.state;
         let due = reports.extract_if(.., |_, at| *at <= self.now.mono);
         for task in due.filter_map(|(key, _)| tasks.get(&key).cloned()).collect::<Vec<_>>() {
             self.report_erasure(&task);
@@ -251,17 +255,17 @@ impl Federation<'_> {
             PeeringState::Idle | PeeringState::Rejected => None,
             // A catch-up may hold copies of the entries from before the erasure.
             PeeringState::Up if !self.room.delivery.is_syncing(peer) => peering.sequence_ids().0,
-            _ => return self.room.federation.erasures.retry_site(peer.domain().as_str()),
+            _ => return self.state.retry_site(peer.domain().as_str()),
         };
         let now = self.now;
         let min_delay = self.policy().peer_timers(peer).retry;
-        let Some(retry) = self.room.federation.erasures.retries.get_mut(peer) else { return };
+        let Some(retry) = self.state.retries.get_mut(peer) else { return };
         if retry.at.is_some_and(|at| at > now.mono) {
             return;
         }
         retry.delay = (retry.delay * 4).min(MAX_RETRY_DELAY).max(min_delay);
         retry.at = Some(now.mono + retry.delay);
-        let open = self.room.federation.erasures.tasks.values().filter(|task| task.awaits(peer));
+        let open = self.state.tasks.values().filter(|task| task.awaits(peer));
         let requests =
             open.filter_map(|task| Some(EraseSignal::Request { user: task.user.clone()?, until: task.until }));
         for request in requests.collect::<Vec<_>>() {

@@ -6,11 +6,19 @@ use warren_xmpp::{ChildRef, El};
 
 use super::Federation;
 use super::attachments::offers_files;
-use crate::io::Site;
+use super::early::EarlyOffer;
+use super::summary::SummaryOffer;
 
 /// One side's offer.
+#[expect(clippy::struct_excessive_bools, reason = "each is one attribute")]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Extensions {
+    /// Only in a join: the sender accepts a total instead of the occupants.
+    pub summary: Option<SummaryOffer>,
+    /// The messages that may overtake a backlog on their way to the sender.
+    pub early: Option<EarlyOffer>,
+    /// The rooms exchange the delivery status.
+    pub status: bool,
     /// Both directions catch up at once.
     pub duplex: bool,
     /// Private messages are confirmed.
@@ -25,16 +33,14 @@ impl Extensions {
     pub(super) fn read(element: &ChildRef<'_>) -> Self {
         let flag = |name| element.attr(name).is_some_and(|value| value == "true");
         Self {
+            summary: element.attr("summary").and_then(|offer| SummaryOffer::parse(&offer)),
+            early: element.attr("early").map(|offer| EarlyOffer::parse(&offer)),
+            status: flag("status"),
             duplex: flag("duplex"),
             receipts: flag("receipts"),
             files: flag("files"),
             time: element.attr("t").and_then(|t| t.parse().ok()),
         }
-    }
-
-    /// The response that accepts this offer at the time `now`.
-    pub(super) fn accept(self, site: &Site, now: UnixMs) -> Self {
-        Self { files: self.files && offers_files(site), time: self.time.and(Some(now)), ..self }
     }
 
     pub(super) fn add_to(self, element: El) -> El {
@@ -51,7 +57,26 @@ impl Federation<'_> {
     pub(super) fn offered_extensions(&self, peer: &BareJid) -> Extensions {
         // A replica's messages would time out behind the backlog, and an archive transfer lists the occupants last.
         let duplex = !self.room.info.is_replica() && !self.topology().requests_full_archive(peer);
-        Extensions { duplex, receipts: true, files: offers_files(self.room.info.site()), time: Some(self.now.wall) }
+        Extensions {
+            summary: self.topology().summary_offer(peer),
+            early: self.early_offer(peer),
+            status: true,
+            duplex,
+            receipts: true,
+            files: offers_files(self.room.info.site()),
+            time: Some(self.now.wall),
+        }
+    }
+
+    /// What this room offers in its response to a join with these extensions.
+    pub(super) fn accepted_extensions(&self, peer: &BareJid, join: Extensions) -> Extensions {
+        Extensions {
+            summary: None,
+            early: join.early.and(self.early_offer(peer)),
+            files: join.files && offers_files(self.room.info.site()),
+            time: join.time.and(Some(self.now.wall)),
+            ..join
+        }
     }
 
     /// Applies the extensions of the peer's join, or of its response to a join.
@@ -64,6 +89,5 @@ impl Federation<'_> {
                 Extensions { files: extensions.files && offers_files(self.room.info.site()), ..extensions };
             peering.set_priority_acks(has_priority_acks);
         }
-        self.compare_clocks(peer, extensions.time);
     }
 }

@@ -36,9 +36,11 @@ use self::serve::Requester;
 pub(super) use self::signal::Signal as FileSignal;
 use self::signal::{Demand, Lane};
 use self::window::Window;
+use super::feature::{PeerEvent, PeerFeature};
 use super::records::Record;
-use super::{Federation, wire};
+use super::wire;
 use crate::io::{ReadId, Site};
+use crate::reader::Reader;
 
 /// What the result of a store read is for.
 #[derive(Debug, PartialEq, Eq)]
@@ -62,7 +64,7 @@ struct Read {
 
 /// The state of file replication in one room.
 #[derive(Debug, Default)]
-pub(super) struct Transfers {
+pub(crate) struct Transfers {
     /// By the domain of the peer's rooms.
     grants: BTreeMap<BareJid, Grant>,
     pending: Pending,
@@ -74,6 +76,8 @@ pub(super) struct Transfers {
     next_review: Option<Duration>,
     /// Asks for a tick, before which the node reports whether a link is compact.
     link_report_at: Option<Duration>,
+    /// The files whose new state the delivery status has not seen yet.
+    progressed: Vec<FileId>,
 }
 
 impl Transfers {
@@ -107,7 +111,11 @@ impl Transfers {
         self.needs_review = true;
     }
 
-    pub(super) fn forget_peer(&mut self, peer: &BareJid) {
+    pub(super) fn take_progressed(&mut self) -> Vec<FileId> {
+        std::mem::take(&mut self.progressed)
+    }
+
+    fn forget_peer(&mut self, peer: &BareJid) {
         for lane in Lane::ALL {
             self.windows.remove(&(peer.clone(), lane));
             self.requesters.remove(&(peer.clone(), lane));
@@ -116,7 +124,7 @@ impl Transfers {
     }
 
     /// Starts loss detection for the requests to the site `domain`, because stanzas may have been lost.
-    pub(super) fn recover(&mut self, domain: &str, now: Duration) {
+    fn recover(&mut self, domain: &str, now: Duration) {
         for (_, window) in self.windows.iter_mut().filter(|((peer, _), _)| peer.domain().as_str() == domain) {
             window.suspect_loss();
         }
@@ -137,17 +145,27 @@ impl Transfers {
     }
 }
 
-impl Federation<'_> {
-    /// Called after a peer's message has added files to the store.
-    pub(super) fn on_file_announced(&mut self) {
-        self.room.federation.transfers.pending.expect_more();
-        self.room.federation.transfers.invalidate();
+impl PeerFeature<'_, Transfers> {
+    pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
+        match event {
+            PeerEvent::SyncStarted(peer, sync) => self.begin_transfers(peer, sync.position),
+            PeerEvent::Disconnected(_) => {}
+            PeerEvent::Removed(peer) => self.state.forget_peer(peer),
+            PeerEvent::Interrupted(site) | PeerEvent::Reachable(site) => self.state.recover(site, self.now.mono),
+        }
+    }
+
+    /// Called after a peer's message has added these files to the store.
+    pub(super) fn on_files_announced(&mut self, ids: &[FileId]) {
+        self.state.progressed.extend(ids);
+        self.state.pending.expect_more();
+        self.state.invalidate();
     }
 
     /// Retries the files that a new quota may admit, and paces a link with a new profile afresh.
     pub(super) fn reconfigure_transfers(&mut self, old: &Site) {
         let site = self.room.info.site();
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         if old.files.is_none() && site.files.is_some() && !transfers.grants.is_empty() {
             transfers.pending.expect_more();
         }
@@ -161,7 +179,7 @@ impl Federation<'_> {
 
     /// Sends the requests that are due. Called after each input.
     pub(super) fn continue_transfers(&mut self) {
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         if !transfers.needs_review && transfers.next_review.is_none_or(|at| at > self.now.mono) {
             return;
         }
@@ -173,7 +191,7 @@ impl Federation<'_> {
         self.request_blocks();
         let next_ping = self.send_due_pings();
         self.list_pending_files();
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         transfers.needs_review = false;
         transfers.next_review = transfers.pending.schedule(self.now.mono).into_iter().chain(next_ping).min();
     }
@@ -183,15 +201,14 @@ impl Federation<'_> {
             FileSignal::Request(request) => self.queue_file_request(peer, request),
             FileSignal::Response(number, response) => self.handle_file_response(peer, number, response),
             FileSignal::Ready(id) => {
-                self.room.federation.transfers.pending.on_ready(peer, id, self.now.mono);
-                self.room.federation.transfers.invalidate();
+                self.state.pending.on_ready(peer, id, self.now.mono);
+                self.state.invalidate();
             }
         }
     }
 
-    /// Handles the store's result. Returns false if `id` belongs to another query.
-    pub(crate) fn on_transfer_read(&mut self, id: ReadId, answer: &mut QueryResult) -> bool {
-        let Some(Read { purpose, changed }) = self.room.federation.transfers.reads.remove(&id) else { return false };
+    pub(crate) fn on_read(&mut self, id: ReadId, answer: &mut QueryResult) {
+        let Some(Read { purpose, changed }) = self.state.reads.remove(&id) else { return };
         let (mut files, data) = match answer {
             QueryResult::Files(files) => (std::mem::take(files), Vec::new()),
             QueryResult::FileData { file, data } => (Vec::from_iter(file.take().map(|it| *it)), std::mem::take(data)),
@@ -205,12 +222,11 @@ impl Federation<'_> {
             Purpose::Demand(_) => files.into_iter().for_each(|file| self.demand_download(file, Demand::Retry)),
             Purpose::Serve(peer, lane) => self.serve_block(&(peer, lane), id, files.pop(), &data, &changed),
         }
-        true
     }
 
     fn read_files(&mut self, purpose: Purpose, query: FileQuery) -> ReadId {
-        let id = self.room.outbox.query_store(Query::File(query));
-        self.room.federation.transfers.reads.insert(id, Read { purpose, changed: BTreeSet::new() });
+        let id = self.outbox.query_store(Reader::Files, Query::File(query));
+        self.state.reads.insert(id, Read { purpose, changed: BTreeSet::new() });
         id
     }
 
@@ -220,8 +236,8 @@ impl Federation<'_> {
 
     /// Announces that a variant has arrived, or that the file has a new state.
     fn publish_file_change(&mut self, id: FileId) {
-        self.room.federation.transfers.mark_changed(id);
+        self.state.mark_changed(id);
         self.notify_requesters(id);
-        self.on_file_progress(&id);
+        self.state.progressed.push(id);
     }
 }

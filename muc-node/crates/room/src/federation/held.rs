@@ -19,6 +19,7 @@ use super::{Federation, inbound};
 use crate::feature::Moderation;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
+use crate::reader::Reader;
 use crate::render::delay;
 use crate::state::{Entry, Outbox};
 
@@ -147,7 +148,7 @@ impl Federation<'_> {
             // The replica has not shown the message yet, and returns an error to its author.
             return self.reject_forwarded_message(peer, stanza, fmuc);
         }
-        self.record_refusal(peer, stanza);
+        self.status().record_refusal(peer, stanza);
         let (Some(author), Some(nick), LogKind::Message) = (&fmuc.from, from.resource(), kind) else { return };
         let bytes = stanza.content.bytes().len() + stanza.head.id.as_deref().map_or(0, str::len);
         let hold = self.room.federation.held.holds.get(peer);
@@ -219,14 +220,17 @@ impl Federation<'_> {
     }
 
     fn read_held_messages(&mut self, peer: BareJid, after: Seq, end: Seq, found: Vec<HeldMessage>) {
-        let read = self.room.outbox.query_store(Query::Page { room: self.room.info.id(), after, max: SCAN_PAGE_ROWS });
+        let read = self
+            .room
+            .outbox
+            .query_store(Reader::HeldMessages, Query::Page { room: self.room.info.id(), after, max: SCAN_PAGE_ROWS });
         self.room.federation.held.scan = Some(Scan { read, head: self.room.log.head(), end, peer, found });
     }
 
-    /// Handles a page of the scan for held messages. Returns false if `read` belongs to another query.
-    pub(crate) fn on_held_page(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
+    /// Handles a page of the scan for held messages.
+    pub(crate) fn on_held_page(&mut self, read: ReadId, answer: &mut QueryResult) {
         let scan = self.room.federation.held.scan.take_if(|scan| scan.read == read);
-        let Some(Scan { head, end, peer, mut found, .. }) = scan else { return false };
+        let Some(Scan { head, end, peer, mut found, .. }) = scan else { return };
         let rows = if let QueryResult::Log(rows) = answer { std::mem::take(rows) } else { Vec::new() };
         let scanned = rows.last().map_or(head, |row| row.seq);
         for row in rows.into_iter().filter(|row| row.ingress.as_ref() == Some(&peer)) {
@@ -251,7 +255,6 @@ impl Federation<'_> {
             self.release(&peer, found);
             self.review_held_messages();
         }
-        true
     }
 
     /// Publishes the messages whose authors the peer may now relay, deletes the expired ones, and keeps the rest.

@@ -1,30 +1,20 @@
-//! Appends a peer's messages to the room log. Messages are accepted in order, once each, and only from users that the
-//! peer is allowed to speak for.
+//! Receives a peer's messages. They are accepted in order, and only from users that the peer is allowed to speak for.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use serde_bytes::ByteBuf;
-use warren_model::fault::injected;
-use warren_model::{FmucKeyRow, LogKind, Now, PeeringState, Role, Row, Seq, UnixMs};
-use warren_xmpp::{ChildRef, Content, El, MessageType, Stanza, ns};
+use warren_model::{LogKind, Now, PeeringState, Role, Seq, UnixMs};
+use warren_xmpp::{Content, MessageType, Stanza, ns};
 
 use super::early::EarlySignal;
 use super::peering::{Event, Peering, SequenceCheck};
 use super::replica::reflection;
 use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, Loss, admission, nicks};
-use crate::attachment;
-use crate::feature::{
-    Moderation, is_reserved_element, is_transient_message, message, retract, sanitize_message, subject_only, transient,
-    webhook,
-};
-use crate::ids::may_be_issued_by;
-use crate::io::Effect;
-use crate::payload::{Message, Payload};
-use crate::state::{DecodedRow, Entry, Nick, RoomInfo, RoomLog};
+use crate::feature::{Moderation, is_transient_message, sanitize_message, subject_only, transient};
+use crate::payload::Payload;
+use crate::state::{DecodedRow, Nick, RoomInfo, RoomLog};
 
 /// How far a peer's clock may be ahead of the local one.
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(2);
@@ -71,7 +61,7 @@ impl Federation<'_> {
         if has_advanced && fmuc.id.is_none() {
             self.room.federation.save(peer, &mut self.room.outbox);
         }
-        self.record_status_ack(peer, seq, fmuc);
+        self.status().record_status_ack(peer, seq, fmuc);
         self.resume_peer_catchup(peer);
     }
 
@@ -275,156 +265,6 @@ impl Federation<'_> {
             (None, None) => (kind == LogKind::Subject).then(Nick::default),
         }
     }
-
-    /// Appends a peer's message or subject to the room log and publishes it, unless it is a duplicate.
-    pub(super) fn ingest_peer_message(
-        &mut self,
-        peer: &BareJid,
-        from: &Jid,
-        stanza: &Stanza,
-        fmuc: &Fmuc,
-        kind: LogKind,
-        syncing: bool,
-    ) {
-        let stanza_id = reflection::reflected_stanza_id(self.topology(), peer, stanza, fmuc)
-            .or_else(|| wire::stanza_id(&stanza.content, peer));
-        let is_reordered = kind == LogKind::Subject
-            && reflection::is_reordered_subject(self.topology(), self.room.view(), peer, stanza, fmuc);
-        if let Some((by, id)) = &stanza_id
-            && *by == *self.room.info.jid()
-            && !is_reordered
-            && !reflection::is_reflected_or_restored(self.topology(), peer, id)
-        {
-            // One of this room's own messages has come back.
-            if self.publish_if_accepted_elsewhere(id, fmuc) {
-                return;
-            }
-            if !syncing && wire::delay_stamp(&stanza.content).is_none() && !self.topology().is_primary(peer) {
-                self.handle_echo(peer);
-            }
-            return;
-        }
-        let is_plausible = |delay: &ChildRef<'_>| {
-            delay.attr("stamp").and_then(|s| s.parse().ok()).is_some_and(|s| is_plausible_timestamp(self.now, s))
-        };
-        // Only a room can moderate a message, not an occupant.
-        let moderation = Moderation::parse(&stanza.content).filter(|_| from.is_bare() && kind == LogKind::Message);
-        // A webhook's message has a delay element even if it is new, and clients do not notify of delayed messages.
-        // The entry's time still marks the message as delayed if it is late.
-        let is_from_webhook = fmuc.from.as_ref().is_some_and(|user| webhook::is_webhook(&self.room.occupants, user));
-        let content = normalize_delay(&stanza.content).filter(|child| {
-            (moderation.is_some() || !is_reserved_element(child))
-                && !matches!(child.ns, ns::FMUC | ns::OCCUPANT_ID | ns::MUC | ns::MUC_USER | ns::ADDRESSES)
-                && !child.is("stanza-id", ns::SID)
-                && (child.ns != ns::DELAY || !is_from_webhook && is_plausible(child))
-        });
-        let head_id = stanza.head.id.as_deref();
-        // The digest identifies duplicates, so it must be equal on all sites. Each site rewrites the moderator's
-        // nickname in a moderation notice. The digest of a notice therefore covers only the id of the moderated
-        // message, not the whole content.
-        let digest = match &moderation {
-            Some(moderation) => {
-                digest(head_id, &Content::from_iter([El::ns("retract", ns::RETRACT).attr("id", &moderation.id)]))
-            }
-            None => digest(head_id, &content),
-        };
-        if let Some((by, id)) = &stanza_id
-            && (self.room.federation.seen.contains_message(id, by, digest) || self.take_turn(peer, by, id, digest))
-            && !is_reordered
-            && !injected(self.room.hooks.faults().dedup_off)
-        {
-            return;
-        }
-        if !self.admits_conversation_entry(kind) {
-            return self.record_refusal(peer, stanza);
-        }
-        let file_source = reflection::file_source(self.topology(), peer, fmuc, stanza_id.as_ref());
-        let reflected_author = stanza_id
-            .as_ref()
-            .filter(|_| moderation.is_none())
-            .and_then(|(by, id)| self.resolve_reflection(peer, from.resource(), fmuc, (by, id)));
-        let is_reflection = reflected_author.is_some();
-        let (author, nick) = if moderation.is_some() {
-            // `handle_peer_moderation` has already rewritten the stanza as coming from this room.
-            (None, Nick::default())
-        } else if let Some((user, nick)) = reflected_author {
-            (Some(Cow::Owned(user)), nick)
-        } else {
-            let Some(nick) = self.resolve_remote_author(peer, from, stanza, fmuc, kind, syncing) else {
-                if fmuc.early.is_some() {
-                    // The message is held or dropped at its turn.
-                    return;
-                }
-                return self.hold_or_drop(peer, from, stanza, fmuc, kind);
-            };
-            (fmuc.from.as_ref().filter(|user| user.to_bare() != *peer).map(Cow::Borrowed), nick)
-        };
-        let sent_at = origin_time(self.now, fmuc.t, wire::delay_stamp(&stanza.content));
-        let full_archive = syncing && self.topology().requests_full_archive(peer);
-        // Keep the message's original stanza-id only if the id is unused in this room and its claimed issuer (the `by`
-        // attribute) is plausible. Otherwise this room assigns a new id.
-        let is_valid_id = |by: &BareJid, id: &str| self.policy().may_relay_ids_of(peer, by) && may_be_issued_by(id, by);
-        let is_in_use = |id: &str| {
-            self.room.info.keys().decode(id).is_some()
-                || self.room.federation.seen.contains_id(id)
-                || self.room.federation.early.awaits_turn(id)
-        };
-        // A local user's subject that is logged again gets a new id, but keeps this room as its origin.
-        let local_origin =
-            stanza_id.as_ref().map(|(by, _)| by).filter(|by| is_reordered && *by == self.room.info.jid()).cloned();
-        let stanza_id = stanza_id.filter(|(by, id)| {
-            (is_reflection || is_valid_id(by, id)) && !is_in_use(id) || injected(self.room.hooks.faults().dedup_off)
-        });
-        let (origin, id) = stanza_id.map_or((local_origin, None), |(by, id)| (Some(by), Some(id)));
-        let entry = Entry {
-            kind,
-            jid: author.as_deref(),
-            nick: &nick,
-            ingress: Some(peer),
-            id: id.clone(),
-            sent_at: Some(sent_at),
-            payload: Payload::Message(Message {
-                id: stanza.head.id.clone(),
-                lang: stanza.head.lang.clone(),
-                origin: origin.clone(),
-                content: ByteBuf::from(content.bytes().to_vec()),
-                retracted: None,
-                early: fmuc.early.is_some(),
-                // All sites must compare subjects by the same time.
-                written_at: if kind == LogKind::Message { self.local_written_at(peer, fmuc) } else { None },
-                files: file_source.files(self.room.info.site(), author.as_deref(), &content, kind),
-            }),
-        };
-        let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
-        self.attach_files(&logged, &content, &file_source);
-        self.record_arrival(&logged);
-        if let (Some(origin), Some(id)) = (origin, id) {
-            let row = FmucKeyRow { origin, id, digest, seq: logged.row.seq, at: logged.row.at };
-            if fmuc.early.is_some() {
-                self.record_early_arrival(peer, row);
-            } else {
-                self.room.federation.seen.insert(&row);
-                self.room.outbox.persist(Row::FmucKey(row));
-            }
-        }
-        self.withdraw_retracted(&content);
-        if full_archive && fmuc.archive_only {
-            // The peer is transferring its whole archive and has marked this message as old. Relay it to other peers,
-            // but do not show it to occupants.
-            self.federate_row(&logged);
-            return retract::apply_retraction(self.room, &logged, &content);
-        }
-        // The history that a room receives when it joins is old by design, and says nothing about the peering's lag.
-        let is_history = syncing && !self.room.federation.peering(peer).is_some_and(Peering::is_recovering);
-        if kind == LogKind::Message && fmuc.t.is_some() && !is_history {
-            self.room.outbox.push(Effect::PeerMessageLogged { sent_at: logged.written_at() });
-        }
-        if !is_reflection && moderation.is_none() {
-            let is_resent = !is_from_webhook && wire::delay_stamp(&stanza.content).is_some();
-            self.count_if_late(peer, &logged, &content, is_resent);
-        }
-        message::publish(self.room, &logged, &content);
-    }
 }
 
 /// Decodes `h`, the id with which a peer acknowledges this room's log entries. Returns the log position up to which the
@@ -452,34 +292,4 @@ pub(super) fn origin_time(now: Now, t: Option<UnixMs>, delayed: Option<UnixMs>) 
 /// Whether a peer's timestamp is not in the future, allowing for clock skew.
 pub(super) fn is_plausible_timestamp(now: Now, stamp: UnixMs) -> bool {
     stamp <= now.wall.plus(MAX_CLOCK_SKEW)
-}
-
-/// Converts a legacy delay element into the XEP-0203 form that clients expect. The listings in XEP-0289 combine the
-/// namespace of XEP-0203 with the element name and stamp format of XEP-0091.
-fn normalize_delay(content: &Content) -> Content {
-    let is_legacy = |child: &ChildRef<'_>| child.is("x", ns::DELAY) || child.is("x", ns::LEGACY_DELAY);
-    let Some(stamp) = content.iter().find(is_legacy).and_then(|x| x.attr("stamp")?.parse::<UnixMs>().ok()) else {
-        return content.clone();
-    };
-    let from = content.iter().find(is_legacy).and_then(|x| x.attr("from").map(String::from));
-    let rest = content.filter(|child| !is_legacy(child));
-    rest.with(El::ns("delay", ns::DELAY).attr_opt("from", from).attr("stamp", stamp.to_string()))
-}
-
-/// Computes a digest that is equal for all copies of a message, whichever route they took. It is FNV-1a over the
-/// stanza's `id` attribute and its child elements, except the delay elements that relaying rooms add and the base
-/// URLs of files, which they replace for some peers.
-pub fn digest(id: Option<&str>, content: &Content) -> u64 {
-    let neutral = attachment::without_bases(content);
-    let parts = neutral
-        .as_ref()
-        .unwrap_or(content)
-        .iter()
-        .filter(|child| !matches!(child.ns, ns::DELAY | ns::LEGACY_DELAY))
-        .flat_map(|child| child.bytes.iter().copied());
-    id.unwrap_or_default()
-        .bytes()
-        .chain([0])
-        .chain(parts)
-        .fold(0xcbf2_9ce4_8422_2325, |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_xmpp::broadcast::LinkActivity;
 
+use super::feature::PeerEvent;
 use super::peering::Event;
 use super::{Federation, Loss};
 
@@ -39,11 +40,10 @@ impl Federation<'_> {
 
     /// Handles the end of a connection to the domain `remote`, which may have lost the stanzas in transit.
     pub(crate) fn on_link_interrupted(&mut self, remote: &str) {
-        self.room.federation.transfers.recover(remote, self.now.mono);
+        self.notify_features(PeerEvent::Interrupted(remote));
         let peers: Vec<BareJid> =
             self.room.federation.peers().filter(|peer| peer.domain().as_str() == remote).cloned().collect();
         for peer in peers {
-            self.room.federation.status.on_interrupted(&peer);
             self.drive_peering(&peer, Event::Interrupted);
         }
     }

@@ -15,6 +15,8 @@
 //! the decisions: [`policy::Policy`] uses only the configuration, and [`Topology`] also uses the current peerings.
 //!
 //! - `wire`: the `<fmuc/>` element and its extensions
+//! - `control`: the control stanzas
+//! - `feature`: the interface for the features that build on the protocol
 //! - `peering`: the state machine of one peering
 //! - `policy`: which rooms may join, and which users a peer may vouch for
 //! - `admission`: the privileges of remote users, and their refusal
@@ -23,7 +25,7 @@
 //! - `clock`: the offset of a peer's clock
 //! - `uplinks`: selection of the upstream room, and failover
 //! - `tree`: cycle detection, and occupants whose route changes
-//! - `outbound`, `inbound`: sending and receiving log entries
+//! - `outbound`, `inbound`, `ingest`: sending, receiving and logging entries
 //! - `resync`: resending the entries that a peer has missed
 //! - `early`: messages that overtake a backlog
 //! - `gap`: reports of messages that were deleted before a peer received them
@@ -62,6 +64,7 @@ mod admission;
 mod attachments;
 mod awake;
 mod clock;
+mod control;
 pub(crate) mod conversation;
 pub(crate) mod disclosure;
 mod dispatch;
@@ -69,11 +72,13 @@ mod downstream;
 mod early;
 pub(crate) mod erasures;
 mod extensions;
+mod feature;
 mod files;
 mod gap;
 mod health;
 mod held;
 mod inbound;
+mod ingest;
 mod link;
 mod maintenance;
 mod moderation;
@@ -115,6 +120,7 @@ use warren_model::{Direction, Now, PeeringState, RoomConfig};
 use warren_xmpp::broadcast::PathState;
 use warren_xmpp::{PresenceType, Stanza, ns};
 
+use feature::PeerEvent;
 use peering::{Action, Event, Peering, PeeringContext};
 use policy::Policy;
 
@@ -126,10 +132,11 @@ use crate::state::Target;
 
 pub use admission::rejection;
 pub(crate) use downstream::peer_occupant_jid;
+pub(crate) use feature::PeerFeatures;
 pub use files::TransferFailure;
 pub use gap::{Gap, GapDirection};
 pub use health::{PeeringEvent, PeeringHealth, is_peer_join, received_bytes};
-pub use inbound::digest;
+pub use ingest::digest;
 pub use reason::{JoinRefusal, Loss, PeeringReason};
 pub(crate) use state::FederationState;
 pub(crate) use topology::Topology;
@@ -165,7 +172,7 @@ impl<'a> Federation<'a> {
         self.recheck_remote_occupants();
         self.readmit_vouched_users();
         self.renegotiate_summaries(old);
-        self.reconfigure_transfers(old);
+        self.files().reconfigure_transfers(old);
         self.renegotiate_files(old);
         self.review_held_messages();
         self.report_lifted_service_bans(old);
@@ -226,11 +233,11 @@ impl<'a> Federation<'a> {
             && let Some(peering) = self.room.federation.peering(peer).filter(|peering| peering.state() != before)
         {
             peering.save_rows_in_transit(&mut self.room.outbox);
-            self.room.federation.status.on_disconnected(peer, &mut self.room.outbox);
+            self.notify_features(PeerEvent::Disconnected(peer));
         }
         let has_changed = self.room.federation.peering_state(peer) != Some(before);
         if has_changed {
-            self.room.federation.transfers.invalidate();
+            self.room.peer_features.transfers.invalidate();
         }
         if direction == Direction::Uplink && has_changed {
             self.select_uplink();
@@ -257,7 +264,7 @@ impl<'a> Federation<'a> {
     pub(crate) fn tick(&mut self) {
         self.drive_all_peerings(Event::Tick);
         self.replica_tick();
-        self.room.federation.transfers.on_tick();
+        self.room.peer_features.transfers.on_tick();
         self.expire_private_messages();
         self.send_due_offers();
         self.send_due_totals();
@@ -284,7 +291,7 @@ impl<'a> Federation<'a> {
     /// the room's configuration or the site's list of allowed peers.
     fn apply_policy(&mut self) {
         self.room.federation.sharing.invalidate();
-        self.room.federation.transfers.invalidate();
+        self.room.peer_features.transfers.invalidate();
         self.update_disclosure(true);
         let lapsed: Vec<_> = self
             .room
@@ -347,17 +354,12 @@ impl<'a> Federation<'a> {
     pub(crate) fn on_path_change(&mut self, remote: &str, state: PathState) {
         let event = match state {
             PathState::Up => {
-                self.room.federation.erasures.retry_site(remote);
-                self.room.federation.transfers.recover(remote, self.now.mono);
+                self.notify_features(PeerEvent::Reachable(remote));
                 Event::Reachable
             }
             PathState::Suspect => return,
             PathState::Down => Event::Lost(Loss::DomainUnreachable),
         };
-        if state == PathState::Up {
-            self.hurry_offers(remote);
-            self.check_source_at(remote);
-        }
         // A domain that becomes reachable normally triggers an immediate retry. Skip that for upstream rooms if this
         // room is already joined to one. Otherwise a flapping connection would make this room switch its upstream room
         // again and again.

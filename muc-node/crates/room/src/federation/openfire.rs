@@ -7,6 +7,7 @@ use jid::{BareJid, Jid, ResourcePart};
 use warren_model::{Direction, FlavourHint, PeeringState};
 use warren_xmpp::{El, IqType, PresenceType, Stanza, StanzaWriter, ns};
 
+use super::control::Control;
 use super::downstream::peer_occupant_jid;
 use super::peering::Peering;
 use super::throttle::DeferredResponse;
@@ -194,5 +195,5 @@ fn is_from_openfire(peer: &BareJid, stanza: &Stanza, fmuc: &Fmuc) -> bool {
     MucUser::read(&stanza.content).jid.is_some_and(of_room)
         || fmuc.from.clone().is_some_and(of_room)
         || stanza.content.has("occupant-id", ns::OCCUPANT_ID)
-        || fmuc.reject.is_some() && stanza.head.to.as_ref().is_some_and(|to| !to.is_bare())
+        || matches!(fmuc.control, Some(Control::Reject(_))) && stanza.head.to.as_ref().is_some_and(|to| !to.is_bare())
 }

@@ -22,7 +22,7 @@ impl Federation<'_> {
     /// Sends a new log entry to every peer that is connected and up to date, except the peer that it came from.
     pub(crate) fn federate_row(&mut self, logged: &Arc<DecodedRow>) {
         self.room.federation.record_own_message_id(logged, &self.room.info);
-        self.room.federation.status.on_logged(logged);
+        self.room.peer_features.status.on_logged(logged);
         if self.room.federation.has_peers() {
             self.room.federation.outages.outgoing.record(logged);
         }
@@ -107,7 +107,7 @@ impl Federation<'_> {
         else {
             return fmuc;
         };
-        let mut s = self.ack_element(peer).attr_opt("p", p).attr_opt("h", h);
+        let mut s = self.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
         if matches!(logged.row.kind, LogKind::Message | LogKind::Subject) {
             s = s.attr("t", logged.row.sent_at.to_string());
         }
@@ -134,7 +134,7 @@ impl Federation<'_> {
             warren && Content::parse(&message.content).is_ok_and(|content| Moderation::parse(&content).is_some())
         };
         if message.retracted.is_some() {
-            return self.room.federation.status.on_omitted(peer, row.seq);
+            return self.room.peer_features.status.on_omitted(peer, row.seq);
         }
         if !is_federated {
             return;
@@ -174,7 +174,7 @@ impl Federation<'_> {
         let mut fmuc = wire::user_element(&user.unwrap_or_else(|| Jid::from(self.room.info.jid().clone())));
         let head = self.room.log.head();
         if let Some((p, h)) = self.room.federation.peering_mut(peer).and_then(|peering| peering.advance_sequence(&id)) {
-            let s = self.ack_element(peer).attr_opt("p", p).attr_opt("h", h);
+            let s = self.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
             fmuc = fmuc.child(wire::session_element(self.room.info.instance(), Some(&id))).child(s);
             self.record_sent_to_peer(peer, head);
         }
@@ -374,7 +374,7 @@ impl Federation<'_> {
     /// traffic to carry it.
     pub(super) fn send_ack_to_peer(&mut self, peer: &BareJid) {
         let Some(h) = self.room.federation.peering_mut(peer).and_then(Peering::take_ack) else { return };
-        let fmuc = wire::control_element().child(self.ack_element(peer).attr("h", h));
+        let fmuc = wire::control_element().child(self.status().ack_element(peer).attr("h", h));
         if self.room.federation.peering(peer).is_some_and(Peering::acks_overtake) {
             self.send_priority_control(peer, fmuc);
         } else {

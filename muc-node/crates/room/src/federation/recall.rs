@@ -19,7 +19,7 @@ impl Federation<'_> {
         if logged.row.kind != LogKind::Message {
             return;
         }
-        let state = &mut self.room.federation;
+        let state = &self.room.federation;
         let position = state.ordered_position(logged);
         let peers: Vec<_> = state
             .peerings()
@@ -29,7 +29,7 @@ impl Federation<'_> {
             .map(|(peer, _)| peer.clone())
             .collect();
         for peer in peers {
-            state.status.on_omitted(&peer, position.unwrap_or(logged.row.seq));
+            self.room.peer_features.status.on_omitted(&peer, position.unwrap_or(logged.row.seq));
             let id = self.room.info.id_of(&logged.row);
             self.room.outbox.push(Effect::Out(Output::Recall { peer, id, replace: without_message }));
         }

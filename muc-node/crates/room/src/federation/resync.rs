@@ -36,7 +36,7 @@ impl Federation<'_> {
         }
         let is_first_page = catchup.rows_sent() == 0 && !catchup.is_throttled_output;
         if let Some(deleted) = deleted {
-            self.room.federation.status.on_omitted(peer, deleted.last_seq);
+            self.room.peer_features.status.on_omitted(peer, deleted.last_seq);
         }
         let has_more = catchup.advance(&page);
         let is_owed =
@@ -148,7 +148,7 @@ impl Federation<'_> {
             .and_then(|nick| self.room.occupants.get(&nick))
             .map(|o| o.sessions[0].jid.to_string());
         let synced = El::ns("synced", ns::WARREN_FMUC).attr_opt("with", with);
-        let s = self.ack_element(peer).attr_opt("p", p).attr_opt("h", h);
+        let s = self.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
         let diff = self.room.federation.peering_mut(peer).and_then(Peering::take_occupant_diff);
         let fmuc = wire::control_element().child(synced).child(s);
         self.send_control(peer, diff.iter().fold(fmuc, |fmuc, diff| fmuc.child(wire::diff_element(diff))));

@@ -15,8 +15,6 @@ use warren_xmpp::{El, ns};
 use super::conversation::Conversation;
 use super::disclosure::Disclosure;
 use super::early::Overtaking;
-use super::erasures::Erasures;
-use super::files::Transfers;
 use super::health::PeeringHealth;
 use super::held::HeldMessages;
 use super::outage::Outages;
@@ -28,7 +26,6 @@ use super::remote_bans::RemoteBans;
 use super::replica::ReplicaQueue;
 use super::seen::SeenMessages;
 use super::sharing::Sharing;
-use super::status::DeliveryStatus;
 use super::unheard::RecentReports;
 use super::wire::{self, Fmuc};
 use crate::payload::Payload;
@@ -54,9 +51,6 @@ pub(crate) struct FederationState {
     pub(super) totals_due: Option<Duration>,
     /// Set in a private conversation between users of different sites.
     pub(super) conversation: Option<Box<Conversation>>,
-    pub(super) erasures: Erasures,
-    pub(super) transfers: Transfers,
-    pub(super) status: DeliveryStatus,
     /// Whether the record [`RecordRow::AWAKE`] exists.
     pub(super) is_awake: bool,
     upstream_deadline: Option<Duration>,
@@ -76,9 +70,6 @@ impl FederationState {
             held: HeldMessages::restore(records),
             disclosure: Disclosure::restore(records),
             conversation: Conversation::restore(records),
-            erasures: Erasures::restore(records),
-            transfers: Transfers::restore(records),
-            status: DeliveryStatus::restore(records),
             is_awake: records.iter().any(|record| &*record.key == RecordRow::AWAKE),
             ..Self::default()
         };
@@ -166,18 +157,13 @@ impl FederationState {
             peering.delete_gaps(outbox);
         }
         self.remote_bans.forget_peer(peer, outbox);
-        self.status.forget_peer(peer, outbox);
-        self.transfers.forget_peer(peer);
         self.held.forget_peer(peer, outbox);
         self.held.forget_idle_erasures(outbox);
     }
 
-    /// Whether the room is reading held messages, entries to erase, a file, or a message for its status from the store.
+    /// Whether the room is reading held messages from the store.
     pub(crate) fn is_reading(&self) -> bool {
         self.held.is_scanning()
-            || self.erasures.is_scanning()
-            || self.status.is_reading()
-            || self.transfers.is_reading()
     }
 
     /// The time by which the upstream room must answer this room's first join. Set only in a new on-demand room, which

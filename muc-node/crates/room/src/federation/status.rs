@@ -26,11 +26,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::files::FileId;
 use warren_model::{Direction, PeeringState, QueryResult, RecordRow, Seq};
 use warren_xmpp::{El, Head, Stanza, ns};
 
-use super::Federation;
+use super::feature::{PeerEvent, PeerFeature, SyncStart};
 use super::records::Record;
 use super::wire::{self, Fmuc};
 use crate::io::ReadId;
@@ -145,20 +144,6 @@ impl DeliveryStatus {
         self.messages.on_logged(logged);
     }
 
-    /// Stores the peer's watermark, because the peer can no longer be asked.
-    pub(super) fn on_disconnected(&mut self, peer: &BareJid, outbox: &mut Outbox) {
-        if let Some(status) = self.peers.get_mut(peer) {
-            status.ledger.save_if_changed(peer, outbox);
-        }
-    }
-
-    /// Repeats the open questions, because a closed connection may have lost them or their answers.
-    pub(super) fn on_interrupted(&mut self, peer: &BareJid) {
-        if let Some(status) = self.peers.get_mut(peer) {
-            status.asked.clear();
-        }
-    }
-
     /// Records that the sequence to `peer` omits the message at `seq`, so that no acknowledgement covers it.
     pub(super) fn on_omitted(&mut self, peer: &BareJid, seq: Seq) {
         if let Some(status) = self.peers.get_mut(peer) {
@@ -167,28 +152,43 @@ impl DeliveryStatus {
     }
 }
 
-impl Federation<'_> {
-    /// Starts a sync in which this room sends all messages after `position`, or only its history if that is `None`.
-    pub(super) fn begin_status(&mut self, peer: &BareJid, fmuc: &Fmuc, position: Option<Seq>) {
-        let peers = &mut self.room.federation.status.peers;
-        if !fmuc.status.is_offered {
-            return self.room.federation.status.forget_peer(peer, &mut self.room.outbox);
+impl PeerFeature<'_, DeliveryStatus> {
+    pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
+        match event {
+            PeerEvent::SyncStarted(peer, sync) if sync.extensions.status => self.begin_sync(peer, sync),
+            PeerEvent::SyncStarted(peer, _) | PeerEvent::Removed(peer) => self.state.forget_peer(peer, self.outbox),
+            // Store the watermark, because the peer can no longer be asked.
+            PeerEvent::Disconnected(peer) => {
+                if let Some(known) = self.state.peers.get_mut(peer) {
+                    known.ledger.save_if_changed(peer, self.outbox);
+                }
+            }
+            // Repeat the open questions, because the connection may have lost them or their answers.
+            PeerEvent::Interrupted(site) => {
+                for (_, known) in self.state.peers.iter_mut().filter(|(peer, _)| peer.domain().as_str() == site) {
+                    known.asked.clear();
+                }
+            }
+            PeerEvent::Reachable(_) => {}
         }
-        let session = fmuc.resumed.as_ref().map_or(fmuc.session, |resumed| resumed.session);
+    }
+
+    fn begin_sync(&mut self, peer: &BareJid, SyncStart { session, position, .. }: SyncStart) {
+        let peers = &mut self.state.peers;
         let PeerStatus { mut ledger, mut answers, .. } = peers.remove(peer).unwrap_or_default();
         if !ledger.resume(session, position, self.room.log.head()) {
             answers = Answers::default();
-            Answers::delete(peer, &mut self.room.outbox);
+            Answers::delete(peer, self.outbox);
         }
-        ledger.save_if_changed(peer, &mut self.room.outbox);
+        ledger.save_if_changed(peer, self.outbox);
         peers.insert(peer.clone(), PeerStatus { ledger, answers, ..PeerStatus::default() });
     }
 
     /// Starts an `<s/>` that carries an acknowledgement, with the attributes that tell the peer what it proves.
     pub(super) fn ack_element(&self, peer: &BareJid) -> El {
-        let state = &self.room.federation;
+        let state = self.room.federation;
         let element = El::ns("s", ns::WARREN_FMUC);
-        let refused = state.status.refusals.count();
+        let refused = self.state.refusals.count();
         let relays = state.has_uplink_to(peer) && state.peerings().any(|(_, it)| it.direction() == Direction::Downlink);
         element
             .attr_opt("refused", (refused > 0).then(|| refused.to_string()))
@@ -199,12 +199,12 @@ impl Federation<'_> {
     pub(super) fn record_status_ack(&mut self, peer: &BareJid, seq: Seq, fmuc: &Fmuc) {
         let in_transit = self.room.federation.peering(peer).map_or(0, super::Peering::unacknowledged);
         let has_backlog = in_transit >= estimate::MIN_BACKLOG_STANZAS || self.room.delivery.is_syncing(peer);
-        let status = &mut self.room.federation.status;
+        let status = &mut *self.state;
         // A join can come from a room that has lost its data, or that has been rolled back to an earlier release.
         if let Some(known) = status.peers.get_mut(peer)
             && !fmuc.peering
         {
-            known.ledger.acknowledge(seq, fmuc.status.refused, fmuc.status.relays);
+            known.ledger.acknowledge(seq, fmuc.proof.refused, fmuc.proof.relays);
             known.progress.record(seq, has_backlog, self.now.mono);
             status.schedule.on_change(self.now.mono);
         }
@@ -217,9 +217,9 @@ impl Federation<'_> {
     }
 
     pub(super) fn record_refused_id(&mut self, id: Option<&str>) {
-        let refusals = &mut self.room.federation.status.refusals;
+        let refusals = &mut self.state.refusals;
         refusals.add(id);
-        refusals.save(self.room.info.jid(), &mut self.room.outbox);
+        refusals.save(self.room.info.jid(), self.outbox);
     }
 
     /// Called for each message that is logged from a peer.
@@ -227,11 +227,6 @@ impl Federation<'_> {
         if messages::is_placeholder(logged) {
             self.record_refused_id(logged.row.id.as_deref());
         }
-    }
-
-    /// Called after a change of a file's state has been persisted.
-    pub(super) fn on_file_progress(&mut self, id: &FileId) {
-        self.room.federation.status.files.on_change(*id);
     }
 
     pub(super) fn handle_status_signal(&mut self, peer: &BareJid, signal: &Signal) {
@@ -245,7 +240,7 @@ impl Federation<'_> {
     }
 
     fn handle_status_question(&mut self, peer: &BareJid, question: &Question) {
-        let Some(known) = self.room.federation.status.peers.get_mut(peer) else { return };
+        let Some(known) = self.state.peers.get_mut(peer) else { return };
         known.known_version.clone_from(&question.version);
         for id in &question.ids {
             add_watch(&mut known.watches, id, MAX_WATCHES_PER_PEER, self.now.mono);
@@ -255,14 +250,14 @@ impl Federation<'_> {
 
     fn handle_status_answer(&mut self, peer: &BareJid, answer: &Answer) {
         let passed = report::passed_position(self.room, peer);
-        let state = &self.room.federation;
+        let state = self.room.federation;
         let lasting = answer.items.iter().filter_map(|(id, states)| {
-            let message = state.status.messages.logged(id)?;
+            let message = self.state.messages.logged(id)?;
             let is_in_transit = states.own() == Some(State::Missing) && !message.is_passed_by(passed, state);
             (!is_in_transit).then_some((message.seq, states))
         });
         let lasting: Vec<_> = lasting.collect();
-        let Some(known) = self.room.federation.status.peers.get_mut(peer) else { return };
+        let Some(known) = self.state.peers.get_mut(peer) else { return };
         if let Some(sites) = &answer.sites {
             if known.answers.sites() != Some(sites) {
                 // Earlier answers say nothing about a new site, and the peer has stopped following the complete ones.
@@ -282,12 +277,12 @@ impl Federation<'_> {
         for (seq, states) in lasting {
             known.answers.insert(seq, states.clone());
         }
-        known.answers.save(peer, &mut self.room.outbox);
+        known.answers.save(peer, self.outbox);
     }
 
     /// Sends an occupant's client the status of these messages, and then each change.
     pub(crate) fn watch_delivery(&mut self, client: &Jid, ids: &[Box<str>]) {
-        let watches = self.room.federation.status.clients.entry(client.clone()).or_default();
+        let watches = self.state.clients.entry(client.clone()).or_default();
         for id in ids {
             add_watch(watches, id, MAX_WATCHES_PER_CLIENT, self.now.mono);
         }
@@ -296,7 +291,7 @@ impl Federation<'_> {
 
     /// Responds to an ad-hoc command once other sites have had time to answer. Returns false if too many are waiting.
     pub(crate) fn queue_delivery_command(&mut self, request: &Head, id: &str) -> bool {
-        let commands = &mut self.room.federation.status.commands;
+        let commands = &mut self.state.commands;
         if commands.len() >= MAX_PENDING_COMMANDS {
             return false;
         }
@@ -309,24 +304,23 @@ impl Federation<'_> {
     /// Returns the known status of a message, and asks other sites for more. `None` while the store is being read.
     pub(crate) fn poll_delivery(&mut self, id: &str) -> Option<Report> {
         self.want_status(&[id.into()]);
-        self.room.federation.status.messages.record_poll(id, self.now.mono);
-        Routes::of(self.room).report(id, None)
+        self.state.messages.record_poll(id, self.now.mono);
+        Routes::of(self.room, self.state).report(id, None)
     }
 
     fn want_status(&mut self, ids: &[Box<str>]) {
         for id in ids {
-            let key = self.room.federation.lookup_key(id, &self.room.info);
-            self.room.federation.status.messages.want(id, key, &self.room.log, self.now.mono);
+            let key = self.room.federation.lookup_key(id, self.room.info);
+            self.state.messages.want(id, key, self.room.log, self.now.mono);
         }
-        let status = &mut self.room.federation.status;
-        status.messages.start_reads(self.room.info.id(), &mut self.room.outbox);
+        let status = &mut *self.state;
+        status.messages.start_reads(self.room.info.id(), self.outbox);
         status.schedule.activate(self.now.mono);
     }
 
-    /// Handles the store's result for a wanted message. Returns false if `read` belongs to another query.
-    pub(crate) fn on_status_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
-        let status = &mut self.room.federation.status;
-        status.messages.on_read(read, answer, self.room.info.id(), &mut self.room.outbox)
-            || status.files.on_read(read, answer, self.room.info.id(), &mut self.room.outbox)
+    /// Handles the store's result for a wanted message or one of its files.
+    pub(crate) fn on_read(&mut self, read: ReadId, answer: &mut QueryResult) {
+        self.state.messages.on_read(read, answer, self.room.info.id(), self.outbox);
+        self.state.files.on_read(read, answer, self.room.info.id(), self.outbox);
     }
 }

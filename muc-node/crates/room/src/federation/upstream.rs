@@ -4,8 +4,9 @@
 use jid::{BareJid, Jid, ResourceRef};
 use warren_model::{Direction, Flavour, Now, PeeringState, Seq};
 use warren_xmpp::broadcast::PeerClass;
-use warren_xmpp::{El, PresenceType, Stanza, StanzaWriter, ns};
+use warren_xmpp::{El, Stanza, ns};
 
+use super::feature::{PeerEvent, SyncStart, send_control_as};
 use super::peering::{Event, JoinRequest, Peering};
 use super::reconcile::{self, OccupantDiff};
 use super::state::FederationState;
@@ -68,9 +69,10 @@ impl Federation<'_> {
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         let rx_last = peering.accept_join(join, now);
         let warren = peering.is_warren();
-        self.begin_status(peer, fmuc, position);
-        self.negotiate_summary(peer, fmuc.summary);
-        self.negotiate_early_copies(peer, fmuc);
+        let extensions = fmuc.extensions;
+        let sync = SyncStart { extensions, session: fmuc.session, is_replica: fmuc.replica, position };
+        self.notify_features(PeerEvent::SyncStarted(peer, sync));
+        self.negotiate_summary(peer, extensions.summary);
         self.room.federation.outages.on_peer_join(peer, warren);
         self.room.delivery.stop_catchup(&Target::Peer(peer.clone()));
         self.room.federation.save(peer, &mut self.room.outbox);
@@ -83,17 +85,16 @@ impl Federation<'_> {
             reconcile::diff_occupants(self.room.view(), peer, fmuc.sketch.as_ref())
         };
         if warren {
+            let accepted = self.accepted_extensions(peer, extensions);
             let resumed = El::ns("resumed", ns::WARREN_FMUC)
                 .attr("session", self.room.info.instance().to_string())
-                .attr_opt("early", fmuc.early_offer.and(self.early_offer(peer)))
-                .attr_opt("status", fmuc.status.is_offered.then_some("true"))
+                .attr_opt("early", accepted.early.map(super::early::EarlyOffer::as_str))
+                .attr_opt("status", accepted.status.then_some("true"))
                 .attr_opt("h", rx_last.as_deref())
                 .attr_opt("p", h);
-            let resumed = fmuc.extensions.accept(self.room.info.site(), now.wall).add_to(resumed);
-            self.send_resumed(peer, resumed, fmuc, diff.as_ref());
+            self.send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
         }
-        self.adopt_extensions(peer, fmuc.extensions);
-        self.begin_transfers(peer, position);
+        self.compare_clocks(peer, extensions.time);
         // XEP-0289 listing 4: the existing occupants come first and the joining user last, as in a local join.
         for nick in nicks {
             self.announce_occupant(peer, &nick, false);
@@ -187,7 +188,7 @@ impl Federation<'_> {
 
     /// Handles `<synced/>`, which the downstream room sends after its occupant list and missed messages. Removes the
     /// occupants who had joined through that room but are missing from the list.
-    pub(super) fn handle_synced(&mut self, peer: &BareJid, fmuc: &Fmuc) {
+    pub(super) fn handle_synced(&mut self, peer: &BareJid, confirmed_user: Option<&Jid>, fmuc: &Fmuc) {
         let Some(peering) =
             self.room.federation.peering_mut(peer).filter(|peering| peering.state() == PeeringState::Up)
         else {
@@ -200,7 +201,7 @@ impl Federation<'_> {
             return self.drive_peering(peer, Event::Lost(Loss::Gap));
         };
         self.room.federation.outages.on_synced(peer);
-        if let Some(confirmed_user) = &fmuc.confirmed_user
+        if let Some(confirmed_user) = confirmed_user
             && let Some(confirmed) = self.room.occupants.by_peer_jid(peer, confirmed_user)
         {
             stale.remove(&confirmed.nick);
@@ -208,8 +209,7 @@ impl Federation<'_> {
         self.remove_stale_occupants(peer, stale);
         let refused = |user| admission::remote_privileges(self.room.view(), peer, user, Privileges::default()).is_err();
         let always_joined = self.room.federation.peering(peer).is_some_and(Peering::is_always_joined);
-        if fmuc.confirmed_user.as_ref().is_some_and(refused) && !self.room.occupants.any_of_peer(peer) && !always_joined
-        {
+        if confirmed_user.is_some_and(refused) && !self.room.occupants.any_of_peer(peer) && !always_joined {
             // None of the peer's users may enter. A rejection makes the peer back off instead of retrying soon.
             self.reject_peer(peer, JoinRefusal::NoUserAdmitted);
             return self.drive_peering(peer, Event::DownstreamEmpty);
@@ -247,20 +247,15 @@ impl Federation<'_> {
         self.send_control(peer, wire::control_element().child(El::ns("left", ns::FMUC)));
     }
 
-    /// Sends a control stanza: an available presence between the bare room JIDs.
+    /// Sends a control stanza behind the room's earlier stanzas.
     pub(super) fn send_control(&mut self, peer: &BareJid, fmuc: El) {
-        let fmuc = fmuc.children(self.conversation_delivery(peer));
-        self.send_control_as(peer, PeerClass::Ordered, fmuc);
+        let fmuc = fmuc.children(self.room.federation.conversation_delivery(peer));
+        send_control_as(&self.room.info, &mut self.room.outbox, peer, PeerClass::Ordered, fmuc);
     }
 
     /// Sends a control stanza that passes the room's queued stanzas.
     pub(super) fn send_priority_control(&mut self, peer: &BareJid, fmuc: El) {
-        self.send_control_as(peer, PeerClass::Control, fmuc);
-    }
-
-    pub(super) fn send_control_as(&mut self, peer: &BareJid, class: PeerClass, fmuc: El) {
-        let presence = StanzaWriter::new(PresenceType::Available).from(self.room.info.jid().as_str()).el(fmuc);
-        self.room.outbox.send_to_peer_as(peer, class, presence.finish().to(&Jid::from(peer.clone())));
+        send_control_as(&self.room.info, &mut self.room.outbox, peer, PeerClass::Control, fmuc);
     }
 }
 

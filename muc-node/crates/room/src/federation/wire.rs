@@ -10,20 +10,15 @@ use warren_model::files::FileId;
 use warren_model::{Affiliation, Role, RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
-use super::clock::ClockSignal;
+use super::control::{Control, Resumed};
 use super::conversation::signal::{Delivery, parse_members};
-use super::early::{EarlyOffer, EarlySignal};
-use super::erasures::EraseSignal;
+use super::early::EarlySignal;
 use super::extensions::Extensions;
-use super::files::FileSignal;
 use super::gap::Gap;
-use super::outage::MAX_REPORTED_ROOMS;
 use super::reconcile::{OccupantDiff, OccupantSketch};
 use super::remote_bans::BanSignal;
 use super::sketch::Sketch;
-use super::status::signal::StatusParts;
-use super::summary::SummaryOffer;
-use super::unheard::Unheard;
+use super::status::signal::Proof;
 use crate::attachment::MAX_FILES;
 
 /// A parsed `<fmuc/>` element.
@@ -32,15 +27,14 @@ use crate::attachment::MAX_FILES;
 pub(super) struct Fmuc {
     /// Real JID of the user the stanza is about.
     pub from: Option<Jid>,
-    /// The sender rejects the join, with this explanation, which may be empty.
-    pub reject: Option<String>,
-    pub left: bool,
+    pub control: Option<Control>,
     /// The sequence id of this stanza, which identifies an entry in the sending room's log.
     pub id: Option<Box<str>>,
     /// The sequence id of the previous stanza that the sender sent to this room.
     pub p: Option<Box<str>>,
     /// An acknowledgement: the last sequence id that the sender has accepted from this room.
     pub h: Option<Box<str>>,
+    pub proof: Proof,
     /// For each originating room, the stanza-id of the newest message that the sender has from it.
     pub seen: BTreeMap<BareJid, Box<str>>,
     /// When the originating room received the message.
@@ -56,26 +50,15 @@ pub(super) struct Fmuc {
     pub always: bool,
     /// The sender requests the whole archive, including the messages of its own users.
     pub wants_full_archive: bool,
-    pub summary: Option<SummaryOffer>,
     /// The number of people in the room, except those who take part through the receiver.
     pub total: Option<u32>,
-    pub resumed: Option<Resumed>,
     pub extensions: Extensions,
     /// The files that travel with the message.
     pub attachments: Vec<FileId>,
-    /// The upstream room has listed its occupants, and the missed messages follow.
-    pub backlog: bool,
-    pub clock: Option<ClockSignal>,
     /// When the message was written according to the sender's clock, if that differs from `t`.
     pub written_at: Option<UnixMs>,
     /// The number by which the receiver confirms this private message.
     pub receipt_request: Option<u64>,
-    pub receipt: Option<u64>,
-    pub resync: bool,
-    pub synced: bool,
-    /// Set in `<synced/>`, which ends the sender's occupant list. Confirms that the user on whose behalf the sending
-    /// room joined is still present.
-    pub confirmed_user: Option<Jid>,
     /// The presence is an echo: the receiving room joined on behalf of a user, and the response repeats that user's
     /// presence. It does not announce an occupant of the sending room.
     pub echo: bool,
@@ -83,19 +66,12 @@ pub(super) struct Fmuc {
     pub relayed: bool,
     /// The sender's chain of upstream rooms up to the root of the federation tree, nearest first.
     pub path: Option<Vec<BareJid>>,
-    /// The sender is a downstream room that is leaving, so the receiver must remove all occupants who joined through
-    /// it.
-    pub gone: bool,
     /// The intended recipient of a private message. The nickname alone is not enough, because another user may take it
     /// while the message is in transit.
     pub recipient: Option<BareJid>,
     /// In a leave: the occupant stays, and the sender now identifies it by this other session.
     pub successor: Option<Jid>,
-    /// The end of the announced maintenance of the sender's site.
-    pub away_until: Option<UnixMs>,
-    /// The sender cannot resend all log entries that the receiver missed, because some have been deleted.
-    pub truncated: bool,
-    /// The number and the period of those messages.
+    /// With [`Control::Truncated`], the number and the period of the deleted messages.
     pub gap: Option<Gap>,
     /// The message is part of an archive transfer, and too old for the history that joining clients receive. The
     /// receiving room archives it without showing it.
@@ -103,15 +79,8 @@ pub(super) struct Fmuc {
     /// The sender did not apply the receiver's ban of the user in `from`. If `from` is the receiving room itself, the
     /// sender instead kept a message that the receiver's moderators had removed.
     pub removal_ignored: bool,
-    /// The rooms that the sender cannot reach, directly or through its other peers.
-    pub unreachable: Option<Vec<BareJid>>,
-    pub early_offer: Option<EarlyOffer>,
     pub early: Option<EarlySignal>,
     pub ban: Option<BanSignal>,
-    pub status: StatusParts,
-    pub unheard: Option<Unheard>,
-    pub erase: Option<EraseSignal>,
-    pub transfer: Option<FileSignal>,
     /// The members of a private conversation whose copy the receiver may create.
     pub conversation: Option<Box<[BareJid; 2]>>,
     pub delivery: Option<Delivery>,
@@ -122,30 +91,28 @@ pub(super) struct Fmuc {
     pub diff: Option<OccupantDiff>,
 }
 
-/// The `<resumed/>` element, which starts the response to a Warren peer's join.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Resumed {
-    pub session: Option<RoomInstance>,
-    /// The last id that the upstream room has accepted from the downstream room, if any.
-    pub h: Option<Box<str>>,
-    /// The sequence id after which the upstream room continues sending. `None` if it starts over.
-    pub p: Option<Box<str>>,
-}
-
 impl Fmuc {
     /// Whether the element has extensions that identify the sender as Warren.
     pub fn has_warren_extensions(&self) -> bool {
         self.id.is_some()
             || self.session.is_some()
             || self.peering
-            || self.resumed.is_some()
+            || self.resumed().is_some()
             || self.echo
             || self.relayed
     }
 
     /// Drops the extensions, leaving only the content that XEP-0289 defines.
     pub fn without_extensions(self) -> Self {
-        Self { from: self.from, reject: self.reject, left: self.left, ..Self::default() }
+        Self { from: self.from, control: self.control.filter(Control::is_standard), ..Self::default() }
+    }
+
+    pub fn resumed(&self) -> Option<&Resumed> {
+        if let Some(Control::Resumed(resumed)) = &self.control { Some(resumed) } else { None }
+    }
+
+    pub fn is_backlog(&self) -> bool {
+        self.control == Some(Control::Backlog)
     }
 
     /// Parses the first `<fmuc/>` element in `content`.
@@ -154,55 +121,37 @@ impl Fmuc {
         let mut parsed = Self { from: fmuc.attr("from").and_then(|jid| Jid::new(&jid).ok()), ..Self::default() };
         for child in fmuc.children().iter() {
             let text = |name: &str| child.attr(name).map(|value| Box::from(value.as_ref()));
-            parsed.status.read(&child);
+            if parsed.control.is_none() {
+                parsed.control = Control::parse(&child);
+            }
             match (child.name, child.ns) {
-                ("reject", ns::FMUC) => parsed.reject = Some(child.text()),
-                ("left", ns::FMUC) => parsed.left = true,
                 ("presence-session", ns::PRESENCE_SESSION) => {
                     parsed.id = text("id");
-                    parsed.truncated = text("type").as_deref() == Some("truncated");
                     parsed.session = read_session(&child).or(parsed.session);
                 }
                 ("s", ns::WARREN_FMUC) => {
                     parsed.p = text("p");
                     parsed.h = text("h");
+                    parsed.proof = Proof::read(&child);
                     parsed.t = child.attr("t").and_then(|t| t.parse().ok());
                     parsed.session = read_session(&child).or(parsed.session);
                 }
                 ("peering", ns::WARREN_FMUC) => {
-                    parsed.early_offer = EarlyOffer::read(&child);
                     parsed.peering = true;
                     parsed.extensions = Extensions::read(&child);
-                    parsed.summary = child.attr("summary").and_then(|offer| SummaryOffer::parse(&offer));
                     parsed.replica = text("mode").as_deref() == Some("replica");
                     parsed.always = text("always").as_deref() == Some("true");
                     parsed.wants_full_archive = text("all").as_deref() == Some("true");
                 }
-                ("resumed", ns::WARREN_FMUC) => {
-                    parsed.early_offer = EarlyOffer::read(&child);
-                    parsed.extensions = Extensions::read(&child);
-                    parsed.resumed = Some(Resumed { session: read_session(&child), h: text("h"), p: text("p") });
-                }
+                ("resumed", ns::WARREN_FMUC) => parsed.extensions = Extensions::read(&child),
                 ("total", ns::WARREN_FMUC) => parsed.total = child.attr("n").and_then(|n| n.parse().ok()),
-                ("resync", ns::WARREN_FMUC) => parsed.resync = true,
-                ("synced", ns::WARREN_FMUC) => {
-                    parsed.synced = true;
-                    parsed.confirmed_user = child.attr("with").and_then(|jid| Jid::new(&jid).ok());
-                }
                 ("gap", ns::WARREN_FMUC) => parsed.gap = Gap::read(&child),
                 ("successor", ns::WARREN_FMUC) => parsed.successor = Jid::new(&child.text()).ok(),
-                ("gone", ns::WARREN_FMUC) => parsed.gone = true,
                 ("for", ns::WARREN_FMUC) => {
                     parsed.recipient = BareJid::new(&child.text()).ok();
                     parsed.receipt_request = child.attr("n").and_then(|n| n.parse().ok());
                 }
-                ("received", ns::WARREN_FMUC) => parsed.receipt = child.attr("n").and_then(|n| n.parse().ok()),
-                ("backlog", ns::WARREN_FMUC) => parsed.backlog = true,
-                ("clock", ns::WARREN_FMUC) => parsed.clock = ClockSignal::parse(&child),
                 ("written", ns::WARREN_FMUC) => parsed.written_at = child.attr("t").and_then(|t| t.parse().ok()),
-                ("away", ns::WARREN_FMUC) => {
-                    parsed.away_until = child.attr("until").and_then(|until| until.parse().ok());
-                }
                 ("echo", ns::WARREN_FMUC) => parsed.echo = true,
                 ("relayed", ns::WARREN_FMUC) => parsed.relayed = true,
                 ("seen", ns::WARREN_FMUC) => {
@@ -210,22 +159,16 @@ impl Fmuc {
                     parsed.seen.extend(by.zip(text("id")));
                 }
                 ("path", ns::WARREN_FMUC) => parsed.path = Some(parse_rooms(&child.text(), MAX_PATH_ROOMS)),
-                ("unreachable", ns::WARREN_FMUC) => {
-                    parsed.unreachable = Some(parse_rooms(&child.text(), MAX_REPORTED_ROOMS));
-                }
                 ("ban", ns::WARREN_FMUC) => {
                     let jid = child.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
                     parsed.ban = BanSignal::parse(text("type").as_deref(), jid);
                 }
-                ("unheard", ns::WARREN_FMUC) => parsed.unheard = Unheard::parse(&child),
-                ("erase" | "erased", ns::WARREN_FMUC) => parsed.erase = EraseSignal::parse(&child),
                 ("conversation", ns::WARREN_FMUC) => parsed.conversation = parse_members(&child),
                 ("delivery", ns::WARREN_FMUC) => parsed.delivery = Some(Delivery::parse(&child)),
                 ("early", ns::WARREN_FMUC) => parsed.early = EarlySignal::parse(&child),
                 ("file", ns::WARREN_FILES) if parsed.attachments.len() < MAX_FILES => {
                     parsed.attachments.extend(child.attr("id").and_then(|id| id.parse::<FileId>().ok()));
                 }
-                (_, ns::WARREN_FILES) => parsed.transfer = FileSignal::parse(&child),
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,
                 ("people", ns::WARREN_FMUC) => {
@@ -255,14 +198,14 @@ pub(super) fn is_ack_only(content: &Content) -> bool {
         && fmuc.children().iter().all(|child| child.is("s", ns::WARREN_FMUC))
 }
 
-fn read_session(child: &ChildRef<'_>) -> Option<RoomInstance> {
+pub(super) fn read_session(child: &ChildRef<'_>) -> Option<RoomInstance> {
     child.attr("session").and_then(|value| value.parse().ok())
 }
 
 /// The maximum number of rooms in a `<path/>`, far above the depth of any real tree.
 const MAX_PATH_ROOMS: usize = 64;
 
-fn parse_rooms(text: &str, max: usize) -> Vec<BareJid> {
+pub(super) fn parse_rooms(text: &str, max: usize) -> Vec<BareJid> {
     text.split_ascii_whitespace().take(max).filter_map(|room| BareJid::new(room).ok()).collect()
 }
 

@@ -13,6 +13,7 @@ use warren_xmpp::broadcast::{Output, PathState, ReplayMark};
 
 use super::{DecodedRow, Outbox, RoomInfo, RoomLog};
 use crate::io::{Effect, ReadId};
+use crate::reader::Reader;
 
 /// The number of room log rows that a [`Catchup`] reads from the store at a time.
 const CATCHUP_PAGE_ROWS: usize = 256;
@@ -122,7 +123,7 @@ impl Catchup {
                 Query::PeerPage { room, peer: peer.clone(), after, max }
             }
         };
-        self.read = Some(outbox.query_store(query));
+        self.read = Some(outbox.query_store(Reader::CatchUp, query));
         self.head_at_read = log.head();
     }
 }

@@ -1,5 +1,6 @@
 //! Collects the effects of the current input: writes, reads, replies and other output.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use warren_xmpp::{Condition, El, ErrorType, Head, error_reply, result_reply};
 use super::Occupants;
 use super::reply_throttle::ReplyThrottle;
 use crate::io::{Effect, ReadId};
+use crate::reader::Reader;
 
 /// The type, the condition and the text of a stanza error.
 pub(crate) type Refusal = (ErrorType, Condition, &'static str);
@@ -29,12 +31,22 @@ pub(crate) struct Outbox {
     throttle: ReplyThrottle,
     /// The id of the latest store read.
     last_read: u64,
+    /// The owners of the unanswered reads.
+    readers: BTreeMap<ReadId, Reader>,
     sent_bytes: usize,
 }
 
 impl Outbox {
     pub(crate) fn new(room: BareJid, now: Now) -> Self {
-        Self { room, now, effects: Vec::new(), throttle: ReplyThrottle::default(), last_read: 0, sent_bytes: 0 }
+        Self {
+            room,
+            now,
+            effects: Vec::new(),
+            throttle: ReplyThrottle::default(),
+            last_read: 0,
+            readers: BTreeMap::new(),
+            sent_bytes: 0,
+        }
     }
 
     /// Starts the handling of an input. The outbox takes the caller's `effects` vector and appends to it directly, so
@@ -63,12 +75,18 @@ impl Outbox {
         self.push(Effect::Persist(row));
     }
 
-    /// Queries the store. The result arrives as an `Input::Answer` with the returned id.
-    pub(crate) fn query_store(&mut self, query: Query) -> ReadId {
+    /// Queries the store. `reader` gets the result with the returned id.
+    pub(crate) fn query_store(&mut self, reader: Reader, query: Query) -> ReadId {
         self.last_read += 1;
         let read = ReadId(self.last_read);
+        self.readers.insert(read, reader);
         self.push(Effect::Read { read, query });
         read
+    }
+
+    /// Returns the owner of a read that has been answered.
+    pub(crate) fn take_reader(&mut self, read: ReadId) -> Option<Reader> {
+        self.readers.remove(&read)
     }
 
     /// Sends a stanza to one address. The stanza has no room log position, so it is not resent if it is lost.

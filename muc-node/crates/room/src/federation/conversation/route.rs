@@ -8,6 +8,7 @@ use warren_xmpp::{PresenceType, Stanza, StanzaWriter};
 
 use super::signal::Delivery;
 use crate::feature::conversation::addresses;
+use crate::federation::control::Control;
 use crate::federation::wire::{self, Fmuc};
 use crate::io::Site;
 
@@ -62,7 +63,7 @@ pub fn refusal_without_copy(stanza: &Stanza, site: &Site) -> Option<Bytes> {
 /// Tells a peer to stop its attempts to connect. The response does not reveal whether the conversation exists.
 pub(super) fn refusal(stanza: &Stanza) -> Option<Bytes> {
     let fmuc = Fmuc::read(&stanza.content)?;
-    if stanza.head.type_ != PresenceType::Available || !(fmuc.peering || fmuc.resync) {
+    if stanza.head.type_ != PresenceType::Available || !(fmuc.peering || fmuc.control == Some(Control::Resync)) {
         return None;
     }
     let closed = Delivery { is_closed: true, ..Delivery::default() };

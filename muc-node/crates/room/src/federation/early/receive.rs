@@ -5,9 +5,9 @@ use warren_model::backlog::BacklogLimits;
 use warren_model::{Direction, FmucKeyRow, LogKind, PeeringState, Row, Seq};
 use warren_xmpp::{Content, Stanza};
 
-use super::EarlySignal;
 use super::arrivals::Arrival;
 use super::candidates::{MAX_EARLY_BYTES, may_overtake};
+use super::{EarlyReceipt, EarlySignal};
 use crate::feature::{Moderation, is_transient_message, retract, sanitize_message, urgent};
 use crate::federation::peering::{Event, Peering};
 use crate::federation::wire::{self, Fmuc};
@@ -35,8 +35,8 @@ impl Federation<'_> {
                 // A known id from another route proves nothing, because the content may differ.
                 let arrival = self.room.federation.early.arrivals.waiting(&id);
                 let is_stored = arrival.is_some_and(|arrival| arrival.peer == *peer)
-                    && !self.room.federation.status.has_refused(&id);
-                let receipt = EarlySignal::Receipt { id, is_stored };
+                    && !self.room.peer_features.status.has_refused(&id);
+                let receipt = EarlyReceipt { id, is_stored };
                 self.send_priority_control(peer, wire::control_element().child(receipt.to_element()));
             }
             (
@@ -138,9 +138,9 @@ impl Federation<'_> {
     }
 
     fn log_turn(&mut self, peer: &BareJid, id: &str) {
-        if self.room.federation.status.has_refused(id) {
+        if self.room.peer_features.status.has_refused(id) {
             // The early copy was oversized, so the acknowledgement of its turn must not count as stored.
-            self.record_refused_id(Some(id));
+            self.status().record_refused_id(Some(id));
         }
         let position = self.room.log.head().next();
         let early = &mut self.room.federation.early;

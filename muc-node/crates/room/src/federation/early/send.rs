@@ -17,6 +17,7 @@ use crate::federation::records::Record;
 use crate::federation::{Federation, render, wire};
 use crate::io::ReadId;
 use crate::payload::Payload;
+use crate::reader::Reader;
 use crate::state::DecodedRow;
 
 /// The unanswered early copies of one priority.
@@ -210,7 +211,7 @@ impl Federation<'_> {
         let recent = if copies.unanswered.iter().any(|earlier| earlier.read.is_some()) { None } else { recent };
         if recent.is_none() {
             let query = Query::Page { room: self.room.info.id(), after: Seq(seq.0.saturating_sub(1)), max: 1 };
-            copy.read = Some(self.room.outbox.query_store(query));
+            copy.read = Some(self.room.outbox.query_store(Reader::EarlyCopies, query));
         }
         copies.progress.insert(seq, Progress::Tried);
         copies.unanswered.push(copy);
@@ -219,13 +220,13 @@ impl Federation<'_> {
         }
     }
 
-    pub(super) fn on_candidate_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
+    pub(crate) fn on_candidate_read(&mut self, read: ReadId, answer: &mut QueryResult) {
         let found = self.room.federation.peerings_mut().find_map(|(peer, peering)| {
             let copy = peering.early.unanswered.iter_mut().find(|copy| copy.read == Some(read))?;
             copy.read = None;
             Some((peer.clone(), copy.clone()))
         });
-        let Some((peer, copy)) = found else { return false };
+        let Some((peer, copy)) = found else { return };
         let row = if let QueryResult::Log(rows) = answer { rows.pop() } else { None };
         let logged = row.filter(|row| row.seq == copy.seq).and_then(DecodedRow::decode);
         let is_sent = self.room.federation.is_up(&peer)
@@ -233,7 +234,6 @@ impl Federation<'_> {
         if !is_sent {
             self.handle_early_receipt(&peer, &copy.id, false);
         }
-        true
     }
 
     /// Returns false if the message has been retracted.

@@ -14,6 +14,7 @@ use crate::federation::peering::Peering;
 use crate::federation::{Federation, Gap, render, wire};
 use crate::io::ReadId;
 use crate::payload::{Message, Payload, Turn};
+use crate::reader::Reader;
 use crate::state::{DecodedRow, Target};
 
 const LOOKUP_PAGE_ROWS: usize = 256;
@@ -67,14 +68,14 @@ impl Federation<'_> {
         true
     }
 
-    /// Handles a page of a peer's catch-up, or the messages for which such a page waits.
-    pub(super) fn on_turn_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
-        if matches!(answer, QueryResult::PeerPage { .. }) && self.room.delivery.catchup_reading(read).is_some() {
-            let page = std::mem::replace(answer, QueryResult::Log(Vec::new()));
-            self.complete_page(read, page, Found::new());
-            return true;
-        }
-        let Some(lookup) = self.room.federation.early.lookups.running.remove(&read) else { return false };
+    /// Handles a page of a peer's catch-up. The turns in it may need their messages, which are read first.
+    pub(crate) fn on_peer_page(&mut self, read: ReadId, page: QueryResult) {
+        self.complete_page(read, page, Found::new());
+    }
+
+    /// Handles the messages that were read for the turns of a page.
+    pub(crate) fn on_turn_read(&mut self, read: ReadId, answer: &mut QueryResult) {
+        let Some(lookup) = self.room.federation.early.lookups.running.remove(&read) else { return };
         let Lookup { page_read, page, wanted, mut found } = lookup;
         let rows = if let QueryResult::Log(rows) = answer { std::mem::take(rows) } else { Vec::new() };
         // The read started at the first wanted position, so that message is either in the result or deleted.
@@ -82,7 +83,6 @@ impl Federation<'_> {
         let rows = rows.into_iter().filter(|row| wanted.contains(&row.seq));
         found.extend(rows.map(|row| (row.seq, DecodedRow::decode(row))));
         self.complete_page(page_read, page, found);
-        true
     }
 
     /// Reads the next messages that a page needs, or passes the page to its catch-up.
@@ -98,13 +98,16 @@ impl Federation<'_> {
             .filter(|seq| !found.contains_key(seq))
             .collect();
         if let (Some(first), Some(last)) = (wanted.first(), wanted.last()) {
-            let read = self.room.outbox.query_store(Query::Messages {
-                room: self.room.info.id(),
-                after: Seq(first.0.saturating_sub(1)),
-                before: last.next(),
-                backwards: false,
-                max: LOOKUP_PAGE_ROWS,
-            });
+            let read = self.room.outbox.query_store(
+                Reader::Turns,
+                Query::Messages {
+                    room: self.room.info.id(),
+                    after: Seq(first.0.saturating_sub(1)),
+                    before: last.next(),
+                    backwards: false,
+                    max: LOOKUP_PAGE_ROWS,
+                },
+            );
             self.room.federation.early.lookups.running.insert(read, Lookup { page_read, page, wanted, found });
             return;
         }
@@ -143,7 +146,7 @@ impl Federation<'_> {
             Some(_) => {}
             None => self.report_outbound_gap(peer, Gap { messages: 1, period: None }),
         }
-        self.room.federation.status.on_omitted(peer, logged.row.seq);
+        self.room.peer_features.status.on_omitted(peer, logged.row.seq);
         if self.may_have_early_copy(peer, turn.seq) || self.gets_copies_in_sequence(peer) {
             self.send_placeholder(peer, logged, turn, &EarlySignal::Withdrawn);
         }
@@ -170,7 +173,7 @@ impl Federation<'_> {
             }
             EarlySignal::Turn
         } else if message.retracted.is_some() && self.may_have_early_copy(peer, seq) {
-            self.room.federation.status.on_omitted(peer, seq);
+            self.room.peer_features.status.on_omitted(peer, seq);
             EarlySignal::Withdrawn
         } else {
             return self.send_whole_message(peer, logged, message, delayed, None);

@@ -8,6 +8,7 @@ use crate::erasure::Erasure;
 use crate::feature::erase::{self, PAGE_ROWS, Pass};
 use crate::federation::Federation;
 use crate::io::ReadId;
+use crate::reader::Reader;
 use crate::store_tools::Author;
 
 #[derive(Debug)]
@@ -23,26 +24,42 @@ pub(super) struct Scan {
 }
 
 impl Federation<'_> {
-    pub(super) fn start_erasure_scan(&mut self, key: BareJid, user: BareJid) {
+    /// Starts the next scan, and sends the requests and reports that are due.
+    pub(in crate::federation) fn continue_erasures(&mut self) {
+        if let Some((key, own)) = self.take_finished_scan() {
+            self.erasures().finish_scan(key, own);
+        }
+        let erasures = &mut self.room.peer_features.erasures;
+        if erasures.scan.is_none()
+            && let Some(key) = erasures.unscanned.pop_first()
+            && let Some(user) = erasures.tasks.get(&key).and_then(|task| task.user.clone())
+        {
+            self.start_erasure_scan(key, user);
+        }
+        self.erasures().send_due_signals();
+    }
+
+    fn start_erasure_scan(&mut self, key: BareJid, user: BareJid) {
         let end = self.room.log.head();
         self.begin_held_erasure(&user, end);
         let read = Some(self.read_page_to_erase(Seq(0)));
         let erasure = Erasure::new(user);
-        self.room.federation.erasures.scan =
+        self.room.peer_features.erasures.scan =
             Some(Scan { key, erasure, pass: Pass::CollectNicks, end, result: SiteState::Confirmed, read });
     }
 
     fn read_page_to_erase(&mut self, after: Seq) -> ReadId {
-        self.room.outbox.query_store(Query::Page { room: self.room.info.id(), after, max: PAGE_ROWS })
+        self.room.outbox.query_store(Reader::Erasure, Query::Page { room: self.room.info.id(), after, max: PAGE_ROWS })
     }
 
-    /// Handles a page of the scan. Returns false if `read` belongs to another query.
-    pub(crate) fn on_erasure_page(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
-        let Some(mut scan) = self.room.federation.erasures.scan.take_if(|scan| scan.read == Some(read)) else {
-            return false;
+    /// Handles a page of the scan.
+    pub(crate) fn on_erasure_page(&mut self, read: ReadId, answer: &mut QueryResult) {
+        let Some(mut scan) = self.room.peer_features.erasures.scan.take_if(|scan| scan.read == Some(read)) else {
+            return;
         };
-        let (Some(task), QueryResult::Log(page)) = (self.room.federation.erasures.tasks.get(&scan.key), answer) else {
-            return true;
+        let (Some(task), QueryResult::Log(page)) = (self.room.peer_features.erasures.tasks.get(&scan.key), answer)
+        else {
+            return;
         };
         let next = page.last().map(|row| row.seq).filter(|last| *last < scan.end);
         let user = scan.erasure.user().clone();
@@ -68,16 +85,15 @@ impl Federation<'_> {
                 self.remove_conversation_member(&user);
             }
         }
-        self.room.federation.erasures.scan = Some(scan);
-        true
+        self.room.peer_features.erasures.scan = Some(scan);
     }
 
     /// The key and the result of the scan, once nothing is left to do on this site.
-    pub(super) fn take_finished_scan(&mut self) -> Option<(BareJid, SiteState)> {
+    fn take_finished_scan(&mut self) -> Option<(BareJid, SiteState)> {
         if self.account_must_forget_member() {
             return None;
         }
-        self.room.federation.erasures.scan.take_if(|scan| scan.read.is_none()).map(|scan| (scan.key, scan.result))
+        self.room.peer_features.erasures.scan.take_if(|scan| scan.read.is_none()).map(|scan| (scan.key, scan.result))
     }
 
     /// Only messages have a time from the user's site. Of the other entries, those of the current visit are later.

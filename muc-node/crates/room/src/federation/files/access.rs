@@ -3,11 +3,13 @@
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::files::FileRow;
-use warren_model::{PeeringState, Seq};
+use warren_model::{Direction, PeeringState, Seq};
 
+use super::Transfers;
 use super::download::{Download, Limits};
+use crate::federation::admission;
+use crate::federation::feature::PeerFeature;
 use crate::federation::records::Record;
-use crate::federation::{Federation, admission};
 
 /// What the syncs with a site have established. It is stored, because transfers continue while the peering is idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,21 +28,26 @@ fn site_of(peer: &BareJid) -> BareJid {
     BareJid::from_parts(None, peer.domain())
 }
 
-impl Federation<'_> {
-    /// Starts a sync in which this room sends the messages after `position`, or its history if that is `None`.
-    pub(in crate::federation) fn begin_transfers(&mut self, peer: &BareJid, position: Option<Seq>) {
+impl PeerFeature<'_, Transfers> {
+    /// Starts a sync with a peer that has the messages up to `position`. A new downstream room gets the history, and
+    /// a new upstream room all messages since the peering began.
+    pub(super) fn begin_transfers(&mut self, peer: &BareJid, position: Option<Seq>) {
+        let position = match self.room.federation.peering(peer) {
+            Some(peering) if peering.direction() == Direction::Uplink => Some(peering.resync_after()),
+            _ => position,
+        };
         let is_active = self.topology().shares_files_with(peer);
         let site = site_of(peer);
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         let old = transfers.grants.get(&site).copied();
         if old.is_none() && !is_active {
             return;
         }
-        let history = self.room.log.position_before_history(&self.room.info, self.now);
+        let history = self.room.log.position_before_history(self.room.info, self.now);
         let after = position.into_iter().chain(old.map(|old| old.after)).fold(history, Seq::min);
         let grant = Grant { after, is_active };
         if old != Some(grant) {
-            grant.save(&site, &mut self.room.outbox);
+            grant.save(&site, self.outbox);
             transfers.grants.insert(site, grant);
         }
         transfers.recover(peer.domain().as_str(), self.now.mono);
@@ -48,13 +55,13 @@ impl Federation<'_> {
 
     /// The grant of a peer that has joined, and that could join again.
     fn grant_of(&self, peer: &BareJid) -> Option<Grant> {
-        let state = &self.room.federation;
-        let grant = state.transfers.grants.get(&site_of(peer)).filter(|grant| grant.is_active)?;
+        let state = self.room.federation;
+        let grant = self.state.grants.get(&site_of(peer)).filter(|grant| grant.is_active)?;
         let policy = self.policy();
         let is_downstream = || {
             state.is_peer(peer)
                 && policy.allows_downlink_from(peer)
-                && admission::admits_any_user_of(&self.room.info, &self.room.affiliations, peer)
+                && admission::admits_any_user_of(self.room.info, self.room.affiliations, peer)
         };
         let is_allowed = self.room.info.site().files.is_some() && policy.is_allowed_peer(peer);
         (is_allowed && (policy.is_uplink_candidate(peer) || is_downstream())).then_some(*grant)
@@ -78,7 +85,7 @@ impl Federation<'_> {
 
     /// The peer to ask for a file. After a failover, the new upstream room and the source take turns.
     pub(super) fn supplier_of(&self, download: &Download) -> Option<BareJid> {
-        let state = &self.room.federation;
+        let state = self.room.federation;
         let source = &download.source;
         let mut candidates = [None, Some(source)];
         if self.policy().is_uplink_candidate(source) {

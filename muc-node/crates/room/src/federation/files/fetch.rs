@@ -7,27 +7,27 @@ use sha2::{Digest, Sha256};
 use warren_model::fault::injected;
 use warren_model::files::{FileId, FileState, Manifest, Variant};
 
-use super::TransferFailure;
 use super::download::Step;
 use super::pace::Pace;
 use super::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
 use super::window::{Wanted, Window};
-use crate::federation::Federation;
+use super::{TransferFailure, Transfers};
+use crate::federation::feature::PeerFeature;
 use crate::federation::peering::Peering;
 
 /// A replica or a standby hub may learn of a file later than this room, so one such response is not final.
 const MAX_UNKNOWN_RESPONSES: u32 = 5;
 const MAX_CORRUPT_TRANSFERS: u32 = 2;
 
-impl Federation<'_> {
+impl PeerFeature<'_, Transfers> {
     /// Fills the windows. Reduced versions precede originals, and shorter remainders precede longer ones. Files that
     /// the peer probably still lacks come last.
     pub(super) fn request_blocks(&mut self) {
-        let downloads = self.room.federation.transfers.pending.downloads.iter();
+        let downloads = self.state.pending.downloads.iter();
         let mut ids: Vec<_> = downloads.map(|(id, download)| (download.row().seq, *id)).collect();
         ids.sort_unstable();
         let mut wanted: Vec<_> = ids.into_iter().filter_map(|(_, id)| self.advance_download(id)).collect();
-        let downloads = &self.room.federation.transfers.pending.downloads;
+        let downloads = &self.state.pending.downloads;
         wanted.sort_by_cached_key(|(_, wanted)| {
             let is_polling = downloads.get(&wanted.id).is_some_and(|download| download.is_polling);
             (is_polling, wanted.variant, wanted.size.map(|size| size - wanted.offset))
@@ -44,12 +44,12 @@ impl Federation<'_> {
 
     /// Takes a file's next step, or returns what to request from which peer.
     fn advance_download(&mut self, id: FileId) -> Option<(BareJid, Wanted)> {
-        let download = self.room.federation.transfers.pending.downloads.get_mut(&id)?;
+        let download = self.state.pending.downloads.get_mut(&id)?;
         download.retry_at.take_if(|at| *at <= self.now.mono);
         if download.retry_at.is_some() || download.reservation.is_some() {
             return None;
         }
-        let download = self.room.federation.transfers.pending.downloads.get(&id)?;
+        let download = self.state.pending.downloads.get(&id)?;
         let supplier = self.supplier_of(download);
         match download.next_step(self.file_limits(supplier.as_ref().unwrap_or(&download.source))?) {
             Step::End(state) => self.end_download(id, state),
@@ -58,8 +58,8 @@ impl Federation<'_> {
             Step::Fetch(wanted) => {
                 let peer = supplier?;
                 if download.supplier != peer {
-                    self.room.federation.transfers.cancel(id);
-                    self.room.federation.transfers.pending.downloads.get_mut(&id)?.supplier.clone_from(&peer);
+                    self.state.cancel(id);
+                    self.state.pending.downloads.get_mut(&id)?.supplier.clone_from(&peer);
                 }
                 return Some((peer, wanted));
             }
@@ -72,10 +72,10 @@ impl Federation<'_> {
     }
 
     fn open_window(&mut self, peer: &BareJid, lane: Lane) -> Option<&mut Window> {
-        let info = &self.room.info;
+        let info = self.room.info;
         let config = info.site().peers.get(peer.domain().as_str())?;
         let is_compact = self.has_compact_link(peer);
-        let window = self.room.federation.transfers.windows.entry((peer.clone(), lane)).or_insert_with(|| {
+        let window = self.state.windows.entry((peer.clone(), lane)).or_insert_with(|| {
             // Responses to the requests from before a restart or a handover may still arrive, and must match nothing.
             let seed = Sha256::digest(format!("{} {} {lane:?}", info.epoch().0, self.now.wall.0));
             Window::new(lane, Pace::new(config), u32::from_be_bytes([seed[0], seed[1], seed[2], seed[3]]))
@@ -91,7 +91,7 @@ impl Federation<'_> {
 
     /// Returns when the next ping is due.
     pub(super) fn send_due_pings(&mut self) -> Option<Duration> {
-        let mut windows = std::mem::take(&mut self.room.federation.transfers.windows);
+        let mut windows = std::mem::take(&mut self.state.windows);
         let mut deadlines = Vec::new();
         for ((peer, lane), window) in &mut windows {
             let timeout = self.policy().peer_timers(peer).ack_timeout;
@@ -104,12 +104,12 @@ impl Federation<'_> {
                 deadlines.extend(window.ping_deadline(timeout));
             }
         }
-        self.room.federation.transfers.windows = windows;
+        self.state.windows = windows;
         deadlines.into_iter().min()
     }
 
     fn window_mut(&mut self, peer: &BareJid, lane: Lane) -> Option<&mut Window> {
-        self.room.federation.transfers.windows.get_mut(&(peer.clone(), lane))
+        self.state.windows.get_mut(&(peer.clone(), lane))
     }
 
     pub(super) fn handle_file_response(&mut self, peer: &BareJid, number: u32, response: Response) {
@@ -134,9 +134,9 @@ impl Federation<'_> {
         let preview = manifest.preview;
         let Some(window) = self.window_mut(peer, Lane::Preview) else { return };
         window.on_manifest(id, preview.map_or(0, |blob| blob.size), now);
-        let Some(download) = self.room.federation.transfers.pending.downloads.get_mut(&id) else { return };
-        download.set_manifest(manifest, &mut self.room.outbox);
-        self.room.federation.transfers.invalidate();
+        let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
+        download.set_manifest(manifest, self.outbox);
+        self.state.invalidate();
         if preview.is_some() {
             self.reserve_variant(peer, id, Variant::Preview);
         } else {
@@ -155,7 +155,7 @@ impl Federation<'_> {
         let blocks: Vec<_> = std::iter::from_fn(|| window.take_block(id)).collect();
         let ping_at = window.ping_deadline(timeout);
         let may_be_compact = self.room.info.has_slow_link(peer) && !self.has_compact_link(peer);
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         transfers.next_review = transfers.next_review.into_iter().chain(ping_at).min();
         if blocks.is_empty() {
             return;
@@ -165,7 +165,7 @@ impl Federation<'_> {
         }
         transfers.invalidate();
         let Some(download) = transfers.pending.downloads.get_mut(&id) else { return };
-        if !blocks.into_iter().all(|block| download.append(variant, block, &mut self.room.outbox)) {
+        if !blocks.into_iter().all(|block| download.append(variant, block, self.outbox)) {
             self.discard_variant(id, variant);
         } else if download.row().is_complete(variant) {
             self.publish_file_change(id);
@@ -175,9 +175,9 @@ impl Federation<'_> {
     }
 
     fn discard_variant(&mut self, id: FileId, variant: Variant) {
-        self.room.federation.transfers.cancel(id);
-        let Some(download) = self.room.federation.transfers.pending.downloads.get_mut(&id) else { return };
-        download.restart(variant, &mut self.room.outbox);
+        self.state.cancel(id);
+        let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
+        download.restart(variant, self.outbox);
         download.corrupt_transfers += 1;
         if download.corrupt_transfers >= MAX_CORRUPT_TRANSFERS {
             self.fail_download(id, TransferFailure::Corrupt);
@@ -197,7 +197,7 @@ impl Federation<'_> {
         let retry = self.policy().peer_timers(peer).retry;
         // A replica attaches a file when its message comes back, which a backlog delays.
         let may_be_early = self.room.delivery.is_syncing(peer);
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         transfers.cancel(get.id);
         let Some(download) = transfers.pending.downloads.get_mut(&get.id) else { return };
         if download.demand > get.demand {

@@ -9,9 +9,10 @@ use warren_model::files::{FileId, FileQuery, FileRow, FileState, Variant};
 
 use super::download::Download;
 use super::signal::{Demand, Lane};
-use super::{Purpose, TransferFailure};
+use super::{Purpose, TransferFailure, Transfers};
 use crate::command::{Error, Impact};
-use crate::federation::{Federation, PeeringEvent};
+use crate::federation::PeeringEvent;
+use crate::federation::feature::PeerFeature;
 use crate::io::{Effect, ReadId};
 
 /// The room lists no further files while it has this many in memory.
@@ -94,10 +95,10 @@ impl Pending {
     }
 }
 
-impl Federation<'_> {
+impl PeerFeature<'_, Transfers> {
     /// Fetches a file for a user, although it exceeds a link's size limit or an earlier transfer has failed.
     pub(crate) fn fetch_file(&mut self, id: FileId) -> Result<Impact, Error> {
-        let reads = self.room.federation.transfers.reads.values();
+        let reads = self.state.reads.values();
         if reads.filter(|read| matches!(read.purpose, Purpose::Demand(_))).count() >= MAX_UNREAD_DEMANDS {
             return Err(Error::Unavailable("too many files are being requested: try again in a moment".into()));
         }
@@ -107,7 +108,7 @@ impl Federation<'_> {
 
     pub(super) fn demand_download(&mut self, row: FileRow, demand: Demand) {
         let id = row.id;
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         let downloads = &mut transfers.pending.downloads;
         if row.state == FileState::Complete {
             return;
@@ -120,7 +121,7 @@ impl Federation<'_> {
             download.is_polling = false;
             download.retry_at = None;
         }
-        let has_changed = !is_over_quota && download.set_state(FileState::Requested, &mut self.room.outbox);
+        let has_changed = !is_over_quota && download.set_state(FileState::Requested, self.outbox);
         if downloads.len() < MAX_DOWNLOADS {
             downloads.insert(id, download);
         } else {
@@ -129,15 +130,15 @@ impl Federation<'_> {
         transfers.invalidate();
         if has_changed {
             transfers.mark_changed(id);
-            self.on_file_progress(&id);
+            transfers.progressed.push(id);
         }
     }
 
     pub(super) fn list_pending_files(&mut self) {
-        if self.room.federation.transfers.pending.is_overfull() {
+        if self.state.pending.is_overfull() {
             self.set_files_aside(Self::is_stalled);
         }
-        let pending = &mut self.room.federation.transfers.pending;
+        let pending = &mut self.state.pending;
         if pending.has_more && !pending.is_listing && !pending.is_overfull() {
             pending.has_more = false;
             pending.is_listing = true;
@@ -148,8 +149,8 @@ impl Federation<'_> {
     }
 
     pub(super) fn add_listed_files(&mut self, files: Vec<FileRow>, changed: &BTreeSet<FileId>) {
-        self.room.federation.transfers.invalidate();
-        let pending = &mut self.room.federation.transfers.pending;
+        self.state.invalidate();
+        let pending = &mut self.state.pending;
         let is_full = files.len() >= PAGE_FILES;
         pending.is_listing = false;
         pending.has_more |= is_full;
@@ -167,7 +168,7 @@ impl Federation<'_> {
     }
 
     fn is_stalled(&self, download: &Download) -> bool {
-        let windows = &self.room.federation.transfers.windows;
+        let windows = &self.state.windows;
         let is_silent = |lane| windows.get(&(download.supplier.clone(), lane)).is_some_and(super::Window::is_silent);
         download.is_polling
             || download.retry_at.is_some()
@@ -176,14 +177,14 @@ impl Federation<'_> {
     }
 
     fn downloads_where(&self, filter: impl Fn(&Self, &Download) -> bool) -> Vec<FileId> {
-        let downloads = self.room.federation.transfers.pending.downloads.iter();
+        let downloads = self.state.pending.downloads.iter();
         downloads.filter(|(_, download)| filter(self, download)).map(|(id, _)| *id).collect()
     }
 
     /// Makes room for later files, which must not wait for a site that is unreachable.
     fn set_files_aside(&mut self, filter: impl Fn(&Self, &Download) -> bool) {
         for id in self.downloads_where(filter) {
-            let transfers = &mut self.room.federation.transfers;
+            let transfers = &mut *self.state;
             if !transfers.windows.values().any(|window| window.contains(id)) {
                 transfers.pending.downloads.remove(&id);
                 transfers.pending.has_set_aside = true;
@@ -193,7 +194,7 @@ impl Federation<'_> {
     }
 
     pub(super) fn audit_downloads(&mut self) {
-        let pending = &mut self.room.federation.transfers.pending;
+        let pending = &mut self.state.pending;
         if pending.audit_at.take_if(|at| *at <= self.now.mono).is_none() {
             return;
         }
@@ -218,40 +219,40 @@ impl Federation<'_> {
 
     pub(super) fn reserve_variant(&mut self, peer: &BareJid, id: FileId, variant: Variant) {
         let Some(limits) = self.file_limits(peer) else { return };
-        let Some(download) = self.room.federation.transfers.pending.downloads.get_mut(&id) else { return };
-        download.reserve(variant, limits.quota, &mut self.room.outbox);
+        let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
+        download.reserve(variant, limits.quota, self.outbox);
         let read = self.check_file(id);
-        self.room.federation.transfers.pending.downloads.entry(id).and_modify(|it| it.reservation = Some(read));
+        self.state.pending.downloads.entry(id).and_modify(|it| it.reservation = Some(read));
     }
 
     pub(super) fn finish_file_check(&mut self, id: FileId, read: ReadId, stored: Option<&FileRow>) {
         let Some(stored) = stored else { return self.end_download(id, FileState::Unavailable) };
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         let download = transfers.pending.downloads.get_mut(&id);
         let Some(download) = download.filter(|download| download.reservation == Some(read)) else { return };
         let fits = download.confirm_reservations(stored);
         let state = if fits { download.active_state() } else { FileState::OverQuota };
-        let has_changed = download.set_state(state, &mut self.room.outbox);
+        let has_changed = download.set_state(state, self.outbox);
         if !fits {
             download.postpone(QUOTA_RETRY_DELAY, self.now.mono);
             transfers.cancel(id);
         }
         transfers.invalidate();
         if has_changed {
-            self.on_file_progress(&id);
+            transfers.progressed.push(id);
         }
     }
 
     pub(super) fn fail_download(&mut self, id: FileId, failure: TransferFailure) {
-        let Some(download) = self.room.federation.transfers.pending.downloads.get(&id) else { return };
-        self.room.outbox.push(Effect::Peering(download.supplier.clone(), PeeringEvent::TransferFailed(failure)));
+        let Some(download) = self.state.pending.downloads.get(&id) else { return };
+        self.outbox.push(Effect::Peering(download.supplier.clone(), PeeringEvent::TransferFailed(failure)));
         self.end_download(id, FileState::Unavailable);
     }
 
     pub(super) fn end_download(&mut self, id: FileId, state: FileState) {
-        let transfers = &mut self.room.federation.transfers;
+        let transfers = &mut *self.state;
         let Some(mut download) = transfers.pending.downloads.remove(&id) else { return };
-        download.set_state(state, &mut self.room.outbox);
+        download.set_state(state, self.outbox);
         transfers.cancel(id);
         self.publish_file_change(id);
     }

@@ -5,9 +5,9 @@ use std::collections::{BTreeSet, VecDeque};
 use jid::BareJid;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
-use super::Purpose;
 use super::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
-use crate::federation::Federation;
+use super::{Purpose, Transfers};
+use crate::federation::feature::PeerFeature;
 use crate::io::ReadId;
 
 /// Further requests are dropped, and the peer recovers as from a loss.
@@ -41,7 +41,7 @@ fn absence(file: &FileRow, get: &Get) -> Option<Absence> {
     }
 }
 
-impl Federation<'_> {
+impl PeerFeature<'_, Transfers> {
     pub(super) fn queue_file_request(&mut self, peer: &BareJid, request: Request) {
         if !self.exchanges_files_with(peer) {
             let response = match request {
@@ -51,7 +51,7 @@ impl Federation<'_> {
             return self.send_file_signal(peer, request.lane(), &response);
         }
         let key = (peer.clone(), request.lane());
-        let requester = self.room.federation.transfers.requesters.entry(key.clone()).or_default();
+        let requester = self.state.requesters.entry(key.clone()).or_default();
         if requester.queue.len() < MAX_QUEUED_REQUESTS {
             requester.queue.push_back(request);
             self.serve_next_request(&key);
@@ -59,7 +59,7 @@ impl Federation<'_> {
     }
 
     fn serve_next_request(&mut self, key: &(BareJid, Lane)) {
-        let Some(mut requester) = self.room.federation.transfers.requesters.remove(key) else { return };
+        let Some(mut requester) = self.state.requesters.remove(key) else { return };
         let (peer, lane) = key;
         while requester.read.is_none()
             && let Some(request) = requester.queue.front().copied()
@@ -75,7 +75,7 @@ impl Federation<'_> {
                 }
             }
         }
-        self.room.federation.transfers.requesters.insert(key.clone(), requester);
+        self.state.requesters.insert(key.clone(), requester);
     }
 
     /// Responds to a peer's first request with the result of `read`.
@@ -89,7 +89,7 @@ impl Federation<'_> {
     ) {
         let (peer, lane) = key;
         let file = file.filter(|file| self.may_obtain(peer, file));
-        let requester = self.room.federation.transfers.requesters.get_mut(key);
+        let requester = self.state.requesters.get_mut(key);
         let Some(requester) = requester.filter(|requester| requester.read == Some(read)) else { return };
         requester.read = None;
         let Some(Request::Get(get)) = requester.queue.pop_front() else { return };
@@ -127,7 +127,7 @@ impl Federation<'_> {
 
     /// Tells the peers that wait for a file to ask again.
     pub(super) fn notify_requesters(&mut self, id: FileId) {
-        let requesters = self.room.federation.transfers.requesters.iter_mut();
+        let requesters = self.state.requesters.iter_mut();
         let waiting: Vec<_> = requesters.filter_map(|(key, it)| it.awaited.remove(&id).then(|| key.clone())).collect();
         for (peer, lane) in waiting {
             if self.exchanges_files_with(&peer) {

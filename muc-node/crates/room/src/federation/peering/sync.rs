@@ -166,7 +166,7 @@ impl Peering {
         self.row.peer_session = if self.is_warren() { self.roster.pending_session } else { Some(PLAIN_SESSION) };
         let backlog = if self.is_recovering() { Backlog::Outage } else { Backlog::History };
         self.set_state(PeeringState::Up, now);
-        self.roster.backlog = fmuc.backlog.then_some(backlog);
+        self.roster.backlog = fmuc.is_backlog().then_some(backlog);
         (std::mem::take(&mut self.roster.stale), self.send.resync_after)
     }
 

@@ -13,6 +13,7 @@ use crate::federation::Federation;
 use crate::federation::records::Record;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
+use crate::reader::Reader;
 use crate::state::{Entry, Outbox};
 
 const PAGE_ROWS: usize = 256;
@@ -65,16 +66,17 @@ impl Federation<'_> {
             let timeout = u64::try_from(replica_timeouts(&self.room.info).1.as_millis()).unwrap_or(u64::MAX);
             let marks =
                 vec![ArchiveRef::Since(UnixMs(self.room.log.last_at().0.saturating_sub(timeout.saturating_mul(2))))];
-            self.room.federation.replica.recovery_read =
-                Some(self.room.outbox.query_store(Query::Find { room: self.room.info.id(), refs: marks }));
+            self.room.federation.replica.recovery_read = Some(
+                self.room.outbox.query_store(Reader::Replica, Query::Find { room: self.room.info.id(), refs: marks }),
+            );
         }
     }
 
     /// Handles a result of the reads that [`Self::recover_pending_messages`] started, and requests the next page of the
-    /// log. Returns false if `read` belongs to another query.
-    pub(crate) fn on_read(&mut self, read: ReadId, answer: &mut QueryResult) -> bool {
+    /// log.
+    pub(crate) fn on_replica_read(&mut self, read: ReadId, answer: &mut QueryResult) {
         if self.room.federation.replica.recovery_read != Some(read) {
-            return false;
+            return;
         }
         let after = match answer {
             QueryResult::Positions(found) => {
@@ -93,7 +95,7 @@ impl Federation<'_> {
         let (room, end) = (self.room.info.id(), self.room.log.loaded_head());
         let next = after
             .filter(|after| *after < end)
-            .map(|after| self.room.outbox.query_store(Query::Page { room, after, max: PAGE_ROWS }));
+            .map(|after| self.room.outbox.query_store(Reader::Replica, Query::Page { room, after, max: PAGE_ROWS }));
         self.room.federation.replica.recovery_read = next;
         if next.is_none() {
             super::repeats::drop_queued(self.room);
@@ -103,7 +105,6 @@ impl Federation<'_> {
             }
             self.flush_to_primary(true);
         }
-        true
     }
 
     /// If `row` holds a message that the primary had not confirmed when the room was loaded, queues that message again,

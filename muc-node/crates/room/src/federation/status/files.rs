@@ -7,6 +7,7 @@ use warren_model::files::{FileId, FileQuery, FileState};
 use warren_model::{Query, QueryResult, RoomId};
 
 use crate::io::ReadId;
+use crate::reader::Reader;
 use crate::state::Outbox;
 
 /// The state of a message's files on one site. Of several files, the least state counts.
@@ -60,12 +61,15 @@ impl LocalFiles {
 
     fn read_next(&mut self, outbox: &mut Outbox) {
         if self.read.is_none() {
-            self.read = self.stale.pop_first().map(|id| (outbox.query_store(Query::File(FileQuery::Get(id))), id));
+            self.read = self
+                .stale
+                .pop_first()
+                .map(|id| (outbox.query_store(Reader::DeliveryStatus, Query::File(FileQuery::Get(id))), id));
         }
     }
 
-    pub(super) fn on_read(&mut self, read: ReadId, answer: &QueryResult, room: RoomId, outbox: &mut Outbox) -> bool {
-        let Some((_, id)) = self.read.take_if(|(pending, _)| *pending == read) else { return false };
+    pub(super) fn on_read(&mut self, read: ReadId, answer: &QueryResult, room: RoomId, outbox: &mut Outbox) {
+        let Some((_, id)) = self.read.take_if(|(pending, _)| *pending == read) else { return };
         let file = if let QueryResult::Files(files) = answer { files.first() } else { None };
         let status = match file.filter(|file| file.room == Some(room)).map(|file| file.state) {
             Some(FileState::Complete) => FileStatus::Stored,
@@ -75,6 +79,5 @@ impl LocalFiles {
         };
         self.wanted.entry(id).and_modify(|known| *known = Some(status));
         self.read_next(outbox);
-        true
     }
 }

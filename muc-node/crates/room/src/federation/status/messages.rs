@@ -14,6 +14,7 @@ use crate::federation::records::Record;
 use crate::federation::{FederationState, digest};
 use crate::io::ReadId;
 use crate::payload::Payload;
+use crate::reader::Reader;
 use crate::state::{DecodedRow, Outbox, RoomLog};
 
 /// At this number, the quarter that was requested least recently is dropped.
@@ -173,28 +174,23 @@ impl Messages {
                 break;
             }
             if let Lookup::Queued(key) = &wanted.lookup {
-                let token = outbox.query_store(Query::Find { room, refs: vec![key.clone()] });
+                let token = outbox.query_store(Reader::DeliveryStatus, Query::Find { room, refs: vec![key.clone()] });
                 self.reads.push(Read { token, id: id.clone(), seq: None });
                 wanted.lookup = Lookup::Reading;
             }
         }
     }
 
-    pub(super) fn on_read(
-        &mut self,
-        token: ReadId,
-        answer: &mut QueryResult,
-        room: RoomId,
-        outbox: &mut Outbox,
-    ) -> bool {
-        let Some(at) = self.reads.iter().position(|read| read.token == token) else { return false };
+    pub(super) fn on_read(&mut self, token: ReadId, answer: &mut QueryResult, room: RoomId, outbox: &mut Outbox) {
+        let Some(at) = self.reads.iter().position(|read| read.token == token) else { return };
         let Read { id, seq, .. } = self.reads.swap_remove(at);
         if let QueryResult::Positions(positions) = answer
             && let [Some(seq)] = positions[..]
         {
-            let token = outbox.query_store(Query::Page { room, after: Seq(seq.0.saturating_sub(1)), max: 1 });
+            let token = outbox
+                .query_store(Reader::DeliveryStatus, Query::Page { room, after: Seq(seq.0.saturating_sub(1)), max: 1 });
             self.reads.push(Read { token, id, seq: Some(seq) });
-            return true;
+            return;
         }
         // The message may have arrived during the read.
         if let Some(wanted) = self.wanted.get_mut(&id).filter(|wanted| matches!(wanted.lookup, Lookup::Reading)) {
@@ -203,7 +199,6 @@ impl Messages {
             wanted.lookup = logged.map_or(Lookup::Absent, |logged| Lookup::of(&logged));
         }
         self.start_reads(room, outbox);
-        true
     }
 }
 

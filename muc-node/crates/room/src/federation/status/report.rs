@@ -13,9 +13,9 @@ use super::files::FileStatus;
 use super::messages::{Logged, Lookup};
 use super::signal::{MAX_SITE_LIST_BYTES, MAX_SITES, States};
 use super::{DeliveryStatus, PeerStatus};
+use crate::federation::feature::FederationView;
 use crate::federation::peering::Peering;
 use crate::federation::policy::Policy;
-use crate::room::Room;
 
 /// The state of a message on one site. If several routes lead to the site, the greatest state counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -143,7 +143,7 @@ impl Report {
 }
 
 /// The position up to which no message is queued for the peer or in transit. The peer need not have those messages.
-pub(super) fn passed_position(room: &Room, peer: &BareJid) -> Seq {
+pub(super) fn passed_position(room: FederationView<'_>, peer: &BareJid) -> Seq {
     let Some(peering) = room.federation.peering(peer) else { return Seq(0) };
     let is_drained =
         peering.state() == PeeringState::Up && peering.unacknowledged() == 0 && !room.delivery.is_syncing(peer);
@@ -152,7 +152,7 @@ pub(super) fn passed_position(room: &Room, peer: &BareJid) -> Seq {
 
 /// A direct peer, and the sites behind it.
 pub(super) struct Route<'a> {
-    room: &'a Room,
+    room: FederationView<'a>,
     pub peer: &'a BareJid,
     peering: &'a Peering,
     /// `None` if the peer has not negotiated the extension.
@@ -167,8 +167,13 @@ pub(super) struct Route<'a> {
 
 impl<'a> Route<'a> {
     /// `connected` holds this site and those that speak for themselves.
-    fn new(room: &'a Room, peer: &'a BareJid, peering: &'a Peering, connected: &BTreeSet<&str>) -> Self {
-        let status = room.federation.status.peers.get(peer);
+    fn new(
+        room: FederationView<'a>,
+        peering: &'a Peering,
+        status: Option<&'a PeerStatus>,
+        connected: &BTreeSet<&str>,
+    ) -> Self {
+        let peer = &peering.row().peer;
         let mut has_hidden_sites = false;
         let listed = status.and_then(|status| status.answers.sites()).unwrap_or_default();
         let credible = |site: &'a Arc<str>| {
@@ -177,7 +182,7 @@ impl<'a> Route<'a> {
             }
             // As in `<unheard/>`, an upstream room may name any site.
             let is_credible = peering.direction() == Direction::Uplink
-                || BareJid::new(site).is_ok_and(|site| Policy::of(&room.info).may_relay_ids_of(peer, &site));
+                || BareJid::new(site).is_ok_and(|site| Policy::of(room.info).may_relay_ids_of(peer, &site));
             has_hidden_sites |= !is_credible;
             is_credible.then_some(site)
         };
@@ -198,14 +203,14 @@ impl<'a> Route<'a> {
         // A replica forwards a message before it logs it. Only a join reveals whether a downstream room is one.
         let logs_first = self.peering.direction() == Direction::Uplink || self.is_up() && !self.peering.is_replica();
         let is_from_peer = logs_first && message.ingress.as_ref() == Some(self.peer);
-        let turn = if is_from_peer { Some(message.seq) } else { message.turn(&self.room.federation) };
+        let turn = if is_from_peer { Some(message.seq) } else { message.turn(self.room.federation) };
         self.status.zip(turn).is_some_and(|(status, turn)| status.ledger.proves(turn, is_from_peer))
             || self.peering.early.is_stored(message.seq)
             || injected(self.room.hooks.faults().stored_when_sent) && self.is_up()
     }
 
     fn has_passed(&self, message: &Logged) -> bool {
-        message.is_passed_by(self.passed, &self.room.federation)
+        message.is_passed_by(self.passed, self.room.federation)
     }
 
     /// Whether the peer can tell more about the message than its acknowledgements do.
@@ -278,12 +283,15 @@ pub(super) struct Routes<'a> {
 }
 
 impl<'a> Routes<'a> {
-    pub(super) fn of(room: &'a Room) -> Self {
-        let state = &room.federation;
+    pub(super) fn of(room: FederationView<'a>, status: &'a DeliveryStatus) -> Self {
+        let state = room.federation;
         let connected = state.peers().filter(|peer| state.is_up(peer)).chain([room.info.jid()]);
         let connected = connected.map(|room| room.domain().as_str()).collect();
-        let all = state.peerings().map(|(peer, peering)| Route::new(room, peer, peering, &connected)).collect();
-        Self { status: &state.status, all }
+        let all = state
+            .peerings()
+            .map(|(peer, peering)| Route::new(room, peering, status.peers.get(peer), &connected))
+            .collect();
+        Self { status, all }
     }
 
     /// The status on all sites except those behind `asker`. `None` while the message is being looked up.

@@ -7,16 +7,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::files::FileId;
+use warren_xmpp::El;
 use warren_xmpp::broadcast::PeerClass;
-use warren_xmpp::{El, PresenceType, StanzaWriter};
 
 use super::report::{Report, Route, Routes};
 use super::signal::{Answer, MAX_ITEMS, MAX_ITEMS_BYTES, Question, States, list_version};
 use super::{Asked, DeliveryStatus, Watch};
 use crate::feature::delivery;
+use crate::federation::feature::{FederationView, PeerFeature};
 use crate::federation::policy::Policy;
-use crate::federation::{Federation, wire};
-use crate::room::Room;
+use crate::federation::wire;
 
 const REVIEW_DELAY: Duration = Duration::from_millis(100);
 /// The further delay for each pair of a watched message and a site.
@@ -66,8 +67,8 @@ struct Pace {
 }
 
 impl Pace {
-    fn of(room: &Room, peer: &BareJid) -> Self {
-        let timeout = Policy::of(&room.info).peer_timers(peer).ack_timeout;
+    fn of(room: FederationView<'_>, peer: &BareJid) -> Self {
+        let timeout = Policy::of(room.info).peer_timers(peer).ack_timeout;
         let retry = timeout * 2;
         if room.info.has_slow_link(peer) {
             Self { is_slow: true, interval: timeout / 6, patience: timeout / 3, retry, refresh: timeout * 20 }
@@ -82,7 +83,7 @@ type Updates = Vec<(Box<str>, Report)>;
 
 /// Decides what to send, without changing the room.
 struct Review<'a> {
-    room: &'a Room,
+    room: FederationView<'a>,
     status: &'a DeliveryStatus,
     routes: &'a Routes<'a>,
     now: Duration,
@@ -221,24 +222,28 @@ fn record_sent(watches: &mut VecDeque<Watch>, updates: &Updates, is_last: fn(&Re
     });
 }
 
-impl Federation<'_> {
-    /// Runs the review if it is due, and otherwise schedules one. Called after each input.
-    pub(in crate::federation) fn maintain_status(&mut self) {
+impl PeerFeature<'_, DeliveryStatus> {
+    /// Runs the review if it is due, and otherwise schedules one. Called after each input, with the files whose
+    /// state has changed.
+    pub(in crate::federation) fn maintain_status(&mut self, progressed: &[FileId]) {
+        for id in progressed {
+            self.state.files.on_change(*id);
+        }
         let now = self.now.mono;
-        let status = &mut self.room.federation.status;
+        let status = &mut *self.state;
         if status.schedule.due.is_none_or(|due| due > now) {
             return status.schedule.on_change(now);
         }
         status.expire(|client| self.room.occupants.nick_of(client).is_some(), now);
-        status.files.refresh(&status.messages.files(), &mut self.room.outbox);
+        status.files.refresh(&status.messages.files(), self.outbox);
         self.review_status();
     }
 
     fn review_status(&mut self) {
         let now = self.now.mono;
-        let room = &*self.room;
-        let status = &room.federation.status;
-        let routes = Routes::of(room);
+        let room = self.room;
+        let status = &*self.state;
+        let routes = Routes::of(room, status);
         let interest = status.interest(now);
         let states = interest.len().max(status.watch_lists().map(VecDeque::len).sum()) * routes.site_count();
         let not_before = now + DELAY_PER_STATE * u32::try_from(states).unwrap_or(u32::MAX);
@@ -256,19 +261,19 @@ impl Federation<'_> {
         let is_shown = status.messages.polled(now).next().is_some()
             || notifications.iter().any(|(_, updates)| !updates.is_empty());
 
-        let status = &mut self.room.federation.status;
+        let status = &mut *self.state;
         status.schedule = schedule;
         if is_shown {
             // What a user has seen must survive a failover. A peer stores the answers itself.
             for (peer, known) in &mut status.peers {
-                known.ledger.save_if_changed(peer, &mut self.room.outbox);
+                known.ledger.save_if_changed(peer, self.outbox);
             }
         }
         for (index, report) in commands.into_iter().rev() {
-            delivery::complete_command(&mut self.room.outbox, &status.commands.remove(index).request, report.as_ref());
+            delivery::complete_command(self.outbox, &status.commands.remove(index).request, report.as_ref());
         }
         for (client, updates) in notifications {
-            delivery::notify(&self.room.info, &mut self.room.outbox, &client, &updates);
+            delivery::notify(self.room.info, self.outbox, &client, &updates);
             let is_last = |report: &Report| report.is_complete() || !report.local.is_stored();
             record_sent(status.clients.entry(client).or_default(), &updates, is_last);
         }
@@ -284,7 +289,7 @@ impl Federation<'_> {
         self.send_status_signal(peer, question.to_element());
         let at = self.now.mono;
         let interval = Pace::of(self.room, peer).interval;
-        let Some(known) = self.room.federation.status.peers.get_mut(peer) else { return };
+        let Some(known) = self.state.peers.get_mut(peer) else { return };
         known.next_question_at = at + interval;
         known.asked.extend(question.ids.into_iter().map(|id| (id, Asked { at, is_answered: false })));
     }
@@ -292,7 +297,7 @@ impl Federation<'_> {
     fn send_status_answer(&mut self, peer: &BareJid, answer: Answer, updates: &Updates) {
         self.send_status_signal(peer, answer.to_element());
         let interval = Pace::of(self.room, peer).interval;
-        let Some(known) = self.room.federation.status.peers.get_mut(peer) else { return };
+        let Some(known) = self.state.peers.get_mut(peer) else { return };
         known.next_answer_at = self.now.mono + interval;
         known.known_version = Some(answer.version);
         record_sent(&mut known.watches, updates, Report::is_complete);
@@ -300,8 +305,6 @@ impl Federation<'_> {
 
     /// The status passes a backlog, but not an urgent message.
     fn send_status_signal(&mut self, peer: &BareJid, signal: El) {
-        let presence = StanzaWriter::new(PresenceType::Available).from(self.room.info.jid().as_str());
-        let bytes = presence.el(wire::control_element().child(signal)).finish().to(peer);
-        self.room.outbox.send_to_peer_as(peer, PeerClass::Live, bytes);
+        self.send_control_as(peer, PeerClass::Live, wire::control_element().child(signal));
     }
 }

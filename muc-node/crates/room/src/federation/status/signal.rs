@@ -20,31 +20,19 @@ pub(super) const MAX_ITEMS_BYTES: usize = 1 << 10;
 const MAX_STATES_BYTES: usize = 2 << 10;
 const MAX_ID_BYTES: usize = 256;
 
-/// The parts of an `<fmuc/>` that concern the delivery status.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(in crate::federation) struct StatusParts {
-    /// The join or its response negotiates the extension.
-    pub is_offered: bool,
+/// The attributes of `<s/>` that state what its acknowledgement proves.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(in crate::federation) struct Proof {
+    /// The number of messages that the sender has acknowledged without showing them.
     pub refused: u64,
+    /// Other rooms have joined the sender.
     pub relays: bool,
-    pub signal: Option<Box<Signal>>,
 }
 
-impl StatusParts {
-    pub(in crate::federation) fn read(&mut self, child: &ChildRef<'_>) {
-        if child.ns != ns::WARREN_FMUC {
-            return;
-        }
-        match child.name {
-            "peering" | "resumed" => self.is_offered = child.attr("status").as_deref() == Some("true"),
-            "s" => {
-                self.refused = child.attr("refused").and_then(|count| count.parse().ok()).unwrap_or(0);
-                self.relays = child.attr("relays").is_some();
-            }
-            "locate" => self.signal = Some(Box::new(Signal::Question(Question::parse(child)))),
-            "located" => self.signal = Answer::parse(child).map(|answer| Box::new(Signal::Answer(answer))),
-            _ => {}
-        }
+impl Proof {
+    pub(in crate::federation) fn read(element: &ChildRef<'_>) -> Self {
+        let refused = element.attr("refused").and_then(|count| count.parse().ok()).unwrap_or(0);
+        Self { refused, relays: element.attr("relays").is_some() }
     }
 }
 
@@ -52,6 +40,17 @@ impl StatusParts {
 pub(in crate::federation) enum Signal {
     Question(Question),
     Answer(Answer),
+}
+
+impl Signal {
+    /// Parses `<locate/>` or `<located/>`.
+    pub(in crate::federation) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        if element.name == "locate" {
+            Some(Self::Question(Question::parse(element)))
+        } else {
+            Answer::parse(element).map(Self::Answer)
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,0 +1,95 @@
+//! The control stanzas between rooms. Each is a presence whose `<fmuc/>` has one of these children.
+
+use jid::{BareJid, Jid};
+use warren_model::{RoomInstance, UnixMs};
+use warren_xmpp::{ChildRef, ns};
+
+use super::clock::ClockSignal;
+use super::early::EarlyReceipt;
+use super::erasures::EraseSignal;
+use super::files::FileSignal;
+use super::outage::MAX_REPORTED_ROOMS;
+use super::status::signal::Signal as StatusSignal;
+use super::unheard::Unheard;
+use super::wire::{parse_rooms, read_session};
+
+/// The child of `<fmuc/>` that states the purpose of a control stanza.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Control {
+    /// The sender rejects the join, with this explanation, which may be empty.
+    Reject(String),
+    /// The upstream room has closed the peering.
+    Left,
+    /// The upstream room asks for a new join.
+    Resync,
+    Resumed(Resumed),
+    /// The upstream room has listed its occupants, and the missed messages follow.
+    Backlog,
+    /// Ends the downstream room's part of a sync. `confirmed_user` is the user on whose behalf that room joined, if
+    /// the user is still present.
+    Synced {
+        confirmed_user: Option<Jid>,
+    },
+    /// The downstream room is leaving, so the receiver must remove all occupants who joined through it.
+    Gone,
+    /// The sender cannot resend all log entries that the receiver missed, because some have been deleted.
+    Truncated,
+    Clock(ClockSignal),
+    /// The sender has received the private message with this number.
+    Receipt(u64),
+    /// The sender's site is in maintenance until this time.
+    Away(UnixMs),
+    /// The rooms that the sender cannot reach, directly or through its other peers.
+    Unreachable(Vec<BareJid>),
+    Erase(EraseSignal),
+    EarlyReceipt(EarlyReceipt),
+    Status(Box<StatusSignal>),
+    Unheard(Unheard),
+    File(FileSignal),
+}
+
+/// The `<resumed/>` element, which starts the response to a Warren peer's join.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Resumed {
+    pub session: Option<RoomInstance>,
+    /// The last id that the upstream room has accepted from the downstream room, if any.
+    pub h: Option<Box<str>>,
+    /// The sequence id after which the upstream room continues sending. `None` if it starts over.
+    pub p: Option<Box<str>>,
+}
+
+impl Control {
+    /// Returns `None` for a malformed element, and for one that has another purpose or belongs to a later release.
+    pub(super) fn parse(child: &ChildRef<'_>) -> Option<Self> {
+        let text = |name: &str| child.attr(name).map(Box::from);
+        Some(match (child.name, child.ns) {
+            ("reject", ns::FMUC) => Self::Reject(child.text()),
+            ("left", ns::FMUC) => Self::Left,
+            ("presence-session", ns::PRESENCE_SESSION) if child.attr("type")? == "truncated" => Self::Truncated,
+            ("resync", ns::WARREN_FMUC) => Self::Resync,
+            ("resumed", ns::WARREN_FMUC) => {
+                Self::Resumed(Resumed { session: read_session(child), h: text("h"), p: text("p") })
+            }
+            ("backlog", ns::WARREN_FMUC) => Self::Backlog,
+            ("synced", ns::WARREN_FMUC) => {
+                Self::Synced { confirmed_user: child.attr("with").and_then(|jid| Jid::new(&jid).ok()) }
+            }
+            ("gone", ns::WARREN_FMUC) => Self::Gone,
+            ("clock", ns::WARREN_FMUC) => Self::Clock(ClockSignal::parse(child)?),
+            ("received", ns::WARREN_FMUC) => Self::Receipt(child.attr("n")?.parse().ok()?),
+            ("away", ns::WARREN_FMUC) => Self::Away(child.attr("until")?.parse().ok()?),
+            ("unreachable", ns::WARREN_FMUC) => Self::Unreachable(parse_rooms(&child.text(), MAX_REPORTED_ROOMS)),
+            ("erase" | "erased", ns::WARREN_FMUC) => Self::Erase(EraseSignal::parse(child)?),
+            ("early", ns::WARREN_FMUC) => Self::EarlyReceipt(EarlyReceipt::parse(child)?),
+            ("locate" | "located", ns::WARREN_FMUC) => Self::Status(Box::new(StatusSignal::parse(child)?)),
+            ("unheard", ns::WARREN_FMUC) => Self::Unheard(Unheard::parse(child)?),
+            (_, ns::WARREN_FILES) => Self::File(FileSignal::parse(child)?),
+            _ => return None,
+        })
+    }
+
+    /// Whether XEP-0289 defines the element.
+    pub(super) fn is_standard(&self) -> bool {
+        matches!(self, Self::Reject(_) | Self::Left)
+    }
+}

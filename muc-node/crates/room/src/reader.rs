@@ -1,0 +1,48 @@
+//! Passes the result of a store read to the code that has asked for it.
+
+use warren_model::QueryResult;
+
+use crate::feature::{archive, fast_reconnect, repeats, retract};
+use crate::io::ReadId;
+use crate::room::Room;
+use crate::{attachment, catchup};
+
+/// The owner of a store read. It ignores the result of a read that it has abandoned.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reader {
+    Archive,
+    Attachments,
+    CatchUp,
+    DeliveryStatus,
+    EarlyCopies,
+    Erasure,
+    FastReconnect,
+    Files,
+    HeldMessages,
+    Repeats,
+    Replica,
+    Retractions,
+    Turns,
+}
+
+pub(crate) fn on_result(room: &mut Room, read: ReadId, mut result: QueryResult) {
+    let Some(reader) = room.outbox.take_reader(read) else { return };
+    match reader {
+        Reader::Archive => archive::on_read(room, read, &mut result),
+        Reader::Attachments => attachment::on_read(room, read, &result),
+        Reader::CatchUp if matches!(result, QueryResult::PeerPage { .. }) => {
+            room.federation().on_peer_page(read, result)
+        }
+        Reader::CatchUp => catchup::on_page(room, read, result),
+        Reader::DeliveryStatus => room.federation().status().on_read(read, &mut result),
+        Reader::EarlyCopies => room.federation().on_candidate_read(read, &mut result),
+        Reader::Erasure => room.federation().on_erasure_page(read, &mut result),
+        Reader::FastReconnect => fast_reconnect::on_read(room, read, &mut result),
+        Reader::Files => room.federation().files().on_read(read, &mut result),
+        Reader::HeldMessages => room.federation().on_held_page(read, &mut result),
+        Reader::Repeats => repeats::on_read(room, read, &result),
+        Reader::Replica => room.federation().on_replica_read(read, &mut result),
+        Reader::Retractions => retract::on_read(room, read, &mut result),
+        Reader::Turns => room.federation().on_turn_read(read, &mut result),
+    }
+}
