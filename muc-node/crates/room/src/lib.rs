@@ -43,7 +43,8 @@ pub use feature::{
     non_occupant_error,
 };
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
-pub use federation::sharing::{CopyKind, Retry, copy};
+pub use federation::sharing::{CopyKind, copy};
+pub use federation::versioned::{self, Retry};
 pub use federation::{
     Gap, GapDirection, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, TransferFailure, is_peer_join,
     received_bytes, rejection,

@@ -55,6 +55,7 @@
 //! - `on_demand`: local rooms that are created to join a peer's room
 //! - `shared`: the form fields that list and configure federated rooms
 //! - `sharing`: offers, with which a room creates its copies on other sites
+//! - `versioned`: state of which a peer should have the latest value
 //! - `health`, `reason`: the state of each peering and its cause, for administrators
 //! - `attachments`: the list of a message's files
 //! - `openfire`: workarounds for Openfire
@@ -113,6 +114,7 @@ mod unheard;
 mod unlogged;
 mod uplinks;
 mod upstream;
+pub mod versioned;
 mod wire;
 
 use jid::BareJid;

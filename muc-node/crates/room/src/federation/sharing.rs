@@ -16,10 +16,11 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use warren_model::conversation::is_conversation;
-use warren_model::{PeerConfig, PeerTimers, RecordRow};
+use warren_model::{PeerConfig, RecordRow};
 use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::records::Record;
+use super::versioned::Retry;
 use super::{Federation, wire};
 
 /// Why a site has a copy.
@@ -83,6 +84,11 @@ impl Shares {
         self.active_source().map(|source| &source.room)
     }
 
+    /// Whether the room is a copy, or was one until a withdrawal.
+    pub(crate) fn is_copy(&self) -> bool {
+        self.source.is_some()
+    }
+
     /// Whether this is a copy of a room that another site's user has created. Only its members have access.
     pub(crate) fn is_invited_copy(&self) -> bool {
         self.source.as_ref().is_some_and(|source| source.kind == CopyKind::Invited)
@@ -97,39 +103,6 @@ impl Shares {
     pub(super) fn has_lapsed_with(&self, peer: &PeerConfig) -> bool {
         self.active_source()
             .is_some_and(|it| *it.room.domain().as_str() == *peer.domain && !it.kind.is_accepted_from(peer))
-    }
-}
-
-/// The timer of a stanza that is repeated until it gets a response.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Retry {
-    due: Option<Duration>,
-    /// Changes within a short time of the last attempt share the next one.
-    not_before: Duration,
-    attempts: u32,
-}
-
-impl Retry {
-    /// Schedules an attempt as soon as possible, and resets the backoff.
-    pub fn start(&mut self, now: Duration) {
-        self.due = Some(now.max(self.not_before));
-        self.attempts = 0;
-    }
-
-    /// Cancels further attempts.
-    pub fn stop(&mut self) {
-        self.due = None;
-    }
-
-    /// Returns true if an attempt is due, and schedules the next one.
-    pub fn poll(&mut self, timers: PeerTimers, now: Duration) -> bool {
-        if self.due.is_none_or(|at| now < at) {
-            return false;
-        }
-        self.due = Some(now + timers.retry * (1 << self.attempts));
-        self.not_before = now + timers.ack_timeout / 10;
-        self.attempts = (self.attempts + 1).min(4);
-        true
     }
 }
 
@@ -157,7 +130,7 @@ impl Sharing {
     }
 
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        self.offers.values().filter_map(|offer| offer.retry.due).chain(self.reports.due).min()
+        self.offers.values().filter_map(|offer| offer.retry.deadline()).chain(self.reports.deadline()).min()
     }
 
     /// The domains to which the room offers itself.

@@ -164,7 +164,7 @@ impl Federation<'_> {
                 offer.retry.stop();
                 offer.save(copy, &mut self.room.outbox);
             }
-            if !offer.is_confirmed && offer.retry.due.is_none() {
+            if !offer.is_confirmed && offer.retry.deadline().is_none() {
                 offer.retry.start(self.now.mono);
             }
         }
@@ -179,7 +179,7 @@ impl Federation<'_> {
         self.maintain_sharing();
         let now = self.now.mono;
         let offers = self.room.federation.sharing.offers.iter();
-        let due = offers.filter(|(_, offer)| offer.retry.due.is_some_and(|at| at <= now));
+        let due = offers.filter(|(_, offer)| offer.retry.deadline().is_some_and(|at| at <= now));
         for copy in due.map(|(copy, _)| copy.clone()).collect::<Vec<_>>() {
             let terms = self.terms_for(&copy, &self.shared_entries());
             let timers = self.policy().peer_timers(&copy);
@@ -209,7 +209,7 @@ impl Federation<'_> {
         let sharing = &mut self.room.federation.sharing;
         let offers = sharing.offers.iter_mut().filter(|(copy, _)| copy.domain().as_str() == domain);
         for retry in offers.map(|(_, offer)| &mut offer.retry).chain([&mut sharing.reports]) {
-            if retry.due.is_some() {
+            if retry.deadline().is_some() {
                 retry.start(self.now.mono);
             }
         }
