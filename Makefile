@@ -7,7 +7,7 @@ FROM    ?= 0
 SECONDS ?= 60
 KILLS   ?= 60
 MINUTES ?= 5
-RELEASE ?= e68484c4
+RELEASE ?= f0494a09
 IP_FAMILY ?= ipv4
 FLAGS   := --profile $(PROFILE) --locked
 TARGET  := $(or $(CARGO_TARGET_DIR),target)
@@ -73,10 +73,16 @@ test-system: deps browser cluster-tools $(if $(ONLY),,test-web-client) ## Run th
 	$(BUILD)
 	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)' $(if $(ALL)$(ONLY),--ignore-default-filter) $(ONLY)
 
-test-upgrade: deps ## Test a rolling upgrade from RELEASE (e68484c4 or 18bf57b) and federation with it; builds that commit first
+# The upgrade tests that do not apply to each release.
+SKIP_f0494a09 := on_18bf57b on_e68484c4::
+SKIP_e68484c4 := on_18bf57b since_f0494a09::
+SKIP_18bf57b  := on_e68484c4:: since_e68484c4:: since_f0494a09::
+
+test-upgrade: deps ## Test a rolling upgrade from RELEASE (f0494a09, e68484c4 or 18bf57b) and federation with it; builds that commit unless WARREN_PREVIOUS_BINARY is set
+	$(if $(SKIP_$(RELEASE)),,$(error RELEASE must be f0494a09, e68484c4 or 18bf57b))
 	$(BUILD)
-	previous=$$(./tests/build-release $(RELEASE)) && WARREN_PREVIOUS_BINARY=$$previous $(TEST) --test node -- --ignored releases::system:: \
-	  --skip $(if $(filter 18bf57b,$(RELEASE)),since_e68484c4::,on_18bf57b)
+	previous=$${WARREN_PREVIOUS_BINARY:-$$(./tests/build-release $(RELEASE))} && WARREN_PREVIOUS_BINARY=$$previous \
+	  $(TEST) --test node -- --ignored releases::system:: $(addprefix --skip ,$(SKIP_$(RELEASE)))
 
 cluster-test: deps browser cluster-tools ## Install the charts on a local Kubernetes with pods (as root; STORY=part-of-a-name, BEFORE=DIR, IP_FAMILY=ipv6)
 	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl

@@ -79,7 +79,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak, bench, bench-fleet, test-upgrade, test-upgrade RELEASE=18bf57b]
+        target: [soak, bench, bench-fleet, test-upgrade, test-upgrade RELEASE=e68484c4, test-upgrade RELEASE=18bf57b]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:

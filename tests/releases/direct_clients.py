@@ -197,6 +197,8 @@ class Site:
             return response.headers
 
     def cookie(self, path: str, form: str | None = None, **headers: str) -> str:
+        if form:
+            headers["Content-Type"] = "application/x-www-form-urlencoded"
         return str(self.request(path, form, **headers)["Set-Cookie"]).partition(";")[0]
 
 

@@ -18,6 +18,7 @@ mod file_lifecycle;
 mod file_relay;
 mod health;
 mod import;
+mod init_site;
 mod pairing;
 mod releases;
 mod reload;

@@ -5,6 +5,7 @@ mod clients;
 mod fixture;
 mod listeners;
 mod network;
+mod paired;
 mod system;
 mod upgraded;
 
@@ -17,12 +18,18 @@ use warren_store::{Options, Reader, Sqlite, SqliteReader};
 
 use self::fixture::Fixture;
 use self::network::Network;
+use self::paired::PairedFixture;
 use self::upgraded::{TEA, restore};
 use crate::common::{Node, TIMEOUT};
 
 #[tokio::test]
 async fn released_stores_keep_their_data_ids_and_access_rules() {
     upgraded::check_all("sqlite").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn released_paired_stores_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
+    PairedFixture::check_all("sqlite").await
 }
 
 #[tokio::test]

@@ -35,16 +35,21 @@ pub async fn talk(node: &DirectNode) -> Result<DirectClient> {
 
 /// The bodies of the results, which must be the same from both ends of the archive. `with` may be empty.
 pub async fn search(client: &mut DirectClient, text: &str, with: &str) -> Result<Vec<String>> {
-    let oldest = page(client, text, with, "").await?;
-    let newest = page(client, text, with, "<set xmlns='http://jabber.org/protocol/rsm'><before/></set>").await?;
+    search_in(client, ROOM, text, with).await
+}
+
+/// Like [`search`], in any room.
+pub async fn search_in(client: &mut DirectClient, room: &str, text: &str, with: &str) -> Result<Vec<String>> {
+    let oldest = page(client, room, text, with, "").await?;
+    let newest = page(client, room, text, with, "<set xmlns='http://jabber.org/protocol/rsm'><before/></set>").await?;
     ensure!(oldest == newest, "{oldest:?} and {newest:?}");
     Ok(newest)
 }
 
-async fn page(client: &mut DirectClient, text: &str, with: &str, set: &str) -> Result<Vec<String>> {
+async fn page(client: &mut DirectClient, room: &str, text: &str, with: &str, set: &str) -> Result<Vec<String>> {
     let field = |var, value| format!("<field var='{var}'><value>{value}</value></field>");
     let form = format!("<x xmlns='jabber:x:data' type='submit'>{}{}</x>", field("withtext", text), field("with", with));
-    let response = client.iq("set", Some(ROOM), &format!("<query xmlns='urn:xmpp:mam:2'>{form}{set}</query>")).await?;
+    let response = client.iq("set", Some(room), &format!("<query xmlns='urn:xmpp:mam:2'>{form}{set}</query>")).await?;
     ensure!(response.attr("type") == Some("result"), "{}", String::from(&response));
     let body = |stanza| {
         let child = |parent: minidom::Element, name| parent.children().find(|child| child.name() == name).cloned();

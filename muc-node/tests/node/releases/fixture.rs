@@ -24,7 +24,7 @@ pub struct Fixture {
     pub expected: Value,
 }
 
-fn root() -> PathBuf {
+pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/releases")
 }
 
@@ -91,22 +91,27 @@ impl Fixture {
             dump.push_str(RENEW);
         }
         site.write_manifest("site.yaml", &manifests);
-        let url = if self.name.contains("/sqlite") {
-            let db = rusqlite::Connection::open(site.store_path()).unwrap();
-            // Disable foreign keys, because the dump lists its tables alphabetically, so child rows can precede their
-            // parents.
-            db.execute_batch(&format!("PRAGMA foreign_keys = OFF; {dump}")).unwrap();
-            site.store_url()
-        } else {
-            let server = Server::shared();
-            let (url, file) = (server.database_url().unwrap(), site.dir.path().join("dump.sql"));
-            let (_, database) = url.split('?').next().unwrap().rsplit_once('/').unwrap();
-            fs::write(&file, dump).unwrap();
-            server.sql(database, &format!("\\i {}", file.display())).unwrap();
-            url
-        };
+        let url = load_dump(&self.name, &dump, &site.store_path());
         Restored { acceptor, site, manifests, url, listeners }
     }
+}
+
+/// Loads a dump of the fixture `name` into a new database, and returns its URL. A SQLite store is created at `path`.
+pub fn load_dump(name: &str, dump: &str, path: &Path) -> String {
+    if name.contains("sqlite") {
+        let db = rusqlite::Connection::open(path).unwrap();
+        // Disable foreign keys, because the dump lists its tables alphabetically, so child rows can precede their
+        // parents.
+        db.execute_batch(&format!("PRAGMA foreign_keys = OFF; {dump}")).unwrap();
+        return format!("sqlite:{}", path.display());
+    }
+    let server = Server::shared();
+    let url = server.database_url().unwrap();
+    let (_, database) = url.split('?').next().unwrap().rsplit_once('/').unwrap();
+    let file = path.with_extension("sql");
+    fs::write(&file, dump).unwrap();
+    server.sql(database, &format!("\\i {}", file.display())).unwrap();
+    url
 }
 
 /// Replaces the number after `key`, so that the node connects only to the test's own listener.

@@ -1,6 +1,8 @@
 //! Upgrade tests that need PostgreSQL, or the previous release's `muc-node` in `WARREN_PREVIOUS_BINARY`.
 
+mod on_e68484c4;
 mod since_e68484c4;
+mod since_f0494a09;
 
 use std::time::Duration;
 
@@ -12,6 +14,7 @@ use warren_testkit::peers::{Site, World};
 
 use super::fixture::Fixture;
 use super::network::Network;
+use super::paired::PairedFixture;
 use super::upgraded::{check_all, check_backlog_arrives, restore};
 use crate::common::Node;
 use crate::crowd::{Crowd, Pace};
@@ -25,6 +28,11 @@ const CONFIRMATION_DELAY: Duration = Duration::from_secs(4);
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn released_postgres_stores_keep_their_data_ids_and_access_rules() {
     check_all("postgres").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn released_paired_postgres_stores_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
+    PairedFixture::check_all("postgres").await
 }
 
 fn previous_binary() -> &'static str {

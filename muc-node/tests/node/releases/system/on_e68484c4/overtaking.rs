@@ -65,7 +65,7 @@ async fn next_bodies(user: &mut DirectClient, count: usize) -> Result<Vec<String
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+#[ignore = "needs the binary of e68484c4 in WARREN_PREVIOUS_BINARY; run `make test-upgrade RELEASE=e68484c4`"]
 async fn previous_release_behind_a_hub_gets_an_urgent_message_once_and_in_order() -> Result<()> {
     let dir = tempfile::tempdir()?;
     let ca = Ca::new(&dir.path().join("ca"))?;

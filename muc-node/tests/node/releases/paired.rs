@@ -1,0 +1,235 @@
+//! The checks of the stores of a paired hub and ship. `tests/releases/README.md` describes `paired.json`.
+
+pub mod user;
+
+use std::fs;
+
+use anyhow::{Context, Result, ensure};
+use data_encoding::HEXLOWER;
+use serde_json::{Map, Value, json};
+use sha2::{Digest, Sha256};
+use warren_test_postgres::Server;
+use warren_testkit::direct::files;
+use warren_testkit::node::binary;
+use warren_testkit::peers::{Mode, Proxy};
+
+use super::fixture::{load_dump, root};
+use super::upgraded::text;
+use crate::accounts::expect_text;
+use crate::init_site::{InitSite, TIMEOUT};
+use crate::search::search_in;
+
+/// The recorded hub, its ship, and the link between them.
+pub struct PairedFixture {
+    expected: Value,
+    sites: [InitSite; 2],
+    link: Proxy,
+}
+
+fn object(value: &Value) -> &Map<String, Value> {
+    value.as_object().unwrap()
+}
+
+fn texts(value: &Value) -> Vec<&str> {
+    value.as_array().unwrap().iter().map(text).collect()
+}
+
+impl PairedFixture {
+    /// Checks the fixtures of all releases for `database`, which is `sqlite` or `postgres`, with this build.
+    pub async fn check_all(database: &str) -> Result<()> {
+        let mut names = Vec::new();
+        for release in fs::read_dir(root())? {
+            names.push(format!("{}/paired-{database}", release?.file_name().display()));
+        }
+        names.retain(|name| root().join(name).is_dir());
+        ensure!(!names.is_empty(), "no release has paired stores on {database}");
+        for name in names {
+            Self::check(&name, [binary()?; 2]).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks one fixture, with the given programs as the hub and the ship.
+    pub async fn check(name: &str, binaries: [&'static str; 2]) -> Result<()> {
+        let mut fixture = Self::restore(name, binaries).await?;
+        let result = fixture.run_checks().await;
+        result.with_context(|| {
+            format!("{name} on {binaries:?}{}", fixture.sites.each_ref().map(InitSite::report).concat())
+        })
+    }
+
+    async fn restore(name: &str, binaries: [&'static str; 2]) -> Result<Self> {
+        let read = |file: &str| fs::read_to_string(root().join(name).join(file));
+        let expected: Value = serde_json::from_str(&read("paired.json")?)?;
+        let mut sites = [InitSite::new("hq", binaries[0]).await?, InitSite::new("ship", binaries[1]).await?];
+        let link = Proxy::start(sites[0].ports.s2s.addr())?;
+        link.set(Mode::Refuse);
+        for (site, recorded_url) in sites.iter_mut().zip(["http://127.0.0.1:5280", "http://127.0.0.1:5281"]) {
+            let manifests = read(&format!("{}.yaml", site.name))?.replace(recorded_url, &site.url(""));
+            fs::write(
+                site.path("manifests/site.yaml"),
+                manifests.replace("port: 5269", &format!("port: {}", link.port())),
+            )?;
+            let dump =
+                read(&format!("{}.sql", site.name))?.replace("\"port\":5269", &format!("\"port\":{}", link.port()));
+            site.store = load_dump(name, &dump, &site.path("rooms.db"));
+            text(&expected["password"]).clone_into(&mut site.password);
+        }
+        Ok(Self { expected, sites, link })
+    }
+
+    async fn run_checks(&mut self) -> Result<()> {
+        self.check_logs().await.context("before the migration")?;
+        self.check_index()?;
+        for site in &mut self.sites {
+            site.start().await?;
+        }
+        self.check_users().await?;
+        self.check_block().await?;
+        self.check_search().await?;
+        self.check_files_during_the_outage().await?;
+
+        self.link.heal();
+        self.check_owed_messages().await?;
+        self.check_invitation().await?;
+        for site in &self.sites {
+            for file in object(&self.expected["files"]).values() {
+                check_versions(site, file).await?;
+            }
+            let status = files::get(&site.url(text(&self.expected["retracted file"]))).await?.status;
+            ensure!(status == 404, "{}: the retracted file has the status {status}", site.name);
+        }
+        self.check_logs().await.context("after the outage")?;
+        self.check_index()
+    }
+
+    async fn check_logs(&self) -> Result<()> {
+        for site in &self.sites {
+            for (room, recorded) in object(&self.expected["log"][site.name]) {
+                let log = site.log(room).await?;
+                for (index, entry) in recorded.as_array().unwrap().iter().enumerate() {
+                    let found = log.get(index).unwrap_or(&Value::Null);
+                    let is_intact = object(entry).iter().all(|(field, value)| found[field] == *value);
+                    ensure!(is_intact, "{} had {entry}, and now has {found}", site.room(room));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_index(&self) -> Result<()> {
+        const COUNT: &str = "SELECT count(postings) FROM search_block";
+        for site in &self.sites {
+            let blocks: u32 = if let Some(path) = site.store.strip_prefix("sqlite:") {
+                rusqlite::Connection::open(path)?.query_row(COUNT, [], |row| row.get(0))?
+            } else {
+                Server::shared().sql(&url::Url::parse(&site.store)?.path()[1..], COUNT)?.trim().parse()?
+            };
+            // The owed messages can complete further blocks.
+            let recorded = self.expected["indexed blocks"][site.name].as_u64().unwrap();
+            ensure!(u64::from(blocks) >= recorded, "{} has {blocks} of {recorded} indexed blocks", site.name);
+        }
+        Ok(())
+    }
+
+    fn users<'a>(&'a self, site: &InitSite) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
+        let suffix = format!("@{}", site.domain());
+        object(&self.expected["users"]).iter().filter_map(move |(user, data)| Some((user.strip_suffix(&suffix)?, data)))
+    }
+
+    async fn check_users(&self) -> Result<()> {
+        for site in &self.sites {
+            for (name, recorded) in self.users(site) {
+                let client = &mut site.login(name).await?;
+                assert_eq!(user::bookmarks(client).await?, texts(&recorded["bookmarks"]), "{name}");
+                assert_eq!(user::read_positions(client).await?, recorded["read"], "{name}");
+                for (room, count) in object(&recorded["unread"]) {
+                    let unread = user::unread_count(client, room, text(&recorded["read"][room])).await?;
+                    assert_eq!(json!(unread), *count, "{name} in {room}");
+                }
+                for (room, messages) in object(&recorded["archives"]) {
+                    let messages = messages.as_array().unwrap();
+                    let mut archive = user::archive(client, &site.room(room)).await?;
+                    // A room may have posted a notice since the start.
+                    archive.truncate(messages.len());
+                    assert_eq!(archive, *messages, "{name} in {room}");
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_block(&self) -> Result<()> {
+        let hub = &self.sites[0];
+        let blocked = &self.expected["blocked"];
+        let list = user::blocklist(&mut hub.login(text(&blocked["by"])).await?).await?;
+        assert_eq!(list, [format!("{}@{}", text(&blocked["user"]), hub.domain())]);
+        Ok(())
+    }
+
+    async fn check_search(&self) -> Result<()> {
+        for site in &self.sites {
+            let (name, _) = self.users(site).next().context("the site has no user")?;
+            let mut client = site.login(name).await?;
+            for (words, results) in object(&self.expected["search"]) {
+                let found = search_in(&mut client, &site.room("logbook"), words, "").await?;
+                assert_eq!(found, texts(results), "{words} on {}", site.name);
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_files_during_the_outage(&self) -> Result<()> {
+        for site in &self.sites {
+            for (name, file) in object(&self.expected["files"]) {
+                let response = files::get(&site.url(&format!("{}?status", text(&file["path"])))).await?;
+                let state =
+                    if response.status == 200 { response.json()?["state"].clone() } else { json!(response.status) };
+                assert_eq!(state, file["state"][site.name], "{name} on {}", site.name);
+                if state == "complete" {
+                    check_versions(site, file).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_owed_messages(&self) -> Result<()> {
+        for site in &self.sites {
+            for (room, bodies) in object(&self.expected["owed"][site.name]) {
+                site.expect_once(room, &texts(bodies)).await?;
+            }
+        }
+        // This message follows the regular turn of the urgent ones, in which they could be stored again.
+        let hub = &self.sites[0];
+        let (name, _) = self.users(hub).next().context("the hub has no user")?;
+        let mut client = hub.login(name).await?;
+        client.join(&hub.room("ops"), name).await?;
+        client.send_groupchat(&hub.room("ops"), "after the upgrade").await?;
+        let bodies = [texts(&self.expected["overtook"]), vec!["after the upgrade"]].concat();
+        for site in &self.sites {
+            site.expect_once("ops", &bodies).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_invitation(&self) -> Result<()> {
+        let invitation = &self.expected["owed invitation"];
+        let room = text(&invitation["room"]);
+        let mut invitee = self.sites[0].login(text(&invitation["to"])).await?;
+        invitee.send_initial_presence().await?;
+        expect_text(&mut invitee, &format!("invites you to the room {room}")).await?;
+        invitee.join(room, "Invitee").await.map(drop)
+    }
+}
+
+/// Waits until the site serves each version of a file, and compares its hash.
+async fn check_versions(site: &InitSite, file: &Value) -> Result<()> {
+    for (version, hash) in object(&file["versions"]) {
+        let query = if version == "original" { String::new() } else { format!("?variant={version}") };
+        let url = site.url(&format!("{}{query}", text(&file["path"])));
+        let content = files::download(&url, TIMEOUT).await?;
+        ensure!(HEXLOWER.encode(&Sha256::digest(content)) == text(hash), "{} serves other data at {url}", site.name);
+    }
+    Ok(())
+}
