@@ -19,6 +19,7 @@ pub(super) use self::signal::EraseSignal;
 use self::task::{SiteState, SiteStates, Task, merge, needs_request, only};
 use super::feature::{PeerEvent, PeerFeature};
 use super::records::Record;
+use super::versioned::Retry;
 use super::wire;
 
 /// The limit on one peer's unfinished requests. The peer repeats further ones later.
@@ -27,15 +28,9 @@ const MAX_OPEN_TASKS_PER_PEER: usize = 256;
 const MAX_FINISHED_TASKS: usize = 256;
 /// A site that has not responded within this time counts as failed.
 const MAX_TASK_AGE: Duration = Duration::from_hours(180 * 24);
+/// The age is checked only this often, so that a brief jump of the clock is unlikely to end a task.
+const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
 const MAX_RETRY_DELAY: Duration = Duration::from_hours(6);
-
-/// When to repeat the open requests to one peer.
-#[derive(Clone, Copy, Debug, Default)]
-struct Retry {
-    /// `None` if the requests are sent as soon as the peering allows.
-    at: Option<Duration>,
-    delay: Duration,
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct Erasures {
@@ -43,8 +38,9 @@ pub(crate) struct Erasures {
     /// The tasks for which this room has not erased its own log yet.
     unscanned: BTreeSet<BareJid>,
     scan: Option<Scan>,
-    /// The peers that a task awaits.
+    /// The peers that a task awaits. A timer is stopped while its peering cannot carry a request.
     retries: BTreeMap<BareJid, Retry>,
+    next_expiry: Option<Duration>,
     /// When to report the progress of each task. The delay combines the confirmations of many sites.
     reports: BTreeMap<BareJid, Duration>,
 }
@@ -77,21 +73,23 @@ impl Erasures {
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.retries.values().filter_map(|retry| retry.at).chain(self.reports.values().copied()).min()
-    }
-
-    /// Repeats the requests to a site at once, because it has become reachable.
-    fn retry_site(&mut self, domain: &str) {
-        for (_, retry) in self.retries.iter_mut().filter(|(peer, _)| peer.domain().as_str() == domain) {
-            *retry = Retry::default();
-        }
+        self.retries
+            .values()
+            .filter_map(Retry::deadline)
+            .chain(self.reports.values().copied())
+            .chain(self.next_expiry)
+            .min()
     }
 }
 
 impl PeerFeature<'_, Erasures> {
     pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
         match event {
-            PeerEvent::Reachable(site) => self.state.retry_site(site),
+            PeerEvent::Reachable(site) => {
+                for (_, retry) in self.state.retries.iter_mut().filter(|(peer, _)| peer.domain().as_str() == site) {
+                    retry.hurry(self.now.mono);
+                }
+            }
             PeerEvent::SyncStarted(..)
             | PeerEvent::Disconnected(_)
             | PeerEvent::Removed(_)
@@ -240,6 +238,7 @@ impl PeerFeature<'_, Erasures> {
         for peer in self.state.retries.keys().cloned().collect::<Vec<_>>() {
             self.repeat_erase_requests(&peer);
         }
+        self.expire_tasks();
         let Erasures { reports, tasks, .. } = &mut *self.state;
         let due = reports.extract_if(.., |_, at| *at <= self.now.mono);
         for task in due.filter_map(|(key, _)| tasks.get(&key).cloned()).collect::<Vec<_>>() {
@@ -247,24 +246,37 @@ impl PeerFeature<'_, Erasures> {
         }
     }
 
+    /// Gives up on the sites that have not responded in time, whether or not they are reachable.
+    fn expire_tasks(&mut self) {
+        let now = self.now;
+        if self.state.next_expiry.take_if(|at| *at <= now.mono).is_some() {
+            let is_expired = |task: &Task| now.wall.since(task.started_at) > MAX_TASK_AGE;
+            for peer in self.state.retries.keys().cloned().collect::<Vec<_>>() {
+                self.update_erasures(&peer, is_expired, |task| task.give_up_on(&peer));
+            }
+        }
+        let next_expiry = self.state.next_expiry.unwrap_or(now.mono + EXPIRY_INTERVAL);
+        self.state.next_expiry = (!self.state.retries.is_empty()).then_some(next_expiry);
+    }
+
     fn repeat_erase_requests(&mut self, peer: &BareJid) {
         let Some(peering) = self.room.federation.peering(peer).filter(|_| self.policy().is_allowed_peer(peer)) else {
             return self.update_erasures(peer, |_| true, |task| task.give_up_on(peer));
         };
+        let timers = self.policy().peer_timers(peer);
+        let Some(retry) = self.state.retries.get_mut(peer) else { return };
         let p = match peering.state() {
             PeeringState::Idle | PeeringState::Rejected => None,
             // A catch-up may hold copies of the entries from before the erasure.
             PeeringState::Up if !self.room.delivery.is_syncing(peer) => peering.sequence_ids().0,
-            _ => return self.state.retry_site(peer.domain().as_str()),
+            _ => return retry.stop(),
         };
-        let now = self.now;
-        let min_delay = self.policy().peer_timers(peer).retry;
-        let Some(retry) = self.state.retries.get_mut(peer) else { return };
-        if retry.at.is_some_and(|at| at > now.mono) {
+        if retry.deadline().is_none() {
+            retry.start(self.now.mono);
+        }
+        if !retry.poll_with_max_delay(timers, MAX_RETRY_DELAY, self.now.mono) {
             return;
         }
-        retry.delay = (retry.delay * 4).min(MAX_RETRY_DELAY).max(min_delay);
-        retry.at = Some(now.mono + retry.delay);
         let open = self.state.tasks.values().filter(|task| task.awaits(peer));
         let requests =
             open.filter_map(|task| Some(EraseSignal::Request { user: task.user.clone()?, until: task.until }));
@@ -272,6 +284,5 @@ impl PeerFeature<'_, Erasures> {
             let position = p.as_deref().map(|p| El::ns("s", ns::WARREN_FMUC).attr("p", p));
             self.send_control(peer, wire::control_element().child(request.to_element()).children(position));
         }
-        self.update_erasures(peer, |task| now.wall.since(task.started_at) > MAX_TASK_AGE, |task| task.give_up_on(peer));
     }
 }
