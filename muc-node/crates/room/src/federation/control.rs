@@ -1,17 +1,18 @@
 //! The control stanzas between rooms. Each is a presence whose `<fmuc/>` has one of these children.
 
-use jid::{BareJid, Jid};
-use warren_model::{RoomInstance, UnixMs};
+use jid::Jid;
+use warren_model::RoomInstance;
 use warren_xmpp::{ChildRef, ns};
 
+use super::announcements::{Announcement, Known};
 use super::clock::ClockSignal;
 use super::early::EarlyReceipt;
 use super::erasures::EraseSignal;
 use super::files::FileSignal;
-use super::outage::MAX_REPORTED_ROOMS;
 use super::status::signal::Signal as StatusSignal;
 use super::unheard::Unheard;
-use super::wire::{parse_rooms, read_session};
+use super::versioned::Version;
+use super::wire::read_session;
 
 /// The child of `<fmuc/>` that states the purpose of a control stanza.
 #[derive(Clone, Debug, PartialEq)]
@@ -37,10 +38,9 @@ pub(super) enum Control {
     Clock(ClockSignal),
     /// The sender has received the private message with this number.
     Receipt(u64),
-    /// The sender's site is in maintenance until this time.
-    Away(UnixMs),
-    /// The rooms that the sender cannot reach, directly or through its other peers.
-    Unreachable(Vec<BareJid>),
+    /// The version is missing if the sender has not negotiated versions.
+    Announcement(Announcement, Option<Version>),
+    Known(Known),
     Erase(EraseSignal),
     EarlyReceipt(EarlyReceipt),
     Status(Box<StatusSignal>),
@@ -77,8 +77,10 @@ impl Control {
             ("gone", ns::WARREN_FMUC) => Self::Gone,
             ("clock", ns::WARREN_FMUC) => Self::Clock(ClockSignal::parse(child)?),
             ("received", ns::WARREN_FMUC) => Self::Receipt(child.attr("n")?.parse().ok()?),
-            ("away", ns::WARREN_FMUC) => Self::Away(child.attr("until")?.parse().ok()?),
-            ("unreachable", ns::WARREN_FMUC) => Self::Unreachable(parse_rooms(&child.text(), MAX_REPORTED_ROOMS)),
+            ("path" | "total" | "away" | "unreachable", ns::WARREN_FMUC) => {
+                Self::Announcement(Announcement::parse(child)?, child.attr("v").and_then(|v| v.parse().ok()))
+            }
+            ("known", ns::WARREN_FMUC) => Self::Known(Known::parse(child)?),
             ("erase" | "erased", ns::WARREN_FMUC) => Self::Erase(EraseSignal::parse(child)?),
             ("early", ns::WARREN_FMUC) => Self::EarlyReceipt(EarlyReceipt::parse(child)?),
             ("locate" | "located", ns::WARREN_FMUC) => Self::Status(Box::new(StatusSignal::parse(child)?)),

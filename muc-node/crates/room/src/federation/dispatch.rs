@@ -4,8 +4,10 @@ use jid::{BareJid, Jid};
 use warren_model::PeeringState;
 use warren_xmpp::{Kind, PresenceType, Stanza};
 
+use super::announcements::Announcement;
 use super::control::Control;
 use super::peering::Event;
+use super::versioned::Version;
 use super::wire::{Fmuc, is_ack_only};
 use super::{Federation, GapDirection, JoinRefusal, is_join, openfire, received_bytes};
 
@@ -136,18 +138,15 @@ impl Federation<'_> {
     /// Handles the children of `<fmuc/>` that control the peering itself: `<reject/>`, `<left/>` and Warren's
     /// extensions such as `<resync/>`. Returns true if the stanza needs no further handling.
     fn handle_peer_control(&mut self, peer: &BareJid, fmuc: &Fmuc) -> bool {
-        if let Some(path) = &fmuc.path {
+        if let (Some(_), Some(path)) = (fmuc.resumed(), &fmuc.path) {
             self.handle_upstream_path(peer, path);
         }
         self.handle_peer_ack(peer, fmuc);
         let Some(control) = &fmuc.control else {
-            if fmuc.total.is_some() {
-                self.handle_total(peer, fmuc.total);
-            } else if let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) {
-                self.handle_ban_signal(peer, signal);
-            } else {
+            let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) else {
                 return fmuc.from.is_none() && !fmuc.peering;
-            }
+            };
+            self.handle_ban_signal(peer, signal);
             return true;
         };
         match control {
@@ -161,8 +160,8 @@ impl Federation<'_> {
             Control::Truncated => self.record_gap(peer, GapDirection::Inbound, fmuc.gap.unwrap_or_default()),
             Control::Clock(signal) => self.handle_clock(peer, *signal),
             Control::Receipt(number) => self.room.federation.receipts.confirm(peer, *number),
-            Control::Away(until) => self.handle_peer_maintenance(peer, *until),
-            Control::Unreachable(rooms) => self.handle_outage_report(peer, rooms),
+            Control::Announcement(announcement, version) => self.handle_announcement(peer, announcement, *version),
+            Control::Known(known) => self.announcements().handle_known(peer, *known),
             Control::Erase(signal) => self.erasures().handle_erase_signal(peer, signal, fmuc.p.as_deref()),
             Control::EarlyReceipt(receipt) => self.handle_early_receipt(peer, &receipt.id, receipt.is_stored),
             Control::Status(signal) => self.status().handle_status_signal(peer, signal),
@@ -171,5 +170,17 @@ impl Federation<'_> {
             Control::File(_) => {}
         }
         true
+    }
+
+    fn handle_announcement(&mut self, peer: &BareJid, announcement: &Announcement, version: Option<Version>) {
+        if !self.announcements().accept(peer, announcement, version) {
+            return;
+        }
+        match announcement {
+            Announcement::Path(path) => self.handle_upstream_path(peer, path),
+            Announcement::Total(total) => self.handle_total(peer, Some(*total)),
+            Announcement::Away(until) => self.handle_peer_maintenance(peer, *until),
+            Announcement::Unreachable(rooms) => self.handle_outage_report(peer, rooms),
+        }
     }
 }

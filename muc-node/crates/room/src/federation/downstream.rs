@@ -12,7 +12,6 @@ use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaEr
 use super::control::Resumed;
 use super::feature::{PeerEvent, SyncStart};
 use super::peering::{Event, Peering};
-use super::summary::SummaryOffer;
 use super::wire::{self, Fmuc};
 use super::{Federation, Loss, PeeringEvent, PeeringReason, openfire, reconcile, render, seen, upstream};
 use crate::feature::leave;
@@ -59,9 +58,6 @@ impl Federation<'_> {
             let peering = El::ns("peering", ns::WARREN_FMUC)
                 .attr("mode", mode)
                 .attr("node", self.room.info.instance().to_string())
-                .attr_opt("summary", offered.summary.map(SummaryOffer::as_str))
-                .attr_opt("early", offered.early.map(super::early::EarlyOffer::as_str))
-                .attr("status", "true")
                 .attr_opt("always", always.then_some("true"))
                 .attr_opt("all", full_archive.then_some("true"));
             let peering = offered.add_to(peering);

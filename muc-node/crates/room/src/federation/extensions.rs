@@ -8,6 +8,7 @@ use super::Federation;
 use super::attachments::offers_files;
 use super::early::EarlyOffer;
 use super::summary::SummaryOffer;
+use super::versioned::Version;
 
 /// One side's offer.
 #[expect(clippy::struct_excessive_bools, reason = "each is one attribute")]
@@ -27,6 +28,8 @@ pub(super) struct Extensions {
     pub files: bool,
     /// The sender's time, if it takes part in measuring the clocks.
     pub time: Option<UnixMs>,
+    /// Announcements have versions, and the sender's are outdated up to this one.
+    pub versions: Option<Version>,
 }
 
 impl Extensions {
@@ -40,15 +43,20 @@ impl Extensions {
             receipts: flag("receipts"),
             files: flag("files"),
             time: element.attr("t").and_then(|t| t.parse().ok()),
+            versions: element.attr("versions").and_then(|floor| floor.parse().ok()),
         }
     }
 
     pub(super) fn add_to(self, element: El) -> El {
         element
+            .attr_opt("summary", self.summary.map(SummaryOffer::as_str))
+            .attr_opt("early", self.early.map(EarlyOffer::as_str))
+            .attr_opt("status", self.status.then_some("true"))
             .attr_opt("duplex", self.duplex.then_some("true"))
             .attr_opt("receipts", self.receipts.then_some("true"))
             .attr_opt("files", self.files.then_some("true"))
             .attr_opt("t", self.time.map(|time| time.to_string()))
+            .attr_opt("versions", self.versions.map(|floor| floor.to_string()))
     }
 }
 
@@ -65,6 +73,7 @@ impl Federation<'_> {
             receipts: true,
             files: offers_files(self.room.info.site()),
             time: Some(self.now.wall),
+            versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),
         }
     }
 
@@ -75,6 +84,7 @@ impl Federation<'_> {
             early: join.early.and(self.early_offer(peer)),
             files: join.files && offers_files(self.room.info.site()),
             time: join.time.and(Some(self.now.wall)),
+            versions: join.versions.map(|_| self.room.peer_features.announcements.floor_for(peer, self.now)),
             ..join
         }
     }

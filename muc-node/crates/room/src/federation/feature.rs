@@ -10,6 +10,7 @@ use warren_model::{Now, RecordRow, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, PresenceType, StanzaWriter};
 
+use super::announcements::Announcements;
 use super::erasures::Erasures;
 use super::extensions::Extensions;
 use super::files::Transfers;
@@ -52,6 +53,7 @@ pub(crate) struct PeerFeatures {
     pub(super) status: DeliveryStatus,
     pub(super) transfers: Transfers,
     pub(super) erasures: Erasures,
+    pub(super) announcements: Announcements,
 }
 
 impl PeerFeatures {
@@ -60,11 +62,15 @@ impl PeerFeatures {
             status: DeliveryStatus::restore(records),
             transfers: Transfers::restore(records),
             erasures: Erasures::restore(records),
+            announcements: Announcements::default(),
         }
     }
 
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        [self.status.deadline(), self.transfers.deadline(), self.erasures.deadline()].into_iter().flatten().min()
+        [self.status.deadline(), self.transfers.deadline(), self.erasures.deadline(), self.announcements.deadline()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Whether a feature waits for the result of a store read.
@@ -142,6 +148,10 @@ impl Federation<'_> {
         PeerFeature::new(self.room, |features| &mut features.erasures)
     }
 
+    pub(super) fn announcements(&mut self) -> PeerFeature<'_, Announcements> {
+        PeerFeature::new(self.room, |features| &mut features.announcements)
+    }
+
     /// Passes an event to everything that keeps state about peers.
     pub(super) fn notify_features(&mut self, event: PeerEvent<'_>) {
         match event {
@@ -158,5 +168,6 @@ impl Federation<'_> {
         self.status().on_peer_event(event);
         self.files().on_peer_event(event);
         self.erasures().on_peer_event(event);
+        self.announcements().on_peer_event(event);
     }
 }

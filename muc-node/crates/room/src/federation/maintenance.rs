@@ -3,9 +3,10 @@
 
 use jid::BareJid;
 use warren_model::UnixMs;
-use warren_xmpp::{Content, El, ns};
+use warren_xmpp::{Content, El};
 
-use super::{Federation, wire};
+use super::Federation;
+use super::announcements::Announcement;
 use crate::feature::presence;
 use crate::render::Reflection;
 
@@ -29,8 +30,7 @@ impl Federation<'_> {
 
     fn send_away(&mut self, peer: &BareJid, until: UnixMs) {
         if self.room.federation.is_warren(peer) {
-            let away = El::ns("away", ns::WARREN_FMUC).attr("until", until.to_string());
-            self.send_control(peer, wire::control_element().child(away));
+            self.announcements().announce(peer, Announcement::Away(until));
         }
     }
 

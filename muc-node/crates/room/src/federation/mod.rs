@@ -51,6 +51,7 @@
 //! - `erasures`: the erasure of a user on the other sites
 //! - `files`: the replication of files
 //! - `awake`: the mark of a room that must be loaded although it is empty
+//! - `announcements`: values of which a connected peer should have the latest
 //! - `maintenance`: announced downtime of a site
 //! - `on_demand`: local rooms that are created to join a peer's room
 //! - `shared`: the form fields that list and configure federated rooms
@@ -62,6 +63,7 @@
 //! - `throttle`: limits on bulk transfers and on peerings per service
 
 mod admission;
+mod announcements;
 mod attachments;
 mod awake;
 mod clock;
@@ -270,6 +272,7 @@ impl<'a> Federation<'a> {
         self.expire_private_messages();
         self.send_due_offers();
         self.send_due_totals();
+        self.announcements().on_tick();
         self.select_uplink();
     }
 

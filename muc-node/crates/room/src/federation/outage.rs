@@ -30,7 +30,7 @@ use tracker::{Announcement, Connection, Episode, Fault, Timing, Tracker};
 use super::peering::Peering;
 use super::policy::Policy;
 use super::records::Record;
-use super::{Federation, PeeringReason, wire};
+use super::{Federation, PeeringReason, announcements};
 use crate::feature::settings::{ControlledBy, Kind, Setting, flag};
 use crate::notice;
 use crate::payload::Payload;
@@ -332,11 +332,13 @@ impl Federation<'_> {
                 (true, false) => Pace::Batched,
                 (true, true) => Pace::WithRepetition,
             };
-            let report = outages.sessions.entry(peer.clone()).or_default().reports.update(&rooms, pace, self.now.mono);
-            due.extend(report.map(|rooms| (peer.clone(), wire::room_list_element("unreachable", rooms))));
+            let reports = &mut outages.sessions.entry(peer.clone()).or_default().reports;
+            reports.is_reliable = self.room.peer_features.announcements.is_reliable(peer);
+            let report = reports.update(&rooms, pace, self.now.mono);
+            due.extend(report.map(|rooms| (peer.clone(), announcements::Announcement::Unreachable(rooms.to_vec()))));
         }
         for (peer, report) in due {
-            self.send_control(&peer, wire::control_element().child(report));
+            self.announcements().announce(&peer, report);
         }
     }
 
@@ -350,7 +352,9 @@ impl Federation<'_> {
         let is_credible = |room: &&BareJid| !federation.is_peer(room) && policy.may_relay_ids_of(peer, room);
         let rooms: BTreeSet<_> = rooms.iter().filter(is_credible).cloned().collect();
         federation.outages.track_behind(peer, &rooms, now);
-        federation.outages.sessions.entry(peer.clone()).or_default().reports.receive(rooms, now.mono);
+        let reports = &mut federation.outages.sessions.entry(peer.clone()).or_default().reports;
+        reports.is_reliable = self.room.peer_features.announcements.is_reliable(peer);
+        reports.receive(rooms, now.mono);
     }
 
     /// Counts a message from `peer` if it is late and has a body. Reactions and the like do not mislead a reader.

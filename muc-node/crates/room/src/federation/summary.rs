@@ -11,8 +11,9 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
 use warren_model::{Direction, PeeringState};
-use warren_xmpp::{Content, El, ns};
+use warren_xmpp::Content;
 
+use super::announcements::Announcement;
 use super::peering::{Event, Peering};
 use super::{Federation, FederationState, Topology, wire};
 use crate::io::Site;
@@ -180,9 +181,9 @@ impl Federation<'_> {
         }
     }
 
-    /// Upstream side: builds `<total/>` if `peer` needs a total and does not have the current one. A peer with full
+    /// Upstream side: returns the total if `peer` needs a total and does not have the current one. A peer with full
     /// presence needs one only if this room itself gets a summary.
-    pub(super) fn take_total(&mut self, peer: &BareJid) -> Option<El> {
+    pub(super) fn take_total(&mut self, peer: &BareJid) -> Option<Announcement> {
         let unlisted = self.topology().unlisted_occupants();
         let summary = &mut self.room.federation.peering_mut(peer)?.summary;
         if !summary.accepts_totals || summary.introduced.is_none() && summary.total.is_none() && unlisted == 0 {
@@ -191,7 +192,7 @@ impl Federation<'_> {
         let listed = self.room.occupants.len() - self.room.occupants.of_peer(peer).count();
         let total = u32::try_from(listed.saturating_add(unlisted)).unwrap_or(u32::MAX);
         let has_changed = summary.total.replace(total) != Some(total);
-        has_changed.then(|| El::ns("total", ns::WARREN_FMUC).attr("n", total.to_string()))
+        has_changed.then_some(Announcement::Total(total))
     }
 
     /// Downstream side: records the total of `<resumed/>`, which may have none, or of a later update.
@@ -223,7 +224,7 @@ impl Federation<'_> {
         let peers: Vec<_> = state.peerings().filter(is_up).map(|(peer, _)| peer.clone()).collect();
         for peer in peers {
             if let Some(total) = self.take_total(&peer) {
-                self.send_control(&peer, wire::control_element().child(total));
+                self.announcements().announce(&peer, total);
             }
         }
     }

@@ -5,6 +5,7 @@ use jid::{BareJid, Jid, ResourceRef};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::{El, PresenceType, Stanza, ns};
 
+use super::announcements::Announcement;
 use super::wire::{self, Fmuc};
 use super::{Federation, PeeringReason, inbound, is_join};
 use crate::payload::Cause;
@@ -20,7 +21,7 @@ impl Federation<'_> {
         let outdated: Vec<_> =
             downlinks.filter_map(|(peer, peering)| peering.set_path_to_root(&path).then(|| peer.clone())).collect();
         for peer in outdated {
-            self.send_control(&peer, wire::control_element().child(wire::path_element(&path)));
+            self.announcements().announce(&peer, Announcement::Path(path.clone()));
         }
     }
 

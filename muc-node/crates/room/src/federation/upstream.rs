@@ -6,6 +6,7 @@ use warren_model::{Direction, Flavour, Now, PeeringState, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, Stanza, ns};
 
+use super::announcements::Announcement;
 use super::feature::{PeerEvent, SyncStart, send_control_as};
 use super::peering::{Event, JoinRequest, Peering};
 use super::reconcile::{self, OccupantDiff};
@@ -88,8 +89,6 @@ impl Federation<'_> {
             let accepted = self.accepted_extensions(peer, extensions);
             let resumed = El::ns("resumed", ns::WARREN_FMUC)
                 .attr("session", self.room.info.instance().to_string())
-                .attr_opt("early", accepted.early.map(super::early::EarlyOffer::as_str))
-                .attr_opt("status", accepted.status.then_some("true"))
                 .attr_opt("h", rx_last.as_deref())
                 .attr_opt("p", h);
             self.send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
@@ -139,14 +138,15 @@ impl Federation<'_> {
     /// outdated entries of that summary.
     fn send_resumed(&mut self, peer: &BareJid, resumed: El, fmuc: &Fmuc, diff: Option<&OccupantDiff>) {
         let path = self.topology().path_to_root();
-        let mut element = wire::control_element().child(resumed).child(wire::path_element(&path));
+        let mut element =
+            wire::control_element().child(resumed).child(Announcement::Path(path.clone()).to_element(None));
         if !fmuc.seen.is_empty() {
             // The peer can resend only messages of the rooms that it has named, so a summary omits all other sites.
             let lists_all = !self.room.federation.summarises_for(peer);
             let is_wanted = |origin: &BareJid| lists_all || origin == peer || fmuc.seen.contains_key(origin);
             element = seen::add_seen_ids(&self.room.info, &self.room.federation, element, is_wanted);
         }
-        element = element.children(self.take_total(peer));
+        element = element.children(self.take_total(peer).map(|total| total.to_element(None)));
         self.send_control(peer, element.children(diff.map(wire::diff_element)));
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.set_path_to_root(&path);

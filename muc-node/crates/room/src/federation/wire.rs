@@ -50,7 +50,7 @@ pub(super) struct Fmuc {
     pub always: bool,
     /// The sender requests the whole archive, including the messages of its own users.
     pub wants_full_archive: bool,
-    /// The number of people in the room, except those who take part through the receiver.
+    /// With `<resumed/>`, the first value of [`super::announcements::Announcement::Total`].
     pub total: Option<u32>,
     pub extensions: Extensions,
     /// The files that travel with the message.
@@ -64,7 +64,7 @@ pub(super) struct Fmuc {
     pub echo: bool,
     /// The user did not join the sending room directly, but through another federated room.
     pub relayed: bool,
-    /// The sender's chain of upstream rooms up to the root of the federation tree, nearest first.
+    /// With `<resumed/>`, the first value of [`super::announcements::Announcement::Path`].
     pub path: Option<Vec<BareJid>>,
     /// The intended recipient of a private message. The nickname alone is not enough, because another user may take it
     /// while the message is in transit.
@@ -203,21 +203,10 @@ pub(super) fn read_session(child: &ChildRef<'_>) -> Option<RoomInstance> {
 }
 
 /// The maximum number of rooms in a `<path/>`, far above the depth of any real tree.
-const MAX_PATH_ROOMS: usize = 64;
+pub(super) const MAX_PATH_ROOMS: usize = 64;
 
 pub(super) fn parse_rooms(text: &str, max: usize) -> Vec<BareJid> {
     text.split_ascii_whitespace().take(max).filter_map(|room| BareJid::new(room).ok()).collect()
-}
-
-/// Builds `<path/>`, which lists this room's chain of upstream rooms up to the root of the federation tree.
-pub(super) fn path_element(rooms: &[BareJid]) -> El {
-    room_list_element("path", &rooms[..rooms.len().min(MAX_PATH_ROOMS)])
-}
-
-/// Builds an element whose text is a list of room addresses.
-pub(super) fn room_list_element(name: &str, rooms: &[BareJid]) -> El {
-    let rooms: Vec<_> = rooms.iter().map(|room| room.as_str()).collect();
-    El::ns(name, ns::WARREN_FMUC).text(&rooms.join(" "))
 }
 
 /// Builds `<changed/>`, which lists the outdated entries of the peer's occupant summary.

@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod affiliations;
+mod announcements;
 mod archive;
 mod attachments;
 mod chain;

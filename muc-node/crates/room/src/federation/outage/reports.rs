@@ -1,8 +1,8 @@
 //! Relays outages through a tree of rooms. Only the neighbours of an unreachable room notice its outage, so each of
 //! them reports it to its other Warren peers in `<unreachable/>`. Every room then writes its own notices.
 //!
-//! A report lists all unreachable rooms, and replaces the previous one. It is not sequenced and can be lost, so the
-//! sender repeats it, and the receiver lets it expire.
+//! A report lists all unreachable rooms, and replaces the previous one. Releases up to 0.2.0 do not acknowledge it.
+//! With such a peer, the sender repeats the report, and the receiver lets it expire.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -46,6 +46,8 @@ pub(super) fn truncate<'a>(rooms: impl Iterator<Item = &'a BareJid>) -> Vec<&'a 
 /// The reports exchanged with one peer since the peering last synchronised.
 #[derive(Debug, Default)]
 pub(super) struct Reports {
+    /// Both rooms acknowledge reports, which therefore need no periodic repetition and do not expire.
+    pub is_reliable: bool,
     sent: Vec<BareJid>,
     sent_at: Option<Duration>,
     /// False until the first update. A sync clears the peer's list, so the first report must not wait.
@@ -61,7 +63,11 @@ pub(super) struct Reports {
 impl Reports {
     /// Whether the peer reports `room` as unreachable.
     pub(super) fn lists(&self, room: &BareJid, now: Duration) -> bool {
-        now < self.received_at + REPORT_TTL && self.received.contains(room)
+        self.expiry().is_none_or(|at| now < at) && self.received.contains(room)
+    }
+
+    fn expiry(&self) -> Option<Duration> {
+        (!self.is_reliable && !self.received.is_empty()).then(|| self.received_at + REPORT_TTL)
     }
 
     pub(super) fn receive(&mut self, rooms: BTreeSet<BareJid>, now: Duration) {
@@ -88,6 +94,7 @@ impl Reports {
         self.recovery_repeats_left =
             if ends_outage { RECOVERY_REPEATS } else { self.recovery_repeats_left.saturating_sub(1) };
         self.repeat_due = match (self.recovery_repeats_left, pace) {
+            _ if self.is_reliable => None,
             (0, _) if rooms.is_empty() => None,
             (0, _) | (_, Pace::WithRepetition) => Some(now + REPEAT_INTERVAL),
             _ => Some(now + RECOVERY_REPEAT_INTERVAL),
@@ -104,7 +111,6 @@ impl Reports {
 
     /// When a report must be sent, or the received one expires.
     pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
-        let expiry = (!self.received.is_empty()).then(|| self.received_at + REPORT_TTL);
-        self.send_deadline().into_iter().chain(expiry).filter(|at| *at > now).min()
+        self.send_deadline().into_iter().chain(self.expiry()).filter(|at| *at > now).min()
     }
 }

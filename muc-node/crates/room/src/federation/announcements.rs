@@ -1,0 +1,244 @@
+//! Keeps a connected peer informed of this room's path, total, maintenance and outages (`docs/protocol.md`).
+//!
+//! Each of these values has a version, and is repeated until the peer reports that version. A sync replaces or clears
+//! them all, so the join and its response each name a version that outdates the earlier ones.
+//!
+//! A peer that has not negotiated versions gets each value once, and its values are accepted in the order of arrival.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{Now, PeeringState, UnixMs};
+use warren_xmpp::{ChildRef, El, ns};
+
+use super::feature::{PeerEvent, PeerFeature};
+use super::outage::MAX_REPORTED_ROOMS;
+use super::versioned::{Published, Report, Version};
+use super::wire::{self, MAX_PATH_ROOMS};
+
+/// The kind of an [`Announcement`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Topic {
+    Path,
+    Total,
+    Away,
+    Unreachable,
+}
+
+impl Topic {
+    /// The name of the element.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Path => "path",
+            Self::Total => "total",
+            Self::Away => "away",
+            Self::Unreachable => "unreachable",
+        }
+    }
+
+    fn parse(name: &str) -> Option<Self> {
+        [Self::Path, Self::Total, Self::Away, Self::Unreachable].into_iter().find(|topic| topic.name() == name)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Announcement {
+    /// The sender's chain of upstream rooms up to the root of the federation tree, nearest first.
+    Path(Vec<BareJid>),
+    /// The number of people in the room, except those who take part through the receiver.
+    Total(u32),
+    /// The sender's site is in maintenance until this time.
+    Away(UnixMs),
+    /// The rooms that the sender cannot reach, directly or through its other peers.
+    Unreachable(Vec<BareJid>),
+}
+
+impl Announcement {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        Some(match Topic::parse(element.name)? {
+            Topic::Path => Self::Path(wire::parse_rooms(&element.text(), MAX_PATH_ROOMS)),
+            Topic::Total => Self::Total(element.attr("n")?.parse().ok()?),
+            Topic::Away => Self::Away(element.attr("until")?.parse().ok()?),
+            Topic::Unreachable => Self::Unreachable(wire::parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
+        })
+    }
+
+    fn topic(&self) -> Topic {
+        match self {
+            Self::Path(_) => Topic::Path,
+            Self::Total(_) => Topic::Total,
+            Self::Away(_) => Topic::Away,
+            Self::Unreachable(_) => Topic::Unreachable,
+        }
+    }
+
+    /// Builds the element, with a version if the peer has negotiated them.
+    pub(super) fn to_element(&self, version: Option<Version>) -> El {
+        let element = El::ns(self.topic().name(), ns::WARREN_FMUC).attr_opt("v", version.map(|it| it.to_string()));
+        let list = |rooms: &[BareJid]| rooms.iter().map(|room| room.as_str()).collect::<Vec<_>>().join(" ");
+        match self {
+            Self::Path(rooms) => element.text(&list(&rooms[..rooms.len().min(MAX_PATH_ROOMS)])),
+            Self::Total(total) => element.attr("n", total.to_string()),
+            Self::Away(until) => element.attr("until", until.to_string()),
+            Self::Unreachable(rooms) => element.text(&list(rooms)),
+        }
+    }
+}
+
+/// The `<known/>` element: the version of a topic that the sender has.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Known {
+    topic: Topic,
+    version: Version,
+}
+
+impl Known {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        Some(Self { topic: Topic::parse(&element.attr("type")?)?, version: element.attr("v")?.parse().ok()? })
+    }
+
+    fn to_element(self) -> El {
+        El::ns("known", ns::WARREN_FMUC).attr("type", self.topic.name()).attr("v", self.version.to_string())
+    }
+}
+
+/// The announcements to and from one peer since the last sync.
+#[derive(Debug, Default)]
+struct Exchange {
+    /// The sync has outdated this room's versions up to this one.
+    sent_floor: Version,
+    sent: BTreeMap<Topic, Published<Option<Announcement>>>,
+    /// The same for the peer's versions.
+    received_floor: Version,
+    received: BTreeMap<Topic, Version>,
+}
+
+/// The exchanges with the peers that have negotiated versions.
+#[derive(Debug, Default)]
+pub(crate) struct Announcements {
+    peers: BTreeMap<BareJid, Exchange>,
+    /// No repetition is due before this time. It spares a hub a pass over all peers after each input.
+    deadline: Option<Duration>,
+}
+
+impl Announcements {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.deadline
+    }
+
+    /// Whether announcements between this room and `peer` are repeated until they arrive.
+    pub(super) fn is_reliable(&self, peer: &BareJid) -> bool {
+        self.peers.contains_key(peer)
+    }
+
+    /// The version for this room's join or its response to one. It is at least that of every earlier announcement.
+    pub(super) fn floor_for(&self, peer: &BareJid, now: Now) -> Version {
+        let versions = self
+            .peers
+            .get(peer)
+            .into_iter()
+            .flat_map(|exchange| exchange.sent.values().map(Published::version).chain([exchange.sent_floor]));
+        versions.fold(Version(now.wall.0), Version::max)
+    }
+}
+
+impl PeerFeature<'_, Announcements> {
+    pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
+        match event {
+            PeerEvent::SyncStarted(peer, sync) => {
+                let sent_floor = self.state.floor_for(peer, self.now);
+                self.state.peers.remove(peer);
+                if let Some(received_floor) = sync.extensions.versions {
+                    self.state
+                        .peers
+                        .insert(peer.clone(), Exchange { sent_floor, received_floor, ..Exchange::default() });
+                }
+            }
+            PeerEvent::Removed(peer) => drop(self.state.peers.remove(peer)),
+            PeerEvent::Interrupted(site) | PeerEvent::Reachable(site) => {
+                let peers = self.state.peers.iter_mut().filter(|(peer, _)| peer.domain().as_str() == site);
+                for published in peers.flat_map(|(_, exchange)| exchange.sent.values_mut()) {
+                    published.hurry(self.now);
+                }
+                self.schedule();
+            }
+            PeerEvent::Disconnected(_) => self.schedule(),
+        }
+    }
+
+    /// Sends `peer` a value that replaces the previous one of its topic.
+    pub(super) fn announce(&mut self, peer: &BareJid, announcement: Announcement) {
+        let Some(exchange) = self.state.peers.get_mut(peer) else {
+            return self.send_control(peer, wire::control_element().child(announcement.to_element(None)));
+        };
+        let published = exchange.sent.entry(announcement.topic()).or_default();
+        published.set(Some(announcement), self.now);
+        if published.version() <= exchange.sent_floor {
+            published.overtake(exchange.sent_floor, self.now);
+        }
+        self.send_due_to(peer);
+    }
+
+    /// Responds to a peer's announcement, and returns whether it replaces the known value.
+    pub(super) fn accept(&mut self, peer: &BareJid, announcement: &Announcement, version: Option<Version>) -> bool {
+        let Some(version) = version else { return true };
+        let topic = announcement.topic();
+        // The peer repeats a value that this room cannot keep yet. The end of a sync clears the maintenance.
+        let is_ready = match self.room.federation.peering_state(peer) {
+            Some(PeeringState::Up | PeeringState::Leaving) => true,
+            Some(PeeringState::Syncing) => topic != Topic::Away,
+            _ => false,
+        };
+        let Some(exchange) = self.state.peers.get_mut(peer).filter(|_| is_ready) else { return false };
+        let known = exchange.received.entry(topic).or_insert(exchange.received_floor);
+        let is_newer = version > *known;
+        *known = version.max(*known);
+        let response = Known { topic, version: *known }.to_element();
+        self.send_control(peer, wire::control_element().child(response));
+        is_newer
+    }
+
+    pub(super) fn handle_known(&mut self, peer: &BareJid, Known { topic, version }: Known) {
+        let Some(published) = self.state.peers.get_mut(peer).and_then(|it| it.sent.get_mut(&topic)) else { return };
+        // Every value derives from the room's present state, so a lost version has nothing to adopt.
+        if published.on_report(version, self.now) == Report::Ahead {
+            published.overtake(version, self.now);
+        }
+        self.send_due_to(peer);
+    }
+
+    /// Sends the repetitions that are due.
+    pub(super) fn on_tick(&mut self) {
+        if self.state.deadline.is_none_or(|at| at > self.now.mono) {
+            return;
+        }
+        for peer in self.state.peers.keys().cloned().collect::<Vec<_>>() {
+            self.send_due_to(&peer);
+        }
+        self.schedule();
+    }
+
+    fn send_due_to(&mut self, peer: &BareJid) {
+        let timers = self.policy().peer_timers(peer);
+        let Some(exchange) = self.state.peers.get_mut(peer) else { return };
+        if !self.room.federation.is_up(peer) {
+            return;
+        }
+        let mut due = Vec::new();
+        for published in exchange.sent.values_mut() {
+            if published.flush(timers, self.now) {
+                due.extend(published.value().as_ref().map(|value| value.to_element(Some(published.version()))));
+            }
+            self.state.deadline = self.state.deadline.into_iter().chain(published.deadline()).min();
+        }
+        for element in due {
+            self.send_control(peer, wire::control_element().child(element));
+        }
+    }
+
+    fn schedule(&mut self) {
+        let connected = self.state.peers.iter().filter(|(peer, _)| self.room.federation.is_up(peer));
+        self.state.deadline = connected.flat_map(|(_, it)| it.sent.values()).filter_map(Published::deadline).min();
+    }
+}
