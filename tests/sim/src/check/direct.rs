@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::federation::may_overtake;
 use super::visits::bare;
 use super::{Findings, site_name};
 use crate::history::direct::{DirectToken, DirectUser};
@@ -52,8 +53,17 @@ fn check_messages(history: &History, findings: &mut Findings) {
         } else if stored.len() + usize::from(message.refused) > message.copies {
             findings.add("direct message both refused and logged", details());
         }
-        if history.tree.others(user.site).any(|other| ids.remove(&(other, token)).unwrap_or_default() != stored) {
-            findings.add("direct message not replicated once", details());
+        for other in history.tree.others(user.site) {
+            let mut copies = ids.remove(&(other, token)).unwrap_or_default();
+            // A message without an `origin-id` can be stored twice, and the second entry can overtake the first.
+            if may_overtake(history, false, user.site, other) {
+                copies.sort_by_key(|id| stored.iter().position(|stored| stored == id));
+            }
+            // As for other messages, the replication guarantees do not apply to a route that has lost commits.
+            let has_lost_commits = history.tree.route(user.site, other).iter().any(|hop| history.sites[*hop].tail_lost);
+            if copies != stored && !has_lost_commits {
+                findings.add("direct message not replicated once", format!("{}, in {}", details(), site_name(other)));
+            }
         }
     }
 }

@@ -48,12 +48,12 @@ fn federated_messages(history: &History, site: usize, other: usize) -> impl Iter
 }
 
 /// Whether a message is urgent, or crosses a link with `catchUp: LiveFirst`. Nothing overtakes on a replica's link.
-fn may_overtake(history: &History, token: usize, site: usize, other: usize) -> bool {
+pub(super) fn may_overtake(history: &History, is_urgent: bool, site: usize, other: usize) -> bool {
     let route = history.tree.route(site, other);
     let mut links = std::iter::once(site).chain(route.iter().copied()).zip(route.iter().copied());
     links.any(|(from, to)| {
         let is_live_first = history.live_first.contains(&(from, to)) || history.live_first.contains(&(to, from));
-        !history.is_replica(from) && !history.is_replica(to) && (is_live_first || history.urgent.contains(&token))
+        !history.is_replica(from) && !history.is_replica(to) && (is_live_first || is_urgent)
     })
 }
 
@@ -92,7 +92,7 @@ fn check_replication(history: &History, site: usize, other: usize, findings: &mu
                     && last > copy.seq
                     && in_order
                 {
-                    if may_overtake(history, token, site, other) {
+                    if may_overtake(history, history.urgent.contains(&token), site, other) {
                         findings.overtakings += 1;
                         continue;
                     }
