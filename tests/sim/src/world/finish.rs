@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jid::BareJid;
 use jid::Jid;
-use warren_model::{Affiliation, Incarnation, LogKind, LogRow, Role, Seq, Shard};
+use warren_model::{Affiliation, Incarnation, LogKind, LogRow, Role, RoomId, Seq, Shard};
 use warren_room::ids::Keys;
 use warren_room::payload::{Cause, Payload};
 use warren_store::{LoadLimits, Model};
@@ -184,35 +184,46 @@ impl World {
 
 /// Reads the log of a site's room from the store.
 pub(super) fn read_log(store: &Model, site: usize) -> Vec<Entry> {
-    let Some(rows) = store.load_room(&room(site), LoadLimits { messages: 0, bytes: usize::MAX, keys: 0 }) else {
+    read_entries(store, site, |_| true)
+}
+
+/// Like [`read_log`], but decodes only the rows that match `filter`.
+pub(super) fn read_entries(store: &Model, site: usize, filter: impl Fn(&LogRow) -> bool) -> Vec<Entry> {
+    let Some(rows) = store.load_room(&room(site), LoadLimits { messages: 0, bytes: 0, keys: 0 }) else {
         return Vec::new();
     };
     let keys = Keys::new(&rows.room.secret, &rows.room.jid);
-    let all = store.page(rows.room.id, Seq(0), usize::MAX);
-    let returned = |row: &LogRow| {
-        row.ingress.is_some()
-            && matches!(Payload::decode(&row.payload), Some(Payload::Message(message)) if message.origin == Some(room(site)))
-    };
-    let message = |row: &LogRow| match Payload::decode(&row.payload) {
-        Some(Payload::Message(message)) => Some(message),
-        _ => None,
-    };
-    all.into_iter()
-        .map(|row| Entry {
-            written_at: message(&row).and_then(|message| message.written_at).map(|at| at.0),
-            is_resent: message(&row).is_some_and(|it| String::from_utf8_lossy(&it.content).contains("<delay ")),
-            returned: returned(&row),
-            remote: row.ingress.is_some() && !returned(&row),
+    let entry = |row: LogRow| {
+        let payload = Payload::decode(&row.payload);
+        let message = if let Some(Payload::Message(message)) = &payload { Some(message) } else { None };
+        let returned = row.ingress.is_some() && message.is_some_and(|it| it.origin.as_ref() == Some(&rows.room.jid));
+        Entry {
+            written_at: message.and_then(|message| message.written_at).map(|at| at.0),
+            is_resent: message.is_some_and(|it| String::from_utf8_lossy(&it.content).contains("<delay ")),
+            returned,
+            remote: row.ingress.is_some() && !returned,
             seq: row.seq.0,
             epoch: row.epoch.0,
-            kind: classify_row(&row),
+            kind: classify_row(row.kind, payload),
             jid: row.jid.as_ref().map_or_else(String::new, Jid::to_string),
             nick: row.nick.into(),
             at: row.at.0,
             sent_at: row.sent_at.0,
             id: row.id.unwrap_or_else(|| keys.encode(row.epoch, row.seq)),
-        })
-        .collect()
+        }
+    };
+    rows_after(store, rows.room.id, Seq(0)).into_iter().filter(filter).map(entry).collect()
+}
+
+/// Reads the entries of a room's log that follow the position `after`. One page may not hold them all.
+pub(super) fn rows_after(store: &Model, room: RoomId, mut after: Seq) -> Vec<LogRow> {
+    let mut rows = Vec::new();
+    loop {
+        let page = store.page(room, after, usize::MAX);
+        let Some(last) = page.last() else { return rows };
+        after = last.seq;
+        rows.extend(page);
+    }
 }
 
 fn read_bans(store: &Model, site: usize) -> BTreeSet<String> {
@@ -222,9 +233,8 @@ fn read_bans(store: &Model, site: usize) -> BTreeSet<String> {
     rows.into_iter().filter(|row| row.value == Affiliation::Outcast).map(|row| row.jid.to_string()).collect()
 }
 
-fn classify_row(row: &LogRow) -> EntryKind {
-    let kind = row.kind;
-    match (kind, Payload::decode(&row.payload)) {
+fn classify_row(kind: LogKind, payload: Option<Payload>) -> EntryKind {
+    match (kind, payload) {
         (LogKind::Join, _) => EntryKind::Join,
         (LogKind::Leave, Some(Payload::Leave(leave))) if matches!(leave.cause, Cause::Kicked | Cause::Banned) => {
             EntryKind::Removed

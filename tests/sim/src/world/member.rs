@@ -197,7 +197,7 @@ impl World {
                 ClusterResponse::Member(answer.unwrap_or(MemberInput::HeartbeatFailed))
             }
             ClusterRequest::View if unreachable || response_lost => ClusterResponse::Member(MemberInput::ViewFailed),
-            ClusterRequest::View => ClusterResponse::Member(MemberInput::View(self.view(site))),
+            ClusterRequest::View => ClusterResponse::Member(MemberInput::View(self.view(site).clone())),
             ClusterRequest::Change(_) if unreachable => {
                 ClusterResponse::Member(MemberInput::StepFinished(StepOutcome::Failed))
             }
@@ -238,10 +238,10 @@ impl World {
     }
 
     /// Returns the site's current cluster view.
-    pub(super) fn view(&mut self, site: usize) -> ClusterView {
+    pub(super) fn view(&mut self, site: usize) -> &ClusterView {
         let state = &mut self.sites[site];
         let store = &mut state.store;
-        state.view.get_or_insert_with(|| store.cluster().view().unwrap_or_default()).clone()
+        state.view.get_or_insert_with(|| store.cluster().view().unwrap_or_default())
     }
 
     fn store_change(&mut self, pid: Pid, me: Incarnation, change: &Change, now: UnixMs) -> StepOutcome {

@@ -1,6 +1,5 @@
 //! Owners' kicks and bans (XEP-0045 8.2, 9.1), and the recording of their responses.
 
-use warren_store::LoadLimits;
 use warren_xmpp::{IqType, Stanza};
 
 use super::World;
@@ -77,9 +76,7 @@ impl World {
 
     /// Returns the position of the last committed entry in each site's room log.
     pub(super) fn log_heads(&self) -> [u64; MAX_SITES] {
-        let no_rows = LoadLimits { messages: 0, bytes: 0, keys: 0 };
-        let head =
-            |site: usize| Some(self.sites.get(site)?.store.durable().load_room(&room(site), no_rows)?.room.head.0);
-        std::array::from_fn(|site| head(site).unwrap_or(0))
+        let head = |site: usize| self.sites.get(site)?.store.durable().room_head(&room(site));
+        std::array::from_fn(|site| head(site).map_or(0, |(_, head)| head.0))
     }
 }

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use warren_model::{ArchiveRef, LoadLimits, Query, QueryResult};
+use warren_model::{ArchiveRef, LogKind, LogRow, Query, QueryResult};
 use warren_node::Input;
 use warren_node::admin::{Command, RoomCommand};
 use warren_room::command::{DeliveryReport, DeliveryState};
 
 use super::World;
-use super::finish::read_log;
+use super::finish::read_entries;
 use super::queue::Event;
 use crate::history::{Entry, EntryKind};
 use crate::names::{Domain, MS, Micros, SEC, room};
@@ -69,15 +69,18 @@ impl World {
     }
 
     fn own_messages(&self, site: usize) -> Vec<Entry> {
-        let mut log = read_log(self.sites[site].store.durable(), site);
+        // Only a replica, or a site that has lost commits, gets its own messages from a peer.
+        let may_return = (site == 1 && self.plan.replica.is_some()) || self.history.sites[site].tail_lost;
+        let may_be_own = |row: &LogRow| row.kind == LogKind::Message && (row.ingress.is_none() || may_return);
+        let mut log = read_entries(self.sites[site].store.durable(), site, may_be_own);
         log.retain(|entry| !entry.remote && matches!(entry.kind, EntryKind::Message(_)));
         log
     }
 
     fn has_logged(&self, site: usize, id: &str) -> bool {
         let store = self.sites[site].store.durable();
-        store.load_room(&room(site), LoadLimits { messages: 0, bytes: 0, keys: 0 }).is_some_and(|rows| {
-            let query = Query::Find { room: rows.room.id, refs: vec![ArchiveRef::Id(id.into())] };
+        store.room_head(&room(site)).is_some_and(|(room, _)| {
+            let query = Query::Find { room, refs: vec![ArchiveRef::Id(id.into())] };
             store.run_query(&query) != QueryResult::Positions(vec![None])
         })
     }
@@ -85,8 +88,7 @@ impl World {
     pub(super) fn check_delivery_report(&mut self, site: usize, id: &str, report: DeliveryReport) {
         for other in self.plan.tree.others(site).filter(|other| says_stored(&report, *other)) {
             // A database that loses commits makes a true report false afterwards.
-            let has_lost_commits = self.plan.tail_loss.is_some_and(|(lost, at)| lost == other && at <= self.now);
-            if !has_lost_commits && !self.has_logged(other, id) {
+            if !self.history.sites[other].tail_lost && !self.has_logged(other, id) {
                 self.history.errors.push(format!("site {site} reports {id} as stored on site {other}, which lacks it"));
             }
         }

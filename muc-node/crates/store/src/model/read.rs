@@ -10,13 +10,19 @@ use warren_model::{
     Undelivered,
 };
 
-use super::{Model, address};
+use super::{Model, Room, address};
 use crate::search::lookup::MAX_ROWS;
 use crate::types::{ROW_OVERHEAD_BYTES, scan_range};
 use crate::{
     ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
     Reader, RoomSummary, RowSize, Span, StoreError, WrittenRange,
 };
+
+impl Room {
+    fn head(&self) -> Seq {
+        self.log.last_key_value().map_or(self.row.head, |(last, _)| self.row.head.max(*last))
+    }
+}
 
 /// Queries.
 impl Model {
@@ -66,8 +72,7 @@ impl Model {
     /// Infallible version of [`Reader::load_room`].
     pub fn load_room(&self, jid: &BareJid, window: LoadLimits) -> Option<RoomRows> {
         let room = self.rooms.get(self.addresses.get(&address(jid))?)?;
-        let last = room.log.last_key_value().map_or(Seq(0), |(seq, _)| *seq);
-        let head = room.row.head.max(last);
+        let head = room.head();
         let within = Seq(head.0.saturating_sub(MAX_HISTORY_SCAN_POSITIONS));
         let messages =
             room.log.range(within.next()..).rev().map(|(_, row)| row).filter(|row| row.kind == LogKind::Message);
@@ -80,7 +85,7 @@ impl Model {
         history.reverse();
         let mut occupants: Vec<_> = room.occupants.values().cloned().collect();
         occupants.sort_by_key(|o| o.join_seq);
-        let mut keys: Vec<_> = room.keys.values().cloned().collect();
+        let mut keys: Vec<_> = if window.keys == 0 { Vec::new() } else { room.keys.values().cloned().collect() };
         keys.sort_by_key(|k| k.seq);
         Some(RoomRows {
             room: RoomRow { head, ..room.row.clone() },
@@ -100,6 +105,12 @@ impl Model {
                 .map(|(remote, from)| Undelivered { room: room.row.id, remote: remote.clone(), from: *from })
                 .collect(),
         })
+    }
+
+    /// The id of a room and the last position of its log. This is much cheaper than [`Self::load_room`].
+    pub fn room_head(&self, jid: &BareJid) -> Option<(RoomId, Seq)> {
+        let room = self.rooms.get(self.addresses.get(&address(jid))?)?;
+        Some((room.row.id, room.head()))
     }
 
     fn room_jid(&self, room: RoomId) -> Option<BareJid> {
