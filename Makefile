@@ -95,7 +95,7 @@ cluster-kind: deps browser cluster-tools images ## Run the same tests on kind (n
 	@./tests/cluster/images $(TARGET)/images
 	./tests/cluster/kind $(TARGET)/images $(TEST) --test pods -- --ignored --nocapture $(STORY)
 
-soak: deps       ## Run the long tests at full size, and the simulator on 5,000 fresh seeds (KILLS, MINUTES)
+soak: deps       ## Run the long tests at full size, and the simulator on fresh seeds (KILLS, MINUTES)
 	$(BUILD)
 	$(OUT)/warren-sim --keep-going --seeds 5000 --from $$(date +%s)000
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --reconfigure
@@ -104,6 +104,7 @@ soak: deps       ## Run the long tests at full size, and the simulator on 5,000 
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --link slow --delivery
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --link slow --files
 	$(OUT)/warren-sim --keep-going --seeds 1000 --from $$(date +%s)000 --tree --files
+	$(OUT)/warren-sim --keep-going --seeds 2000 --from $$(date +%s)000 --swarm
 	SEEDS=300 $(TEST) --test trees
 	PROPTEST_CASES=1000 $(TEST) --test lease
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
@@ -166,9 +167,9 @@ bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms
 	$(BUILD)
 	$(TEST) --test api -- --ignored --nocapture operator::scale::
 
-sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees)
+sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options)
 	$(BUILD)
-	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery) $(if $(SIM_FILES),--files)
+	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm)
 
 fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs cargo-fuzz and a C++ compiler)
 	@command -v cargo-fuzz >/dev/null || { echo "error: cargo-fuzz is missing: cargo install cargo-fuzz --locked" >&2; exit 1; }

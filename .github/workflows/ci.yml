@@ -67,12 +67,20 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        options: [SEEDS=10000, SEEDS=3000 SIM_DELIVERY=1, SEEDS=3000 SIM_FILES=1]
+        options: [SEEDS=10000, SEEDS=3000 SIM_DELIVERY=1, SEEDS=3000 SIM_FILES=1, SEEDS=1000 SIM_DIRECT=1 SIM_DELIVERY=1 SIM_FILES=1]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
       - run: make sim SIM_TREE=1 ${{ matrix.options }} FROM="$(date +%s)000"
+
+  simulator-swarm:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - run: make sim SIM_SWARM=1 SEEDS=4000 FROM="$(date +%s)000"
 
   long:
     if: github.event_name == 'schedule'

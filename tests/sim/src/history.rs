@@ -2,6 +2,7 @@
 //! writes this plain data, and the checker (`check`) reads it.
 
 pub mod direct;
+pub mod shared;
 
 use std::collections::BTreeSet;
 
@@ -10,6 +11,7 @@ use warren_model::{OutagePolicy, PeerTimers};
 use crate::names::{Domain, MAX_SITES, Micros};
 use crate::tree::Tree;
 use direct::{DirectHistory, DirectToken};
+use shared::SharedRoom;
 
 /// The serial number of a message that a client sent. The message has `m<token>` as its id and its text.
 pub type Token = usize;
@@ -335,6 +337,8 @@ pub struct History {
     pub admin_requests: Vec<AdminRequest>,
     /// The users who connect directly to a node. The other fields do not list them or their messages.
     pub direct: DirectHistory,
+    /// The rooms that the sites share beside the main room. The other fields do not list their users or messages.
+    pub shared: Vec<SharedRoom>,
     /// The final state of each site. Sites that are not in the tree keep the default.
     pub sites: [FinalSite; MAX_SITES],
     /// When the run ended.

@@ -10,6 +10,7 @@
 //! history to [`check`](mod@check). A seed always produces the same run.
 //!
 //! - `plan`: the parameters derived from a seed
+//! - `swarm`: the options and the further faults that a seed draws with `--swarm`
 //! - `tree`: which site joins which
 //! - `fault`: the faults of the environment, and the steps at which they occur
 //! - `user_action`: the actions of users and of the malicious peer
@@ -28,6 +29,7 @@ pub mod plan;
 mod rng;
 mod run;
 mod stanza;
+pub mod swarm;
 pub mod trace;
 pub mod tree;
 pub mod user_action;

@@ -11,6 +11,7 @@ use warren_sim::ceilings::Excused;
 use warren_sim::fault::{CutCounts, FaultCounts};
 use warren_sim::history::direct::DirectCounts;
 use warren_sim::plan::Plan;
+use warren_sim::swarm::Configuration;
 use warren_sim::user_action::ActionCounts;
 use warren_sim::{FaultInjection, Outcome, run_plan};
 
@@ -87,6 +88,9 @@ struct Args {
     /// Add files to some messages.
     #[arg(long)]
     files: bool,
+    /// Let each seed draw its features, sites, links and kinds of fault.
+    #[arg(long, conflicts_with_all = ["tree", "link", "direct", "reconfigure", "delivery", "files"])]
+    swarm: bool,
     /// With --seed, print the full trace.
     #[arg(long)]
     verbose: bool,
@@ -106,6 +110,9 @@ struct Args {
 
 impl Args {
     fn plan(&self, seed: u64) -> Plan {
+        if self.swarm {
+            return Plan::swarm(seed);
+        }
         let plan = if self.tree { Plan::with_tree(seed) } else { Plan::new(seed) };
         let plan = Plan {
             reconfigures: self.reconfigure,
@@ -187,6 +194,9 @@ fn run_one_seed(seed: u64, injection: Option<FaultInjection>, args: &Args) -> Ex
         "seed {seed}: {} events, {} messages sent, {} received, trace {:016x}",
         outcome.events, outcome.sent, outcome.received, outcome.hash
     );
+    if args.swarm {
+        print!("{}", Configuration(&args.plan(seed)));
+    }
     for violation in &outcome.violations {
         println!("VIOLATION {violation}");
     }
@@ -234,13 +244,22 @@ fn report_failure(outcome: &Outcome, args: &Args, injection: Option<FaultInjecti
     for violation in outcome.violations.iter().take(5) {
         println!("  {violation}");
     }
+    if args.swarm {
+        for line in Configuration(&args.plan(outcome.seed)).to_string().lines() {
+            println!("    {line}");
+        }
+    }
     let injection = injection.map_or_else(String::new, |injection| format!(" --breakage {}", injection.name()));
     let reconfigure = if args.reconfigure { " --reconfigure" } else { "" };
     let tree = if args.tree { " --tree" } else { "" };
     let delivery = if args.delivery { " --delivery" } else { "" };
     let files = if args.files { " --files" } else { "" };
-    let options =
-        format!("{tree}{}{}{reconfigure}{injection}", args.link.option(), if args.direct { " --direct" } else { "" });
+    let swarm = if args.swarm { " --swarm" } else { "" };
+    let options = format!(
+        "{swarm}{tree}{}{}{reconfigure}{injection}",
+        args.link.option(),
+        if args.direct { " --direct" } else { "" }
+    );
     println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{options}{delivery}{files}", outcome.seed);
 }
 
@@ -287,6 +306,10 @@ fn summarize(totals: &Totals, args: &Args, seconds: f64) -> ExitCode {
     }
     if totals.failed > 0 {
         return ExitCode::FAILURE;
+    }
+    // The ceilings and the minimum counts are for runs in which every seed has every kind of fault.
+    if args.swarm {
+        return ExitCode::SUCCESS;
     }
     if excused.exceeds_ceiling() {
         println!("error: more reorderings were excused than tests/sim/src/ceilings.rs allows");

@@ -7,6 +7,7 @@ use warren_model::{ClientsConfig, LinkProfile, OutagePolicy};
 use crate::fault::{ScheduledFault, Step, schedule_faults};
 use crate::names::{Domain, MAX_SITES, MS, Micros, SEC, SERVERS, direct_domain};
 use crate::rng::Rng;
+use crate::swarm::{RoomPlan, Swarm};
 use crate::tree::Tree;
 
 /// The XMPP server implementation whose failure behaviour is modelled.
@@ -106,6 +107,8 @@ pub struct Plan {
     pub delivery: bool,
     /// Some messages have files.
     pub files: bool,
+    /// The further rooms and faults of a plan from [`Plan::swarm`].
+    pub swarm: Option<Swarm>,
 }
 
 /// The parameters of the compact link between the sites.
@@ -174,6 +177,7 @@ impl Plan {
             reconfigures: false,
             delivery: false,
             files: false,
+            swarm: None,
         }
         .with_replica()
     }
@@ -238,6 +242,16 @@ impl Plan {
         let reconnect_grace = Duration::from_micros(RECONNECT_GRACE);
         (!self.direct_users.is_empty())
             .then(|| ClientsConfig { reconnect_grace, ..ClientsConfig::new(direct_domain(site)) })
+    }
+
+    /// Whether a site loses commits during the run.
+    pub fn loses_commits(&self) -> bool {
+        self.tail_loss.is_some() || self.swarm.as_ref().is_some_and(|swarm| !swarm.store_losses.is_empty())
+    }
+
+    /// The rooms that the sites share beside the main room.
+    pub fn shared_rooms(&self) -> &[RoomPlan] {
+        self.swarm.as_ref().map_or(&[], |swarm| &swarm.rooms)
     }
 
     /// The time from which the final phase of the run is counted.

@@ -10,6 +10,11 @@ impl Rng {
         Self(seed)
     }
 
+    /// Creates a generator whose sequence depends on both `seed` and `name`.
+    pub fn for_name(seed: u64, name: &str) -> Self {
+        name.bytes().fold(Self(seed), |mut rng, byte| Self(rng.bits() ^ u64::from(byte)))
+    }
+
     /// Returns 64 random bits.
     pub fn bits(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);

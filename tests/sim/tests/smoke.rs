@@ -168,6 +168,8 @@ fn runs_are_deterministic() {
     }
     let [first, again] = [false, true].map(|verbose| run_with_link(1, LinkProfile::Slow, None, verbose).hash);
     assert_eq!(first, again);
+    let [first, again] = [false, true].map(|verbose| run_plan(Plan::swarm(507), None, verbose).hash);
+    assert_eq!(first, again);
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod messages;
 mod notices;
 mod occupants;
 mod receipts;
+mod shared;
 mod subjects;
 #[cfg(test)]
 mod tests;
@@ -65,6 +66,7 @@ pub fn check(history: &History) -> Findings {
     for error in &history.errors {
         findings.add("error during the run", error.clone());
     }
+    shared::check(history, &mut findings);
     messages::check(history, &mut findings);
     federation::check(history, &mut findings);
     notices::check(history, &mut findings);

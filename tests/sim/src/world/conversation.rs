@@ -33,7 +33,7 @@ impl Conversation {
     pub(super) fn plan(plan: &Plan) -> Option<Self> {
         let mut rng = Rng::new(plan.seed ^ 0xc0_4e25);
         let mut sites: Vec<_> = plan.tree.sites().filter(|site| plan.clients_config(*site).is_some()).collect();
-        if plan.tree.sites().len() < 3 || sites.len() < 2 || plan.tail_loss.is_some() || plan.compact.is_some() {
+        if plan.tree.sites().len() < 3 || sites.len() < 2 || plan.loses_commits() || plan.compact.is_some() {
             return None;
         }
         Some(Self { ends: std::array::from_fn(|_| sites.remove(rng.index(sites.len()))), is_erasing: false })

@@ -1,5 +1,7 @@
 //! The configuration of each site, which is written to its store before any node starts.
 
+use std::time::Duration;
+
 use warren_model::Transport;
 use warren_model::config::{ComponentConfig, S2sConfig};
 use warren_model::{
@@ -7,11 +9,15 @@ use warren_model::{
     ObjectName, PeerConfig, PeerLimits, PeerRooms, PeerTimers, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits,
     ServiceTimers, Uplink, Vouch, WriteId,
 };
-use warren_store::{FaultyStore, Incarnation, Model, Work};
+use warren_store::{Incarnation, Model, Work};
 
 use super::World;
 use crate::fault_injection::FaultInjection;
 use crate::names::{Domain, Location, ROOM_NAMES, bare, direct_domain, is_compact_route, room};
+use crate::swarm::{RoomKind, RoomPlan, other_end};
+
+/// The join history of a declared shared room. It is short, so that it does not hide a gap.
+const SHARED_HISTORY_MESSAGES: u32 = 3;
 
 fn object(kind: ObjectKind, name: &str, body: Body) -> Work {
     let object = Object {
@@ -24,9 +30,32 @@ fn object(kind: ObjectKind, name: &str, body: Body) -> Work {
     Work::Object { write_id: WriteId(0), object: Box::new(object) }
 }
 
+/// The settings of a shared room, if `site` declares it.
+fn shared_room_config(room: &RoomPlan, site: usize) -> Option<RoomConfig> {
+    let to_source = Uplink { always: true, ..Uplink::to(room.address(room.source)) };
+    let uplink = match room.kind {
+        RoomKind::Followed | RoomKind::Standby { .. } if site == room.source => None,
+        RoomKind::Standby { standby, .. } if site == standby => Some(to_source),
+        RoomKind::Standby { ship, standby, always } if site == ship => Some(Uplink {
+            standby: vec![room.address(standby)],
+            failover_after: Duration::from_secs(10),
+            always,
+            ..to_source
+        }),
+        _ => return None,
+    };
+    Some(RoomConfig {
+        history: History { max_messages: SHARED_HISTORY_MESSAGES, max_age: None },
+        members_only: room.kind == RoomKind::Followed,
+        affiliations: (site == room.source).then(|| (room.account(0), Affiliation::Owner)).into_iter().collect(),
+        federation: Some(FederationConfig { uplink, ..FederationConfig::default() }),
+        ..RoomConfig::default()
+    })
+}
+
 impl World {
-    /// Writes a site's configuration objects to its store, as an earlier process would have done.
-    pub(super) fn declare(&mut self, site: usize) {
+    /// Returns a new store with a site's configuration objects, as an earlier process would have written them.
+    pub(super) fn configured_store(&mut self, site: usize) -> Model {
         let streams =
             S2sConfig { require_tls: true, external: true, dialback: true, blocked: [].into(), denied_networks: None };
         let component = ComponentConfig { host: String::new(), port: 0, secret: String::new() };
@@ -34,7 +63,9 @@ impl World {
         let clients = self.plan.clients_config(site);
         let direct_domain = clients.as_ref().map(|clients| clients.domain.clone());
         let has_direct_users = clients.is_some();
-        let has_user_rooms = self.invitation.is_some_and(|invitation| invitation.origin == site);
+        let is_created_here = |room: &RoomPlan| room.source == site && matches!(room.kind, RoomKind::Invited { .. });
+        let has_user_rooms = self.invitation.is_some_and(|invitation| invitation.origin == site)
+            || self.plan.shared_rooms().iter().any(is_created_here);
         let service = ServiceConfig {
             domain: Domain::rooms(site).name().into(),
             home_domains: direct_domain.into_iter().chain([Domain::users(site).name().into()]).collect(),
@@ -93,13 +124,46 @@ impl World {
             };
             objects.push(object(ObjectKind::FederationPeer, "liar", Body::Peer(malicious_peer)));
         }
+        objects.extend(self.shared_room_objects(site));
         let mut model = Model::new();
         let ownership = model.take_over(Incarnation(0), self.clock(Location { site, node: 0 }).wall);
         if let Err(error) = model.commit(ownership.lane, &objects) {
             self.history.errors.push(format!("the store rejected the configuration: {error}"));
         }
         model.inject_faults(FaultInjection::store(self.injection));
-        self.sites[site].store = FaultyStore::new(model);
+        model
+    }
+
+    /// The FederatedRooms of the shared rooms, and the FederationPeer at the other end of a standby link.
+    fn shared_room_objects(&self, site: usize) -> Vec<Work> {
+        let mut objects = Vec::new();
+        for room in self.plan.shared_rooms() {
+            if let Some(config) = shared_room_config(room, site) {
+                let body = Body::Room { jid: room.address(site), config, destroy_on_delete: false };
+                objects.push(object(ObjectKind::FederatedRoom, room.name(), body));
+            }
+            if let Some(peer) = other_end(room.standby_link(), site) {
+                let config = PeerConfig {
+                    vouch: Vouch::Domains(["*.lit".into()].into()),
+                    shares_user_rooms: false,
+                    rooms: PeerRooms::Only([room.name().into()].into()),
+                    offers_rooms: false,
+                    ..self.peer_config(site, peer)
+                };
+                objects.push(object(ObjectKind::FederationPeer, "standby", Body::Peer(config)));
+            }
+        }
+        objects
+    }
+
+    /// The rooms of `site` that `peer` may join.
+    fn rooms_for_peer(&self, site: usize, peer: usize) -> PeerRooms {
+        let is_shared = |room: &&RoomPlan| {
+            let sites = room.sites(&self.plan.tree);
+            !matches!(room.kind, RoomKind::Invited { .. }) && sites.contains(&site) && sites.contains(&peer)
+        };
+        let shared = self.plan.shared_rooms().iter().filter(is_shared).map(RoomPlan::name);
+        PeerRooms::Only(shared.chain([ROOM_NAMES[site]]).map(Box::from).collect())
     }
 
     /// Covers every user, and routes the users of the sites behind `peer` there.
@@ -122,7 +186,7 @@ impl World {
             domain: Domain::rooms(peer).name().into(),
             vouch: if is_fleet { self.vouch_with_routes(site, peer) } else { Vouch::Any },
             shares_user_rooms: is_fleet,
-            rooms: PeerRooms::Only([ROOM_NAMES[site].into()].into()),
+            rooms: self.rooms_for_peer(site, peer),
             subscribe: is_upstream && tree.subscribes(site),
             offers_rooms: !is_upstream && tree.subscribes(peer),
             presence_summary: is_upstream && tree.summarises(peer, site),

@@ -109,6 +109,7 @@ impl World {
                 .collect();
         }
         self.record_direct_users();
+        self.observe_final_logs();
         let mut undetectable_losses = vec![BTreeSet::new(); self.clients.len()];
         for ledger in self.ledgers.values() {
             for lost in ledger.undetectable_losses() {

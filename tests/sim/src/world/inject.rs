@@ -67,18 +67,23 @@ impl World {
                 // In a run with a database failover, the clock never jumps backwards. A room's epoch (its fencing
                 // token) is derived from the wall clock, and the first epoch after the failover must be higher than any
                 // that the database lost.
-                let backwards = self.plan.tail_loss.is_none() && self.rng.percent(50);
+                let backwards = !self.plan.loses_commits() && self.rng.percent(50);
                 let jump = if backwards { -jump } else { jump };
                 // In a run with a failover, all nodes' clocks jump together, so that no node derives a lower epoch than
                 // another.
-                let fails_over = self.plan.tail_loss.is_some();
+                let fails_over = self.plan.loses_commits();
                 for at in Location::all_of(site).filter(|other| fails_over || *other == at) {
-                    self.slot(at).clock_offset += jump;
-                    let (offset, skew) = (self.slot(at).clock_offset, &mut self.history.sites[site].clock_skew);
-                    *skew = (skew.0.min(offset), skew.1.max(offset));
+                    self.move_clock(at, jump);
                 }
             }
         }
+    }
+
+    pub(super) fn move_clock(&mut self, at: Location, jump_ms: i64) {
+        self.slot(at).clock_offset += jump_ms;
+        let offset = self.slot(at).clock_offset;
+        let skew = &mut self.history.sites[at.site].clock_skew;
+        *skew = (skew.0.min(offset), skew.1.max(offset));
     }
 
     fn black_hole_link(&mut self, at: Location) {

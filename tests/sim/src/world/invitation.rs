@@ -37,6 +37,10 @@ pub(super) struct Invitation {
 impl Invitation {
     pub(super) fn plan(plan: &Plan) -> Option<Self> {
         let mut rng = Rng::new(plan.seed ^ 0x1417_17e5);
+        // A swarm run has invitations in its shared rooms.
+        if plan.swarm.is_some() {
+            return None;
+        }
         if plan.tree.sites().len() < 3 || plan.tail_loss.is_some() || plan.compact.is_some() || rng.percent(50) {
             return None;
         }

@@ -349,7 +349,7 @@ impl World {
         {
             self.clients[client].is_join_lost = false;
         }
-        if !self.loses_transfer_stanza(&stanza) {
+        if !self.loses_transfer_stanza(&stanza) && !self.withholds_control_stanza(at.site, &stanza) {
             self.feed_node(at, Input::Stanza(stanza));
         }
     }

@@ -4,9 +4,11 @@
 mod actions;
 mod client;
 mod compact;
+mod control;
 mod conversation;
 mod declare;
 mod direct;
+mod disaster;
 mod files;
 mod finish;
 mod inject;
@@ -25,6 +27,7 @@ mod reconfigure;
 mod s2s;
 mod s2s_mode;
 mod server;
+mod shared;
 mod shutdown;
 mod site;
 mod status;
@@ -35,10 +38,12 @@ use std::time::Duration;
 
 use warren_model::{Now, UnixMs};
 use warren_node::Request;
+use warren_store::FaultyStore;
 use warren_xmpp::Stanza;
 
 use crate::fault::{CutCounts, FaultCounts, ScheduledFault};
 use crate::fault_injection::FaultInjection;
+use crate::history::shared::SharedRoom;
 use crate::history::{History, Token};
 use crate::names::{Domain, Location, MS, Micros, SEC};
 use crate::plan::Plan;
@@ -54,6 +59,7 @@ use invitation::Invitation;
 use ledger::Ledger;
 use queue::{ChannelId, Event, Queue};
 use s2s::{Routes, Stream, StreamId};
+use shared::SharedState;
 use site::Site;
 use status::StatusProbe;
 
@@ -97,6 +103,7 @@ pub struct World {
     direct: DirectWorld,
     conversation: Option<Conversation>,
     invitation: Option<Invitation>,
+    shared: Vec<SharedState>,
     status: StatusProbe,
     files: Files,
     /// Number of files that have reached another site, counted once for each site.
@@ -144,10 +151,15 @@ impl World {
             direct: DirectWorld::new(&plan),
             conversation: Conversation::plan(&plan),
             invitation: Invitation::plan(&plan),
+            shared: plan.shared_rooms().iter().map(|room| SharedState::new(&plan, room)).collect(),
             status: StatusProbe::new(&plan),
             files: Files::new(&plan),
             file_copies: 0,
-            history: History { tree: plan.tree.clone(), ..History::default() },
+            history: History {
+                tree: plan.tree.clone(),
+                shared: plan.shared_rooms().iter().cloned().map(SharedRoom::new).collect(),
+                ..History::default()
+            },
             arrivals: 0,
             forged_stanzas: 0,
             scheduled_faults,
@@ -201,7 +213,7 @@ impl World {
     fn set_up(&mut self) {
         self.trace.line(0, || format!("{:?}", self.plan));
         for site in self.plan.tree.sites() {
-            self.declare(site);
+            self.sites[site].store = FaultyStore::new(self.configured_store(site));
             for at in Location::all_of(site) {
                 // Stagger the starts, so that any node can be the first.
                 let wait = if site == 0 { self.rng.range(0, 1500) * MS } else { 0 };
@@ -245,6 +257,10 @@ impl World {
         if self.compact.is_some() {
             self.schedule_in(0, Event::PollCompactLink);
         }
+        for room in 0..self.shared.len() {
+            self.queue.push(self.plan.faults_start / 2, Event::SharedRoom(room));
+        }
+        self.schedule_disasters();
         self.queue.push(self.plan.faults_end, Event::EndOfFaults);
         self.schedule_final_phase();
     }
@@ -279,6 +295,9 @@ impl World {
             Event::Crash(at) => self.crash_if_faults_enabled(at),
             Event::Snapshot(site) => self.snapshot(site),
             Event::LoseTail(site) => self.lose_tail(site),
+            Event::Disaster(disaster) => self.strike(disaster),
+            Event::LateStanza(site, stanza) => self.route_to_service(site, Envelope::new(*stanza)),
+            Event::SharedRoom(room) => self.act_in_shared_room(room),
             Event::Act(client) => self.act(client),
             Event::Direct(event) => self.dispatch_direct(event),
             Event::Forge => self.send_forgeries(),

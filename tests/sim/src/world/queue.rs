@@ -7,9 +7,11 @@ use warren_model::Query;
 use warren_node::Input;
 use warren_room::ReadId;
 use warren_store::{CommitError, Incarnation, TxId};
+use warren_xmpp::Stanza;
 
 use super::Envelope;
 use super::direct::DirectEvent;
+use super::disaster::Disaster;
 use super::member::{ClusterRequest, ClusterResponse};
 use super::s2s::StreamId;
 use crate::names::{Location, Micros};
@@ -87,6 +89,10 @@ pub(crate) enum Event {
     Crash(Location),
     Snapshot(usize),
     LoseTail(usize),
+    Disaster(Disaster),
+    /// A control stanza that was delayed or repeated reaches a site.
+    LateStanza(usize, Box<Stanza>),
+    SharedRoom(usize),
     Act(usize),
     Direct(DirectEvent),
     Forge,

@@ -35,7 +35,7 @@ impl World {
             }
             return;
         }
-        if super::invitation::is_participant(to) {
+        if super::invitation::is_participant(to) || self.deliver_to_member(to, stanza) {
             return;
         }
         let live = self.find_client(to).filter(|client| self.clients[*client].alive);

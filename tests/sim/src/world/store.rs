@@ -102,6 +102,7 @@ impl World {
                     Some(CommitFault::AbortWithoutResponse) => state.store.abort_without_response(tx).map(Err),
                 };
                 let Some(response) = response else { return };
+                self.observe_commit(at.site);
                 if let Some(fault) = fault {
                     self.trace.line(self.now, || format!("{at}: commit {} {fault:?}", tx.0));
                 }
@@ -190,6 +191,7 @@ impl World {
         }
         // Discard any outcome that the store retains for the transaction, because no process will query it.
         store.resolve(tx);
+        self.observe_commit(site);
     }
 
     /// Runs a query on the current durable state, and delivers the result after a delay.
@@ -237,14 +239,25 @@ impl World {
         // Keep the database unavailable for a second, as if a standby were being promoted. A room's epoch (its fencing
         // token) is derived from the Unix time in seconds. The delay ensures that the next epoch is higher than any
         // that the failover lost (docs/design/0005).
-        let available_at = self.now + SEC;
+        self.stop_site(site, SEC);
+        if let Some((snapshot_time, earlier)) = self.sites[site].snapshots.get(index).cloned() {
+            self.replace_store(site, earlier, snapshot_time);
+        }
+    }
+
+    /// Crashes all processes of a site, and keeps its store unavailable for `downtime`.
+    pub(super) fn stop_site(&mut self, site: usize, downtime: Micros) {
+        let available_at = self.now + downtime;
         for at in Location::all_of(site) {
             self.crash(at);
             let unreachable_until = &mut self.sites[site].nodes[at.node].store_unreachable_until;
             *unreachable_until = available_at.max(*unreachable_until);
         }
+    }
+
+    /// Replaces a site's store with its state at `snapshot_time`.
+    pub(super) fn replace_store(&mut self, site: usize, earlier: Model, snapshot_time: Micros) {
         let state = &mut self.sites[site];
-        let Some((snapshot_time, earlier)) = state.snapshots.get(index).cloned() else { return };
         let old = super::finish::read_log(state.store.durable(), site);
         state.store.fail_over(earlier);
         state.view = None;
@@ -258,5 +271,6 @@ impl World {
         for message in self.history.sent.iter_mut().filter(|message| message.site == site) {
             message.refusals_lost += usize::from(message.refused_at.is_some_and(|at| at >= snapshot_time));
         }
+        self.observe_store_loss(site);
     }
 }

@@ -1,0 +1,77 @@
+//! The faults of a swarm run that strike a whole site or link at a planned time.
+
+use warren_store::Model;
+
+use super::World;
+use super::queue::Event;
+use crate::names::{Location, Micros};
+use crate::swarm::{Partition, StoreLoss};
+
+#[derive(Debug)]
+pub(crate) enum Disaster {
+    Partition(Partition),
+    /// Makes the backup from which the site will be restored.
+    Backup(StoreLoss),
+    /// Holds the backup, if there is one.
+    StoreLoss(StoreLoss, Option<Box<Model>>),
+    /// Moves the wall clocks of a site by this many milliseconds.
+    ClockJump(usize, i64),
+}
+
+impl World {
+    pub(super) fn schedule_disasters(&mut self) {
+        let Some(swarm) = &self.plan.swarm else { return };
+        let mut schedule = |at: Micros, disaster| self.queue.push(at, Event::Disaster(disaster));
+        for partition in &swarm.partitions {
+            schedule(partition.period.start, Disaster::Partition(partition.clone()));
+        }
+        for loss in &swarm.store_losses {
+            match loss.backup_at {
+                Some(at) => schedule(at, Disaster::Backup(*loss)),
+                None => schedule(loss.at, Disaster::StoreLoss(*loss, None)),
+            }
+        }
+        if let Some(clock) = &swarm.wrong_clock {
+            schedule(clock.period.start, Disaster::ClockJump(clock.site, clock.offset_ms));
+            schedule(clock.period.end, Disaster::ClockJump(clock.site, -clock.offset_ms));
+        }
+    }
+
+    pub(super) fn strike(&mut self, disaster: Disaster) {
+        match disaster {
+            Disaster::Partition(partition) => self.partition(&partition),
+            Disaster::Backup(loss) => {
+                let backup = Box::new(self.sites[loss.site].store.durable().clone());
+                self.queue.push(loss.at, Event::Disaster(Disaster::StoreLoss(loss, Some(backup))));
+            }
+            Disaster::StoreLoss(loss, backup) => {
+                self.stop_site(loss.site, loss.downtime);
+                let store = backup.map_or_else(|| self.configured_store(loss.site), |backup| *backup);
+                self.replace_store(loss.site, store, loss.backup_at.unwrap_or_default());
+            }
+            Disaster::ClockJump(site, jump_ms) => {
+                self.trace.line(self.now, || format!("site {site}: the CLOCK JUMPS by {jump_ms} ms"));
+                for at in Location::all_of(site) {
+                    self.move_clock(at, jump_ms);
+                }
+            }
+        }
+    }
+
+    fn partition(&mut self, partition: &Partition) {
+        let [one, other] = partition.sites;
+        let end = partition.period.end;
+        self.trace.line(self.now, || format!("sites {one} and {other} are PARTITIONED"));
+        self.mark_route_disturbed(one, other);
+        for (from, to) in [(one, other), (other, one)] {
+            let route = self.routes.between(from, to);
+            if partition.is_silent {
+                route.blackout_until = route.blackout_until.max(end);
+                self.queue.push(end, Event::ResetStreams(from, to, false));
+            } else {
+                route.refused_until = route.refused_until.max(end);
+                self.reset_streams(from, to, false);
+            }
+        }
+    }
+}

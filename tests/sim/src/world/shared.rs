@@ -1,0 +1,222 @@
+//! The users of the rooms that a swarm run shares beside the main room. They write, leave and return, and the owner
+//! removes them and invites them again. A removed user keeps trying to read and write.
+//!
+//! These users have no clients. They look up in their site's store whether they are in the room.
+
+mod observe;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jid::{BareJid, Jid};
+use warren_model::{LoadLimits, RoomId, RoomRows, Seq};
+use warren_room::stored_config;
+use warren_xmpp::{Stanza, ns};
+
+use super::queue::Event;
+use super::{Envelope, World};
+use crate::history::shared::{Access, Showing, parse_shared_token};
+use crate::names::{Micros, SEC};
+use crate::plan::Plan;
+use crate::rng::Rng;
+use crate::stanza::{is_groupchat, join, leave, mark_urgent};
+use crate::swarm::{RoomKind, RoomPlan};
+
+const OWNER: usize = 0;
+/// The time between two rounds of all users, after the faults have ended.
+const CALM_INTERVAL: Micros = 40 * SEC;
+/// The users write nothing in this last part of a run, so that all their messages can arrive.
+const QUIET_TIME: Micros = 130 * SEC;
+
+/// What the simulator knows of a shared room, beyond its record in the history.
+pub(super) struct SharedState {
+    rng: Rng,
+    /// The room's address on each site.
+    addresses: Vec<BareJid>,
+    accounts: Vec<BareJid>,
+    /// The members that the source's store lists.
+    listed: BTreeSet<usize>,
+    /// For each site that has the room, how far its log has been read.
+    cursors: BTreeMap<usize, (RoomId, Seq)>,
+    /// The members who have left, each with the time of their return.
+    absent_until: BTreeMap<usize, Micros>,
+}
+
+impl SharedState {
+    pub(super) fn new(plan: &Plan, room: &RoomPlan) -> Self {
+        Self {
+            rng: Rng::for_name(plan.seed, room.name()),
+            addresses: plan.tree.sites().map(|site| room.address(site)).collect(),
+            accounts: (0..room.members.len()).map(|member| room.account(member)).collect(),
+            listed: BTreeSet::new(),
+            cursors: BTreeMap::new(),
+            absent_until: BTreeMap::new(),
+        }
+    }
+}
+
+impl World {
+    /// Performs the next action in a shared room, and schedules the one after it.
+    pub(super) fn act_in_shared_room(&mut self, room: usize) {
+        let plan = self.history.shared[room].plan.clone();
+        let is_set_up = self.set_up_shared_room(room, &plan);
+        if !self.faults_enabled {
+            for member in 0..plan.members.len() {
+                self.take_part(room, member);
+            }
+            if self.now + CALM_INTERVAL + QUIET_TIME < self.end_time() {
+                self.schedule_in(CALM_INTERVAL, Event::SharedRoom(room));
+            }
+            return;
+        }
+        let state = &mut self.shared[room];
+        let member = state.rng.index(plan.members.len());
+        let wait = state.rng.range(plan.action_interval / 4, plan.action_interval * 7 / 4);
+        match state.rng.below(100) {
+            0..20 if is_set_up && !plan.members[member].is_permanent => self.change_access(room, member),
+            20..23 if member != OWNER => self.leave_shared_room(room, member),
+            23..45 => self.take_part(room, OWNER),
+            _ => self.take_part(room, member),
+        }
+        self.schedule_in(wait, Event::SharedRoom(room));
+    }
+
+    /// Creates the room and adds its permanent members. Returns true if the owner is in the room.
+    fn set_up_shared_room(&mut self, room: usize, plan: &RoomPlan) -> bool {
+        let rows = self.shared_rows(room, plan.source);
+        let Some(rows) = rows.filter(|rows| self.is_present(room, OWNER, rows)) else {
+            self.join_shared_room(room, OWNER);
+            return false;
+        };
+        if plan.kind == (RoomKind::Invited { members_only: true })
+            && stored_config(&rows.room.config).is_some_and(|config| !config.members_only)
+        {
+            let field = "<field var='muc#roomconfig_membersonly'><value>1</value></field>";
+            let query =
+                format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'>{field}</x></query>", ns::MUC_OWNER);
+            self.send_as_owner(room, "iq", "set", &query);
+        }
+        for (member, user) in plan.members.iter().enumerate().skip(1) {
+            if user.is_permanent && plan.standby_link().is_none() && !self.shared[room].listed.contains(&member) {
+                self.grant_access(room, member);
+            }
+        }
+        true
+    }
+
+    /// Removes a member, or invites a user. The owner sometimes invites a member again.
+    fn change_access(&mut self, room: usize, member: usize) {
+        let state = &mut self.shared[room];
+        if state.listed.contains(&member) && state.rng.percent(75) {
+            self.set_affiliation(room, member, "none");
+        } else {
+            self.grant_access(room, member);
+        }
+    }
+
+    fn grant_access(&mut self, room: usize, member: usize) {
+        // A restored source may list a removed member. Its store then shows no change for this decision.
+        if self.shared[room].listed.contains(&member) {
+            self.record_access(room, member, Access::Granted);
+        }
+        if self.history.shared[room].plan.kind == RoomKind::Followed {
+            return self.set_affiliation(room, member, "member");
+        }
+        let x = format!("<x xmlns='{}'><invite to='{}'/></x>", ns::MUC_USER, self.shared[room].accounts[member]);
+        self.send_as_owner(room, "message", "normal", &x);
+    }
+
+    fn set_affiliation(&mut self, room: usize, member: usize, affiliation: &str) {
+        let account = &self.shared[room].accounts[member];
+        let query =
+            format!("<query xmlns='{}'><item jid='{account}' affiliation='{affiliation}'/></query>", ns::MUC_ADMIN);
+        self.send_as_owner(room, "iq", "set", &query);
+    }
+
+    /// Joins the room if the user's site has it, or writes a message.
+    fn take_part(&mut self, room: usize, member: usize) {
+        let plan = &self.history.shared[room].plan;
+        let user = plan.members[member];
+        let is_declared = plan.standby_link().is_some();
+        if self.faults_enabled && self.shared[room].absent_until.get(&member).is_some_and(|until| *until > self.now) {
+            return;
+        }
+        match self.shared_rows(room, user.site).map(|rows| self.is_present(room, member, &rows)) {
+            Some(true) if user.writes => self.write_to_shared_room(room, member),
+            Some(false) => self.join_shared_room(room, member),
+            None if is_declared => self.join_shared_room(room, member),
+            _ => {}
+        }
+    }
+
+    fn write_to_shared_room(&mut self, room: usize, member: usize) {
+        let authors = &mut self.history.shared[room].authors;
+        let text = format!("s{}", authors.len());
+        authors.push(member);
+        let is_urgent = self.plan.delivery && self.shared[room].rng.percent(20);
+        let head = format!("message type='groupchat' id='{text}'");
+        if let Some(stanza) = self.build_stanza(room, member, &head, &format!("<body>{text}</body></message>")) {
+            self.send_as_member(room, member, if is_urgent { mark_urgent(stanza) } else { stanza });
+        }
+    }
+
+    fn join_shared_room(&mut self, room: usize, member: usize) {
+        let (session, address) = self.session_and_room(room, member);
+        self.send_as_member(room, member, join(&session, &address, &format!("n{member}")));
+    }
+
+    fn leave_shared_room(&mut self, room: usize, member: usize) {
+        let state = &mut self.shared[room];
+        state.absent_until.insert(member, self.now + state.rng.range(2, 40) * SEC);
+        let (session, address) = self.session_and_room(room, member);
+        self.send_as_member(room, member, leave(&session, &address, &format!("n{member}")));
+    }
+
+    fn send_as_owner(&mut self, room: usize, kind: &str, type_: &str, content: &str) {
+        let head = format!("{kind} type='{type_}' id='owner{}'", self.now);
+        if let Some(stanza) = self.build_stanza(room, OWNER, &head, &format!("{content}</{kind}>")) {
+            self.send_as_member(room, OWNER, stanza);
+        }
+    }
+
+    fn build_stanza(&mut self, room: usize, member: usize, head: &str, rest: &str) -> Option<Stanza> {
+        let (session, address) = self.session_and_room(room, member);
+        let xml = format!("<{head} from='{session}' to='{address}'>{rest}");
+        Stanza::parse(xml.as_bytes()).map_err(|error| self.history.errors.push(format!("{xml}: {error}"))).ok()
+    }
+
+    fn send_as_member(&mut self, room: usize, member: usize, stanza: Stanza) {
+        self.route(self.history.shared[room].plan.members[member].site, Envelope::new(stanza));
+    }
+
+    fn session_and_room(&self, room: usize, member: usize) -> (Jid, BareJid) {
+        let state = &self.shared[room];
+        let site = self.history.shared[room].plan.members[member].site;
+        (crate::stanza::occupant(&state.accounts[member], "r"), state.addresses[site].clone())
+    }
+
+    fn is_present(&self, room: usize, member: usize, rows: &RoomRows) -> bool {
+        rows.occupants
+            .iter()
+            .any(|row| row.peering.is_none() && row.jid.to_bare() == self.shared[room].accounts[member])
+    }
+
+    fn shared_rows(&self, room: usize, site: usize) -> Option<RoomRows> {
+        let limits = LoadLimits { messages: 0, bytes: 0, keys: 0 };
+        self.sites[site].store.durable().load_room(&self.shared[room].addresses[site], limits)
+    }
+
+    /// Takes a stanza if it is for a user of a shared room.
+    pub(super) fn deliver_to_member(&mut self, to: &Jid, stanza: &Stanza) -> bool {
+        for (state, record) in self.shared.iter().zip(&mut self.history.shared) {
+            let Some(member) = state.accounts.iter().position(|account| account.node() == to.node()) else { continue };
+            if is_groupchat(stanza)
+                && let Some(token) =
+                    stanza.content.find("body", ns::CLIENT).and_then(|it| parse_shared_token(&it.text()))
+            {
+                record.showings.push(Showing { member, token, at: self.now });
+            }
+            return true;
+        }
+        false
+    }
+}
