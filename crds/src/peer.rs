@@ -144,8 +144,8 @@ pub struct FederationPeerSpec {
     pub remote_kick: Option<RemoteKick>,
 
     /// What happens to the local copy of a message that a moderator on the peer removes (XEP-0425), regardless of its
-    /// author. Honour: it is deleted. Hide (default): it is hidden from users, but remains in the room log. Ignore: it
-    /// stays visible, and the peer's moderators are notified of that.
+    /// author. Honour: it is deleted. Hide (default): it is hidden from users, and its files are deleted, but its text
+    /// remains in the room log. Ignore: it stays visible, and the peer's moderators are notified of that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote_moderation: Option<RemoteModeration>,
 
@@ -325,7 +325,8 @@ pub struct PeerRoomsSpec {
     #[x_kube(merge_strategy = ListMerge::Set)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub localparts: Option<Vec<String>>,
-    /// If true, selects all rooms. In spec.rooms, this includes only rooms that a FederatedRoom declares.
+    /// If true, selects all rooms. In spec.rooms, this includes only rooms that a FederatedRoom declares, and for a
+    /// paired peer only those without a password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub all: Option<bool>,
     /// Deprecated and refused: use localparts.

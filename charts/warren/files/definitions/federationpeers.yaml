@@ -386,8 +386,8 @@ spec:
               remoteModeration:
                 description: |-
                   What happens to the local copy of a message that a moderator on the peer removes (XEP-0425), regardless of its
-                  author. Honour: it is deleted. Hide (default): it is hidden from users, but remains in the room log. Ignore: it
-                  stays visible, and the peer's moderators are notified of that.
+                  author. Honour: it is deleted. Hide (default): it is hidden from users, and its files are deleted, but its text
+                  remains in the room log. Ignore: it stays visible, and the peer's moderators are notified of that.
                 enum:
                 - Honour
                 - Hide
@@ -402,9 +402,9 @@ spec:
                 nullable: true
                 properties:
                   all:
-                    description: >-
-                      If true, selects all rooms. In spec.rooms, this includes only rooms that a
-                      FederatedRoom declares.
+                    description: |-
+                      If true, selects all rooms. In spec.rooms, this includes only rooms that a FederatedRoom declares, and for a
+                      paired peer only those without a password.
                     nullable: true
                     type: boolean
                   localparts:
@@ -501,9 +501,9 @@ spec:
                 nullable: true
                 properties:
                   all:
-                    description: >-
-                      If true, selects all rooms. In spec.rooms, this includes only rooms that a
-                      FederatedRoom declares.
+                    description: |-
+                      If true, selects all rooms. In spec.rooms, this includes only rooms that a FederatedRoom declares, and for a
+                      paired peer only those without a password.
                     nullable: true
                     type: boolean
                   localparts:

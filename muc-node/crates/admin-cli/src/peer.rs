@@ -26,6 +26,7 @@ use crate::console::{Console, Mark};
 
 const MAX_CODE_BYTES: u64 = 64 << 10;
 const MAX_ADDRESSES: usize = 8;
+const MAX_NAMED_ROOMS: usize = 10;
 
 /// The place where a site's FederationPeers are declared. Each change returns a sentence that describes it.
 #[expect(async_fn_in_trait, reason = "the commands run on one task")]
@@ -81,6 +82,7 @@ async fn invite(
     let site = describe(service, console).await?;
     ensure_vacant(&site, name, &domain, &args.options)?;
     ensure_no_overlap(&site, name, &users)?;
+    ensure_jid_exposure(&site, args, console)?;
     let mut addresses = args.address.clone();
     if addresses.is_empty() {
         let missing = "name the address at which the new site reaches this one, such as --address 192.0.2.1";
@@ -216,6 +218,26 @@ fn ensure_no_overlap(site: &Site, name: &str, users: &[String]) -> anyhow::Resul
         }
     }
     Ok(())
+}
+
+/// Fails if the invitation selects rooms that the node would not share. With `--print`, it only warns, because the rooms
+/// may be changed together with the printed manifest.
+fn ensure_jid_exposure(site: &Site, args: &InviteArgs, console: &mut Console) -> anyhow::Result<()> {
+    let is_selected = |room: &&str| args.all_rooms || args.rooms.iter().any(|name| name.to_lowercase() == *room);
+    let rooms: Vec<_> = site.rooms_without_jid_exposure.iter().map(String::as_str).filter(is_selected).collect();
+    if rooms.is_empty() {
+        return Ok(());
+    }
+    let mut names = rooms[..rooms.len().min(MAX_NAMED_ROOMS)].join(", ");
+    if rooms.len() > MAX_NAMED_ROOMS {
+        names = format!("{names} and {} more", rooms.len() - MAX_NAMED_ROOMS);
+    }
+    let problem = format!(
+        "the site would learn the addresses of the users in {names}: set spec.federation.jidExposure: Real in each \
+         FederatedRoom, or share other rooms"
+    );
+    ensure!(args.options.print.is_some(), "{problem}");
+    console.note(format_args!("warning: {problem}"))
 }
 
 fn print(manifests: &Manifests, format: Print, console: &mut Console) -> anyhow::Result<()> {

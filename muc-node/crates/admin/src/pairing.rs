@@ -20,6 +20,8 @@ pub struct Site {
     pub manifests: Option<String>,
     /// The FederationPeers.
     pub peers: Vec<DeclaredPeer>,
+    /// The localparts of the declared rooms that need `federation.jidExposure` before a peer may join them.
+    pub rooms_without_jid_exposure: Vec<String>,
 }
 
 /// A FederationPeer of a [`Site`].

@@ -5,6 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_model::sharing::Shareability;
 use warren_model::{
     Address, BodySummary, ClientRoom, Generation, ObjectKind, ObjectName, ObjectSummary, PeerConfig, ServiceConfig,
 };
@@ -232,10 +233,11 @@ impl Registry {
 
     /// Whether the configuration lets `peer` join the local room `room`.
     pub fn admits(&self, peer: &PeerConfig, room: &BareJid) -> bool {
-        let is_named = room.node().is_some_and(|name| peer.rooms.contains(name.as_str()));
         match self.room(room).map(|object| &object.body) {
-            Some(BodySummary::Room { downlinks, .. }) => is_named || downlinks.contains(&peer.domain),
-            _ => is_named && peer.rooms != warren_model::PeerRooms::All,
+            Some(BodySummary::Room { downlinks, shareability, .. }) => {
+                downlinks.contains(&peer.domain) || shareability.check(room, peer).is_ok()
+            }
+            _ => Shareability::default().check(room, peer).is_ok(),
         }
     }
 

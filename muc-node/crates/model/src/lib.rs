@@ -22,6 +22,7 @@ pub mod peer;
 pub mod query;
 pub mod rows;
 pub mod search;
+pub mod sharing;
 pub mod time;
 pub mod write;
 

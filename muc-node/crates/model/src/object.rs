@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::config::{Affiliation, ClientsConfig, RoomClients, RoomConfig, ServiceConfig, Uplink};
 use crate::ids::{Generation, Shard};
 use crate::peer::PeerConfig;
+use crate::sharing::Shareability;
 
 /// The resource kind of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -163,6 +164,8 @@ pub enum BodySummary {
         joins_always: bool,
         /// The peer domains that the room itself allows to join.
         downlinks: Box<[Box<str>]>,
+        /// Decides which other peers may join.
+        shareability: Shareability,
         /// The room's groups, bookmark and webhooks, if it has any.
         clients: Option<Arc<ClientRoom>>,
     },
@@ -213,6 +216,7 @@ impl From<&Object> for ObjectSummary {
                 destroy_on_delete: *destroy_on_delete,
                 joins_always: config.joins_always(),
                 downlinks: config.federation.iter().flat_map(|federation| &federation.downlinks).cloned().collect(),
+                shareability: config.into(),
                 clients: (!config.clients.is_empty()).then(|| Arc::new(ClientRoom::from(config))),
             },
         };

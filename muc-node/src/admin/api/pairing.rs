@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use warren_admin::{DeclaredPeer, Error, ErrorKind, Outcome, Reply, Site};
 use warren_crds::pairing::pin;
-use warren_model::{BodySummary, Pairing, Secret, Transport, Vouch};
+use warren_model::{Address, BodySummary, Pairing, Secret, Transport, Vouch};
 use warren_node::Node;
 use warren_store::accounts::AccountStore;
 
@@ -67,7 +67,13 @@ pub(super) fn describe(node: &Node) -> Site {
                 code: peer.streams.pairing.as_ref().map(|pairing| pairing.code.to_string()),
                 is_hub: peer.streams.pairing.as_ref().is_some_and(Pairing::is_hub),
             }),
-            BodySummary::Room { .. } => {}
+            BodySummary::Room { shareability, .. } => {
+                if let Address::Room(room) = &object.address
+                    && shareability.lacks_jid_exposure()
+                {
+                    site.rooms_without_jid_exposure.extend(room.node().map(ToString::to_string));
+                }
+            }
         }
     }
     site

@@ -93,7 +93,10 @@ pub fn configuration_writes(decl: &SiteDecl, transport: &Transport) -> Vec<Work>
         bodies.push((ObjectKind::FederationPeer, name, Body::Peer(peer.config.clone())));
     }
     for room in &decl.rooms {
-        let body = Body::Room { jid: room.jid.clone(), config: room.config.clone(), destroy_on_delete: false };
+        let mut config = room.config.clone();
+        // This stands for `jidExposure: Real`.
+        config.federation.get_or_insert_default();
+        let body = Body::Room { jid: room.jid.clone(), config, destroy_on_delete: false };
         bodies.push((ObjectKind::FederatedRoom, room.jid.to_string(), body));
     }
     bodies

@@ -205,10 +205,13 @@ impl MemorySite {
     }
 
     /// Creates or updates the FederatedRoom object of the room `jid`. If `config` is `None`, deletes that object, which
-    /// destroys the room.
+    /// destroys the room. The object sets `jidExposure`, unless `config.unset` records that it omits `federation`.
     pub fn declare(&mut self, jid: &BareJid, config: Option<RoomConfig>, now: Now) -> Result<()> {
         let name = jid.to_string();
-        if let Some(config) = config {
+        if let Some(mut config) = config {
+            if !config.unset.federation {
+                config.federation.get_or_insert_default();
+            }
             let body = Body::Room { jid: jid.clone(), config, destroy_on_delete: true };
             return self.apply_one(ObjectKind::FederatedRoom, &name, body, now);
         }

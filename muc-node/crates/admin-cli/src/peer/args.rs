@@ -66,7 +66,7 @@ pub struct InviteArgs {
     /// Names of the rooms to share, separated by commas
     #[arg(long, alias = "room", group = "shared", value_delimiter = ',', value_parser = parse_room)]
     pub(super) rooms: Vec<String>,
-    /// Share every room that a FederatedRoom declares, now or later
+    /// Share every room that a FederatedRoom declares, now or later, unless it has a password
     #[arg(long, group = "shared")]
     pub(super) all_rooms: bool,
     /// Domains of the new site's users, separated by commas. Default: SITE

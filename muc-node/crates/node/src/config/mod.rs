@@ -11,6 +11,7 @@
 
 mod calls;
 mod effect;
+mod peers;
 mod refresh;
 mod remove;
 mod report;
@@ -234,7 +235,7 @@ fn build_site(registry: &Registry, domain: &str, bans: ServiceBans, file_key: Se
     Site {
         domain: domain.into(),
         home_domains: service.map(|service| service.home_domains.clone()).unwrap_or_default(),
-        peers: registry.peers().map(|peer| (peer.domain.clone(), peer.clone())).collect(),
+        peers: peers::effective(service, registry.peers()),
         timers: service.map(|service| service.timers).unwrap_or_default(),
         limits: service.map(|service| service.limits).unwrap_or_default(),
         // Until a MucService is applied, room creation is disabled.

@@ -3,8 +3,10 @@
 
 use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
-use warren_model::{FlavourHint, PeerConfig, PeerRooms, PeerTimers, Uplink};
+use warren_model::sharing::{NotShared, Shareability};
+use warren_model::{FlavourHint, PeerConfig, PeerTimers, Uplink};
 
+use super::JoinRefusal;
 use crate::state::RoomInfo;
 
 /// The federation rules that follow from the configuration of a room and its site.
@@ -82,13 +84,20 @@ impl<'a> Policy<'a> {
         let domain = &*config.domain;
         let listed =
             self.info.config().federation.as_ref().is_some_and(|federation| federation.downlinks.contains(domain));
-        let admitted = match &config.rooms {
-            PeerRooms::Listed => false,
-            PeerRooms::Only(rooms) => self.info.jid().node().is_some_and(|node| rooms.contains(node.as_str())),
-            // User-created rooms are excluded, because no administrator chose to share them.
-            PeerRooms::All => self.info.is_declared(),
-        };
-        listed || admitted && !is_conversation(self.info.jid())
+        listed || self.check_selection(config).is_ok() && !is_conversation(self.info.jid())
+    }
+
+    fn check_selection(self, peer: &PeerConfig) -> Result<(), NotShared> {
+        Shareability::from(self.info.config()).check(self.info.jid(), peer)
+    }
+
+    /// Explains to this site's administrator why [`Self::allows_downlink_from`] is false.
+    pub(super) fn refusal_for(self, peer: &BareJid) -> JoinRefusal {
+        match self.info.site().peers.get(peer.domain().as_str()).map(|config| self.check_selection(config)) {
+            Some(Err(NotShared::JidExposureUndecided)) => JoinRefusal::JidExposureUndecided,
+            Some(Err(NotShared::HasPassword)) => JoinRefusal::HasPassword,
+            _ => JoinRefusal::RoomNotShared,
+        }
     }
 
     /// Whether the peer may speak for `user`. The user's domain must be allowed by the peer's `vouch` setting, and must

@@ -136,6 +136,10 @@ pub enum JoinRefusal {
     NoSuchRoom,
     /// The configuration does not share the room with the peer.
     RoomNotShared,
+    /// The peer's `spec.rooms` selects a semi-anonymous room that has not agreed to reveal real JIDs.
+    JidExposureUndecided,
+    /// The room has a password, and only `rooms.all` of a paired peer selects it.
+    HasPassword,
     /// The two rooms join each other.
     MutualJoin,
     /// The join would form a cycle, because this room has already joined the remote room indirectly. The field is this
@@ -169,7 +173,9 @@ impl JoinRefusal {
         let text = match self {
             Self::SiteNotAllowed => "this site does not federate with yours",
             Self::NoSuchRoom => "there is no such room",
-            Self::RoomNotShared => "this room does not allow federation with yours",
+            Self::RoomNotShared | Self::JidExposureUndecided | Self::HasPassword => {
+                "this room does not allow federation with yours"
+            }
             Self::MutualJoin => return format!("this room is already joining yours {CYCLE_SUFFIX}"),
             Self::Cycle(via) => {
                 return format!("this room has already joined yours through {via} {CYCLE_SUFFIX}");
@@ -195,6 +201,10 @@ impl fmt::Display for JoinRefusal {
             Self::NoSuchRoom => "the room does not exist",
             Self::RoomNotShared => {
                 "spec.rooms of the FederationPeer and spec.federation of the room do not share the room with the peer"
+            }
+            Self::JidExposureUndecided => "the room is semi-anonymous, and does not set spec.federation.jidExposure",
+            Self::HasPassword => {
+                "the room has a password, so rooms.all does not cover it; name it in rooms.localparts of the FederationPeer"
             }
             Self::MutualJoin => "each of the two rooms has an uplink to the other",
             Self::Cycle(via) => return write!(f, "the join would form a cycle through {via}"),

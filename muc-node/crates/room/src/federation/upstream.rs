@@ -271,7 +271,7 @@ fn peer_rejection_reason(topology: Topology<'_>, peer: &BareJid, fmuc: &Fmuc) ->
         return Some(JoinRefusal::Cycle(via));
     }
     if !topology.policy().allows_downlink_from(peer) && !topology.policy().is_uplink_candidate(peer) {
-        return Some(JoinRefusal::RoomNotShared);
+        return Some(topology.policy().refusal_for(peer));
     }
     let is_for_replicas = topology.info.is_replica() && !fmuc.replica;
     is_for_replicas.then_some(JoinRefusal::ReplicasOnly)

@@ -47,7 +47,8 @@ impl Fleet {
         let uplink = Uplink { always: true, ..Uplink::to(room(HUB).parse().unwrap()) };
         let federation = Some(FederationConfig { uplink: Some(uplink), ..FederationConfig::default() });
         let config = RoomConfig { federation, ..RoomConfig::default() };
-        let rooms = vec![RoomHarness::new(&room(HUB), RoomConfig::default(), hub_site(ships))];
+        let shared = RoomConfig { federation: Some(FederationConfig::default()), ..RoomConfig::default() };
+        let rooms = vec![RoomHarness::new(&room(HUB), shared, hub_site(ships))];
         let mut fleet = Self { rooms, offline: BTreeSet::new(), received: vec![Vec::new(); ships + 1] };
         for n in 1..=ships {
             let new =

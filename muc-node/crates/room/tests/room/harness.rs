@@ -44,7 +44,8 @@ impl RoomHarness {
         Self::create(declared(jid, config), site, NOW)
     }
 
-    pub fn create(new_room: NewRoom, site: Site, now: Now) -> Self {
+    pub fn create(mut new_room: NewRoom, site: Site, now: Now) -> Self {
+        allow_jid_exposure(Arc::make_mut(&mut new_room.config), &site);
         let (site, mut store, mut effects) = (Arc::new(site), Model::default(), Vec::new());
         let ownership = store.take_over(Incarnation(1), now.wall);
         let mut room = Room::create(new_room, ownership.epoch, site.clone(), now, &mut effects);
@@ -105,7 +106,8 @@ impl RoomHarness {
     }
 
     /// Applies `config` as a newer generation of the room's FederatedRoom resource.
-    pub fn declare(&mut self, config: RoomConfig) -> Effects {
+    pub fn declare(&mut self, mut config: RoomConfig) -> Effects {
+        allow_jid_exposure(&mut config, &self.site);
         self.handle(Input::Config { uid: "u".into(), generation: Generation(2), config: Arc::new(config) })
     }
 
@@ -278,6 +280,13 @@ pub fn declared(jid: &str, config: RoomConfig) -> NewRoom {
         uid: "u".into(),
         generation: Generation(1),
         config: Arc::new(config),
+    }
+}
+
+/// Sets `jidExposure` in a declared room of a site with peers, as validation requires.
+fn allow_jid_exposure(config: &mut RoomConfig, site: &Site) {
+    if config.owners.user_created.is_none() && !site.peers.is_empty() {
+        config.federation.get_or_insert_default();
     }
 }
 

@@ -102,6 +102,7 @@ pub fn declared(name: &str, instance: u128, generation: i64) -> NewRoom {
         title: format!("Balcony {generation}"),
         history: History { max_messages: 20, max_age: None },
         affiliations: [(room("owner@capulet.lit"), Affiliation::Owner)].into(),
+        federation: Some(warren_model::FederationConfig::default()),
         ..RoomConfig::default()
     };
     NewRoom {
