@@ -1,5 +1,6 @@
 //! Tests of `muc-node peer`, with a process for each site.
 
+mod guards;
 mod site;
 
 use std::os::unix::fs::PermissionsExt;

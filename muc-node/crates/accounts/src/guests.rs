@@ -58,7 +58,9 @@ pub(super) fn check_open(config: &ClientsConfig) -> Result<()> {
 
 fn usable_link(db: &mut Snapshot<'_>, hash: &[u8]) -> Result<Option<GuestLinkRow>> {
     match db.guest_link(hash)?.filter(|link| clock::wall() < link.expires_at && link.uses < link.max_uses) {
-        Some(link) if links::target(db, &link)? != Target::Ended => Ok(Some(link)),
+        Some(link) if links::target(db, &link)? != Target::Ended && !links::is_closed_copy(db, &link.room)? => {
+            Ok(Some(link))
+        }
         _ => Ok(None),
     }
 }
@@ -94,8 +96,8 @@ impl Accounts {
         Ok((account, token))
     }
 
-    /// Looks up a link without using it. `None` if it is unknown, expired or used up, if its room has ended, or if
-    /// guests are disabled.
+    /// Looks up a link without using it. `None` if it is unknown, expired or used up, if its room has ended or
+    /// admits no guests, or if guests are disabled.
     pub async fn guest_link(&self, token: &str) -> Result<Option<GuestLink>> {
         if self.settings().await?.clients.guests == Guests::Disabled {
             return Ok(None);
@@ -150,6 +152,11 @@ impl Accounts {
         let link = self.write(move |tx| {
             if tx.guest_links(created_at)?.len() >= MAX_LINKS {
                 return Err(Error::Invalid(format!("the service has {MAX_LINKS} guest links: revoke one first")));
+            }
+            if links::is_closed_copy(tx, &room)? {
+                return Err(Error::Invalid(format!(
+                    "{room} is a copy of a members-only room of another site: create the link on that site"
+                )));
             }
             let room_id = tx.room(&room)?.map(|stored| stored.id);
             let declared = room_id.is_none();

@@ -6,7 +6,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use warren_model::{Group, RoomId, UnixMs};
+use jid::BareJid;
+use warren_model::{Group, RecordRow, RoomId, UnixMs};
+use warren_room::store_tools::stored_copy;
+use warren_room::stored_config;
 use warren_store::StoreError;
 use warren_store::accounts::{GuestLinkRow, Snapshot, Transaction};
 
@@ -35,6 +38,16 @@ pub(super) fn target(db: &mut Snapshot<'_>, link: &GuestLinkRow) -> Result<Targe
         (Some(id), false) if !link.declared => Target::Stored(id),
         (_, false) => Target::Ended,
     })
+}
+
+/// Whether `room` is a copy of another site's members-only room. Only that site appoints members.
+pub(super) fn is_closed_copy(db: &mut Snapshot<'_>, room: &BareJid) -> Result<bool> {
+    let Some(stored) = db.room(room)? else { return Ok(false) };
+    let key = stored_copy::record_key(room);
+    if !db.room_record(stored.id, &key)?.is_some_and(|body| stored_copy::is_copy(RecordRow { key, body })) {
+        return Ok(false);
+    }
+    Ok(db.room_config(stored.id)?.as_deref().and_then(stored_config).is_none_or(|config| config.members_only))
 }
 
 /// The links that must be bound to their room, or ended.

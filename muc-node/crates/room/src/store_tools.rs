@@ -1,4 +1,4 @@
-//! Support for the commands that write rooms directly to the store: import, restore and erase.
+//! Support for the commands that read or write rooms directly in the store, such as import, restore and erase.
 
 use data_encoding::BASE64;
 use hmac::{Hmac, KeyInit, Mac};
@@ -18,6 +18,7 @@ pub use crate::feature::settings::set as set_field;
 /// A hash of a message's content. A room compares it, together with the message's id, to recognise a message that a
 /// federated room sends again.
 pub use crate::federation::digest;
+pub use crate::federation::stored_copy;
 
 /// Removes the elements that only a room may add to a message.
 pub fn sanitized(content: &Content) -> Content {

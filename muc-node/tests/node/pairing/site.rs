@@ -99,9 +99,18 @@ spec:
         let fixed = ["serve", "--http=off", "--c2s-tls=off", "--reconnect-max=500ms"].map(str::to_owned);
         let ports = [("s2s", &self.s2s), ("c2s", &self.c2s), ("admin", &self.admin)];
         let ports = ports.map(|(flag, port)| format!("--{flag}={}", port.addr()));
-        let paths = [format!("--manifests={}", self.path("").display()), self.socket_flag()];
+        let mut paths = vec![self.socket_flag()];
+        if !self.args.iter().any(|arg| arg.starts_with("--control")) {
+            paths.push(format!("--manifests={}", self.path("").display()));
+        }
         let program = program("muc-node", [&fixed[..], &ports, &paths, &self.args].concat()).unwrap();
         self.process = Some(NodeProcess::start(program, self.admin.addr()).await.unwrap());
+    }
+
+    /// Restarts the node with the objects that it has stored, and with the operator's API instead of the manifests.
+    pub async fn restart_with_control(&mut self, control: &Port) {
+        self.args.extend([format!("--control={}", control.addr()), "--control-plaintext".to_owned()]);
+        self.restart().await;
     }
 
     fn socket_flag(&self) -> String {

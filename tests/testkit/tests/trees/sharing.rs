@@ -2,5 +2,6 @@
 
 mod fleet;
 mod followed;
+mod guards;
 mod invited;
 mod status;

@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_model::conversation::is_conversation;
 use warren_room::tombstone::join_uri;
 use warren_room::{CopyKind, copy, on_demand_address, on_demand_upstream};
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
@@ -34,6 +35,10 @@ fn local_room(node: &Node, address: &BareJid) -> Option<BareJid> {
     let site = node.config.site();
     let registry = node.config.registry();
     let origin = on_demand_upstream(address, site).unwrap_or_else(|| address.clone());
+    // A redirection would reveal that the conversation exists.
+    if is_conversation(&origin) {
+        return None;
+    }
     let domain = origin.domain().as_str();
     if *domain == *site.domain {
         let exists = registry.room(&origin).is_some() || node.service.rooms.is_user_created(&origin);

@@ -253,7 +253,9 @@ pub(crate) fn announce(node: &mut Node, rooms: Result<Vec<BareJid>, String>, now
             for room in &rooms {
                 inbound::route(node, commands::announcement_stanza(&service, room, &text), now);
             }
-            let summary = format!("Rooms that received the announcement: {}", rooms.len());
+            // The count must not reveal whether anybody has a conversation open.
+            let count = rooms.iter().filter(|room| !is_conversation(room)).count();
+            let summary = format!("Rooms that received the announcement: {count}");
             completed_response(&request, "info", &summary, None)
         }
         _ => completed_response(&request, "error", "the occupied rooms could not be read: try again", None),
@@ -292,16 +294,19 @@ fn serve(node: &mut Node, request: ListRequest, now: Now) {
             return locate::respond(node, &stanza).into_iter().for_each(|response| node.egress.queue_reply(response));
         }
         ListRequest::AdminList(stanza, from) => {
-            let all = node.service.rooms.all(registry);
+            let rooms = &node.service.rooms;
+            let all = rooms.all(registry).filter(|(room, ..)| !rooms.is_invited_copy(room, site));
             let rows = all.map(|(jid, title, by)| [jid.as_str(), title, by.map_or("", |by| by.as_str())]);
             commands::room_list_response(&stanza, &from, rows)
         }
         ListRequest::Destroy(stanza, room, reason) => {
+            let rooms = &node.service.rooms;
+            let may_destroy = rooms.is_user_created(&room) && !rooms.is_invited_copy(&room, site);
             let (note_type, text) = match (registry.room(&room), Jid::new(&site.domain)) {
                 (Some(object), _) => {
                     ("error", format!("{room} is declared by {}: delete that resource instead", object.name))
                 }
-                (None, Ok(service)) if node.service.rooms.is_user_created(&room) => {
+                (None, Ok(service)) if may_destroy => {
                     inbound::route(node, commands::destroy_stanza(&service, &room, &reason), now);
                     ("info", format!("{room} is destroyed"))
                 }

@@ -37,6 +37,7 @@ struct ListEntry {
     user_created: bool,
     /// The user whose quota the room counts against.
     creator: Option<BareJid>,
+    on_demand: bool,
     /// For an empty on-demand room (a local mirror of a peer's room), the time when it became empty.
     empty_since: Option<UnixMs>,
     /// The room of another site that this one joins.
@@ -56,6 +57,7 @@ impl ListEntry {
             hidden,
             user_created: creation.is_some(),
             creator,
+            on_demand: creation.is_some_and(|creation| creation.on_demand),
             empty_since,
             upstream: config.uplink().map(|uplink| uplink.room.clone()),
         })
@@ -235,6 +237,13 @@ impl RoomList {
 
     pub(super) fn is_user_created(&self, room: &BareJid) -> bool {
         self.entries.get(room).is_some_and(|room| room.user_created)
+    }
+
+    /// Whether `room` is the copy of a room that a user of another site has shared by invitation. Service
+    /// administrators have no rights in it.
+    pub(super) fn is_invited_copy(&self, room: &BareJid, site: &Site) -> bool {
+        let is_copy = |entry: &ListEntry| entry.user_created && entry.creator.is_none() && !entry.on_demand;
+        self.entries.get(room).is_some_and(is_copy) && copy::kind_at(room, site) == CopyKind::Invited
     }
 
     /// Each room of another site that an undeclared room joins, with that local room.

@@ -2,6 +2,7 @@
 //! owner, but they name no actor to the occupants and require no affiliation.
 
 use jid::BareJid;
+use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Ban, Role};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
@@ -161,6 +162,11 @@ fn destroy(room: &mut Room, reason: Option<&str>) -> Result<Impact, Error> {
         return Err(Error::declared(room.info.jid(), format_args!("FederatedRoom {}", room.info.resource_name())));
     }
     let sessions = room.occupants.session_count();
+    let mut impact = Impact::on_room(true, sessions);
+    if is_conversation(room.info.jid()) && room.info.config().federation.is_some() {
+        let note = "The other sites of this conversation keep its messages and files. Run `destroy` on each of them.";
+        impact.notes.push(note.to_owned());
+    }
     service::destroy(room, reason);
-    Ok(Impact::on_room(true, sessions))
+    Ok(impact)
 }

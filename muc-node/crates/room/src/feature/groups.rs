@@ -81,10 +81,12 @@ fn grants(info: &RoomInfo) -> impl Iterator<Item = (Group, Affiliation)> {
     named.chain(guest_groups(info).map(|group| (group, Affiliation::Member)))
 }
 
-/// The groups that hold the guests of this room, and never those of an earlier room at its address.
+/// The groups that hold the guests of this room, and never those of an earlier room at its address. A copy has
+/// none, because only its source appoints members.
 fn guest_groups(info: &RoomInfo) -> impl Iterator<Item = Group> {
     let declared = info.is_declared().then(|| Group::GuestsOfDeclared(info.jid().clone()));
-    declared.into_iter().chain([Group::GuestsOf(info.id())])
+    let stored = (info.is_declared() || !info.shares().is_copy()).then(|| Group::GuestsOf(info.id()));
+    declared.into_iter().chain(stored)
 }
 
 /// Whether setting the affiliation `value` for `user` only repeats what the user's groups grant. The entry must then

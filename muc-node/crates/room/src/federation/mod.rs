@@ -57,6 +57,7 @@
 //! - `shared`: the form fields that list and configure federated rooms
 //! - `sharing`: offers, with which a room creates its copies on other sites
 //! - `versioned`: state of which a peer should have the latest value
+//! - `stored_copy`: recognises a copy without loading it
 //! - `health`, `reason`: the state of each peering and its cause, for administrators
 //! - `attachments`: the list of a message's files
 //! - `openfire`: workarounds for Openfire
@@ -108,6 +109,7 @@ pub(crate) mod sharing;
 mod sketch;
 mod state;
 pub(crate) mod status;
+pub mod stored_copy;
 mod summary;
 mod throttle;
 mod topology;

@@ -32,6 +32,12 @@ impl Snapshot<'_> {
         Ok(self.query(statement, |c| Ok(StoredRoom { id: c.get()?, secret: c.get()? }))?.pop())
     }
 
+    /// Reads a room's encoded configuration.
+    pub fn room_config(&mut self, room: RoomId) -> Result<Option<Vec<u8>>> {
+        let statement = Statement::new("SELECT config FROM room WHERE id = ?1", [room.value()]);
+        Ok(self.query(statement, Columns::get::<Vec<u8>>)?.pop())
+    }
+
     /// Reads the body of one of a room's records.
     pub fn room_record(&mut self, room: RoomId, key: &str) -> Result<Option<Vec<u8>>> {
         let sql = "SELECT body FROM room_record WHERE room = ?1 AND key = ?2";
