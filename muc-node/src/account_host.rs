@@ -10,6 +10,7 @@ use jid::{BareJid, FullJid};
 use warren_accounts::{Accounts, Database, Exchange, Host, Threads};
 use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::Groups;
+use warren_model::clock_guard::Reading;
 use warren_store::StoreError;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
@@ -20,6 +21,7 @@ use crate::admin::api;
 use crate::c2s::{self, C2s, SaslExchange};
 use crate::client_channel::{Hub, Port, Role, Sender};
 use crate::control::Control;
+use crate::site_clock::SiteClock;
 use crate::store::StoreUrl;
 
 /// Starts the accounts of a node, and lets the clients of `c2s` log in.
@@ -38,6 +40,7 @@ pub(crate) fn start(
         hub: hub.clone(),
         rooms: hub.sender(),
         control: api.control().clone(),
+        clock: api.health().clock().clone(),
         api: Arc::downgrade(api),
     });
     let (accounts, threads) = Accounts::start(store, hub.settings(), host, |accounts| receive(accounts, port))?;
@@ -78,6 +81,7 @@ struct NodeHost {
     hub: Hub,
     rooms: Sender,
     control: Control,
+    clock: SiteClock,
     /// Weak, because the context holds the accounts.
     api: Weak<api::Context>,
 }
@@ -110,6 +114,10 @@ impl Host for NodeHost {
             let Some(api) = self.api.upgrade() else { return false };
             api.all_nodes_support_conversations().await
         })
+    }
+
+    fn read_clock(&self) -> Reading {
+        self.clock.read()
     }
 
     fn has_older_nodes(&self) -> bool {

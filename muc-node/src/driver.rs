@@ -169,7 +169,8 @@ impl Driver {
 
     /// Tells the node to finish the pending work of its rooms, and then to hand them over to other nodes.
     pub(crate) fn drain(&mut self) -> Result<(), Fatal> {
-        self.handle(Input::Drain, clock::now())
+        let now = self.read_clock()?;
+        self.handle(Input::Drain, now)
     }
 
     /// Queues a control API call that arrived before the driver existed. The event loop handles it before any other
@@ -250,7 +251,8 @@ impl Driver {
     /// Prepares for shutdown. The node handles all stanzas that it has delayed, for example for a rate limit, and
     /// submits the store writes that it has postponed.
     pub(crate) fn flush_deferred(&mut self) -> Result<(), Fatal> {
-        self.handle(Input::Flush, clock::now())
+        let now = self.read_clock()?;
+        self.handle(Input::Flush, now)
     }
 
     /// Pauses or resumes reading from the link.
@@ -305,7 +307,7 @@ impl Driver {
 
     /// Handles every input that is ready, then writes the output.
     fn turn(&mut self) -> Result<(), Fatal> {
-        let now = clock::now();
+        let now = self.read_clock()?;
         self.health.record_turn(now.mono);
         if self.cluster.as_ref().is_some_and(Cluster::is_taken_over) {
             return Err(Fatal::LeaseLost);
@@ -375,6 +377,16 @@ impl Driver {
             self.health.set_owned_shards(self.node.shards());
         }
         Ok(())
+    }
+
+    /// Returns the time for the next inputs, after telling the node if deletion by age has paused or resumed.
+    fn read_clock(&mut self) -> Result<Now, Fatal> {
+        let reading = self.health.clock().read();
+        let paused_at = reading.pause.map(|pause| pause.since);
+        if paused_at != self.node.site().expiry_paused_at {
+            self.handle(Input::ExpiryPause(paused_at), reading.now)?;
+        }
+        Ok(reading.now)
     }
 
     fn handle(&mut self, input: Input, now: Now) -> Result<(), Fatal> {

@@ -34,6 +34,7 @@ pub mod inspect;
 pub mod link;
 mod listener_thread;
 mod retention;
+mod site_clock;
 pub mod store;
 mod web_host;
 

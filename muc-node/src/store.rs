@@ -30,8 +30,8 @@ pub use self::open::{Opened, open_shared, open_sqlite};
 pub use self::url::StoreUrl;
 pub(crate) use self::url::canonical_path;
 use crate::admin::health::Health;
-use crate::clock;
 use crate::retention::{DeletionLog, DeletionTotals};
+use crate::site_clock::Syncer;
 
 /// The number of read connections. With two, one slow query does not block all others.
 const READER_COUNT: usize = 2;
@@ -50,6 +50,7 @@ pub struct Store {
     purger: Purger,
     indexer: Option<Indexer>,
     sweeper: Option<Sweeper>,
+    clock_syncer: Option<Syncer>,
     deletions: Arc<DeletionTotals>,
     /// The shards (groups of rooms) that this node owns. `trimmer` enforces retention only in those rooms.
     owned: Arc<Mutex<Epochs>>,
@@ -78,7 +79,8 @@ pub struct WriterDied;
 
 impl Store {
     /// Starts the threads for the rooms of `domain`. Also returns the channel that receives their results. The
-    /// threads for the search index and for files connect to `url`, and do not run without it.
+    /// threads for the search index, for files and for the site's time connect to `url`, and do not run without it.
+    /// Blocks.
     ///
     /// # Errors
     /// If a thread cannot start or a connection cannot be opened.
@@ -90,6 +92,9 @@ impl Store {
         health: Arc<Health>,
     ) -> anyhow::Result<(Self, UnboundedReceiver<Input>)> {
         let (results, inbox) = mpsc::unbounded_channel();
+        let clock = health.clock().clone();
+        let clock_syncer = url.map(|url| clock.start(url)).transpose()?;
+        let expiry_time = move || clock.read().expiry_time;
         let store = Box::new(Logged::new(store, health));
         let readers = (0..READER_COUNT).map(|_| store.reader()).collect::<Result<Vec<Box<dyn Reader>>, _>>()?;
         let (reader, purge_reader) = (store.reader()?, store.reader()?);
@@ -135,7 +140,7 @@ impl Store {
             reader,
             submitter.clone(),
             domain.to_owned(),
-            (TRIM_INTERVAL, clock::wall),
+            (TRIM_INTERVAL, expiry_time.clone()),
             (Box::new(rule), Box::new(backlogs)),
             observer,
         )
@@ -146,7 +151,7 @@ impl Store {
         let purger = Purger::start(purge_reader, submitter.clone(), PURGE_INTERVAL, owns_first_shard.clone())
             .context("cannot start the thread that purges destroyed rooms")?;
         let files = url.map(StoreUrl::files).transpose()?;
-        let sweeper = files.map(|files| Sweeper::start(files, clock::wall, owns_first_shard)).transpose();
+        let sweeper = files.map(|files| Sweeper::start(files, expiry_time, owns_first_shard)).transpose();
         let sweeper = sweeper.context("cannot start the thread that deletes ended files")?;
         let index = url.map(StoreUrl::search_index).transpose()?;
         let indexer = index.map(|index| Indexer::start(index, domain.to_owned())).transpose();
@@ -159,6 +164,7 @@ impl Store {
                 purger,
                 indexer,
                 sweeper,
+                clock_syncer,
                 deletions,
                 owned,
                 site,
@@ -269,6 +275,9 @@ impl Store {
         }
         if let Some(sweeper) = self.sweeper {
             sweeper.stop();
+        }
+        if let Some(syncer) = self.clock_syncer {
+            syncer.stop();
         }
         let backend = self.writer.stop();
         self.readers.stop();

@@ -10,6 +10,7 @@
 mod accounts;
 pub mod audit;
 mod backup;
+mod confirm_clock;
 mod context;
 mod conversations;
 mod dispatch;

@@ -12,6 +12,7 @@ use warren_model::ids::SHARDS;
 
 use super::status::{Observations, StoreHealth};
 use crate::clock;
+use crate::site_clock::SiteClock;
 
 /// The event loop counts as hung after this long without a turn (one iteration). A healthy loop runs at least one turn
 /// per second.
@@ -47,6 +48,7 @@ pub struct Health {
     /// The time of the event loop's last iteration, in milliseconds since boot. It is 0 before the first one.
     last_turn_ms: AtomicU64,
     store: StoreHealth,
+    clock: SiteClock,
     observations: Observations,
 }
 
@@ -72,6 +74,11 @@ impl Health {
     /// The results of the recent store operations.
     pub fn store(&self) -> &StoreHealth {
         &self.store
+    }
+
+    /// The node's clocks, checked for jumps.
+    pub(crate) fn clock(&self) -> &SiteClock {
+        &self.clock
     }
 
     /// The other inputs of the node's status.

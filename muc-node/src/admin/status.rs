@@ -1,6 +1,7 @@
 //! The status of this node: its store, connections, certificates, peers and problems.
 
 mod certificates;
+mod clock_jump;
 mod domains;
 pub(crate) mod files;
 pub(crate) mod identity;
@@ -108,6 +109,7 @@ impl Snapshot {
         } else {
             Some(health.store().not_open())
         });
+        findings.extend(health.clock().read().pause.map(clock_jump::diagnose));
         let quotas = sample.file_quotas.as_ref();
         let files = quotas.and_then(|quotas| lock(&observations.file_usage).as_ref().map(|usage| quotas.status(usage)));
         if let Some(files) = &files {

@@ -232,7 +232,7 @@ fn release_file_ids(
             files.remove(id)?;
         }
     }
-    Ok(files.purge(clock::wall())?)
+    Ok(files.purge_ended()?)
 }
 
 /// Reads the export again, and stores the data of the room `source`. The store ignores data that has no reserved space.

@@ -43,7 +43,7 @@ use crate::link::s2s::S2sArgs;
 use crate::link::s2s::secrets::{self, Secrets};
 use crate::store::StoreUrl;
 use crate::web_host::{WebArgs, WebHost};
-use crate::{accounts, clock, entropy, store};
+use crate::{accounts, entropy, store};
 
 /// The arguments of `serve`.
 #[derive(Clone, Debug, Args)]
@@ -294,9 +294,13 @@ async fn start_node(
         occupied_rooms = stored.occupied.len(),
         "the store is open"
     );
-    let threads = store::Store::start(opened.backend, Some(&args.store), opened.lane, &domain, health.clone())?;
+    let threads = blocking({
+        let (url, domain, health) = (args.store.clone(), domain.clone(), health.clone());
+        move || store::Store::start(opened.backend, Some(&url), opened.lane, &domain, health)
+    })
+    .await?;
     let mut requests = Vec::new();
-    let node = Node::new(&domain, settings, stored, clock::now(), &mut requests);
+    let node = Node::new(&domain, settings, stored, health.clock().read().now, &mut requests);
     let mut driver = Driver::new(node, requests, threads, calls, health.clone(), metrics.clone())?;
     driver.set_first_call(first);
     driver.set_cluster(cluster);

@@ -68,7 +68,7 @@ pub fn run(
 pub fn delete_files(url: &StoreUrl, user: &BareJid) -> anyhow::Result<()> {
     let mut files = url.files()?;
     files.remove_uploads(user)?;
-    Ok(files.purge(clock::wall())?)
+    Ok(files.purge_ended()?)
 }
 
 /// Erases the data of a direct user's account, or only counts it. Returns `None` if `user` has no account.

@@ -31,6 +31,7 @@ mod web;
 mod system {
     mod administration;
     mod c2s_load;
+    mod clock;
     mod database_wait;
     mod declared;
     mod flow;

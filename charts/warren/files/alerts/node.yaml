@@ -131,6 +131,13 @@ groups:
     annotations:
       summary: Files have almost filled the quota of the site or of a peer. New files will be refused, and the chat continues.
       runbook_url: docs/troubleshooting.md#filequotaalmostfull
+  - alert: WarrenClockJumped
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="ClockJumped"}) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: A node's clock has jumped, or the site was switched off. Deletion by age is paused.
+      runbook_url: docs/troubleshooting.md#clockjumped
   - alert: WarrenStoreIsBehind
     expr: warren_store_backlog_bytes > 1e6
     for: 5m

@@ -261,7 +261,8 @@ impl Accounts {
     /// Stores a message until its recipient connects. A message for an account that does not exist is dropped without
     /// an error, which would reveal that.
     async fn store_message(&self, stanza: &Stanza) -> Result<()> {
-        let Some(message) = OfflineMessage::new(stanza, clock::wall()) else { return Ok(()) };
+        let now = self.0.host.read_clock().now.wall;
+        let Some(message) = OfflineMessage::new(stanza, now) else { return Ok(()) };
         if message.stanza.len() > MAX_MESSAGE_BYTES {
             return Err(Error::Invalid(format!("a message for an offline user may have {MAX_MESSAGE_BYTES} bytes")));
         }
@@ -287,7 +288,7 @@ impl Accounts {
                 )));
             }
             others[..excess].iter().try_for_each(|oldest| tx.delete_message(&account, oldest))?;
-            let (id, expires_at) = (tx.next_id(), clock::wall().plus(MESSAGE_LIFETIME));
+            let (id, expires_at) = (tx.next_id(), now.plus(MESSAGE_LIFETIME));
             let (invitation, stanza) = (message.is_invitation, message.stanza.into());
             Ok(tx.put_message(&InboxRow { account, topic, id, invitation, expires_at, stanza, room_id })?)
         })
@@ -305,9 +306,10 @@ impl Accounts {
     /// Takes the waiting messages out of the store, so that only one node delivers them.
     async fn deliver_messages(&self, account: &BareJid) -> Result<()> {
         let name = name_of(account);
+        let now = self.0.host.read_clock().expiry_time;
         let messages = self.write(move |tx| {
             let mut current = Vec::new();
-            for message in tx.take_inbox(&name, clock::wall())? {
+            for message in tx.take_inbox(&name, now)? {
                 if inbox::is_current(tx, &message)? {
                     current.push(message);
                 }

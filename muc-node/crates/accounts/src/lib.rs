@@ -45,6 +45,7 @@ use tokio::time::timeout;
 use warren_admin::ErrorKind;
 pub use warren_crds::password::MIN_PASSWORD_CHARS;
 pub use warren_gateway::account::Avatar;
+use warren_model::clock_guard::Reading;
 use warren_model::{ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
 use warren_os::entropy;
 use warren_store::StoreError;
@@ -195,6 +196,8 @@ pub trait Host: Send + Sync {
     fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool>;
     /// Whether a node of the site is known to run an earlier release.
     fn has_older_nodes(&self) -> bool;
+    /// The node's clocks, checked for jumps.
+    fn read_clock(&self) -> Reading;
     /// Ends the sessions on this node that logged in to `account` with `credential`.
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
     /// Passes the groups to this node's rooms.

@@ -204,10 +204,11 @@ pub(super) async fn delete_expired(accounts: Accounts) {
             pruned = last_deletion;
         }
         while accounts.current_settings().is_ok() {
-            let deleted = accounts.write(|tx| {
-                let guests = tx.expired_guests(clock::wall(), CLEANUP_ROWS)?;
+            let now = accounts.0.host.read_clock().expiry_time;
+            let deleted = accounts.write(move |tx| {
+                let guests = tx.expired_guests(now, CLEANUP_ROWS)?;
                 guests.iter().try_for_each(|guest| tx.delete_account(&guest.name))?;
-                Ok(guests.len() + tx.delete_expired(clock::wall(), CLEANUP_ROWS)?)
+                Ok(guests.len() + tx.delete_expired(now, CLEANUP_ROWS)?)
             });
             // A failure has been logged, and the next pass retries.
             if !deleted.await.is_ok_and(|count| count >= CLEANUP_ROWS) {

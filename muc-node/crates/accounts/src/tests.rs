@@ -12,6 +12,7 @@ use jid::FullJid;
 use rsasl::prelude::{Mechname, SASLClient, SASLConfig};
 use tempfile::TempDir;
 use warren_gateway::{Login, SaslStep};
+use warren_model::clock_guard::Reading;
 use warren_model::{Group, Incarnation, Lane, OidcConfig, RoomId, Row, ScramCredentials, ServiceConfig};
 use warren_store::conformance::rows;
 use warren_store::{Backend, Options, Sqlite, Work};
@@ -55,6 +56,10 @@ impl Host for Recorder {
 
     fn has_older_nodes(&self) -> bool {
         *self.has_older_nodes.lock().unwrap()
+    }
+
+    fn read_clock(&self) -> Reading {
+        Reading::trusted(warren_os::clock::now())
     }
 
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {

@@ -48,6 +48,10 @@ pub enum Command {
     Export(ExportArgs),
     /// Erase a user's messages and identity from all rooms
     Erase(EraseArgs),
+    /// Confirm that the clock is right after it has jumped, so that deletion by age resumes
+    ///
+    /// Retention then deletes everything that is too old at that time.
+    ConfirmClock(ConfirmClockArgs),
     /// Manage the accounts of the users who connect directly
     #[command(subcommand)]
     Account(AccountCommand),
@@ -215,6 +219,16 @@ pub struct AnnounceArgs {
     pub output: Output,
 }
 
+/// The arguments of `confirm-clock`.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct ConfirmClockArgs {
+    /// The current time according to another clock, such as 2027-01-15T08:00Z
+    #[arg(value_name = "TIME", value_parser = parse_time)]
+    pub time: Timestamp,
+    #[command(flatten)]
+    pub output: Output,
+}
+
 /// The arguments of `destroy`.
 #[derive(Clone, Debug, Args)]
 pub struct DestroyArgs {
@@ -286,6 +300,10 @@ fn parse_since(text: &str, now: Timestamp) -> Result<Timestamp, &'static str> {
     text.parse().or_else(|_: jiff::Error| now.checked_sub(age()?)).or_else(|_| utc()).map_err(
         |_: jiff::Error| "write an age with the units s, m, h or d, such as 1h30m, or a time such as 2027-01-15T08:00Z",
     )
+}
+
+fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
+    text.parse().map_err(|_| "write a time with its offset, such as 2027-01-15T08:00Z or 2027-01-15T09:00+01:00")
 }
 
 #[cfg(test)]

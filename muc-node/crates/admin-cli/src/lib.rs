@@ -90,6 +90,9 @@ async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Con
         }
         Command::Destroy(args) => change::destroy(args, service, console).await,
         Command::Erase(args) => change::erase(args, service, console).await,
+        Command::ConfirmClock(args) => {
+            change::apply(Request::ConfirmClock { time: args.time }, args.output, service, console).await
+        }
         Command::Account(command) => accounts::account(command, service, console).await,
         Command::AppPassword(command) => accounts::app_password(command, service, console).await,
         Command::GuestLink(command) => accounts::guest_link(command, service, console).await,

@@ -26,6 +26,11 @@ pub enum Request {
     },
     /// Replaces the key with which the site authenticates to paired sites. Yields one `Outcome`.
     RotateKey,
+    /// Ends the pause of deletion by age after a jump of the clock. Yields one `Outcome`.
+    ConfirmClock {
+        /// The current time. The node refuses the call if its clock disagrees.
+        time: Timestamp,
+    },
     /// Lists the rooms in the order of their addresses, one `Room` each.
     Rooms,
     /// Lists a room's occupants, one `Occupant` each.
@@ -158,6 +163,7 @@ impl Request {
             Self::Site => "peer",
             Self::CheckPeer { .. } => "peer check",
             Self::RotateKey => "peer rotate-key",
+            Self::ConfirmClock { .. } => "confirm-clock",
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
             Self::Delivery { .. } => "delivery",
@@ -196,6 +202,7 @@ impl Request {
             | Self::Announce { .. }
             | Self::Erase { .. }
             | Self::RotateKey
+            | Self::ConfirmClock { .. }
             | Self::Reload => Access::Change,
             Self::Accounts(request) => request.access(),
         }

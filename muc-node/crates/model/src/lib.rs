@@ -6,6 +6,7 @@
 pub mod backlog;
 pub mod backoff;
 pub mod ban;
+pub mod clock_guard;
 pub mod cluster;
 pub mod config;
 pub mod conversation;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
 use warren_model::{
-    Batch, ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard,
+    Batch, ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard, UnixMs,
 };
 use warren_room::ReadId;
 use warren_store::Work;
@@ -110,6 +110,9 @@ pub enum Input {
     },
     /// The groups of the direct users have changed, or are known for the first time.
     Groups(Arc<Groups>),
+    /// Deletion by age has paused at this time, or with `None` has resumed (see [`warren_model::clock_guard`]). It must
+    /// be the first input after a jump of the clock.
+    ExpiryPause(Option<UnixMs>),
     /// A new cluster view (the nodes and shard owners) was read from the store.
     View(Arc<ClusterView>),
     /// A connection to the given node of the cluster was established.

@@ -1,6 +1,6 @@
 //! The monotonic clock and the wall clock of a node.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use rustix::time::{ClockId, Timespec, clock_gettime};
 use warren_model::{Now, UnixMs};
@@ -16,12 +16,12 @@ pub fn boot() -> Duration {
     duration(clock_gettime(ClockId::Boottime))
 }
 
-/// The Unix time.
+/// The Unix time, or zero if the clock is set before 1970. It is read through the C library, where tests can shift it.
+#[expect(clippy::disallowed_methods, reason = "this is the source of the time that the other crates take")]
 pub fn wall() -> UnixMs {
-    UnixMs(u64::try_from(duration(clock_gettime(ClockId::Realtime)).as_millis()).unwrap_or(u64::MAX))
+    UnixMs(0).plus(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
 }
 
-/// Converts a clock reading. Negative seconds, from a wall clock set before 1970, become zero.
 fn duration(time: Timespec) -> Duration {
     Duration::new(u64::try_from(time.tv_sec).unwrap_or_default(), u32::try_from(time.tv_nsec).unwrap_or_default())
 }

@@ -50,9 +50,16 @@ pub struct Site {
     pub file_key: Secret,
     /// Whether a room may move to a node that would store an overtaking message a second time, and ignore files.
     pub has_older_nodes: bool,
+    /// The last trusted time, while deletion by age is paused after a jump of the clock.
+    pub expiry_paused_at: Option<UnixMs>,
 }
 
 impl Site {
+    /// The time at which to measure an age that deletes something, if the wall clock shows `now`.
+    pub fn expiry_time(&self, now: UnixMs) -> UnixMs {
+        self.expiry_paused_at.map_or(now, |paused_at| paused_at.min(now))
+    }
+
     /// Whether `user` is a guest of this site. Guests have addresses in a home domain, but not the rights of its users.
     pub(crate) fn is_guest(&self, user: &Jid) -> bool {
         user.as_str().starts_with(GUEST_PREFIX) && self.direct_domain.as_deref() == Some(user.domain().as_str())

@@ -30,7 +30,7 @@ pub fn refuse_join(tombstone: &Tombstone, stanza: &Stanza, site: &Site, now: Uni
     let exempt = stanza.content.has_ns(ns::FMUC)
         || site.staff.admins.contains(&user)
         || tombstone.owner_hash == Some(owner_hash(jid, *destroyed_at, &user));
-    if !joins || exempt || !tombstone.is_active(now) {
+    if !joins || exempt || !tombstone.is_active(site.expiry_time(now)) {
         return None;
     }
     let text =

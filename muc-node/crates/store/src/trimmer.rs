@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::backlog::Owed;
+use warren_model::clock_guard::TOLERANCE;
 use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::{Epoch, Retention, RoomId, Seq, Shard, UnixMs};
 
@@ -76,7 +77,8 @@ pub struct Trimmer {
 }
 
 impl Trimmer {
-    /// Starts a thread that repeatedly trims the rooms of a domain, and sleeps for `interval` between passes.
+    /// Starts a thread that repeatedly trims the rooms of a domain, and sleeps for `interval` between passes. It
+    /// measures ages at the time that `clock` returns.
     ///
     /// # Errors
     ///
@@ -85,7 +87,7 @@ impl Trimmer {
         reader: Box<dyn Reader>,
         submitter: Submitter,
         domain: String,
-        (interval, clock): (Duration, fn() -> UnixMs),
+        (interval, clock): (Duration, impl Fn() -> UnixMs + Send + 'static),
         (lookup, backlogs): (RetentionLookup, BacklogLookup),
         observer: Box<dyn TrimObserver>,
     ) -> io::Result<Self> {
@@ -94,13 +96,14 @@ impl Trimmer {
             Err(RecvTimeoutError::Timeout) => Ok(()),
             _ => Err(Stopped),
         };
+        let clock = Box::new(clock);
         let mut worker =
             Worker { reader, submitter, domain, clock, lookup, backlogs, observer, wait, stats: HashMap::new() };
         let run = move || {
             // Delay the first pass, because a newly opened store has more urgent work.
             let mut wait = interval / 5;
             while (worker.wait)(wait).and_then(|()| worker.run_pass()).is_ok() {
-                worker.observer.pass_finished(clock());
+                worker.observer.pass_finished((worker.clock)());
                 wait = interval;
             }
         };
@@ -123,7 +126,7 @@ struct Worker<W> {
     reader: Box<dyn Reader>,
     submitter: Submitter,
     domain: String,
-    clock: fn() -> UnixMs,
+    clock: Box<dyn Fn() -> UnixMs + Send>,
     lookup: RetentionLookup,
     backlogs: BacklogLookup,
     observer: Box<dyn TrimObserver>,
@@ -219,12 +222,38 @@ struct LogStats {
     keys: bool,
     /// Whether the log may have entries after position `counted`, which must be read from the store and counted.
     unread: bool,
+    misdated: Misdated,
+}
+
+/// The entries at the start of a log whose timestamps are in the future, because a clock was ahead. They are at least
+/// as old as the entry that follows them. By their own timestamps, they would keep all later entries from expiring.
+#[derive(Clone, Copy, Debug, Default)]
+struct Misdated {
+    /// The last of these entries that is known.
+    through: Seq,
+    /// The timestamp of the entry that follows them, once that has been found.
+    before: Option<UnixMs>,
+}
+
+impl Misdated {
+    fn written_by(&self, row: &RowSize) -> UnixMs {
+        self.before.filter(|_| row.seq <= self.through).map_or(row.at, |before| before.min(row.at))
+    }
 }
 
 impl Default for LogStats {
     fn default() -> Self {
         let (trimmed, counted) = (Seq(0), Seq(0));
-        Self { trimmed, counted, oldest: UnixMs(0), messages: 0, bytes: 0, keys: true, unread: true }
+        Self {
+            trimmed,
+            counted,
+            oldest: UnixMs(0),
+            messages: 0,
+            bytes: 0,
+            keys: true,
+            unread: true,
+            misdated: Misdated::default(),
+        }
     }
 }
 
@@ -279,12 +308,30 @@ impl LogStats {
             let log = LogExtent { trimmed: self.trimmed, head: (!self.unread).then_some(self.counted), total };
             *holds = Some(Holds::read(reader, summary, log, backlogs, now)?);
         }
+        if retention.max_age.is_some() {
+            step.more |= self.search_misdated(reader, room, now.plus(TOLERANCE))?;
+        }
         if self.exceeds(retention) || self.oldest < cutoff {
             let rows = reader.row_sizes(room, self.trimmed, ROWS_PER_STEP)?;
             (step.log, step.deleted) = self.select_expired(&rows, retention, holds.as_ref(), cutoff);
         }
         step.more |= self.keys || step.log > Seq(0);
         Ok(step)
+    }
+
+    /// If the oldest entry has a timestamp after `latest`, reads one page in search of the first entry that has not.
+    /// Returns whether to continue.
+    fn search_misdated(&mut self, reader: &mut dyn Reader, room: RoomId, latest: UnixMs) -> Result<bool, StoreError> {
+        let after = self.misdated.through.max(self.trimmed);
+        if self.oldest <= latest || after >= self.counted {
+            return Ok(false);
+        }
+        let rows = reader.row_sizes(room, after, COUNT_PAGE_ROWS)?;
+        let count = rows.iter().take_while(|row| row.at > latest).count();
+        let through = rows[..count].last().map_or(after, |row| row.seq);
+        self.misdated = Misdated { through, before: rows.get(count).map(|row| row.at) };
+        self.oldest = self.misdated.before.unwrap_or(self.oldest);
+        Ok(count == COUNT_PAGE_ROWS)
     }
 
     fn exceeds(&self, retention: &Retention) -> bool {
@@ -303,12 +350,12 @@ impl LogStats {
     ) -> (Seq, Deleted) {
         let (mut last, mut deleted) = (Seq(0), Deleted::default());
         for row in rows.iter().take_while(|row| row.seq <= self.counted) {
-            self.oldest = row.at;
+            self.oldest = self.misdated.written_by(row);
             let awaiting_delivery = row.undelivered
                 && row.seq.0 + MAX_UNDELIVERED_ROWS > self.counted.0
                 && retention.max_bytes.is_none_or(|max| self.bytes <= max.saturating_mul(2));
             let is_needed = awaiting_delivery || holds.is_some_and(|holds| holds.contains(row));
-            let surplus = row.at < cutoff || self.exceeds(retention) && !is_needed;
+            let surplus = self.oldest < cutoff || self.exceeds(retention) && !is_needed;
             if !surplus {
                 break;
             }

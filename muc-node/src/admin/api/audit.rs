@@ -119,6 +119,7 @@ impl<'a> Arguments<'a> {
             | Request::Site
             | Request::CheckPeer { .. }
             | Request::RotateKey
+            | Request::ConfirmClock { .. }
             | Request::Rooms
             | Request::Backup
             | Request::Reload => none,

@@ -9,7 +9,7 @@ use warren_admin::{Access, Error, ErrorKind, Replies, Reply, Request};
 use super::audit::Audit;
 use super::backup::Backups;
 use super::reads::{self, RoomListings};
-use super::{Context, Sink, accounts, pairing, peer_check, status};
+use super::{Context, Sink, accounts, confirm_clock, pairing, peer_check, status};
 use crate::admin::actions;
 
 /// The maximum number of concurrent calls in each class of [`Access`]. The classes are counted separately, so that many
@@ -83,6 +83,7 @@ impl Handlers {
             Request::Site => pairing::site(context, out).await,
             Request::CheckPeer { peer } => peer_check::run(context, peer, out).await,
             Request::RotateKey => pairing::rotate_key(context, out).await,
+            Request::ConfirmClock { time } => confirm_clock::run(context, time, out).await,
             Request::Rooms => self.room_listings.list(context, out).await,
             Request::Log { room, after, since, follow } => {
                 reads::log(context, room, after, since, None, follow, out).await

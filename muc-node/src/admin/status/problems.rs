@@ -44,6 +44,7 @@ reasons! {
     StoreAlmostFull,
     FileQuotaAlmostFull,
     NoService,
+    ClockJumped,
     ReloadFailed,
     WeakPassword,
     CertificateExpired,

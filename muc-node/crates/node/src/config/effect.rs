@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jid::BareJid;
 use warren_control::Change;
 use warren_model::{
-    Address, Body, BodySummary, Groups, Now, Object, ObjectSummary, RoomConfig, ServiceBans, Shard, WriteId,
+    Address, Body, BodySummary, Groups, Now, Object, ObjectSummary, RoomConfig, ServiceBans, Shard, UnixMs, WriteId,
 };
 use warren_room::NewRoom;
 
@@ -164,6 +164,12 @@ pub(crate) fn set_groups(node: &mut Node, groups: Arc<Groups>, now: Now) {
         Arc::make_mut(&mut node.config.site).groups = Some(groups);
         node.host.set_site(&node.config.site, now);
     }
+}
+
+/// Pauses or resumes the rooms' deletion by age.
+pub(crate) fn set_expiry_pause(node: &mut Node, paused_at: Option<UnixMs>, now: Now) {
+    Arc::make_mut(&mut node.config.site).expiry_paused_at = paused_at;
+    node.host.set_site(&node.config.site, now);
 }
 
 /// Tells the rooms when the first node of an older release has joined the cluster, or the last one has left it.

@@ -35,7 +35,7 @@ pub(crate) use calls::CallHandler;
 pub use calls::Outcome;
 pub(crate) use effect::{
     apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read, set_bans,
-    set_groups, update_older_nodes,
+    set_expiry_pause, set_groups, update_older_nodes,
 };
 pub(crate) use report::local_reports;
 pub use review::RoomReview;
@@ -223,6 +223,7 @@ impl ConfigState {
         let site = Arc::new(Site {
             groups: site.groups.clone().or_else(|| self.site.groups.clone()),
             has_older_nodes: self.site.has_older_nodes,
+            expiry_paused_at: self.site.expiry_paused_at,
             ..site
         });
         std::mem::replace(&mut self.site, site)
@@ -251,5 +252,6 @@ fn build_site(registry: &Registry, domain: &str, bans: ServiceBans, file_key: Se
         files: service.and_then(|service| service.files.clone()),
         file_key,
         has_older_nodes: false,
+        expiry_paused_at: None,
     }
 }

@@ -283,7 +283,7 @@ fn serve_or_queue(node: &mut Node, request: ListRequest, now: Now) {
 /// Serves a request from the cached room list.
 fn serve(node: &mut Node, request: ListRequest, now: Now) {
     if let Ok(service) = Jid::new(node.domain()) {
-        for room in node.service.rooms.expire_on_demand(now.wall) {
+        for room in node.service.rooms.expire_on_demand(node.config.site().expiry_time(now.wall)) {
             inbound::route(node, wake_stanza(&service, &room), now);
         }
     }

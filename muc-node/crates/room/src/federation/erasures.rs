@@ -250,7 +250,8 @@ impl PeerFeature<'_, Erasures> {
     fn expire_tasks(&mut self) {
         let now = self.now;
         if self.state.next_expiry.take_if(|at| *at <= now.mono).is_some() {
-            let is_expired = |task: &Task| now.wall.since(task.started_at) > MAX_TASK_AGE;
+            let expiry_time = self.room.info.site().expiry_time(now.wall);
+            let is_expired = |task: &Task| expiry_time.since(task.started_at) > MAX_TASK_AGE;
             for peer in self.state.retries.keys().cloned().collect::<Vec<_>>() {
                 self.update_erasures(&peer, is_expired, |task| task.give_up_on(&peer));
             }

@@ -182,8 +182,9 @@ impl Federation<'_> {
     /// Starts to read a peer's held messages if some of them can be published, or have long expired.
     pub(super) fn review_held_messages(&mut self) {
         let held = &self.room.federation.held;
+        let now = self.room.info.site().expiry_time(self.now.wall);
         let is_due = |(peer, hold): &(&BareJid, &Hold)| {
-            self.now.wall.since(hold.since) > MAX_HELD_AGE + EXPIRY_INTERVAL
+            now.since(hold.since) > MAX_HELD_AGE + EXPIRY_INTERVAL
                 || hold.domains.iter().any(|domain| self.may_release(peer, domain))
         };
         if let Some((peer, hold)) = held.holds.iter().find(is_due).filter(|_| !held.is_scanning()) {
@@ -261,8 +262,9 @@ impl Federation<'_> {
     fn release(&mut self, peer: &BareJid, found: Vec<HeldMessage>) {
         self.room.federation.held.forget_peer(peer, &mut self.room.outbox);
         let (mut remaining, mut heard) = (None, BTreeSet::new());
+        let now = self.room.info.site().expiry_time(self.now.wall);
         for held in found {
-            if self.now.wall.since(held.row.at) > MAX_HELD_AGE || self.room.federation.held.is_being_erased(&held) {
+            if now.since(held.row.at) > MAX_HELD_AGE || self.room.federation.held.is_being_erased(&held) {
                 clear(held.row, &mut self.room.outbox);
             } else if self.may_release(peer, held.author.domain().as_str()) {
                 let head = self.room.log.head();

@@ -137,8 +137,8 @@ impl Federation<'_> {
         } else {
             EMPTY_ROOM_TTL
         };
-        let expired =
-            self.room.log.head() == Seq(0) || empty_since.is_some_and(|since| since.plus(ttl) <= self.now.wall);
+        let now = self.room.info.site().expiry_time(self.now.wall);
+        let expired = self.room.log.head() == Seq(0) || empty_since.is_some_and(|since| since.plus(ttl) <= now);
         match (self.room.occupants.any_local(), empty_since) {
             _ if self.room.lifecycle.is_closed() => {}
             (true, Some(_)) => self.room.info.set_empty_since(None, &self.room.log, &mut self.room.outbox),

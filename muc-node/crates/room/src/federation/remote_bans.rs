@@ -114,7 +114,7 @@ impl<'a> Topology<'a> {
     fn remote_ban(self, user: &BareJid, now: Now) -> Option<&'a RemoteBan> {
         let policy = self.policy();
         self.state.remote_bans.0.get(user).filter(|ban| {
-            (ban.tracked || now.wall < ban.at.plus(UNTRACKED_BAN_TTL))
+            (ban.tracked || self.info.site().expiry_time(now.wall) < ban.at.plus(UNTRACKED_BAN_TTL))
                 && self.info.remote_policy(&ban.peer).kick == RemoteKick::Honour
                 && policy.is_allowed_peer(&ban.peer)
                 && (policy.is_uplink_candidate(&ban.peer) || policy.allows_downlink_from(&ban.peer))

@@ -259,6 +259,21 @@ fn both_rooms_count_about_the_same_bytes() {
 }
 
 #[test]
+fn held_message_outlives_a_jump_of_the_clock_only_while_expiry_is_paused() {
+    for is_paused in [false, true] {
+        let mut pair = Pair::occupied(correct());
+        pair.act(DOWN, |room| room.join("iago@venice.lit/x", "Iago"));
+        pair.act(DOWN, |room| room.send_message("iago@venice.lit/x", "<body>Iago speaks</body>"));
+        let room = &mut pair.rooms[UP];
+        let expiry_paused_at = is_paused.then_some(room.now.wall);
+        room.now.wall = room.now.wall.plus(Duration::from_hours(730 * 24));
+        let site = site_with(UP, peer(DOMAINS[DOWN], &["denmark.lit"]));
+        room.handle(Input::Site(Arc::new(Site { expiry_paused_at, ..site })));
+        assert_eq!(room.log_contains("Iago speaks"), is_paused);
+    }
+}
+
+#[test]
 fn held_message_is_not_published_if_its_author_is_erased_during_the_read() {
     for steps_before_answer in 1..=3 {
         let mut pair = Pair::occupied(correct());

@@ -8,6 +8,7 @@
 //! are serialised, values become visible in order, and a node that polls [`Snapshot::changed_since`] misses no change.
 //! A deletion leaves no row, so [`Snapshot::deleted_since`] reports it.
 
+pub(crate) mod clock;
 mod deletions;
 mod keys;
 mod networks;

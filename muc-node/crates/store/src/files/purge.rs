@@ -34,6 +34,11 @@ impl FileStore {
         Ok(())
     }
 
+    /// Deletes all files that have ended.
+    pub fn purge_ended(&mut self) -> Result {
+        self.purge(UnixMs(0))
+    }
+
     /// Deletes all files that have ended or expired.
     pub fn purge(&mut self, now: UnixMs) -> Result {
         while self.sweep(now)? {}

@@ -26,7 +26,7 @@ impl Sweeper {
     /// If the thread cannot be spawned.
     pub fn start(
         mut files: FileStore,
-        clock: fn() -> UnixMs,
+        clock: impl Fn() -> UnixMs + Send + 'static,
         is_responsible: impl Fn() -> bool + Send + 'static,
     ) -> io::Result<Self> {
         let (stop, stopped) = mpsc::channel();

@@ -64,6 +64,7 @@ const STEPS: &[Step] = &[
     Step::new("add the search index", super::search::TABLES),
     Step::new("add the keys of paired sites", super::accounts::PAIRING),
     Step::new("add files", super::files::TABLES).with_shims(crate::sql::files::SHIMS),
+    Step::new("record the last trusted time", crate::accounts::clock::TABLE),
 ];
 
 fn latest_schema() -> u32 {

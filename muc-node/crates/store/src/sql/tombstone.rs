@@ -15,10 +15,13 @@ pub const SHIM: Shim = Shim::Table {
 /// Stores a tombstone and prunes the other tombstones of its shard. Pruning deletes expired tombstones. It also limits
 /// the number of tombstones of rooms that their owners destroyed, keeping the newest. Only the node that owns a shard
 /// writes that shard's tombstones, so nodes never wait for each other's row locks.
+///
+/// The new tombstone may come from a clock that has jumped, so the others must have expired at the site's trusted time too.
 pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
     let Tombstone { jid, destroyed_at, alternate, owner_hash } = tombstone;
     let shard = || Value::Int(shard.0.into());
-    let expired = destroyed_at.0.saturating_sub(UnixMs(0).plus(Tombstone::LIFETIME).0);
+    let lifetime_ms = UnixMs(0).plus(Tombstone::LIFETIME).0;
+    let expired = destroyed_at.0.saturating_sub(lifetime_ms);
     vec![
         Statement::new(
             "INSERT INTO tombstone (jid, shard, destroyed_at, alternate, owner_hash) VALUES (?1, ?2, ?3, ?4, ?5) \
@@ -27,10 +30,12 @@ pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
             [jid.value(), shard(), destroyed_at.value(), alternate.value(), owner_hash.value()],
         ),
         Statement::new(
-            "DELETE FROM tombstone WHERE shard = ?1 AND (destroyed_at <= ?2 OR owner_hash IS NOT NULL AND jid NOT IN \
+            "DELETE FROM tombstone WHERE shard = ?1 AND (destroyed_at <= ?2 \
+             AND NOT EXISTS (SELECT 1 FROM site_time WHERE trusted < destroyed_at + ?4) \
+             OR owner_hash IS NOT NULL AND jid NOT IN \
              (SELECT jid FROM tombstone WHERE shard = ?1 AND owner_hash IS NOT NULL \
              ORDER BY destroyed_at DESC, jid DESC LIMIT ?3))",
-            [shard(), expired.into(), Tombstone::MAX_FROM_OWNERS_PER_SHARD.into()],
+            [shard(), expired.into(), Tombstone::MAX_FROM_OWNERS_PER_SHARD.into(), lifetime_ms.into()],
         ),
     ]
 }

@@ -151,6 +151,24 @@ fn each_limit_is_enforced_but_spares_the_subject_and_undelivered_rows() {
     store.writer.stop().unwrap();
 }
 
+#[test]
+fn entries_from_the_future_expire_with_the_entry_that_follows_them() {
+    let mut store = Store::new(Memory::new(), 1);
+    let future = NOW.plus(Duration::from_hours(730 * 24));
+    let at = |seq| match seq {
+        1 | 1500 => NOW,
+        1502 => NOW.plus(Duration::from_millis(900)),
+        _ => future,
+    };
+    write(&store, (1..=1503).map(|seq| Row::Log(LogRow { at: at(seq), ..message(seq) })));
+    let trimmer = store.trim(Retention { max_age: Some(Duration::from_millis(500)), ..UNLIMITED });
+    store.wait_for_remaining(&[1501, 1502, 1503]);
+    std::thread::sleep(Duration::from_millis(200));
+    assert_eq!(store.remaining(1), [1501, 1502, 1503]);
+    trimmer.stop();
+    store.writer.stop().unwrap();
+}
+
 /// A log of 12,000 entries, of which a peer has acknowledged 1,000. The peer itself has sent the even ones.
 fn store_with_backlog(direction: Direction, state: PeeringState) -> (Store, TempDir) {
     let dir = TempDir::new().unwrap();

@@ -168,7 +168,9 @@ impl Federation<'_> {
         // The turn never comes if the sender's retention has deleted the message.
         let config = self.room.info.site().peers.get(arrival.peer.domain().as_str());
         let configured = config.map(|config| config.backlog.max_age).unwrap_or_default();
-        if self.now.wall.since(arrival.at) > configured.max(BacklogLimits::default().max_age) {
+        if self.room.info.site().expiry_time(self.now.wall).since(arrival.at)
+            > configured.max(BacklogLimits::default().max_age)
+        {
             return false;
         }
         let Some(turn) = arrival.turn else { return true };
