@@ -24,6 +24,7 @@ mod releases;
 mod reload;
 mod restart;
 mod search;
+mod standby;
 mod start;
 mod stop;
 mod web;

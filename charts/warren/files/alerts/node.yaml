@@ -233,6 +233,13 @@ groups:
     annotations:
       summary: The compact link to a federated site was closed because of invalid data.
       runbook_url: docs/troubleshooting.md#peerprotocolerror
+  - alert: WarrenMessagesMissing
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="MessagesMissing"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: This site or a federated one lacks messages of a shared room.
+      runbook_url: docs/troubleshooting.md#messagesmissing
   - alert: WarrenPeerLagging
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PeerLagging"}) > 0
     for: 5m

@@ -46,8 +46,8 @@ pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_dis
 pub use federation::sharing::{CopyKind, copy};
 pub use federation::versioned::{self, Retry};
 pub use federation::{
-    Gap, GapDirection, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, TransferFailure, is_peer_join,
-    received_bytes, rejection,
+    Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason,
+    TransferFailure, is_peer_join, received_bytes, rejection,
 };
 pub use io::{Effect, Input, ReadId, Site};
 pub use load::{NewRoom, stored_config};

@@ -6,6 +6,8 @@
 //! Clients receive a notice from a reserved nick, which is the domain of the service. Gajim does not store a message
 //! from the room's bare JID, so its users would see the notice only if they had the room open at that moment.
 
+use std::sync::Arc;
+
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
 use warren_model::{LogKind, LogRow, UnixMs};
@@ -36,7 +38,7 @@ pub(crate) enum NoticeKind {
     Closed,
     /// The combined outages and late messages of a room with many sites.
     Sites,
-    /// Messages are missing, because another site deleted them before it could send them.
+    /// Messages are missing, or may be missing, here or on another site.
     Gap,
     /// Another site has not shown the recipient's messages, or has shown them after all.
     Unheard,
@@ -75,14 +77,27 @@ impl NoticeKind {
 
 /// Appends a notice about the room `peer` to the room log, and broadcasts it.
 pub(crate) fn post<'a>(room: &mut Room, kind: NoticeKind, peer: impl Into<Option<&'a BareJid>>, text: &str) {
+    post_with(room, kind, peer.into(), text, None);
+}
+
+/// Like [`post`], with a further child element. Returns the log entry.
+pub(crate) fn post_with(
+    room: &mut Room,
+    kind: NoticeKind,
+    peer: Option<&BareJid>,
+    text: &str,
+    extra: Option<El>,
+) -> Arc<DecodedRow> {
+    let content = extra.into_iter().fold(content(kind, peer, text), |content, child| content.with(child));
     let message = Message {
         id: Some(room.log.generate_message_id(&room.info)),
-        content: ByteBuf::from(content(kind, peer.into(), text).bytes().to_vec()),
+        content: ByteBuf::from(content.bytes().to_vec()),
         ..Message::default()
     };
     let logged = room.append(Entry::new(LogKind::Message, Payload::Message(message.clone())));
     let stanza = room.view().render_message(&logged, &message, false);
     room.broadcast(Some(logged.row.seq), stanza);
+    logged
 }
 
 /// Renders a notice that is not logged.

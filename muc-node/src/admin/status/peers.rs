@@ -9,7 +9,7 @@ use warren_egress::OutageKind;
 use warren_model::{Pairing, PeerConfig, PeeringStatus, Vouch};
 use warren_node::Node;
 use warren_node::monitor::{GapTotals, Histogram};
-use warren_room::{JoinRefusal, PeeringHealth, PeeringReason, Site};
+use warren_room::{GapDirection, GapStatus, JoinRefusal, PeeringHealth, PeeringReason, Site};
 
 use super::domains::{Domains, Outage};
 use super::problems::{Finding, Reason};
@@ -21,6 +21,8 @@ use crate::link::Link;
 const LAG_ACK_TIMEOUTS: u32 = 3;
 /// A peer's clock is reported if it differs by more than this.
 const MAX_CLOCK_OFFSET_MS: u64 = 10_000;
+/// How long a final gap is reported.
+const GAP_REPORT_PERIOD: Duration = Duration::from_hours(24);
 const PAIRED_OUTAGE_REMEDY: &str = "On the invited site, run `peer join` if it has not joined yet, and then `peer check`. \
                                     Both sites keep their messages, and exchange them after the outage.";
 const PAIRING_REMEDY: &str = "Unless the intended site is connected, run `peer invite --replace` at the hub and \
@@ -161,7 +163,19 @@ impl<'a> Tally<'a> {
         if self.worst.is_none_or(|worst| rank(&peering) > rank(&worst)) {
             self.worst = Some(peering);
         }
-        let Some((reason, is_severe)) = self.classify(&peering, lag, site) else { return };
+        let has_gap = peering.gap.is_some_and(|gap| match gap {
+            GapStatus::Pending => true,
+            GapStatus::Final(_, at) => clock::wall().since(at) < GAP_REPORT_PERIOD,
+        });
+        if has_gap {
+            self.add_problem(peering, Reason::MessagesMissing, false);
+        }
+        if let Some((reason, is_severe)) = self.classify(&peering, lag, site) {
+            self.add_problem(peering, reason, is_severe);
+        }
+    }
+
+    fn add_problem(&mut self, peering: PeeringHealth<'a>, reason: Reason, is_severe: bool) {
         self.affected
             .entry(reason)
             .and_modify(|known| {
@@ -245,6 +259,7 @@ impl<'a> Tally<'a> {
         for (reason, Affected { example, is_severe, has_others }) in affected {
             let cause = match reason {
                 Reason::PeerLagging => "the peer is slow to acknowledge messages".to_owned(),
+                Reason::MessagesMissing => describe_gap(example.gap).to_owned(),
                 _ => example.reason.to_string(),
             };
             let others = if has_others { "; other rooms are affected too" } else { "" };
@@ -254,6 +269,14 @@ impl<'a> Tally<'a> {
             sample.findings.push(finding.error_if(is_severe || shuts_out_all));
         }
         sample
+    }
+}
+
+fn describe_gap(gap: Option<GapStatus>) -> &'static str {
+    match gap {
+        Some(GapStatus::Pending) => "messages may be missing here until the first uplink candidate is reachable",
+        Some(GapStatus::Final(GapDirection::Outbound, _)) => "retention deleted messages before they reached the peer",
+        Some(GapStatus::Final(GapDirection::Inbound, _)) | None => "messages are or may be missing here",
     }
 }
 
@@ -282,6 +305,10 @@ fn remedy(reason: Reason) -> &'static str {
         Reason::PeerClockSkew => {
             "Synchronise the clocks of both sites, for example with NTP. Until then, an older subject can replace a \
              newer one."
+        }
+        Reason::MessagesMissing => {
+            "The notice in the room gives the period, and the node's log gives the cause. If the messages are needed, \
+             export them on a site that has them. The warning ends when they arrive, or else after a day."
         }
         Reason::PeerLagging => {
             "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow or HF on both sites."

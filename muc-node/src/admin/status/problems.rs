@@ -68,6 +68,7 @@ reasons! {
     PeerRejected,
     JoinRefused,
     UsersNotVouched,
+    MessagesMissing,
     PeerLagging,
     PeerClockSkew,
 }

@@ -123,6 +123,7 @@ fn peer_status(
             bytes_sent: 0,
             bytes_received: 0,
             clock_offset_ms: 0,
+            gap: None,
         };
         tally.add(peering, &site, Duration::from_mins(1));
     }
@@ -174,6 +175,7 @@ fn peer_clock_is_reported_if_it_differs_by_more_than_ten_seconds() {
             bytes_sent: 0,
             bytes_received: 0,
             clock_offset_ms,
+            gap: None,
         };
         let mut tally = Tally::new(&config);
         tally.add(peering, &Site::default(), Duration::ZERO);

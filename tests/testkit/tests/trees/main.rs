@@ -9,6 +9,7 @@
 
 mod duplex;
 mod files;
+mod gaps;
 mod link;
 mod link_timers;
 mod overtaking;

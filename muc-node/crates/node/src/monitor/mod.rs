@@ -13,7 +13,9 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Now, PeerTimers, PeeringStatus};
-use warren_room::{Effect, JoinRefusal, PeeringEvent, PeeringHealth, PeeringReason, Room, Site, received_bytes};
+use warren_room::{
+    Effect, GapCause, JoinRefusal, PeeringEvent, PeeringHealth, PeeringReason, Room, Site, received_bytes,
+};
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::Output;
 
@@ -69,6 +71,25 @@ pub struct GapTotals {
     pub gaps: u64,
     /// The number of messages in them.
     pub messages: u64,
+}
+
+/// The cause of a gap, and its remedy if there is one.
+fn gap_warning(cause: GapCause) -> String {
+    let limit = match cause {
+        GapCause::ArchiveAge => "archive.maxAge of the sending site's room or MucService",
+        GapCause::ArchiveSize => "archive.maxMessages and archive.maxBytes of the sending site's room or MucService",
+        GapCause::Backlog => "spec.backlog of the sending site's FederationPeer",
+        GapCause::Retention | GapCause::Relayed => {
+            "the archive limits of the site that deleted them, and spec.backlog of its FederationPeer"
+        }
+        GapCause::Pending => {
+            return "the standby may lack messages; they will arrive from the first uplink candidate".to_owned();
+        }
+        GapCause::Unsupplied => return "the peer may lack messages that this room has missed".to_owned(),
+        GapCause::Rebuilt => return "the peer has lost its data, perhaps with messages for this room".to_owned(),
+        GapCause::Restored => return "the peer has entries of this room that the store has lost".to_owned(),
+    };
+    format!("retention deleted messages before they reached the other site; to keep more, raise {limit}")
 }
 
 impl Monitor {
@@ -191,10 +212,12 @@ impl Monitor {
                     messages = (gap.messages > 0).then_some(gap.messages),
                     first,
                     last,
-                    "retention deleted messages before they reached the other site; raise spec.backlog of the sending \
-                     site's FederationPeer to keep more"
+                    "{}",
+                    gap_warning(gap.cause)
                 );
-                if let Some(peer) = self.peer(domain, site) {
+                if gap.cause.is_certain()
+                    && let Some(peer) = self.peer(domain, site)
+                {
                     let GapTotals { gaps, messages } = &mut peer.traffic.gaps[*direction as usize];
                     (*gaps, *messages) = (*gaps + 1, messages.saturating_add(gap.messages));
                 }

@@ -39,6 +39,7 @@ impl Refusal {
             backlog: 0,
             waiting_since: None,
             clock_offset_ms: 0,
+            gap: None,
             bytes_sent: 0,
             bytes_received: 0,
         }

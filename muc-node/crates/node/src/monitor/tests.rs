@@ -7,7 +7,7 @@ use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use warren_model::{PeerConfig, UnixMs};
-use warren_room::{Gap, GapDirection, Loss, TransferFailure};
+use warren_room::{Gap, GapCause, GapDirection, Loss, TransferFailure};
 
 use super::refusals::{MAX_REFUSALS_PER_ROOM, MAX_ROOMS};
 use super::*;
@@ -149,12 +149,13 @@ fn failed_transfers_are_logged_at_a_limited_rate() {
 fn gap_is_logged_and_counted_with_its_size_and_period() {
     let mut fixture = Fixture::new();
     let period = ("2026-03-02T12:00:05Z".parse::<UnixMs>().unwrap(), "2026-03-02T12:01:40Z".parse().unwrap());
-    for messages in [20, 7] {
-        let gap = PeeringEvent::Gap(GapDirection::Outbound, Gap { messages, period: Some(period) });
+    for (messages, cause) in [(20, GapCause::ArchiveAge), (7, GapCause::Backlog), (0, GapCause::Unsupplied)] {
+        let gap = PeeringEvent::Gap(GapDirection::Outbound, Gap { messages, period: Some(period), cause });
         fixture.observe("lobby", "elsinore@talk.denmark.lit", &gap);
     }
     let log = fixture.take_log();
-    assert_eq!(log.len(), 2);
+    assert_eq!(log.len(), 3);
+    assert!(log[0].contains("raise archive.maxAge") && log[1].contains("raise spec.backlog"), "{log:?}");
     let fields = format!(
         "room=lobby@rooms.lit peer=elsinore@talk.denmark.lit direction=\"outbound\" messages=20 first=\"{}\" last=\"{}\"",
         period.0, period.1

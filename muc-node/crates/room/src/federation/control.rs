@@ -9,6 +9,7 @@ use super::clock::ClockSignal;
 use super::early::EarlyReceipt;
 use super::erasures::EraseSignal;
 use super::files::FileSignal;
+use super::gap::Missed;
 use super::status::signal::Signal as StatusSignal;
 use super::unheard::Unheard;
 use super::versioned::Version;
@@ -35,6 +36,7 @@ pub(super) enum Control {
     Gone,
     /// The sender cannot resend all log entries that the receiver missed, because some have been deleted.
     Truncated,
+    Missed(Box<Missed>),
     Clock(ClockSignal),
     /// The sender has received the private message with this number.
     Receipt(u64),
@@ -56,6 +58,8 @@ pub(super) struct Resumed {
     pub h: Option<Box<str>>,
     /// The sequence id after which the upstream room continues sending. `None` if it starts over.
     pub p: Option<Box<str>>,
+    /// If it starts over, whether it sends all that the downstream room has missed. `None` if it cannot tell.
+    pub is_complete: Option<bool>,
 }
 
 impl Control {
@@ -68,8 +72,10 @@ impl Control {
             ("presence-session", ns::PRESENCE_SESSION) if child.attr("type")? == "truncated" => Self::Truncated,
             ("resync", ns::WARREN_FMUC) => Self::Resync,
             ("resumed", ns::WARREN_FMUC) => {
-                Self::Resumed(Resumed { session: read_session(child), h: text("h"), p: text("p") })
+                let is_complete = child.attr("complete").and_then(|value| value.parse().ok());
+                Self::Resumed(Resumed { session: read_session(child), h: text("h"), p: text("p"), is_complete })
             }
+            ("missed", ns::WARREN_FMUC) => Self::Missed(Box::new(Missed::parse(child))),
             ("backlog", ns::WARREN_FMUC) => Self::Backlog,
             ("synced", ns::WARREN_FMUC) => {
                 Self::Synced { confirmed_user: child.attr("with").and_then(|jid| Jid::new(&jid).ok()) }

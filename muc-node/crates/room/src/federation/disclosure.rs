@@ -108,6 +108,7 @@ impl Federation<'_> {
     /// connect at any time. With `announce`, the occupants are notified if a site was added.
     pub(super) fn update_disclosure(&mut self, announce: bool) {
         let sites: BTreeSet<Box<str>> = Policy::of(&self.room.info).permitted_sites().map(Box::from).collect();
+        self.room.federation.lineage.set_permitted(&sites, &self.room.log);
         let disclosure = &mut self.room.federation.disclosure;
         let has_grown = !sites.is_subset(&disclosure.sites);
         let known = std::mem::replace(&mut disclosure.sites, sites);

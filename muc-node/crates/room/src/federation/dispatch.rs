@@ -9,7 +9,7 @@ use super::control::Control;
 use super::peering::Event;
 use super::versioned::Version;
 use super::wire::{Fmuc, is_ack_only};
-use super::{Federation, GapDirection, JoinRefusal, is_join, openfire, received_bytes};
+use super::{Federation, JoinRefusal, is_join, openfire, received_bytes};
 
 impl Federation<'_> {
     /// Handles a stanza from a room on another site.
@@ -157,7 +157,8 @@ impl Federation<'_> {
             Control::Backlog => self.handle_backlog(peer, fmuc),
             Control::Synced { confirmed_user } => self.handle_synced(peer, confirmed_user.as_ref(), fmuc),
             Control::Gone => self.drive_peering(peer, Event::DownstreamEmpty),
-            Control::Truncated => self.record_gap(peer, GapDirection::Inbound, fmuc.gap.unwrap_or_default()),
+            Control::Truncated => self.handle_truncated(peer, fmuc),
+            Control::Missed(missed) => self.handle_missed(peer, missed, fmuc),
             Control::Clock(signal) => self.handle_clock(peer, *signal),
             Control::Receipt(number) => self.room.federation.receipts.confirm(peer, *number),
             Control::Announcement(announcement, version) => self.handle_announcement(peer, announcement, *version),

@@ -13,7 +13,7 @@ use super::control::Resumed;
 use super::feature::{PeerEvent, SyncStart};
 use super::peering::{Event, Peering};
 use super::wire::{self, Fmuc};
-use super::{Federation, Loss, PeeringEvent, PeeringReason, openfire, reconcile, render, seen, upstream};
+use super::{Federation, Loss, PeeringEvent, PeeringReason, openfire, reconcile, render, seen};
 use crate::feature::leave;
 use crate::io::Effect;
 use crate::payload::{Cause, Leave, Payload};
@@ -39,6 +39,7 @@ impl Federation<'_> {
         if first.is_none() && !always {
             return;
         }
+        let behind = self.time_behind();
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         peering.record_join(first.clone());
         let has_no_position = peering.row().rx_last.is_none();
@@ -50,7 +51,9 @@ impl Federation<'_> {
         let state = El::ns("s", ns::WARREN_FMUC)
             .attr("session", self.room.info.instance().to_string())
             .attr_opt("h", peering.row().rx_last.as_deref())
-            .attr("head", self.room.info.keys().encode(self.room.info.epoch(), self.room.log.head()));
+            .attr("head", self.room.info.keys().encode(self.room.info.epoch(), self.room.log.head()))
+            // Rounding up errs towards resending.
+            .attr_opt("behind", behind.map(|behind| (behind.as_secs() + 1).to_string()));
         let mut fmuc = first.as_ref().map_or_else(wire::control_element, |(user, _)| wire::user_element(user));
         if self.policy().may_be_warren(peer) {
             let mode = if self.room.info.is_replica() { "replica" } else { "primary" };
@@ -100,7 +103,6 @@ impl Federation<'_> {
     /// consists of the upstream room's occupants, the missed messages and finally the subject.
     pub(super) fn handle_resumed(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
         self.room.federation.outages.on_join_response(peer, self.now);
-        let seen = &fmuc.seen;
         let awaited = |peering: &Peering| {
             peering.direction() == Direction::Uplink
                 && matches!(peering.state(), PeeringState::Joining | PeeringState::Syncing)
@@ -122,21 +124,19 @@ impl Federation<'_> {
             Some(Some(unchanged)) => unchanged,
             None => BTreeSet::new(),
         };
+        self.check_response(peer, Some(resumed));
+        self.check_for_lost_entries(peer, resumed.h.as_deref());
         self.switch_uplink(peer);
         let mut stale = self.room.occupants.nicks_of_peer(peer);
         stale.retain(|nick| !unchanged.contains(nick));
-        let position = resumed.h.as_deref().and_then(|h| {
-            upstream::validate_peer_position(&self.room.info, &self.room.log, &self.room.federation, self.now, peer, h)
-        });
-        let acked =
-            self.room.federation.peering(peer).map(|peering| peering.row().tx_acked).filter(|_| !seen.is_empty());
-        let position = position.max(acked.map(|acked| {
-            seen::position_from_seen(&self.room.info, &self.room.log, &self.room.federation, peer, seen, acked, false)
-        }));
+        let position = self.positions(peer).for_response(resumed.h.as_deref(), &fmuc.seen);
         let now = self.now;
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         let resume_point = (resumed.session, resumed.p.as_deref());
         if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
+            if let Some(position) = position {
+                peering.rewind(position, &mut self.room.outbox);
+            }
             let sync = SyncStart { extensions: fmuc.extensions, session: resumed.session, is_replica: false, position };
             self.notify_features(PeerEvent::SyncStarted(peer, sync));
             self.handle_total(peer, fmuc.total);
@@ -152,6 +152,7 @@ impl Federation<'_> {
     /// `<resumed/>` to mark the start.
     pub(super) fn begin_plain_sync(&mut self, peer: &BareJid) {
         self.room.peer_features.status.forget_peer(peer, &mut self.room.outbox);
+        self.check_response(peer, None);
         self.switch_uplink(peer);
         let (stale, now) = (self.room.occupants.nicks_of_peer(peer), self.now);
         if let Some(peering) = self.room.federation.peering_mut(peer) {

@@ -26,6 +26,8 @@ pub(super) struct Extensions {
     pub receipts: bool,
     /// Files travel with their messages.
     pub files: bool,
+    /// Reports of gaps are relayed.
+    pub gaps: bool,
     /// The sender's time, if it takes part in measuring the clocks.
     pub time: Option<UnixMs>,
     /// Announcements have versions, and the sender's are outdated up to this one.
@@ -42,6 +44,7 @@ impl Extensions {
             duplex: flag("duplex"),
             receipts: flag("receipts"),
             files: flag("files"),
+            gaps: flag("gaps"),
             time: element.attr("t").and_then(|t| t.parse().ok()),
             versions: element.attr("versions").and_then(|floor| floor.parse().ok()),
         }
@@ -55,6 +58,7 @@ impl Extensions {
             .attr_opt("duplex", self.duplex.then_some("true"))
             .attr_opt("receipts", self.receipts.then_some("true"))
             .attr_opt("files", self.files.then_some("true"))
+            .attr_opt("gaps", self.gaps.then_some("true"))
             .attr_opt("t", self.time.map(|time| time.to_string()))
             .attr_opt("versions", self.versions.map(|floor| floor.to_string()))
     }
@@ -72,6 +76,7 @@ impl Federation<'_> {
             duplex,
             receipts: true,
             files: offers_files(self.room.info.site()),
+            gaps: true,
             time: Some(self.now.wall),
             versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),
         }

@@ -10,7 +10,7 @@ use warren_xmpp::{Stanza, ns};
 use super::peering::{Event, Surroundings};
 use super::policy::Policy;
 use super::reason::{JoinRefusal, Loss, PeeringReason};
-use super::{Federation, Gap, GapDirection, TransferFailure, is_join};
+use super::{Federation, Gap, GapDirection, GapStatus, TransferFailure, is_join};
 use crate::io::Effect;
 
 /// A snapshot of one peering.
@@ -38,6 +38,8 @@ pub struct PeeringHealth<'a> {
     pub bytes_received: u64,
     /// How far the clock of the remote room is ahead. It is 0 unless the rooms are connected and have measured it.
     pub clock_offset_ms: i64,
+    /// Set if one of the rooms lacks messages of the other.
+    pub gap: Option<GapStatus>,
 }
 
 /// An event that concerns the federation with one remote room.
@@ -47,7 +49,7 @@ pub enum PeeringEvent {
     Changed(PeeringStatus, PeeringReason),
     /// This site has refused a join of the remote room.
     JoinRefused(JoinRefusal),
-    /// Retention has deleted messages before one of the two rooms received them.
+    /// One of the two rooms lacks messages, or may lack some.
     Gap(GapDirection, Gap),
     /// This room has stopped fetching a file from the remote room.
     TransferFailed(TransferFailure),

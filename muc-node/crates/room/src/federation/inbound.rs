@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{LogKind, Now, PeeringState, Role, Seq, UnixMs};
+use warren_model::{LogKind, Now, PeeringState, Role, UnixMs};
 use warren_xmpp::{Content, MessageType, Stanza, ns};
 
 use super::early::EarlySignal;
@@ -14,7 +14,7 @@ use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, Loss, admission, nicks};
 use crate::feature::{Moderation, is_transient_message, sanitize_message, subject_only, transient};
 use crate::payload::Payload;
-use crate::state::{DecodedRow, Nick, RoomInfo, RoomLog};
+use crate::state::{DecodedRow, Nick};
 
 /// How far a peer's clock may be ahead of the local one.
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(2);
@@ -54,7 +54,7 @@ impl Federation<'_> {
     /// missed entries and had paused to wait for acknowledgements, it now continues.
     pub(super) fn handle_peer_ack(&mut self, peer: &BareJid, fmuc: &Fmuc) {
         let Some(h) = &fmuc.h else { return };
-        let Some(seq) = acked_position(&self.room.info, &self.room.log, h) else { return };
+        let Some(seq) = self.room.federation.lineage.acked_position(&self.room.info, &self.room.log, h) else { return };
         let now = self.now.mono;
         let has_advanced = self.room.federation.peering_mut(peer).is_some_and(|peering| peering.record_ack(seq, now));
         // Retention keeps the messages after the stored position. A sequenced stanza saves the peering in any case.
@@ -128,6 +128,9 @@ impl Federation<'_> {
             let rejoined = syncing && self.room.federation.peering(peer).is_some_and(Peering::has_synced_as_plain);
             let local_subject = self.room.log.subject().cloned().filter(|_| rejoined);
             self.handle_peer_subject(peer, from, stanza, fmuc, syncing);
+            if syncing {
+                self.on_caught_up(peer);
+            }
             if state == Some(PeeringState::Syncing) {
                 self.with_bulk_transfer(peer, |this| this.end_upstream_sync(peer, fmuc));
             } else if syncing && let Some(peering) = self.room.federation.peering_mut(peer) {
@@ -265,22 +268,6 @@ impl Federation<'_> {
             (None, None) => (kind == LogKind::Subject).then(Nick::default),
         }
     }
-}
-
-/// Decodes `h`, the id with which a peer acknowledges this room's log entries. Returns the log position up to which the
-/// peer has processed all entries. Returns `None` if the id belongs to another room, to a destroyed room of the same
-/// address, or to an entry that the store has lost.
-pub(super) fn acked_position(info: &RoomInfo, log: &RoomLog, h: &str) -> Option<Seq> {
-    // Some log entries, such as a nickname change, are sent as two stanzas. The id of the first stanza ends in a dash.
-    // If `h` is such an id, the peer has only half of that entry, so it acknowledges only the earlier entries.
-    let (epoch, seq) = info.keys().decode(h.trim_end_matches('-'))?;
-    // A database failover can lose the newest log entries, and new entries then reuse their positions. This node wrote
-    // every entry after `loaded_head` itself, in its current ownership epoch. So if an id names such a position with a
-    // different epoch, it refers to a lost entry.
-    if seq > log.head() || (seq > log.loaded_head() && epoch != info.epoch()) {
-        return None;
-    }
-    Some(if h.ends_with('-') { Seq(seq.0.saturating_sub(1)) } else { seq })
 }
 
 /// The time at which a peer's message was first sent. `t` is the time that a Warren peer reports, and takes precedence

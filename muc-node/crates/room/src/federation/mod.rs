@@ -26,9 +26,11 @@
 //! - `uplinks`: selection of the upstream room, and failover
 //! - `tree`: cycle detection, and occupants whose route changes
 //! - `outbound`, `inbound`, `ingest`: sending, receiving and logging entries
+//! - `position`, `lineage`: where a sync starts
+//! - `continuity`: whether the room lacks messages after a failover or a loss of data
 //! - `resync`: resending the entries that a peer has missed
 //! - `early`: messages that overtake a backlog
-//! - `gap`: reports of messages that were deleted before a peer received them
+//! - `gap`: reports of missing messages
 //! - `link`: delays and interruptions of the link to a peer's site
 //! - `render`: serialisation of entries and occupants for peers
 //! - `dispatch`: classification of incoming stanzas
@@ -68,6 +70,7 @@ mod announcements;
 mod attachments;
 mod awake;
 mod clock;
+mod continuity;
 mod control;
 pub(crate) mod conversation;
 pub(crate) mod disclosure;
@@ -83,6 +86,7 @@ mod health;
 mod held;
 mod inbound;
 mod ingest;
+mod lineage;
 mod link;
 mod maintenance;
 mod moderation;
@@ -93,6 +97,7 @@ pub(crate) mod outage;
 mod outbound;
 mod peering;
 mod policy;
+mod position;
 mod reason;
 mod recall;
 mod receipts;
@@ -140,7 +145,7 @@ pub use admission::rejection;
 pub(crate) use downstream::peer_occupant_jid;
 pub(crate) use feature::PeerFeatures;
 pub use files::TransferFailure;
-pub use gap::{Gap, GapDirection};
+pub use gap::{Gap, GapCause, GapDirection, GapStatus};
 pub use health::{PeeringEvent, PeeringHealth, is_peer_join, received_bytes};
 pub use ingest::digest;
 pub use reason::{JoinRefusal, Loss, PeeringReason};
@@ -300,6 +305,7 @@ impl<'a> Federation<'a> {
         self.room.federation.sharing.invalidate();
         self.room.peer_features.transfers.invalidate();
         self.update_disclosure(true);
+        self.review_hole();
         let lapsed: Vec<_> = self
             .room
             .federation

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
-use warren_model::{LogKind, Seq};
+use warren_model::{LogKind, Seq, UnixMs};
 use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::downstream::peer_occupant_jid;
@@ -21,6 +21,7 @@ use crate::state::{DecodedRow, Nick};
 impl Federation<'_> {
     /// Sends a new log entry to every peer that is connected and up to date, except the peer that it came from.
     pub(crate) fn federate_row(&mut self, logged: &Arc<DecodedRow>) {
+        self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
         self.room.federation.record_own_message_id(logged, &self.room.info);
         self.room.peer_features.status.on_logged(logged);
         if self.room.federation.has_peers() {
@@ -103,16 +104,20 @@ impl Federation<'_> {
     /// Adds the stanza's sequence id, its predecessor's id and an acknowledgement to `fmuc`, and records the stanza as
     /// sent. For a peer without Warren's extensions, returns `fmuc` unchanged.
     pub(super) fn add_sequence_ids(&mut self, peer: &BareJid, logged: &DecodedRow, id: &str, fmuc: El) -> El {
+        let sent_at = matches!(logged.row.kind, LogKind::Message | LogKind::Subject).then_some(logged.row.sent_at);
+        self.sequence(peer, logged.row.seq, id, sent_at, fmuc)
+    }
+
+    /// Like [`Self::add_sequence_ids`], for a stanza that an acknowledgement of the position `seq` confirms.
+    pub(super) fn sequence(&mut self, peer: &BareJid, seq: Seq, id: &str, sent_at: Option<UnixMs>, fmuc: El) -> El {
         let Some((p, h)) = self.room.federation.peering_mut(peer).and_then(|peering| peering.advance_sequence(id))
         else {
             return fmuc;
         };
-        let mut s = self.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
-        if matches!(logged.row.kind, LogKind::Message | LogKind::Subject) {
-            s = s.attr("t", logged.row.sent_at.to_string());
-        }
+        let s = self.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
+        let s = s.attr_opt("t", sent_at.map(|at| at.to_string()));
         let fmuc = fmuc.child(wire::session_element(self.room.info.instance(), Some(id))).child(s);
-        self.record_sent_to_peer(peer, logged.row.seq);
+        self.record_sent_to_peer(peer, seq);
         fmuc
     }
 
@@ -137,7 +142,7 @@ impl Federation<'_> {
             return self.room.peer_features.status.on_omitted(peer, row.seq);
         }
         if !is_federated {
-            return;
+            return self.send_gap_report(peer, logged, message);
         }
         let user = render::author_jid(&self.room.info, &self.room.occupants, logged);
         let mut fmuc = match &user {
@@ -171,13 +176,8 @@ impl Federation<'_> {
         let id = self.room.info.keys().encode(self.room.info.epoch(), self.room.log.head());
         let user =
             subject.as_ref().and_then(|logged| render::author_jid(&self.room.info, &self.room.occupants, logged));
-        let mut fmuc = wire::user_element(&user.unwrap_or_else(|| Jid::from(self.room.info.jid().clone())));
-        let head = self.room.log.head();
-        if let Some((p, h)) = self.room.federation.peering_mut(peer).and_then(|peering| peering.advance_sequence(&id)) {
-            let s = self.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
-            fmuc = fmuc.child(wire::session_element(self.room.info.instance(), Some(&id))).child(s);
-            self.record_sent_to_peer(peer, head);
-        }
+        let fmuc = wire::user_element(&user.unwrap_or_else(|| Jid::from(self.room.info.jid().clone())));
+        let fmuc = self.sequence(peer, self.room.log.head(), &id, None, fmuc);
         let current = subject.as_ref().map(|logged| (logged, &logged.payload));
         let bytes = if let Some((logged, Payload::Message(message))) = current {
             render::message(self.topology(), peer, logged, message, fmuc, true)

@@ -9,7 +9,7 @@ use warren_model::{Direction, LogKind, LogRow, Seq};
 use warren_xmpp::{El, ns};
 
 use super::peering::Peering;
-use super::{Federation, wire};
+use super::{Federation, Gap, wire};
 use crate::payload::Payload;
 use crate::state::{Catchup, DecodedRow, Target};
 
@@ -29,10 +29,12 @@ impl Federation<'_> {
         deleted: Option<DeletedBacklog>,
     ) {
         let (mark, (cursor, cursor_at)) = (self.room.outbox.mark(), catchup.cursor());
-        if let Some(peering) = self.room.federation.peering_mut(peer)
-            && let Some(gap) = peering.gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox)
-        {
-            self.report_outbound_gap(peer, gap);
+        if let Some(peering) = self.room.federation.peering_mut(peer) {
+            let counted = peering.gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox);
+            let uncounted = peering.has_untracked_gap(catchup.gaps(&page), &page).then(Gap::default);
+            if let Some(gap) = uncounted.or(counted) {
+                self.report_outbound_gap(peer, gap, cursor);
+            }
         }
         let is_first_page = catchup.rows_sent() == 0 && !catchup.is_throttled_output;
         if let Some(deleted) = deleted {
@@ -41,7 +43,10 @@ impl Federation<'_> {
         let has_more = catchup.advance(&page);
         let is_owed =
             |row: &LogRow| row.kind == LogKind::Message && !row.nick.is_empty() && row.ingress.as_ref() != Some(peer);
-        if is_first_page && (has_more || self.room.info.has_slow_link(peer) && page.iter().any(is_owed)) {
+        // For a peer that starts over, one page is no more than the join history.
+        let is_slow = self.room.info.has_slow_link(peer)
+            && !self.room.federation.peering(peer).is_some_and(Peering::is_placed_by_time);
+        if is_first_page && (has_more || is_slow && page.iter().any(is_owed)) {
             self.announce_backlog(peer);
         }
         catchup.skip_through(deleted.map_or(cursor, |deleted| deleted.last_seq));
@@ -109,7 +114,8 @@ impl Federation<'_> {
         }
         let after_list = logged.row.seq > catchup.head_at_start;
         let include_own = !after_list && self.room.federation.peering(peer).is_some_and(Peering::wants_full_archive);
-        if self.room.federation.peer_already_has(peer, logged) && !include_own {
+        let is_skipped = !after_list && self.room.federation.peering(peer).is_some_and(|it| it.skips(&logged.row));
+        if is_skipped || self.room.federation.peer_already_has(peer, logged) && !include_own {
             return;
         }
         // Do not resend old subjects to a downstream room, because it takes any subject to mean that all missed entries

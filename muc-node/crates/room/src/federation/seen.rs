@@ -1,16 +1,14 @@
 //! Tracks the origin and id of recent messages in the room log. This detects duplicates, and determines which messages
 //! a site is missing after it switches to another upstream room.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
-use jid::{BareJid, Jid};
+use jid::BareJid;
 use warren_model::query::MAX_FOREIGN_IDS;
-use warren_model::{FmucKeyRow, Now, Seq};
+use warren_model::{FmucKeyRow, LogRow, Seq, UnixMs};
 use warren_xmpp::{El, ns};
 
-use super::inbound;
 use super::state::FederationState;
-use super::topology::Topology;
 use crate::ids::{long_form, may_be_issued_by, short_form};
 use crate::state::{RoomInfo, RoomLog};
 
@@ -19,9 +17,16 @@ use crate::state::{RoomInfo, RoomLog};
 /// recipient's size limit.
 const MAX_SEEN_BYTES: usize = 16 << 10;
 
-/// What is known about a message id: the room that issued it, the digest of the message, and the message's position in
-/// this room's log.
-type Entry = (BareJid, u64, Seq);
+/// What is known about a message id.
+#[derive(Clone, Debug)]
+struct Entry {
+    /// The room that issued the id.
+    origin: BareJid,
+    digest: u64,
+    /// The message's position and time in this room's log.
+    seq: Seq,
+    at: UnixMs,
+}
 
 /// Recent message ids, each with its issuer and the message's digest.
 ///
@@ -32,19 +37,28 @@ type Entry = (BareJid, u64, Seq);
 pub(super) struct SeenMessages {
     ids: HashMap<Box<str>, Entry>,
     order: VecDeque<Box<str>>,
+    /// The set has every message after this position, except this room's own from before it was loaded.
+    forgotten_through: Seq,
 }
 
 impl SeenMessages {
     /// Adds an id, and evicts the oldest one if the set is full.
     pub(super) fn insert(&mut self, row: &FmucKeyRow) {
-        if self.ids.insert(row.id.clone(), (row.origin.clone(), row.digest, row.seq)).is_none() {
+        let entry = Entry { origin: row.origin.clone(), digest: row.digest, seq: row.seq, at: row.at };
+        if self.ids.insert(row.id.clone(), entry).is_none() {
             self.order.push_back(row.id.clone());
         }
         if self.order.len() > MAX_FOREIGN_IDS
             && let Some(oldest) = self.order.pop_front()
+            && let Some(evicted) = self.ids.remove(&oldest)
         {
-            self.ids.remove(&oldest);
+            self.omit(evicted.seq);
         }
+    }
+
+    /// Records that the set lacks the message at `seq`.
+    pub(super) fn omit(&mut self, seq: Seq) {
+        self.forgotten_through = self.forgotten_through.max(seq);
     }
 
     /// Whether any message has this id.
@@ -54,13 +68,13 @@ impl SeenMessages {
 
     /// The log position of the message with this id, or that of its turn if the message arrived early.
     pub(super) fn logged_at(&self, id: &str) -> Option<Seq> {
-        self.ids.get(id).map(|(.., seq)| *seq)
+        self.ids.get(id).map(|entry| entry.seq)
     }
 
     /// Whether the log has the message with this id, origin and digest.
     pub(super) fn contains_message(&self, id: &str, by: &BareJid, digest: u64) -> bool {
         let found = self.find(id, Some(by)).map(|(_, entry)| entry);
-        found.is_some_and(|(origin, known, _)| (origin, *known) == (by, digest))
+        found.is_some_and(|entry| entry.origin == *by && entry.digest == digest)
     }
 
     /// Returns the form of `id` that this room has stored, or `id` itself if it is not among the recent ids.
@@ -83,13 +97,28 @@ impl SeenMessages {
     fn find<'b>(&self, id: &str, issuers: impl IntoIterator<Item = &'b BareJid>) -> Option<(&str, &Entry)> {
         let get = |id: &str| self.ids.get_key_value(id).map(|(stored, entry)| (&**stored, entry));
         get(id)
-            .or_else(|| get(short_form(id)?).filter(|(_, (origin, ..))| may_be_issued_by(id, origin)))
+            .or_else(|| get(short_form(id)?).filter(|(_, entry)| may_be_issued_by(id, &entry.origin)))
             .or_else(|| issuers.into_iter().find_map(|room| get(&long_form(id, room)?)))
     }
 
-    /// The issuer, id and log position of each message, in the order of insertion.
-    fn iter(&self) -> impl DoubleEndedIterator<Item = (&BareJid, &str, Seq)> {
-        self.order.iter().filter_map(|id| self.ids.get(id).map(|(by, _, seq)| (by, &**id, *seq)))
+    /// The position of the oldest message from `origin`.
+    pub(super) fn first_from(&self, origin: &BareJid) -> Option<Seq> {
+        self.iter().find(|(_, entry)| entry.origin == *origin).map(|(_, entry)| entry.seq)
+    }
+
+    /// The position of the last message that was logged before `time`.
+    pub(super) fn last_before(&self, time: UnixMs) -> Option<Seq> {
+        self.iter().take_while(|(_, entry)| entry.at < time).last().map(|(_, entry)| entry.seq)
+    }
+
+    /// When the newest message arrived that `room`, this room, has not issued itself.
+    pub(super) fn last_arrival(&self, room: &BareJid) -> Option<UnixMs> {
+        self.iter().rfind(|(_, entry)| entry.origin != *room).map(|(_, entry)| entry.at)
+    }
+
+    /// The ids and their entries, in the order of insertion.
+    fn iter(&self) -> impl DoubleEndedIterator<Item = (&str, &Entry)> {
+        self.order.iter().filter_map(|id| Some((&**id, self.ids.get(id)?)))
     }
 }
 
@@ -105,8 +134,11 @@ pub(super) fn add_seen_ids(
     // the primary room sends them back, but logs its own moderation notices immediately. A notice can thus overtake
     // earlier messages, so a replica does not report the ids of its notices.
     let in_order = |by: &BareJid, id: &str| *by != *info.jid() || !info.is_replica() || info.keys().is_replica_id(id);
+    // The newest id from another site would also imply the messages that are missing before it.
+    let is_unbroken = |by: &BareJid| by == info.jid() || !federation.continuity.has_hole();
+    let messages = federation.seen.iter().rev().map(|(id, entry)| (&entry.origin, id));
     let (mut newest, mut bytes) = (BTreeMap::new(), 0);
-    for (by, id, _) in federation.seen.iter().rev().filter(|(by, id, _)| is_wanted(by) && in_order(by, id)) {
+    for (by, id) in messages.filter(|(by, id)| is_wanted(by) && is_unbroken(by) && in_order(by, id)) {
         let len = 64 + by.as_str().len() + id.len();
         if bytes + len <= MAX_SEEN_BYTES && !newest.contains_key(by) {
             bytes += len;
@@ -118,63 +150,86 @@ pub(super) fn add_seen_ids(
         .fold(fmuc, |fmuc, (by, id)| fmuc.child(El::ns("seen", ns::WARREN_FMUC).attr("by", by.as_str()).attr("id", id)))
 }
 
-/// The position in this room's log up to which a peer has all messages.
-///
-/// `seen` holds the id of the peer's newest message from each originating room. The peer also has all earlier messages
-/// from that room, because rooms relay messages in order.
-///
-/// If `seen` has no entry for this room, the peer is assumed to have this room's own messages up to the position
-/// `floor`. `replica` is true if the peer is a replica, which also needs its own users' messages sent back.
-pub(super) fn position_from_seen(
-    info: &RoomInfo,
-    log: &RoomLog,
-    federation: &FederationState,
-    peer: &BareJid,
-    seen: &BTreeMap<BareJid, Box<str>>,
-    floor: Seq,
-    replica: bool,
-) -> Seq {
-    let position_of = |id: &str, by: &BareJid| federation.seen.find(id, Some(by)).map(|(_, (.., seq))| *seq);
-    // Most of this room's ids encode their log position, but those that it issued as a replica do not. Look the id up
-    // first, and decode it only if that fails.
-    let own = seen
-        .get(info.jid())
-        .and_then(|id| position_of(id, info.jid()).or_else(|| inbound::acked_position(info, log, id)))
-        .unwrap_or(floor);
-    let is_missing = |(by, _, seq): &(&BareJid, &str, Seq)| match seen.get(*by) {
-        // If this room does not know the peer's newest id, the peer is ahead and lacks nothing from that origin.
-        Some(newest) if **by != *info.jid() => position_of(newest, by).is_some_and(|known| *seq > known),
-        None if *by == peer && !replica => false,
-        _ => *seq > own,
-    };
-    let first = federation.seen.iter().find(is_missing).map_or(log.head(), |(.., seq)| Seq(seq.0.saturating_sub(1)));
-    // `own` is the position up to which the peer has the messages that originated in this room. `first` considers only
-    // the recent ids in memory. If those start after `own`, the peer may also lack older messages, so return no
-    // position later than `own`.
-    let covers_own = federation.seen.iter().find(|(by, ..)| **by == *info.jid()).is_some_and(|(.., seq)| seq <= own);
-    if covers_own { first } else { first.min(own) }
+/// A peer's `<seen/>` elements, matched against this room's log. The peer has the newest message that it names from
+/// each originating room, and all earlier ones from that room.
+pub(super) struct Claims<'a> {
+    messages: &'a SeenMessages,
+    log: &'a RoomLog,
+    room: &'a BareJid,
+    peer: &'a BareJid,
+    /// Whether the peer's own messages must be sent back to it.
+    needs_own: bool,
+    /// The position of each named message. It is `None` if this room does not have that message, or has forgotten it.
+    newest: BTreeMap<&'a BareJid, Option<Seq>>,
 }
 
-/// The earliest log position from which messages may be sent to a peer, or `None` if the peer's site is new to this
-/// room.
-///
-/// A site may receive all messages since it first took part in this room, directly or through another peer. It may also
-/// receive the history that any joining client gets. `user` is one of that site's users. If that user is already an
-/// occupant through another peer, the site has taken part since that user's join.
-pub(super) fn participation_start(
-    topology: Topology<'_>,
-    log: &RoomLog,
-    now: Now,
-    peer: &BareJid,
-    user: Option<&Jid>,
-) -> Option<Seq> {
-    let acked = topology.state.peering(peer).map(|peering| peering.row().tx_acked);
-    let first_message = topology.state.seen.iter().find(|(by, ..)| *by == peer).map(|(.., seq)| seq);
-    let user = user.filter(|user| topology.policy().may_vouch(peer, user));
-    let known = user.and_then(|user| topology.occupant_via_other_peer(peer, user));
-    let user_joined = known.map(|occupant| occupant.first_join_seq);
-    let since = acked.into_iter().chain(first_message).chain(user_joined).min()?;
-    Some(since.min(log.position_before_history(topology.info, now)))
+impl<'a> Claims<'a> {
+    pub(super) fn new(
+        info: &'a RoomInfo,
+        log: &'a RoomLog,
+        federation: &'a FederationState,
+        peer: &'a BareJid,
+        seen: &'a BTreeMap<BareJid, Box<str>>,
+        needs_own: bool,
+    ) -> Self {
+        let locate = |by: &BareJid, id: &str| match federation.seen.find(id, Some(by)) {
+            Some((_, entry)) => Some(entry.seq),
+            // This room's own ids encode their position, unless it issued them as a replica.
+            None if by == info.jid() => federation.lineage.acked_position(info, log, id),
+            None => None,
+        };
+        let newest = seen.iter().map(|(by, id)| (by, locate(by, id))).collect();
+        Self { messages: &federation.seen, log, room: info.jid(), peer, needs_own, newest }
+    }
+
+    /// Drops the claims that name a message which this room does not have.
+    pub(super) fn only_known(mut self) -> Self {
+        self.newest.retain(|_, seq| seq.is_some());
+        self
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.newest.is_empty()
+    }
+
+    /// The position of the newest named message that the peer has received from another room.
+    pub(super) fn newest_known(&self) -> Option<Seq> {
+        self.newest.iter().filter(|(by, _)| **by != self.peer).filter_map(|(_, seq)| *seq).max()
+    }
+
+    /// The position up to which the peer has all messages. Where the claims say nothing, it is assumed to have those up
+    /// to `base`.
+    pub(super) fn position(&self, base: Seq) -> Seq {
+        if self.is_empty() {
+            return base;
+        }
+        // An unknown id is newer than this room's messages from its origin only if the peer has one of those. Otherwise
+        // it may just as well be older than all of them.
+        let mut overtaken = BTreeSet::new();
+        let first_missing =
+            self.messages.iter().map(|(_, entry)| entry).find(|entry| match self.newest.get(&entry.origin) {
+                _ if entry.origin == *self.peer && !self.needs_own => false,
+                Some(Some(newest)) => entry.seq > *newest,
+                Some(None) if entry.seq <= base && entry.origin != *self.room => {
+                    overtaken.insert(&entry.origin);
+                    false
+                }
+                _ => entry.seq > base && !overtaken.contains(&entry.origin),
+            });
+        let position = first_missing.map_or(self.log.head(), |entry| Seq(entry.seq.0.saturating_sub(1)));
+        let certain = self.implied_position(base);
+        let is_covered = self.messages.forgotten_through.max(self.log.loaded_head()) <= certain;
+        if is_covered { position } else { position.min(certain) }
+    }
+
+    /// The position up to which the peer also has the messages whose ids are not in memory. A peer that has a message
+    /// of this room has everything that this room logged before it.
+    fn implied_position(&self, base: Seq) -> Seq {
+        let Some(own) = self.newest.get(self.room).copied().flatten() else { return base };
+        let is_missing =
+            |row: &LogRow| row.ingress.is_none() && !row.nick.is_empty() && own < row.seq && row.seq <= base;
+        if self.log.history().iter().any(|logged| is_missing(&logged.row)) { own } else { own.max(base) }
+    }
 }
 
 #[cfg(test)]

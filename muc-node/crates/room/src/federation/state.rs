@@ -12,11 +12,14 @@ use warren_model::{
 };
 use warren_xmpp::{El, ns};
 
+use super::continuity::Continuity;
 use super::conversation::Conversation;
 use super::disclosure::Disclosure;
 use super::early::Overtaking;
+use super::gap::GapStatus;
 use super::health::PeeringHealth;
 use super::held::HeldMessages;
+use super::lineage::Lineage;
 use super::outage::Outages;
 use super::peering::{Gaps, Peering};
 use super::policy::Policy;
@@ -37,6 +40,8 @@ pub(crate) struct FederationState {
     peerings: BTreeMap<BareJid, Peering>,
     /// The ids of recently logged messages, for deduplication.
     pub(super) seen: SeenMessages,
+    pub(super) lineage: Lineage,
+    pub(super) continuity: Continuity,
     /// The messages that this room, as a replica, has sent to its primary and that await confirmation.
     pub(super) replica: ReplicaQueue,
     pub(super) early: Overtaking,
@@ -62,6 +67,8 @@ impl FederationState {
         let peerings = peerings.into_iter().map(|row| (row.peer.clone(), Peering::from_row(row, now))).collect();
         let mut state = Self {
             peerings,
+            lineage: Lineage::from_records(records),
+            continuity: Continuity::from_records(records),
             replica: ReplicaQueue::restore(records),
             early: Overtaking::restore(records),
             outages: Outages::restore(records, now),
@@ -120,7 +127,11 @@ impl FederationState {
 
     /// The health of each peering of the local room `room`.
     pub(crate) fn health<'a>(&'a self, room: &'a BareJid) -> impl Iterator<Item = PeeringHealth<'a>> {
-        self.peerings.values().map(move |peering| peering.health(room))
+        self.peerings().map(move |(peer, peering)| {
+            let health = peering.health(room);
+            let pending = self.continuity.awaits_messages_missed_by(peer).then_some(GapStatus::Pending);
+            PeeringHealth { gap: pending.or(health.gap), ..health }
+        })
     }
 
     /// The addresses of the peer rooms.
@@ -238,8 +249,10 @@ impl FederationState {
     pub(super) fn record_own_message_id(&mut self, logged: &DecodedRow, info: &RoomInfo) {
         if let Payload::Message(message) = &logged.payload
             && message.origin.is_none()
-            && self.has_peers()
         {
+            if !self.has_peers() {
+                return self.seen.omit(logged.row.seq);
+            }
             let (id, row) = (info.id_of(&logged.row), &logged.row);
             self.seen.insert(&FmucKeyRow { origin: info.jid().clone(), id, digest: 0, seq: row.seq, at: row.at });
         }

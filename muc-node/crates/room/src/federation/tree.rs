@@ -7,7 +7,7 @@ use warren_xmpp::{El, PresenceType, Stanza, ns};
 
 use super::announcements::Announcement;
 use super::wire::{self, Fmuc};
-use super::{Federation, PeeringReason, inbound, is_join};
+use super::{Federation, PeeringReason, is_join};
 use crate::payload::Cause;
 
 impl Federation<'_> {
@@ -95,7 +95,8 @@ impl Federation<'_> {
         // The user is already an occupant here by another route. Reassign the user to `peer` only if `peer` knew of
         // that join when it sent this presence. Otherwise the presence may be outdated.
         // Only the presence's own acknowledgement shows that, because a separate one may have overtaken it.
-        let acked = fmuc.h.as_deref().and_then(|h| inbound::acked_position(&self.room.info, &self.room.log, h));
+        let lineage = &self.room.federation.lineage;
+        let acked = fmuc.h.as_deref().and_then(|h| lineage.acked_position(&self.room.info, &self.room.log, h));
         let informed = fmuc.id.is_none() || acked >= Some(join_seq);
         let moves = informed
             && is_join(stanza)

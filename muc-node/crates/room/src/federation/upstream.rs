@@ -2,25 +2,23 @@
 //! node.
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_model::{Direction, Flavour, Now, PeeringState, Seq};
+use warren_model::{Direction, Flavour, PeeringState};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, Stanza, ns};
 
 use super::announcements::Announcement;
 use super::feature::{PeerEvent, SyncStart, send_control_as};
 use super::peering::{Event, JoinRequest, Peering};
+use super::position::Start;
 use super::reconcile::{self, OccupantDiff};
-use super::state::FederationState;
 use super::throttle::{self, DeferredResponse};
 use super::topology::Topology;
 use super::wire::{self, Fmuc, Privileges};
-use super::{Federation, JoinRefusal, Loss, admission, inbound, seen};
+use super::{Federation, JoinRefusal, Loss, admission, seen};
 use crate::notice;
 use crate::payload::HistoryLimits;
-use crate::state::{RoomInfo, RoomLog, RoomView, Target};
-
-/// The maximum number of log entries sent to a peer that requests the whole archive. The newest ones are sent.
-const MAX_FULL_ARCHIVE_ENTRIES: u64 = 50_000;
+use crate::room::Room;
+use crate::state::Target;
 
 impl Federation<'_> {
     /// Handles a downstream room's join, which starts a peering or resumes it after an outage. `joining_user` is the
@@ -62,12 +60,16 @@ impl Federation<'_> {
         if !self.reserve_peering_slot(peer) {
             return self.reject_peer(peer, JoinRefusal::TooManyPeerings);
         }
-        let (join, position) =
-            build_join_request(self.room.view(), self.topology(), peer, joining_user.map(|(user, _)| user), fmuc);
+        let start = self.positions(peer).for_join(fmuc, joining_user.map(|(user, _)| user));
+        let position = start.position;
+        let join = self.build_join_request(peer, fmuc, start);
         let (head, now) = (self.room.log.head(), self.now);
         let (flavour, wants_full_archive, h) = (join.flavour, join.wants_full_archive, join.h.clone());
         let fresh = || Peering::new(peer, Direction::Downlink, flavour, head, now);
         let peering = self.room.federation.peering_or_insert(peer, fresh);
+        if let Some(position) = position {
+            peering.rewind(position, &mut self.room.outbox);
+        }
         let rx_last = peering.accept_join(join, now);
         let warren = peering.is_warren();
         let extensions = fmuc.extensions;
@@ -90,10 +92,12 @@ impl Federation<'_> {
             let resumed = El::ns("resumed", ns::WARREN_FMUC)
                 .attr("session", self.room.info.instance().to_string())
                 .attr_opt("h", rx_last.as_deref())
-                .attr_opt("p", h);
+                .attr_opt("p", h)
+                .attr_opt("complete", start.is_complete.map(|is_complete| is_complete.to_string()));
             self.send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
         }
         self.compare_clocks(peer, extensions.time);
+        self.check_for_lost_entries(peer, fmuc.h.as_deref());
         // XEP-0289 listing 4: the existing occupants come first and the joining user last, as in a local join.
         for nick in nicks {
             self.announce_occupant(peer, &nick, false);
@@ -129,6 +133,21 @@ impl Federation<'_> {
         }
         self.send_subject_to_peer(peer);
         self.start_early_copies(peer);
+    }
+
+    fn build_join_request(&self, peer: &BareJid, fmuc: &Fmuc, start: Start) -> JoinRequest {
+        let Room { info, log, occupants, .. } = &*self.room;
+        JoinRequest {
+            flavour: if fmuc.peering { Flavour::Warren } else { self.topology().plain_flavour(peer) },
+            replica: fmuc.replica,
+            always: fmuc.always,
+            wants_full_archive: self.positions(peer).grants_full_archive(fmuc),
+            session: fmuc.session,
+            h: fmuc.h.clone().filter(|_| start.continues),
+            position: start.position.unwrap_or_else(|| log.position_before_history(info, self.now)),
+            skip_before: start.skip_before,
+            stale: occupants.nicks_of_peer(peer),
+        }
     }
 
     /// Starts the response to a Warren peer's join with `<resumed/>` and this room's chain of upstream rooms.
@@ -275,65 +294,4 @@ fn peer_rejection_reason(topology: Topology<'_>, peer: &BareJid, fmuc: &Fmuc) ->
     }
     let is_for_replicas = topology.info.is_replica() && !fmuc.replica;
     is_for_replicas.then_some(JoinRefusal::ReplicasOnly)
-}
-
-/// Builds a [`JoinRequest`] from a downstream room's join. Also returns the log position up to which the peer has this
-/// room's entries, whether it received them directly or through other rooms. The position is `None` if the peer is new.
-fn build_join_request(
-    view: RoomView<'_>,
-    topology: Topology<'_>,
-    peer: &BareJid,
-    user: Option<&Jid>,
-    fmuc: &Fmuc,
-) -> (JoinRequest, Option<Seq>) {
-    let h = fmuc.h.as_deref().and_then(|h| {
-        Some((validate_peer_position(view.info, view.log, topology.state, view.now, peer, h)?, Box::<str>::from(h)))
-    });
-    let wants_full_archive = fmuc.wants_full_archive
-        && topology.policy().shares_archive(peer)
-        && !view.info.config().archive_disabled
-        && !view.info.has_slow_link(peer);
-    let seen = if wants_full_archive {
-        Some(Seq(view.log.head().0.saturating_sub(MAX_FULL_ARCHIVE_ENTRIES)))
-    } else {
-        seen::participation_start(topology, view.log, view.now, peer, user).filter(|_| !fmuc.seen.is_empty())
-    };
-    let seen = seen.map(|since| {
-        since.max(seen::position_from_seen(view.info, view.log, topology.state, peer, &fmuc.seen, since, fmuc.replica))
-    });
-    let mut position = h.as_ref().map(|(seq, _)| *seq).max(seen);
-    if topology.state.conversation.is_some() {
-        // The join history would omit some of the messages that were written before the first connection.
-        position.get_or_insert(Seq(0));
-    }
-    let join = JoinRequest {
-        flavour: if fmuc.peering { Flavour::Warren } else { topology.plain_flavour(peer) },
-        replica: fmuc.replica,
-        always: fmuc.always,
-        wants_full_archive,
-        session: fmuc.session,
-        h: h.map(|(_, h)| h),
-        position: position.unwrap_or_else(|| view.log.position_before_history(view.info, view.now)),
-        stale: view.occupants.nicks_of_peer(peer),
-    };
-    (join, position)
-}
-
-/// Decodes `h`, the last id that a peer claims to have received, into a log position. Returns `None` if the claim is
-/// not accepted, in which case the peer is treated as new.
-///
-/// The peer is sent all entries after that position, so a peer could read old messages by claiming an early one. The
-/// claim is therefore accepted in only two cases: the position is at or after the peer's last acknowledgement, or it
-/// lies within the history that any joining client receives.
-pub(super) fn validate_peer_position(
-    info: &RoomInfo,
-    log: &RoomLog,
-    federation: &FederationState,
-    now: Now,
-    peer: &BareJid,
-    h: &str,
-) -> Option<Seq> {
-    let seq = inbound::acked_position(info, log, h)?;
-    let is_entitled = federation.peering(peer).is_some_and(|peering| seq >= peering.row().tx_acked);
-    (is_entitled || seq >= log.position_before_history(info, now)).then_some(seq)
 }

@@ -4,6 +4,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourcePart};
 use warren_model::files::FileId;
@@ -37,6 +38,8 @@ pub(super) struct Fmuc {
     pub proof: Proof,
     /// For each originating room, the stanza-id of the newest message that the sender has from it.
     pub seen: BTreeMap<BareJid, Box<str>>,
+    /// In a join: the sender has the messages from upstream that are older than this.
+    pub behind: Option<Duration>,
     /// When the originating room received the message.
     pub t: Option<UnixMs>,
     /// Identifies the current lifetime of the sending room. It changes if that room is destroyed and created again.
@@ -132,6 +135,7 @@ impl Fmuc {
                 ("s", ns::WARREN_FMUC) => {
                     parsed.p = text("p");
                     parsed.h = text("h");
+                    parsed.behind = child.attr("behind").and_then(|secs| secs.parse().ok()).map(Duration::from_secs);
                     parsed.proof = Proof::read(&child);
                     parsed.t = child.attr("t").and_then(|t| t.parse().ok());
                     parsed.session = read_session(&child).or(parsed.session);

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_model::{LogKind, RoomConfig, Seq};
-use warren_room::{Effect, GapDirection, Input, PeeringEvent};
+use warren_model::{History, LogKind, Retention, RoomConfig, Seq};
+use warren_room::{Effect, GapCause, GapDirection, Input, PeeringEvent};
 
 use crate::harness::{Effects, RoomHarness, incoming, peer, site};
 
@@ -40,8 +40,12 @@ fn sequence_id(stanza: &str) -> String {
 /// A room whose peer has missed a join and then `count` messages, one each second. Returns the peer's position, and the
 /// position of each message.
 fn room_with_backlog(count: usize) -> (RoomHarness, String, Vec<Seq>) {
+    configured_room_with_backlog(RoomConfig::default(), count)
+}
+
+fn configured_room_with_backlog(config: RoomConfig, count: usize) -> (RoomHarness, String, Vec<Seq>) {
     let site = site("rooms.lit", [peer("talk.denmark.lit", &["denmark.lit"])]);
-    let mut harness = RoomHarness::new(ROOM, RoomConfig::default(), site);
+    let mut harness = RoomHarness::new(ROOM, config, site);
     let position = last_sequence_id(&harness.stanza(&join(None)));
     harness.join("romeo@montague.lit/a", "Romeo");
     let send = |_| {
@@ -81,6 +85,52 @@ fn deleted_messages_are_reported_once_with_their_number_and_period() {
     harness.skip_to(harness.now.mono + Duration::from_mins(2));
     let again = harness.stanza(&join(Some(&position)));
     assert_eq!((count_sent(&again, "messages='3'"), reported(&again)), (1, vec![]), "only the peer is told again");
+}
+
+#[test]
+fn gap_names_the_limit_that_caused_it() {
+    let retention = Retention { max_age: Some(Duration::from_hours(1)), ..Retention::default() };
+    for (wait_secs, has_left, expected) in [
+        (0, false, GapCause::Backlog),
+        (0, true, GapCause::ArchiveSize),
+        (3598, false, GapCause::Retention),
+        (3600, false, GapCause::ArchiveAge),
+    ] {
+        let (mut harness, position, messages) =
+            configured_room_with_backlog(RoomConfig { retention, ..RoomConfig::default() }, 5);
+        if has_left {
+            harness.stanza(&control("<gone xmlns='urn:warren:fmuc:0'/>"));
+        }
+        harness.skip_to(harness.now.mono + Duration::from_secs(wait_secs));
+        harness.trim_log(messages[4]);
+        let effects = harness.stanza(&join(Some(&position)));
+        let cause = effects.iter().find_map(|effect| match effect {
+            Effect::Peering(_, PeeringEvent::Gap(_, gap)) => Some(gap.cause),
+            _ => None,
+        });
+        assert_eq!(cause, Some(expected));
+    }
+}
+
+#[test]
+fn site_that_claims_to_be_behind_gets_only_what_it_could_have_received() {
+    let history = |max_messages| History { max_messages, max_age: None };
+    let permitted = || site("rooms.lit", [peer("talk.denmark.lit", &["denmark.lit"])]);
+    for (max_messages, archive_disabled, expected) in [(2, false, 5), (2, true, 2), (0, false, 0)] {
+        let config = RoomConfig { history: history(max_messages), archive_disabled, ..RoomConfig::default() };
+        let mut harness = RoomHarness::new(ROOM, config, permitted());
+        harness.join("romeo@montague.lit/a", "Romeo");
+        for (site, text) in [(permitted(), "early"), (site("rooms.lit", []), "private"), (permitted(), "soft")] {
+            harness.handle(Input::Site(Arc::new(site)));
+            for _ in 0..5 {
+                harness.send_message("romeo@montague.lit/a", &format!("<body>{text}</body>"));
+            }
+        }
+        harness.restart();
+        let effects = harness.stanza(&join(None).replace(" session=", " behind='1000000' session="));
+        assert_eq!((count_sent(&effects, "<body>"), count_sent(&effects, "<body>soft")), (expected, expected));
+        assert_eq!(count_sent(&effects, "complete='false'"), 1);
+    }
 }
 
 #[test]

@@ -144,7 +144,10 @@ impl Federation<'_> {
                 return self.send_whole_message(peer, &moved, message, true, None);
             }
             Some(_) => {}
-            None => self.report_outbound_gap(peer, Gap { messages: 1, period: None }),
+            None => {
+                let gap = Gap { messages: 1, ..Gap::default() };
+                self.report_outbound_gap(peer, gap, Seq(logged.row.seq.0.saturating_sub(1)));
+            }
         }
         self.room.peer_features.status.on_omitted(peer, logged.row.seq);
         if self.may_have_early_copy(peer, turn.seq) || self.gets_copies_in_sequence(peer) {

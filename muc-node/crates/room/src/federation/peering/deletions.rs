@@ -44,6 +44,7 @@ impl Deletions {
         Some(Gap {
             messages: deleted.messages.saturating_sub(counted + self.count_owed(first_seq, cursor)).max(1),
             period: Some((first_at.min(deleted.last_at), deleted.last_at)),
+            ..Gap::default()
         })
     }
 

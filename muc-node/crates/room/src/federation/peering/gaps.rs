@@ -1,15 +1,17 @@
 //! Collects the gaps of one peering for their notices. A repeated report counts once, and gaps that follow each other
 //! closely share a notice. The state is stored with the room, so both also hold across a restart.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::backlog::DeletedBacklog;
 use warren_model::{LogRow, Seq, UnixMs};
 
 use super::Peering;
 use super::deletions::Deletions;
-use crate::federation::gap::{Gap, GapDirection};
+use crate::federation::gap::{Gap, GapDirection, GapStatus, MAX_UNREACHED_ROOMS, Missed};
 use crate::federation::records::Record;
 use crate::state::Outbox;
 
@@ -24,6 +26,16 @@ pub(in crate::federation) struct Gaps {
     /// Indexed by [`GapDirection`].
     directions: [Reports; 2],
     deletions: Deletions,
+    /// The gaps that the peer has reported for `unreached`, which are rooms behind it.
+    #[serde(default)]
+    elsewhere: Reports,
+    #[serde(default)]
+    unreached: BTreeSet<BareJid>,
+    /// The store has kept no record of the deletions up to this position, because the peer seemed not to need them.
+    #[serde(default)]
+    untracked_through: Seq,
+    #[serde(default)]
+    latest: Option<(GapDirection, UnixMs)>,
 }
 
 impl Record for Gaps {
@@ -54,7 +66,7 @@ impl Reports {
             Some((known, known_last)) if known < gap.messages => {
                 self.recent.truncate(start);
                 let since = if known_last < last { known_last } else { first };
-                Gap { messages: gap.messages - known, period: Some((since, last)) }
+                Gap { messages: gap.messages - known, period: Some((since, last)), ..gap }
             }
             Some((_, known_last)) if last <= known_last => return None,
             _ => gap,
@@ -65,13 +77,23 @@ impl Reports {
         self.recent.push(gap);
         Some(new)
     }
+
+    fn add_pending(&mut self, gap: Gap) {
+        self.pending = Some(self.pending.map_or(gap, |pending| pending.merge(gap)));
+    }
+
+    fn take_due(&mut self, now: Duration) -> Option<Gap> {
+        let gap = self.pending.take_if(|_| self.next_notice <= now)?;
+        self.next_notice = now.saturating_add(NOTICE_INTERVAL);
+        Some(gap)
+    }
 }
 
 impl Peering {
     /// Restores the stored gaps. Their pending notices are due at once.
     pub(in crate::federation) fn restore_gaps(&mut self, gaps: Gaps, now: Duration) {
         self.gaps = gaps;
-        for reports in &mut self.gaps.directions {
+        for reports in self.gaps.directions.iter_mut().chain([&mut self.gaps.elsewhere]) {
             reports.next_notice = now;
         }
     }
@@ -88,8 +110,47 @@ impl Peering {
         let Some(new) = reports.new_part(gap) else { return };
         // Repetitions are detected first, because the period identifies a report even if the peer's clock is wrong.
         let new = if direction == GapDirection::Inbound { new.plausible(outbox.now()) } else { new };
-        reports.pending = Some(reports.pending.map_or(new, |pending| pending.merge(new)));
+        reports.add_pending(new);
         self.gaps.save(&self.row.peer, outbox);
+    }
+
+    /// Records the peer's report that messages will not reach other rooms.
+    pub(in crate::federation) fn record_unreached(&mut self, missed: Missed, outbox: &mut Outbox) {
+        let Gaps { elsewhere, unreached, .. } = &mut self.gaps;
+        unreached.extend(missed.unreached.into_iter().take(MAX_UNREACHED_ROOMS.saturating_sub(unreached.len())));
+        elsewhere.add_pending(missed.gap);
+        self.gaps.save(&self.row.peer, outbox);
+    }
+
+    /// Records that a final gap has just been announced.
+    pub(in crate::federation) fn record_final_gap(&mut self, direction: GapDirection, outbox: &mut Outbox) {
+        self.gaps.latest = Some((direction, outbox.now().wall));
+        self.gaps.save(&self.row.peer, outbox);
+    }
+
+    pub(super) fn gap_status(&self) -> Option<GapStatus> {
+        self.gaps.latest.map(|(direction, at)| GapStatus::Final(direction, at))
+    }
+
+    /// Lets the peer's position move back to `position`, for example after it was restored. Retention may have deleted
+    /// entries since then without recording that.
+    pub(in crate::federation) fn rewind(&mut self, position: Seq, outbox: &mut Outbox) {
+        if position < self.row.tx_acked {
+            self.gaps.untracked_through = self.gaps.untracked_through.max(self.row.tx_acked);
+            self.row.tx_acked = position;
+            self.gaps.save(&self.row.peer, outbox);
+        }
+    }
+
+    /// Whether the peer needed deleted entries that are not in the store's record. `missing` are the ranges that `page`
+    /// lacks, each given by the positions just before and just after it.
+    pub(in crate::federation) fn has_untracked_gap(
+        &self,
+        mut missing: impl Iterator<Item = (Seq, Seq)>,
+        page: &[LogRow],
+    ) -> bool {
+        let is_skipped = |seq| page.iter().any(|row| row.seq == seq && self.skips(row));
+        missing.any(|(after, before)| after < self.gaps.untracked_through && !is_skipped(before))
     }
 
     /// Records a page that the catch-up has read after `cursor`. Returns the gap that precedes the page, if any.
@@ -130,7 +191,8 @@ impl Peering {
 
     /// When the next notice is due.
     pub(super) fn gap_deadline(&self) -> Option<Duration> {
-        self.gaps.directions.iter().filter(|reports| reports.pending.is_some()).map(|reports| reports.next_notice).min()
+        let all = self.gaps.directions.iter().chain([&self.gaps.elsewhere]);
+        all.filter(|reports| reports.pending.is_some()).map(|reports| reports.next_notice).min()
     }
 
     /// Takes the gap whose notice is due at `now`.
@@ -140,10 +202,20 @@ impl Peering {
         now: Duration,
         outbox: &mut Outbox,
     ) -> Option<Gap> {
-        let reports = &mut self.gaps.directions[direction as usize];
-        let gap = reports.pending.take_if(|_| reports.next_notice <= now)?;
-        reports.next_notice = now.saturating_add(NOTICE_INTERVAL);
+        let gap = self.gaps.directions[direction as usize].take_due(now)?;
         self.gaps.save(&self.row.peer, outbox);
         Some(gap)
+    }
+
+    /// Takes the peer's reports about other rooms, if their notice is due at `now`.
+    pub(in crate::federation) fn take_due_unreached(&mut self, now: Duration, outbox: &mut Outbox) -> Option<Missed> {
+        let mut gap = self.gaps.elsewhere.take_due(now)?;
+        let unreached = std::mem::take(&mut self.gaps.unreached);
+        if unreached.len() > 1 {
+            // The sum would count a message once for each room.
+            gap.messages = 0;
+        }
+        self.gaps.save(&self.row.peer, outbox);
+        Some(Missed { gap, unreached })
     }
 }

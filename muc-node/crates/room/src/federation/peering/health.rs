@@ -164,6 +164,7 @@ impl Peering {
             bytes_sent,
             bytes_received,
             clock_offset_ms: if self.row.state == PeeringState::Up { self.clock.offset_ms() } else { 0 },
+            gap: self.gap_status(),
         }
     }
 

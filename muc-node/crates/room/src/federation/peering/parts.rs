@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::Jid;
 use warren_model::gcra::{Expiring, Gcra};
-use warren_model::{RoomInstance, Seq};
+use warren_model::{RoomInstance, Seq, UnixMs};
 
 use super::duplex::Backlog;
 use super::event::PeeringContext;
@@ -99,6 +99,8 @@ pub(super) struct SendState {
     /// The last position in this room's log that the peer is known to have. After an outage, entries are resent from
     /// the next position.
     pub resync_after: Seq,
+    /// The peer has the entries that were logged before this time, so the current catch-up omits them.
+    pub skip_before: Option<UnixMs>,
     /// When to check whether the catch-up to a peer without Warren's extensions may send its next page.
     pub next_page_at: Option<Duration>,
     /// A response to the peer's join that the rate limit on large transfers has postponed, and the time at which to
@@ -190,7 +192,8 @@ pub(super) struct RosterSync {
     pub occupant_query_head: Option<Seq>,
 }
 
-/// The options that a downstream peer requested in its join.
+/// The circumstances of a downstream peer's join.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 #[derive(Clone, Debug, Default)]
 pub(super) struct PeerOptions {
     /// The peer has joined as a replica.
@@ -199,4 +202,6 @@ pub(super) struct PeerOptions {
     pub always_joined: bool,
     /// Upstream side: the peer receives the whole archive, including the messages of its own users.
     pub wants_full_archive: bool,
+    /// Upstream side: the peer was not joined before its latest join, so no backlog had been kept for it.
+    pub joined_from_idle: bool,
 }

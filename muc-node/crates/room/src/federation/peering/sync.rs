@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jid::Jid;
-use warren_model::{Direction, Flavour, Now, PeeringState, RoomInstance, Seq};
+use warren_model::{Direction, Flavour, LogRow, Now, PeeringState, RoomInstance, Seq, UnixMs};
 
 use super::Peering;
 use super::duplex::Backlog;
@@ -31,6 +31,8 @@ pub(in crate::federation) struct JoinRequest {
     /// The position in this room's log up to which the peer has all entries. For a new peer, it is the position just
     /// before the recent messages that a joining client would receive.
     pub position: Seq,
+    /// The peer also has the later entries that were logged before this time.
+    pub skip_before: Option<UnixMs>,
     /// The occupants of this room who joined through the peer. The peer lists its occupants after the join, and this
     /// room removes those who are missing from that list.
     pub stale: BTreeSet<Nick>,
@@ -126,6 +128,7 @@ impl Peering {
         self.send.last_id = h;
         // Unless the peer reports a valid position, resend everything that it has not acknowledged.
         self.send.resync_after = position.unwrap_or(self.row.tx_acked);
+        self.send.skip_before = None;
         self.begin_sync(self.row.rx_last.is_some(), stale, now);
         true
     }
@@ -172,6 +175,7 @@ impl Peering {
 
     /// Upstream side: accepts a join. Returns the last id accepted from the peer.
     pub(in crate::federation) fn accept_join(&mut self, join: JoinRequest, now: Now) -> Option<Box<str>> {
+        self.options.joined_from_idle = self.row.state == PeeringState::Idle;
         self.row.direction = Direction::Downlink;
         self.row.flavour = join.flavour;
         (self.options.replica, self.receive.last_forwarded_id) = (join.replica, None);
@@ -185,6 +189,7 @@ impl Peering {
         self.send.unacked.clear();
         self.row.tx_acked = join.position;
         self.send.last_id = join.h;
+        self.send.skip_before = join.skip_before;
         self.roster.stale = join.stale;
         self.roster.sketch_sent = (0, BTreeMap::new());
         self.health.recheck_refused_users(now.mono);
@@ -210,6 +215,28 @@ impl Peering {
             }
         }
         Some(std::mem::take(&mut self.roster.stale))
+    }
+
+    /// Whether the peer has no position in this room's log, and gets the entries since a certain time.
+    pub(in crate::federation) fn is_placed_by_time(&self) -> bool {
+        self.send.skip_before.is_some()
+    }
+
+    /// Whether the catch-up omits this entry, because the peer has received it by another route.
+    pub(in crate::federation) fn skips(&self, row: &LogRow) -> bool {
+        self.send.skip_before.is_some_and(|cutoff| row.at < cutoff)
+    }
+
+    /// Whether the peer was not joined before its latest join, so that no backlog had been kept for it.
+    pub(in crate::federation) fn joined_from_idle(&self) -> bool {
+        self.options.joined_from_idle
+    }
+
+    /// Downstream side: whether a response with this session shows that the upstream room was replaced by an empty one
+    /// during an outage. Messages that it had not yet passed on are then lost.
+    pub(in crate::federation) fn has_lost_its_data(&self, session: Option<RoomInstance>) -> bool {
+        let known = self.roster.pending_session.or(self.row.peer_session).filter(|known| *known != PLAIN_SESSION);
+        self.reconnect.lost_since.is_some() && known.is_some() && known != session
     }
 
     /// Marks an occupant as possibly gone. The occupant is removed when the peer has finished listing its occupants,
