@@ -10,7 +10,7 @@ use warren_model::conversation::{HASH_CHARS, PREFIX, is_conversation};
 use warren_model::{Affiliation, Anonymity, LogKind, Now, PrivateMessages, Role, RoomConfig, Seq, UserCreated};
 use warren_xmpp::{Condition, Content, El, ErrorType, Head, MessageType, PresenceType, Stanza, ns};
 
-use super::{Feature, Incoming, create, is_transient_message, message, repeats, subject, urgent};
+use super::{Feature, Incoming, create, is_transient_message, message, repeats, retract, subject, urgent};
 pub use crate::federation::conversation::CopyState;
 pub use crate::federation::conversation::gate::{Arrival, Verdict};
 use crate::federation::conversation::route::offered_members;
@@ -109,13 +109,17 @@ fn post_without_joining(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let parts = (&stanza.head, &content);
     let digest = repeats::digest(room, from, &content);
-    if !digest.is_some_and(|digest| repeats::answer_if_logged(room, digest, parts, from, LogKind::Message)) {
-        let nick = nick_of(room.view(), &from.to_bare());
-        let content = urgent::apply_policy(room, from, Role::Participant, content);
-        let parts = (&stanza.head, &content);
-        let logged = message::log_local_message(room, parts, from, &nick, LogKind::Message, None, None);
-        message::publish(room, &logged, &content);
+    if digest.is_some_and(|digest| repeats::answer_if_logged(room, digest, parts, from, LogKind::Message)) {
+        return true;
     }
+    if retract::corrects_removed_message(room, from, &content) {
+        room.outbox.refuse(&stanza.head, ErrorType::Cancel, Condition::ItemNotFound, retract::CORRECTION_REFUSED);
+        return true;
+    }
+    let nick = nick_of(room.view(), &from.to_bare());
+    let content = urgent::apply_policy(room, from, Role::Participant, content);
+    let logged = message::log_local_message(room, (&stanza.head, &content), from, &nick, LogKind::Message, None, None);
+    message::publish(room, &logged, &content);
     true
 }
 

@@ -51,6 +51,9 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
             "you do not have voice in this room: ask a moderator for it",
         );
     }
+    if retract::corrects_removed_message(room, &incoming.from, &content) {
+        return room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, retract::CORRECTION_REFUSED);
+    }
     let nick = room
         .occupants
         .iter()

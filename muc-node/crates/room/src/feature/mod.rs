@@ -108,7 +108,7 @@ impl FeatureState {
         Self {
             vcard: vcard.into(),
             repeats: repeats::Repeats::restore(records, messages, info),
-            retractions: retract::Retractions::restore(records),
+            retractions: retract::Retractions::restore(records, messages, info),
             ..Self::default()
         }
     }
@@ -116,6 +116,7 @@ impl FeatureState {
     /// Passes a new room log row to the features that follow the log.
     pub(crate) fn on_append(&mut self, logged: &Arc<DecodedRow>, info: &RoomInfo, outbox: &mut Outbox) {
         self.repeats.on_append(logged, info, outbox);
+        self.retractions.on_append(logged, info, outbox);
         self.reconnects.on_append(logged);
     }
 

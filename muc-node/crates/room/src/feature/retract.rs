@@ -3,15 +3,18 @@
 
 mod corrections;
 mod scan;
+mod versions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jid::Jid;
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
 use warren_xmpp::{Condition, Content, El, ErrorType, ns};
 
 use self::corrections::Corrections;
+use self::versions::{RemovedIds, Versions};
 use super::moderate::{self, Request};
 use crate::federation::FederationState;
 use crate::io::ReadId;
@@ -27,6 +30,12 @@ const MAX_CONCURRENT_SEARCHES: usize = 100;
 /// The number of messages, starting at the retracted one, that are scanned for its corrections. The search index
 /// finds the later ones.
 const CORRECTION_SCAN_ROWS: usize = 100;
+
+/// The limit on the corrections that a room keeps in memory because they arrived during a lookup.
+const MAX_CORRECTIONS_DURING_LOOKUPS: usize = 100;
+
+/// The error text for a correction that [`corrects_removed_message`].
+pub(super) const CORRECTION_REFUSED: &str = "this message was removed, and cannot be corrected: write a new one";
 
 /// How far back a newly loaded room searches its log for unfinished retractions, counted from its newest message. A
 /// retraction is unfinished if a node stopped after logging it but before replacing the retracted message. Older
@@ -56,11 +65,25 @@ pub(crate) struct Retractions {
     /// stops during a lookup.
     unapplied_after: Option<Seq>,
     scans: scan::Scans,
+    /// The corrections that were logged while `running` was not empty. A read that started earlier misses them.
+    unread_corrections: Vec<Arc<DecodedRow>>,
+    removed_ids: RemovedIds,
 }
 
 impl Retractions {
-    pub(super) fn restore(records: &[RecordRow]) -> Self {
-        Self { scans: scan::Scans::restore(records), ..Self::default() }
+    pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], info: &RoomInfo) -> Self {
+        let removed_ids = RemovedIds::restore(records, messages, info);
+        Self { scans: scan::Scans::restore(records), removed_ids, ..Self::default() }
+    }
+
+    pub(super) fn on_append(&mut self, logged: &Arc<DecodedRow>, info: &RoomInfo, outbox: &mut Outbox) {
+        self.removed_ids.on_append(logged, info, outbox);
+        if !self.running.is_empty()
+            && self.unread_corrections.len() < MAX_CORRECTIONS_DURING_LOOKUPS
+            && matches!(&logged.payload, Payload::Message(it) if contains(&it.content, ns::CORRECT.as_bytes()))
+        {
+            self.unread_corrections.push(logged.clone());
+        }
     }
 
     fn mark_unapplied_from(&mut self, seq: Seq) {
@@ -112,6 +135,7 @@ impl Retractions {
         if !self.running.is_empty() {
             return;
         }
+        self.unread_corrections.clear();
         if let Some(after) = self.unapplied_after.take().filter(|after| *after < log.head()) {
             let (room, before) = (info.id(), log.head().next());
             let query = Query::Messages { room, after, before, backwards: false, max: MAX_CONCURRENT_SEARCHES };
@@ -142,6 +166,13 @@ enum Search {
 pub(crate) fn target(content: &Content) -> Option<Box<str>> {
     let legacy = || content.find("apply-to", ns::FASTEN).filter(|apply| apply.children().has("retract", ns::RETRACT_0));
     Some(content.find("retract", ns::RETRACT).or_else(legacy)?.attr("id")?.into())
+}
+
+/// Whether `content` is a correction (XEP-0308) of a message that was retracted or moderated. It would bring the text
+/// back, so the room must not log it.
+pub(crate) fn corrects_removed_message(room: &Room, author: &Jid, content: &Content) -> bool {
+    content.has_ns(ns::CORRECT)
+        && room.features.retractions.removed_ids.is_corrected_by(&author.to_bare(), content, &room.info)
 }
 
 /// Applies the retraction in a newly logged message, if it has one.
@@ -268,6 +299,7 @@ fn read_message(room: &mut Room, seq: Seq, purpose: LookupPurpose) {
 /// Restarts the outstanding reads of messages, after stored rows were rewritten. A tombstone that was built from an
 /// earlier read would restore the row's old author.
 pub(super) fn repeat_lookups(room: &mut Room) {
+    room.features.retractions.unread_corrections.clear();
     for (read, search) in std::mem::take(&mut room.features.retractions.running) {
         match search {
             Search::Message(seq, purpose) => read_message(room, seq, purpose),
@@ -337,7 +369,7 @@ fn matches_client_id(
 }
 
 /// Replaces a message with a `<retracted/>` tombstone. Also replaces the message's other versions: its corrections
-/// (XEP-0308) and, if the message is itself a correction, the original. It searches only the in-memory history and
+/// (XEP-0308) and, if the message is itself a correction, the original. It searches only the messages in memory and
 /// `rows` for those versions.
 pub(super) fn tombstone_message(
     room: &mut Room,
@@ -366,30 +398,27 @@ pub(super) fn tombstone_message(
     // Parse the element again to bring it into the canonical serialisation that stored content uses.
     let tombstone = Content::parse(&tombstone.to_bytes()).unwrap_or_default().bytes().to_vec();
 
-    let target_ids = correction_ids(message);
-    let is_version = |other: &DecodedRow| {
-        same_author(info, occupants, other, message)
-            && target_ids
-                .as_ref()
-                .zip(correction_ids(other))
-                .is_some_and(|(target_ids, other_ids)| is_other_version(target_ids, &other_ids))
-    };
-    let versions: BTreeMap<Seq, (Arc<DecodedRow>, Message)> = room
-        .log
-        .history()
-        .iter()
+    let retractions = &mut room.features.retractions;
+    let in_memory = retractions.unread_corrections.iter().chain(room.log.history().iter());
+    let by_author: BTreeMap<Seq, (&Arc<DecodedRow>, &Message)> = in_memory
         .chain(rows)
-        .filter(|other| other.row.seq == message.row.seq || is_version(other))
+        .filter(|other| other.row.seq == message.row.seq || same_author(info, occupants, other, message))
         .filter_map(|other| match &other.payload {
-            Payload::Message(old) if old.retracted.is_none() => Some((other.row.seq, (other.clone(), old.clone()))),
+            Payload::Message(old) if old.retracted.is_none() => Some((other.row.seq, (other, old))),
             _ => None,
         })
         .collect();
-    for (version, mut updated) in versions.into_values() {
+    let Some(index) = by_author.keys().position(|seq| *seq == message.row.seq) else { return };
+    let (logged, messages): (Vec<_>, Vec<_>) = by_author.into_values().unzip();
+    let versions = Versions::find(&messages, index);
+    let removed: Vec<_> = versions.indexes.iter().map(|&at| (logged[at].clone(), messages[at].clone())).collect();
+    retractions.removed_ids.add(message, &versions.ids, info, &mut room.outbox);
+    for (version, mut updated) in removed {
         updated.retracted = Some(tombstone.clone().into());
         if !hidden {
             updated.content.clear();
         }
+        room.features.retractions.unread_corrections.retain(|other| other.row.seq != version.row.seq);
         room.log.retract(version.row.clone(), updated, &mut room.outbox);
         room.federation().recall(&version);
     }
@@ -416,23 +445,4 @@ fn target_of_row(logged: &DecodedRow) -> Option<Box<str>> {
         return None;
     }
     target(&Content::parse(&message.content).ok()?)
-}
-
-/// A message's own id and, if the message is a correction (XEP-0308), the id of the message that it corrects.
-type CorrectionIds = (Option<Box<str>>, Option<Box<str>>);
-
-fn correction_ids(logged: &DecodedRow) -> Option<CorrectionIds> {
-    let Payload::Message(message) = &logged.payload else { return None };
-    let content = Content::parse(&message.content).ok()?;
-    let replaced = content.find("replace", ns::CORRECT).and_then(|replace| Some(Box::from(&*replace.attr("id")?)));
-    Some((message.id.clone(), replaced))
-}
-
-/// Whether one of the two messages corrects the other, or both correct the same third message.
-fn is_other_version(one: &CorrectionIds, other: &CorrectionIds) -> bool {
-    match (one, other) {
-        ((_, Some(first)), (_, Some(second))) => first == second,
-        ((id, None), (_, Some(replaced))) | ((_, Some(replaced)), (id, None)) => id.as_ref() == Some(replaced),
-        _ => false,
-    }
 }

@@ -111,6 +111,9 @@ impl Federation<'_> {
             }
             return;
         };
+        if author.jid.as_ref().is_some_and(|user| retract::corrects_removed_message(self.room, user, &content)) {
+            return self.status().record_refusal(peer, stanza);
+        }
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
         let full_archive = syncing && self.topology().requests_full_archive(peer);
         let (origin, id) = self.id_to_keep(&received, &author);

@@ -129,6 +129,82 @@ fn removal_covers_a_correction_that_is_far_from_the_message_and_from_the_end() {
     }
 }
 
+/// The Hatter's message with this `id` attribute, which corrects the message `target`.
+fn correction(id: &str, target: &str, text: &str) -> Input {
+    let content = format!("<body>{text}</body><replace xmlns='{}' id='{target}'/>", ns::CORRECT);
+    incoming(&format!("<message type='groupchat' id='{id}' from='{HATTER}' to='{ROOM}'>{content}</message>"))
+}
+
+#[test]
+fn removal_covers_corrections_that_name_the_origin_id_or_another_correction() {
+    let mut harness = room_with_old_secret();
+    harness.handle(correction("first", "origin", "edited secret"));
+    harness.handle(correction("second", "first", "final secret"));
+    harness.handle(moderation(ALICE, &harness.logged_ids()[0]));
+    assert!(!harness.log_contains("secret"));
+}
+
+#[test]
+fn correction_of_a_removed_message_is_refused_also_after_a_restart() {
+    for by_moderator in [false, true] {
+        let mut harness = room_with_old_secret();
+        let id = harness.logged_ids()[0].clone();
+        harness.handle(correction("first", "sent", "edited secret"));
+        harness.handle(if by_moderator { moderation(ALICE, &id) } else { retraction(HATTER, &id) });
+        for target in ["sent", "origin", "first"] {
+            let effects = harness.handle(correction("late", target, "late secret"));
+            assert!(!harness.log_contains("secret") && effects.broadcasts().next().is_none(), "{target}");
+            assert!(effects.sent_to(HATTER).concat().contains("cannot be corrected"), "{target}");
+            harness.restart();
+            harness.complete_reads();
+        }
+        harness
+            .send_message(ALICE, &format!("<body>another author</body><replace xmlns='{}' id='sent'/>", ns::CORRECT));
+        assert!(harness.log_contains("another author"));
+    }
+}
+
+#[test]
+fn correction_that_arrives_during_a_removal_is_removed_even_without_a_join_history() {
+    // The room reads the message's position, then the message, and then searches the later entries.
+    for completed_reads in 0..3 {
+        let mut harness = moderated_room();
+        let history = History { max_messages: 0, max_age: None };
+        harness.declare(RoomConfig { history, ..harness.room.config().clone() });
+        harness.send_message(HATTER, "<body>secret</body>");
+        harness.join("hare@wonderland.lit/form", "Hare");
+        harness.deliver(moderation(ALICE, &harness.logged_ids()[0]));
+        for _ in 0..completed_reads {
+            harness.complete_next_read().unwrap();
+        }
+        let answer = harness.take_next_answer().unwrap();
+        harness.deliver(correction("late", "1", "late secret"));
+        harness.handle(answer);
+        assert!(!harness.log_contains("secret"), "after {completed_reads} reads");
+    }
+}
+
+#[test]
+fn message_that_reuses_the_id_of_a_removed_one_can_be_corrected() {
+    for is_reused_first in [false, true] {
+        let mut harness = room_with_old_secret();
+        let mut inputs = [
+            moderation(ALICE, &harness.logged_ids()[0]),
+            incoming(&format!(
+                "<message type='groupchat' id='sent' from='{HATTER}' to='{ROOM}'><body>tae</body></message>"
+            )),
+        ];
+        inputs.rotate_left(usize::from(is_reused_first));
+        for input in inputs {
+            harness.handle(input);
+        }
+        harness.restart();
+        harness.complete_reads();
+        harness.handle(correction("fix", "sent", "more tea"));
+        assert!(harness.log_contains("more tea") && !harness.log_contains("secret"), "{is_reused_first}");
+    }
+}
+
 #[test]
 fn only_the_author_can_retract_an_old_message_by_a_client_id() {
     let legacy =

@@ -1,0 +1,164 @@
+//! Relates a message to its corrections (XEP-0308), including those that arrive after its removal.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use jid::BareJid;
+use warren_model::{LogKind, RecordRow, Row};
+use warren_xmpp::{Content, ns};
+
+use crate::ids::MessageDigest;
+use crate::payload::{Message, Payload};
+use crate::state::{DecodedRow, Outbox, RoomInfo};
+
+/// The key of the record. It must never change.
+const RECORD_KEY: &str = "removed-ids";
+/// Each removal rewrites the record, which this limits to 8 KiB.
+const MAX_REMOVED_IDS: usize = 1024;
+
+/// The ids in a message that its author has chosen.
+struct ClientIds {
+    /// The `id` attribute and the `origin-id`.
+    own: Vec<Box<str>>,
+    corrected: Option<Box<str>>,
+}
+
+impl ClientIds {
+    fn of(message: &Message) -> Self {
+        let content = Content::from_canonical(&message.content).unwrap_or_default();
+        let origin = id_in(&content, "origin-id", ns::SID);
+        Self { own: message.id.clone().into_iter().chain(origin).collect(), corrected: corrected_id(&content) }
+    }
+
+    fn all(&self) -> impl Iterator<Item = Box<str>> {
+        self.own.iter().chain(&self.corrected).cloned()
+    }
+}
+
+fn id_in(content: &Content, name: &str, ns: &str) -> Option<Box<str>> {
+    Some(content.find(name, ns)?.attr("id")?.into())
+}
+
+fn corrected_id(content: &Content) -> Option<Box<str>> {
+    id_in(content, "replace", ns::CORRECT)
+}
+
+/// An original message and its corrections.
+pub(super) struct Versions {
+    /// Indexes into the searched messages.
+    pub indexes: Vec<usize>,
+    /// The ids by which a further correction would refer to them.
+    pub ids: BTreeSet<Box<str>>,
+}
+
+impl Versions {
+    /// Finds the versions of the message at `index` among one author's `messages`, which are in log order. If a client
+    /// reuses an id, a correction refers to the newest message that has it.
+    pub(super) fn find(messages: &[&Message], index: usize) -> Self {
+        let messages: Vec<_> = messages.iter().copied().map(ClientIds::of).collect();
+        let mut oldest = index;
+        while let Some(corrected) = &messages[oldest].corrected
+            && let Some(earlier) = messages[..oldest].iter().rposition(|other| other.own.contains(corrected))
+        {
+            oldest = earlier;
+        }
+        // If the original is not among the messages, other corrections of it may precede the oldest version.
+        let start = if messages[oldest].corrected.is_some() { 0 } else { oldest };
+        let mut versions = Self { indexes: Vec::new(), ids: messages[oldest].corrected.iter().cloned().collect() };
+        for (at, message) in messages.iter().enumerate().skip(start) {
+            if at == oldest || at == index || message.corrected.as_ref().is_some_and(|id| versions.ids.contains(id)) {
+                versions.indexes.push(at);
+                versions.ids.extend(message.all());
+            } else {
+                for id in &message.own {
+                    versions.ids.remove(id);
+                }
+            }
+        }
+        versions
+    }
+}
+
+/// Keyed digests of the authors and client ids of the most recently removed messages, oldest first. With them, the room
+/// rejects a late correction before any occupant sees it, which a lookup in the store could not do.
+#[derive(Debug, Default)]
+pub(super) struct RemovedIds(VecDeque<MessageDigest>);
+
+impl RemovedIds {
+    /// Restores the record, and adds the tombstones among `messages`, which an earlier release may have written.
+    pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], info: &RoomInfo) -> Self {
+        let body = records.iter().find(|record| &*record.key == RECORD_KEY).map_or(&[][..], |record| &record.body);
+        let digests = body.as_chunks::<8>().0.iter().map(|bytes| MessageDigest(u64::from_be_bytes(*bytes)));
+        let mut removed = Self(digests.collect());
+        for logged in messages {
+            let Some((author, message)) = authored(logged) else { continue };
+            if message.retracted.is_some() {
+                ClientIds::of(message).all().for_each(|id| removed.insert(digest(info, &author, &id)));
+            } else {
+                removed.release(&author, message, info);
+            }
+        }
+        removed
+    }
+
+    /// Whether `content` corrects a removed message of `author`.
+    pub(super) fn is_corrected_by(&self, author: &BareJid, content: &Content, info: &RoomInfo) -> bool {
+        corrected_id(content).is_some_and(|id| self.0.contains(&digest(info, author, &id)))
+    }
+
+    /// Remembers the `ids` of the versions of `removed`, in the same commit as their tombstones.
+    pub(super) fn add(&mut self, removed: &DecodedRow, ids: &BTreeSet<Box<str>>, info: &RoomInfo, outbox: &mut Outbox) {
+        let Some((author, _)) = authored(removed) else { return };
+        for id in ids {
+            self.insert(digest(info, &author, id));
+        }
+        self.save(outbox);
+    }
+
+    pub(super) fn on_append(&mut self, logged: &DecodedRow, info: &RoomInfo, outbox: &mut Outbox) {
+        if !self.0.is_empty()
+            && let Some((author, message)) = authored(logged)
+            && self.release(&author, message, info)
+        {
+            self.save(outbox);
+        }
+    }
+
+    fn insert(&mut self, digest: MessageDigest) {
+        if !self.0.contains(&digest) {
+            self.0.push_back(digest);
+        }
+        if self.0.len() > MAX_REMOVED_IDS {
+            self.0.pop_front();
+        }
+    }
+
+    /// Forgets the ids that a newer message reuses, so that its author can correct it. Returns whether there were any.
+    fn release(&mut self, author: &BareJid, message: &Message, info: &RoomInfo) -> bool {
+        if self.0.is_empty() {
+            return false;
+        }
+        let reused: Vec<_> = ClientIds::of(message).own.iter().map(|id| digest(info, author, id)).collect();
+        let before = self.0.len();
+        self.0.retain(|digest| !reused.contains(digest));
+        self.0.len() < before
+    }
+
+    fn save(&self, outbox: &mut Outbox) {
+        let body = self.0.iter().flat_map(|digest| digest.0.to_be_bytes()).collect();
+        outbox.persist(Row::Record(RecordRow { key: RECORD_KEY.into(), body }));
+    }
+}
+
+fn authored(logged: &DecodedRow) -> Option<(BareJid, &Message)> {
+    match &logged.payload {
+        Payload::Message(message) if logged.row.kind == LogKind::Message => {
+            Some((logged.row.jid.as_ref()?.to_bare(), message))
+        }
+        _ => None,
+    }
+}
+
+fn digest(info: &RoomInfo, author: &BareJid, id: &str) -> MessageDigest {
+    info.keys().message_digest(author, id.as_bytes())
+}
