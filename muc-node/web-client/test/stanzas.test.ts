@@ -6,6 +6,7 @@ import { capabilities, describeClient } from "../src/xmpp/capabilities";
 import { locateRoom } from "../src/xmpp/discovery";
 import { parseEntry } from "../src/xmpp/entry";
 import { Failure, type Link } from "../src/xmpp/link";
+import * as ns from "../src/xmpp/ns";
 import { textContent } from "../src/xmpp/outgoing";
 import { attr, xml } from "../src/xmpp/stanza";
 import { groupchat, ROOM } from "./support";
@@ -28,6 +29,37 @@ test("the offsets of replies and mentions count code points", () => {
   const stanza = parse(groupchat("2", "me", content.join("")));
   assert.equal(attr(stanza.getChild("reference"), "begin"), "6");
   assert.equal(parseEntry(stanza, 0).text, "🎉 @bob");
+});
+
+test("only the exact header in a groupchat message makes it urgent", () => {
+  const message = (value: string) =>
+    groupchat(
+      "1",
+      "bob",
+      `<body>Fire</body><headers xmlns='${ns.SHIM}'><header name='Urgency'>${value}</header></headers>`,
+    );
+  const isUrgent = (stanza: string) => !!parseEntry(parse(stanza), 0).urgent;
+  assert.equal(isUrgent(message("high")), true);
+  assert.equal(isUrgent(message("high\uFEFF")), false);
+  assert.equal(isUrgent(message("high").replace("groupchat", "chat")), false);
+});
+
+test("a message sets the topic exactly if the room takes it for a subject", () => {
+  for (const [content, kind] of [
+    ["<subject>Tea</subject>", "topic"],
+    ["<subject>Tea</subject><body xmlns='other'>text</body>", "topic"],
+    [`<subject>Tea</subject><reactions xmlns='${ns.REACTIONS}' id='0'/>`, "topic"],
+    ["<subject>Tea</subject><body/>", "other"],
+    ["<subject>Tea</subject><thread>1</thread>", "other"],
+    ["<subject xmlns='other'>Tea</subject>", "other"],
+    ["<body xmlns='other'>hidden from searches</body>", "other"],
+    ["<subject>Tea</subject><body>text</body>", "text"],
+  ] as const) {
+    const stanza = groupchat("1", "bob", content);
+    for (const xml of [stanza, stanza.replace("<message", "<message xmlns='jabber:client'")]) {
+      assert.equal(parseEntry(parse(xml), 0).kind, kind, xml);
+    }
+  }
 });
 
 test("characters that XML forbids are replaced", () => {

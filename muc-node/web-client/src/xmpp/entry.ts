@@ -1,7 +1,7 @@
 // Parses a message stanza into an entry of a room's log.
 import { type Attachment, parseAttachments, splitCaption } from "./files";
 import * as ns from "./ns";
-import { attr, bare, childText, type Element, newId, resource } from "./stanza";
+import { attr, bare, childText, type Element, newId, resource, withoutOverrides } from "./stanza";
 
 export interface Removal {
   moderated: boolean;
@@ -64,9 +64,13 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
   const tombstone = message.getChild("retracted", ns.RETRACT);
   if (tombstone) return { kind: "text", removal: parseRemoval(tombstone), target: attr(tombstone, "id") || undefined };
 
-  const legacy = message
-    .getChildren("apply-to", ns.FASTEN)
-    .find((element) => element.getChild("retract", ns.RETRACT_0));
+  const child = (name: string) => message.getChildren(name).find((other) => other.getNS() === message.getNS());
+  const textOf = (name: string) => withoutOverrides(child(name)?.getText() ?? "");
+  // The room checks the right to set the subject only for a message of this form (XEP-0045 section 8.1).
+  if (child("subject") && !child("body") && !child("thread")) return { kind: "topic", text: textOf("subject") };
+
+  const fastening = message.getChild("apply-to", ns.FASTEN);
+  const legacy = fastening?.getChild("retract", ns.RETRACT_0) && fastening;
   const retract = message.getChild("retract", ns.RETRACT) ?? legacy;
   if (retract) return { kind: "retraction", target: attr(retract, "id"), removal: parseRemoval(retract) };
 
@@ -83,9 +87,8 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
     };
   }
 
-  const text = childText(message, "body");
-  if (!text)
-    return message.getChild("subject") ? { kind: "topic", text: childText(message, "subject") } : { kind: "other" };
+  const text = textOf("body");
+  if (!text) return { kind: "other" };
 
   const notice = message.getChild("notice", ns.NOTICE);
   if (notice || !nick) return { kind: "notice", text, notice: attr(notice, "type") || "announcement" };
@@ -106,11 +109,13 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
   };
 }
 
+/** The room writes exactly this header after it has checked the sender. It does not check private messages. */
 const isUrgent = (message: Element) =>
+  attr(message, "type") === "groupchat" &&
   message
     .getChildren("headers", ns.SHIM)
     .flatMap((headers) => headers.getChildren("header", ns.SHIM))
-    .some((header) => attr(header, "name") === "Urgency" && header.getText().trim() === "high");
+    .some((header) => attr(header, "name") === "Urgency" && header.getText() === "high");
 
 const MAX_REACTIONS_PER_AUTHOR = 20;
 

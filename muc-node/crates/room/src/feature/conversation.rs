@@ -103,7 +103,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 /// Logs the message of a member whose client is not in the room. Returns false if only an occupant may send it.
 fn post_without_joining(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let Incoming { stanza, from, .. } = incoming;
-    let content = message::sanitize_message(&stanza.content);
+    let content = message::disambiguate(&message::sanitize_message(&stanza.content));
     if is_transient_message(&content) || subject::is_subject(&content) {
         return false;
     }

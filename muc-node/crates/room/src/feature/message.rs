@@ -9,7 +9,7 @@ use warren_model::{LogKind, Role, UnixMs};
 use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 
 use super::{
-    Feature, Incoming, create, is_reserved_element, is_transient_message, repeats, retract, transient, urgent,
+    Feature, Incoming, create, is_reserved_element, is_transient_message, repeats, retract, subject, transient, urgent,
 };
 use crate::attachment;
 use crate::payload::{Message, Payload};
@@ -37,7 +37,7 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
             "only occupants may speak: join first",
         );
     };
-    let content = sanitize_message(&incoming.stanza.content);
+    let content = disambiguate(&sanitize_message(&incoming.stanza.content));
     let digest = repeats::digest(room, &incoming.from, &content);
     if digest.is_some_and(|digest| repeats::answer_if_logged(room, digest, (head, &content), &incoming.from, kind)) {
         return;
@@ -139,4 +139,10 @@ pub(super) fn broadcast_message(room: &mut Room, logged: &Arc<DecodedRow>) {
 /// the sender (XEP-0045 17.3, XEP-0203).
 pub(crate) fn sanitize_message(content: &Content) -> Content {
     content.filter(|child| !is_reserved_element(child) && !matches!(child.ns, ns::DELAY | ns::LEGACY_DELAY))
+}
+
+/// Rewrites a groupchat message so that clients read its subject and its urgency as the room does. The function is
+/// idempotent, so all sites arrive at the same content.
+pub(crate) fn disambiguate(content: &Content) -> Content {
+    urgent::normalize(subject::remove_lookalikes(content))
 }

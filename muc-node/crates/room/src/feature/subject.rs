@@ -2,7 +2,7 @@
 
 use warren_model::{LogKind, Role};
 use warren_xmpp::form::is_true;
-use warren_xmpp::{Condition, Content, ErrorType, MessageType, ns};
+use warren_xmpp::{ChildRef, Condition, Content, ErrorType, MessageType, ns};
 
 use super::settings::{ControlledBy, Kind, Setting, flag};
 use super::{Feature, Incoming, message};
@@ -43,4 +43,16 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 /// Whether a message sets the subject; with a body or a thread it is an ordinary message.
 pub(crate) fn is_subject(content: &Content) -> bool {
     content.has("subject", ns::CLIENT) && !content.has("body", ns::CLIENT) && !content.has("thread", ns::CLIENT)
+}
+
+/// Removes each `<subject/>` that does not set the subject, unless a body with text tells clients so. Many clients
+/// ignore namespaces, threads and empty bodies, and would show a subject that its sender had no right to set.
+pub(super) fn remove_lookalikes(content: &Content) -> Content {
+    if !content.iter().any(|child| child.name == "subject") {
+        return content.clone();
+    }
+    let has_text = |body: ChildRef<'_>| body.text().chars().any(|c| !c.is_whitespace() && c != '\u{feff}');
+    let is_unambiguous = is_subject(content)
+        || content.has("body", ns::CLIENT) && content.iter().filter(|child| child.name == "body").all(has_text);
+    content.filter(|child| child.name != "subject" || is_unambiguous && child.ns == ns::CLIENT)
 }

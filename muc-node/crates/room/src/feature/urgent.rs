@@ -135,6 +135,19 @@ pub(super) fn with_header(content: &Content) -> Content {
     replace_urgency(content, Some(El::new("header").attr("name", "Urgency").text("high")))
 }
 
+/// Removes or rewrites an `Urgency` header that deviates from XEP-0131. A client with looser rules for case or white
+/// space could otherwise show a message as urgent that no room has checked.
+pub(super) fn normalize(content: Content) -> Content {
+    let is_inexact = |header: ChildRef<'_>| resembles_urgency(&header) && !is_exact_urgency(&header);
+    if !content.iter().filter(is_header_list).any(|list| list.children().iter().any(is_inexact)) {
+        content
+    } else if is_urgent(&content) {
+        with_header(&content)
+    } else {
+        replace_urgency(&content, None)
+    }
+}
+
 /// The part of a message that [`apply_policy`] never changes.
 pub(super) fn without_headers(content: &Content) -> Content {
     content.filter(|child| !is_header_list(child))
@@ -144,7 +157,7 @@ pub(super) fn without_headers(content: &Content) -> Content {
 fn replace_urgency(content: &Content, urgency: Option<El>) -> Content {
     let mut headers = Vec::new();
     for list in content.iter().filter(is_header_list) {
-        for header in list.children().iter().filter(|child| child.is("header", ns::SHIM) && !is_urgency(child)) {
+        for header in list.children().iter().filter(|child| child.is("header", ns::SHIM) && !resembles_urgency(child)) {
             headers.push(El::new("header").attr_opt("name", header.attr("name").as_deref()).text(&header.text()));
         }
     }
@@ -159,4 +172,13 @@ fn is_header_list(child: &ChildRef<'_>) -> bool {
 
 fn is_urgency(child: &ChildRef<'_>) -> bool {
     child.is("header", ns::SHIM) && child.attr("name").as_deref() == Some("Urgency")
+}
+
+fn resembles_urgency(child: &ChildRef<'_>) -> bool {
+    let name = child.attr("name").unwrap_or_default();
+    name.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).eq("urgency".chars())
+}
+
+fn is_exact_urgency(child: &ChildRef<'_>) -> bool {
+    is_urgency(child) && child.children().is_empty() && matches!(&*child.text(), "high" | "medium" | "low")
 }

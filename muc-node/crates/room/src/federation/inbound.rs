@@ -12,7 +12,7 @@ use super::peering::{Event, Peering, SequenceCheck};
 use super::replica::reflection;
 use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, Loss, admission, nicks};
-use crate::feature::{Moderation, is_transient_message, sanitize_message, subject_only, transient};
+use crate::feature::{Moderation, is_transient_message, message, sanitize_message, subject_only, transient};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Nick};
 
@@ -155,7 +155,7 @@ impl Federation<'_> {
         if is_transient_message(&content) {
             let vouched = fmuc.from.as_ref().and_then(|user| self.room.occupants.by_peer_jid(peer, user));
             if let Some(nick) = vouched.filter(|o| !syncing && o.role >= Role::Participant).map(|o| o.nick.clone()) {
-                transient::broadcast(self.room, &nick, &stanza.head, &content, Some(peer));
+                transient::broadcast(self.room, &nick, &stanza.head, &message::disambiguate(&content), Some(peer));
             }
             return;
         }

@@ -180,7 +180,7 @@ impl Federation<'_> {
             let stamp = delay.attr("stamp").and_then(|stamp| stamp.parse().ok());
             !received.is_from_webhook && stamp.is_some_and(|stamp| is_plausible_timestamp(self.now, stamp))
         };
-        normalize_delay(&received.stanza.content).filter(|child| {
+        normalize_delay(&message::disambiguate(&received.stanza.content)).filter(|child| {
             (received.moderation.is_some() || !is_reserved_element(child))
                 && !matches!(child.ns, ns::FMUC | ns::OCCUPANT_ID | ns::MUC | ns::MUC_USER | ns::ADDRESSES)
                 && !child.is("stanza-id", ns::SID)
