@@ -35,7 +35,6 @@ const MAX_GUEST_DATA_BYTES: usize = 64 << 10;
 /// An anonymous guest's data is held in memory.
 const MAX_ANONYMOUS_DATA_BYTES: usize = 8 << 10;
 const MAX_MESSAGE_BYTES: usize = 48 << 10;
-const MESSAGE_LIFETIME: Duration = Duration::from_hours(14 * 24);
 
 pub(super) enum Job {
     /// An IQ or a message for the account.
@@ -288,7 +287,7 @@ impl Accounts {
                 )));
             }
             others[..excess].iter().try_for_each(|oldest| tx.delete_message(&account, oldest))?;
-            let (id, expires_at) = (tx.next_id(), now.plus(MESSAGE_LIFETIME));
+            let (id, expires_at) = (tx.next_id(), now.plus(inbox::MESSAGE_LIFETIME));
             let (invitation, stanza) = (message.is_invitation, message.stanza.into());
             Ok(tx.put_message(&InboxRow { account, topic, id, invitation, expires_at, stanza, room_id })?)
         })
@@ -307,10 +306,12 @@ impl Accounts {
     async fn deliver_messages(&self, account: &BareJid) -> Result<()> {
         let name = name_of(account);
         let now = self.0.host.read_clock().expiry_time;
+        let recipient = account.clone();
+        let settings = self.current_settings()?;
         let messages = self.write(move |tx| {
             let mut current = Vec::new();
             for message in tx.take_inbox(&name, now)? {
-                if inbox::is_current(tx, &message)? {
+                if inbox::is_deliverable(tx, &message, &recipient, &settings)? {
                     current.push(message);
                 }
             }

@@ -16,7 +16,7 @@ use warren_store::files::{FileStore, UploadError};
 use warren_xmpp::Stanza;
 
 use super::data::Job;
-use super::{Accounts, Error, Result, random};
+use super::{Accounts, BANNED, Error, Result, random};
 
 /// The time in which an upload must start, as XEP-0363 recommends.
 const SLOT_LIFETIME: Duration = Duration::from_mins(5);
@@ -122,6 +122,9 @@ impl Accounts {
         };
         if !upload::is_allowed(files, &user) {
             return Err(Refusal::Forbidden("guests may not send files on this site: log in to an account".to_owned()));
+        }
+        if self.is_banned(&user).await? {
+            return Err(Refusal::Forbidden(BANNED.to_owned()));
         }
         let (name, size) = parse_request(iq)?;
         if size > files.max_file_bytes {

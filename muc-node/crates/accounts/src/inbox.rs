@@ -7,17 +7,19 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use tokio::time::sleep;
-use warren_model::{ArchiveRef, RoomId};
+use warren_model::{ArchiveRef, ClientSettings, RoomId, UnixMs};
+use warren_room::erasure::ErasedUsers;
 use warren_room::ids::Keys;
 use warren_room::payload::Payload;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountStore, InboxRow, Snapshot};
 use warren_xmpp::{Stanza, ns};
 
-use super::{Accounts, Error, conversations};
+use super::{Accounts, Error, bans, conversations};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
+pub(super) const MESSAGE_LIFETIME: Duration = ErasedUsers::MESSAGE_LIFETIME;
 const PAGE_ROWS: usize = 100;
 const SWEEP_INTERVAL: Duration = Duration::from_mins(1);
 /// The number of pages that the background pass checks in each interval. It continues there in the next one.
@@ -40,9 +42,52 @@ fn author_of_invitation(stanza: &Stanza) -> Option<BareJid> {
     Jid::new(&element.attr("from")?).ok().map(Jid::into_bare)
 }
 
-/// Whether the message may still be delivered.
-pub(super) fn is_current(db: &mut Snapshot<'_>, message: &InboxRow) -> Result<bool> {
-    Stanza::parse(&message.stanza).map_or(Ok(false), |stanza| has_source(db, &stanza, message.room_id))
+/// Whether the message is current, and neither its recipient nor its inviter is banned.
+pub(super) fn is_deliverable(
+    db: &mut Snapshot<'_>,
+    message: &InboxRow,
+    recipient: &BareJid,
+    settings: &ClientSettings,
+) -> Result<bool> {
+    let Ok(stanza) = Stanza::parse(&message.stanza) else { return Ok(false) };
+    let inviter = author_of_invitation(&stanza);
+    for user in inviter.iter().chain([recipient]) {
+        if bans::is_banned(db, user, settings)? {
+            return Ok(false);
+        }
+    }
+    is_current(db, message, &stanza, None)
+}
+
+/// Whether the source of the message still exists, and its author is neither `erased` nor erased by another site.
+fn is_current(db: &mut Snapshot<'_>, message: &InboxRow, stanza: &Stanza, erased: Option<&BareJid>) -> Result<bool> {
+    Ok(has_source(db, stanza, message.room_id)? && !has_erased_author(db, message, stanza, erased)?)
+}
+
+/// An invitation names its author by address, and a private message by occupant id. A notification names nobody, and
+/// ends with its original.
+fn has_erased_author(
+    db: &mut Snapshot<'_>,
+    message: &InboxRow,
+    stanza: &Stanza,
+    erased: Option<&BareJid>,
+) -> Result<bool> {
+    let inviter = author_of_invitation(stanza);
+    if erased.is_some() && inviter.as_ref() == erased {
+        return Ok(true);
+    }
+    let Some(address) = stanza.head.from.as_ref().map(Jid::to_bare) else { return Ok(false) };
+    let Some(room) = db.room(&address)? else { return Ok(false) };
+    let keys = Keys::new(&room.secret, &address);
+    let sender = || Some(stanza.content.find("occupant-id", ns::OCCUPANT_ID)?.attr("id")?.into());
+    let Some(author) = inviter.map(|user| keys.occupant_id(&user, true)).or_else(sender) else { return Ok(false) };
+    if erased.is_some_and(|user| [false, true].into_iter().any(|is_remote| keys.occupant_id(user, is_remote) == author))
+    {
+        return Ok(true);
+    }
+    let stored_at = UnixMs(message.expires_at.0.saturating_sub(UnixMs(0).plus(MESSAGE_LIFETIME).0));
+    let record = db.room_record(room.id, ErasedUsers::RECORD_KEY)?;
+    Ok(record.is_some_and(|body| ErasedUsers::decode(&body).contains(&author, stored_at)))
 }
 
 /// `room_id` is `None` in a message that an earlier release has stored.
@@ -69,10 +114,8 @@ fn sweep_page(store: &mut AccountStore, after: &Position, erased: Option<&BareJi
         let page = db.inbox_page(&after.0, &after.1, PAGE_ROWS)?;
         let next = page.get(PAGE_ROWS - 1).map(|last| (last.account.clone(), last.topic.clone()));
         for message in page {
-            let is_by = |user: &BareJid| {
-                Stanza::parse(&message.stanza).is_ok_and(|stanza| author_of_invitation(&stanza).as_ref() == Some(user))
-            };
-            if erased.is_some_and(is_by) || !is_current(db, &message)? {
+            let stanza = Stanza::parse(&message.stanza);
+            if !stanza.map_or(Ok(false), |stanza| is_current(db, &message, &stanza, erased))? {
                 outdated.push(message);
             }
         }

@@ -7,6 +7,7 @@
 //! SQL and password hashing run on worker threads (`pool`), and everything else on the `accounts` thread or in the
 //! caller's task. The event loop only receives the groups.
 
+mod bans;
 mod conversations;
 mod credentials;
 mod data;
@@ -54,6 +55,7 @@ use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
 use warren_store::files::FileStore;
 use warren_xmpp::Stanza;
 
+pub use self::bans::BANNED;
 pub use self::credentials::AppPassword;
 pub use self::files::{encode_file_name, safe_file_name};
 pub use self::guests::GuestLink;

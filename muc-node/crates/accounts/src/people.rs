@@ -5,7 +5,7 @@ use jid::{BareJid, Jid};
 use warren_model::GUEST_PREFIX;
 use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, Stanza, error_reply, ns, result_reply};
 
-use super::{Accounts, Error, Result, address, name_of};
+use super::{Accounts, BANNED, Error, Result, address, name_of};
 
 const MAX_RESULTS: usize = 50;
 const MAX_SEARCH_BYTES: usize = 256;
@@ -27,6 +27,9 @@ impl Accounts {
     /// Returns the reply to `iq`, in which `account` searches for `text`.
     pub(super) async fn list_people(&self, account: &BareJid, iq: &Stanza, text: String) -> Result<Option<Bytes>> {
         let settings = self.current_settings()?;
+        if self.is_banned(account).await? {
+            return Ok(error_reply(&iq.head, None, ErrorType::Auth, Condition::Forbidden, Some(BANNED)));
+        }
         let may_list = self.may_list_people(account);
         // Even without the list, a user must learn that an invitation's address is mistyped.
         let exact = BareJid::new(&text).ok().filter(|jid| jid.node().is_some() && jid.domain() == account.domain());

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, RoomConfig, Seq, UnixMs};
 use warren_xmpp::{Content, El, ns};
 
+pub use crate::feature::erased_users::ErasedUsers;
 use crate::feature::{Moderation, moderation_notice};
 pub use crate::federation::erasures::task::{SiteState, SiteStates, request_rows, stored_site_states};
 use crate::payload::{Message, Payload};

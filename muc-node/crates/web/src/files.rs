@@ -141,7 +141,12 @@ async fn post(
 
 async fn load(site: &Website, id: FileId) -> Result<FileRow, Refusal> {
     let file = site.services().accounts.query_files(move |store| store.get(id)).await?;
-    file.ok_or_else(not_found)
+    let file = file.ok_or_else(not_found)?;
+    // A posted file belongs to its message, which a ban does not remove.
+    if file.room.is_none() && site.services().accounts.is_banned(&file.owner).await? {
+        return Err(not_found());
+    }
+    Ok(file)
 }
 
 fn not_found() -> Refusal {

@@ -12,6 +12,7 @@ use warren_testkit::direct::files::{self, Response, noise};
 use warren_testkit::direct::{DOMAIN, DirectClient, DirectConfig, DirectNode};
 use warren_testkit::peers::Port;
 
+use crate::accounts::{run, store_of};
 use crate::common::TIMEOUT;
 
 const DISCO_INFO: &str = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
@@ -86,6 +87,25 @@ async fn service_is_offered_to_accounts_and_by_default_not_to_guests() -> Result
         assert!(!query(&mut guest, DOMAIN, payload).await?.contains("upload"));
     }
     assert_contains(&guest.request_slot("a", 1).await.unwrap_err().to_string(), &["forbidden", "guests"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn ban_of_the_user_or_the_domain_ends_uploads_and_unposted_files() -> Result<()> {
+    let mut site = Site::start("").await?;
+    let store = store_of(&site.node);
+    for banned in ["alice@wonderland.lit", DOMAIN] {
+        let unposted = site.alice.upload("a.txt", b"tea").await?;
+        let slot = site.alice.request_slot("b.txt", 3).await?;
+        run(&store, &format!("ban {banned} --all-rooms")).await?;
+        assert_contains(&site.alice.request_slot("c", 1).await.unwrap_err().to_string(), &["forbidden", "banned"]);
+        assert_refused(&files::request("PUT", &slot.put, &[], b"tea").await?, 403, "banned");
+        assert_eq!(files::get(&unposted).await?.status, 404);
+        let search = "<people xmlns='urn:warren:people:0' search='hatter@wonderland.lit'/>";
+        assert_contains(&query(&mut site.alice, "alice@wonderland.lit", search).await?, &["forbidden", "banned"]);
+        run(&store, &format!("unban {banned} --all-rooms")).await?;
+        assert_eq!(files::get(&unposted).await?.body, b"tea");
+    }
     Ok(())
 }
 

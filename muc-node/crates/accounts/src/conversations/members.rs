@@ -15,7 +15,7 @@ use warren_store::StoreError;
 use warren_store::accounts::{AccountKind, AccountRow, ItemRow, Snapshot, Transaction};
 
 use super::Refusal;
-use crate::name_of;
+use crate::{bans, name_of};
 
 /// The precision of [`Membership::used_at`]. Other messages within this time cause no account write.
 const USE_INTERVAL: Duration = Duration::from_hours(1);
@@ -94,7 +94,7 @@ impl Request {
             Err(Refusal::SwitchedOff)
         } else if name.starts_with(GUEST_PREFIX) {
             Err(Refusal::Guest)
-        } else if db.is_banned_from_service(&self.user)? {
+        } else if bans::is_banned(db, &self.user, &self.settings)? {
             Err(Refusal::Banned)
         } else {
             db.account(&name)?.ok_or(Refusal::NotAMember)

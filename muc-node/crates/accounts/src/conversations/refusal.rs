@@ -6,7 +6,7 @@ use warren_store::StoreError;
 use warren_xmpp::error::error_element;
 use warren_xmpp::{Condition, El, ErrorType, Head, StanzaType, StanzaWriter, error_reply};
 
-use crate::Error;
+use crate::{BANNED, Error};
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Refusal {
@@ -14,7 +14,7 @@ pub(super) enum Refusal {
     NotAMember,
     #[error("guests cannot start private conversations: log in with an account")]
     Guest,
-    #[error("you are banned from this service")]
+    #[error("{BANNED}")]
     Banned,
     #[error("the administrator has switched private conversations off")]
     SwitchedOff,

@@ -1,8 +1,10 @@
 //! Guest links and waiting messages end together with the room or the message that they refer to.
 
 use warren_model::LogRow;
+use warren_room::ids::Keys;
 use warren_room::payload::{Message, Payload};
 use warren_store::accounts::GuestLinkRow;
+use warren_xmpp::ns;
 
 use super::*;
 
@@ -130,4 +132,25 @@ async fn erasure_deletes_the_copies_that_wait_for_others() {
         node.accounts.erase(&bob, dry_run).await.unwrap();
         assert_eq!(site.count_waiting(), remaining);
     }
+}
+
+#[tokio::test]
+async fn erasure_deletes_the_waiting_private_messages_of_that_user() {
+    let site = Site::new();
+    let node = site.node();
+    node.add("ann", &[]).await;
+    let room = rows::room(ROOM_ID.0, ROOM);
+    for name in ["bob", "cy"] {
+        let id = Keys::new(&room.secret, &room.jid).occupant_id(&format!("{name}@example.org").parse().unwrap(), false);
+        node.receive(&format!(
+            "<message type='chat' from='{ROOM}/{name}' to='ann@example.org'><body>{name}</body>\
+             <x xmlns='{}'/><occupant-id xmlns='{}' id='{id}'/></message>",
+            ns::MUC_USER,
+            ns::OCCUPANT_ID
+        ));
+    }
+    assert!(node.remaining_output().await.is_empty());
+    assert_eq!(site.count_waiting(), 2);
+    node.accounts.erase(&"bob@example.org".parse().unwrap(), false).await.unwrap();
+    assert_eq!(site.count_waiting(), 1);
 }

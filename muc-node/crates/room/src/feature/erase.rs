@@ -132,6 +132,17 @@ fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
     }
 }
 
+/// Erases what the room has of another site's user outside its log and its affiliation list.
+pub(crate) fn forget_remote_user(room: &mut Room, erasure: &mut Erasure) {
+    let user = erasure.user().clone();
+    room.features.invitations.forget(&user);
+    room.federation().forget_invitations(&user);
+    redact_config(room, erasure);
+    if room.info.site().direct_domain.is_some() {
+        room.features.erased_users.add(room.info.keys().occupant_id(&user, true), &mut room.outbox);
+    }
+}
+
 pub(crate) fn redact_page(room: &mut Room, erasure: &mut Erasure, page: &[LogRow]) -> Result<(), Error> {
     let now = room.outbox.now().wall;
     let redacted = erasure.redact_page(page, room.info.jid(), room.info.config(), now);
@@ -173,12 +184,16 @@ fn bare_departure(row: &LogRow) -> Option<LogRow> {
     Some(LogRow { payload: payload.encode(), ..row.clone() })
 }
 
-fn erase_from_lists(room: &mut Room, erasure: &mut Erasure) {
-    let user = erasure.user().clone();
+fn redact_config(room: &mut Room, erasure: &mut Erasure) {
     let mut config = room.info.config().clone();
     if erasure.redact_config(&mut config) {
         room.info.replace_config(config.into(), &room.log, &mut room.outbox);
     }
+}
+
+fn erase_from_lists(room: &mut Room, erasure: &mut Erasure) {
+    let user = erasure.user().clone();
+    redact_config(room, erasure);
     if erasure.review_affiliation(room.affiliations.iter()) {
         affiliation::set(room, &user, Affiliation::None, None, None, false);
     }

@@ -18,6 +18,7 @@ pub(crate) mod delivery;
 pub(crate) mod destroy;
 mod disco;
 pub(crate) mod erase;
+pub(crate) mod erased_users;
 pub(crate) mod fast_reconnect;
 pub(crate) mod grace;
 pub(crate) mod groups;
@@ -81,6 +82,7 @@ pub use transient::is_transient_message;
 #[derive(Debug, Default)]
 pub(crate) struct FeatureState {
     archive: archive::Archive,
+    erased_users: erased_users::ErasedUsers,
     grants: groups::Grants,
     invitations: invite::Invitations,
     nick_rate: nick::NickRate,
@@ -107,6 +109,7 @@ impl FeatureState {
     ) -> Self {
         Self {
             vcard: vcard.into(),
+            erased_users: erased_users::ErasedUsers::restore(records),
             repeats: repeats::Repeats::restore(records, messages, info),
             retractions: retract::Retractions::restore(records, messages, info),
             ..Self::default()

@@ -50,9 +50,10 @@ impl Snapshot<'_> {
         Ok(self.count(Statement::new(sql, [address.value()]))? > 0)
     }
 
-    /// Whether a ban from all rooms names this user.
+    /// Whether a ban from all rooms names this user or the user's domain.
     pub fn is_banned_from_service(&mut self, user: &BareJid) -> Result<bool> {
-        Ok(self.count(Statement::new("SELECT count(*) FROM service_ban WHERE jid = ?1", [user.value()]))? > 0)
+        let sql = "SELECT count(*) FROM service_ban WHERE jid = ?1 OR jid = ?2";
+        Ok(self.count(Statement::new(sql, [user.value(), user.domain().as_str().into()]))? > 0)
     }
 
     /// Reads a message from a room's log. `None` if retention has deleted it.

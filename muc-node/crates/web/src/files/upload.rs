@@ -16,7 +16,7 @@ use data_encoding::BASE64;
 use futures::TryStreamExt;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
-use warren_accounts::Accounts;
+use warren_accounts::{Accounts, BANNED};
 use warren_model::files::{Blob, FileHash, FileId, MAX_CHUNK_BYTES, Manifest, Variant};
 use warren_os::clock;
 
@@ -51,6 +51,12 @@ pub(super) async fn put(
         let token = site.services().accounts.upload_token(id, &address.name).await?;
         if verify_slices_are_equal(token.as_bytes(), parameters.token.unwrap_or_default().as_bytes()).is_err() {
             return Err(Refusal::new(StatusCode::FORBIDDEN, "this is not an upload address: use the slot's PUT URL"));
+        }
+        let slot = site.services().accounts.query_files(move |store| store.get(id)).await?;
+        if let Some(slot) = slot
+            && site.services().accounts.is_banned(&slot.owner).await?
+        {
+            return Err(Refusal::new(StatusCode::FORBIDDEN, BANNED));
         }
         let upload = Upload { site, peer, transfer, id, name: address.name, request };
         // A closed connection cancels this handler, but the task still cleans up.

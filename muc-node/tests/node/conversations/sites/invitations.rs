@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use super::{Fleet, await_output};
-use crate::accounts::expect_text;
+use crate::accounts::{expect_text, run, store_of};
 
 #[tokio::test]
 async fn invitation_waits_for_an_absent_user_of_another_ship() -> Result<()> {
@@ -27,5 +27,31 @@ async fn invitation_waits_for_an_absent_user_of_another_ship() -> Result<()> {
     hatter.send_groupchat(COPY, "Gladly").await?;
     alice.expect_body("Gladly").await?;
     ensure!(hub.login("hatter").await?.join("plans%rooms.a.lit@rooms.hub.lit", "Hatter").await.is_err());
+    Ok(())
+}
+
+#[tokio::test]
+async fn confirmed_erasure_ends_the_invitations_that_wait_on_that_site() -> Result<()> {
+    const ROOM: &str = "plans@rooms.a.lit";
+    let fleet = Fleet::start().await?;
+    let [hub, a] = &fleet.nodes;
+    let mut inviters = Vec::new();
+    for (name, room) in [("alice", ROOM), ("hare", "tea@rooms.a.lit")] {
+        let mut client = a.login(name).await?;
+        client.join(room, name).await?;
+        let invitation = format!("<x xmlns='jabber:x:conference' jid='{room}'/>");
+        client.send(&format!("<message to='hatter@hub.lit'>{invitation}</message>")).await?;
+        client.send_groupchat(room, "Tea?").await?;
+        await_output(hub, &format!("log {}@rooms.hub.lit", room.replace('@', "%")), "Tea?").await?;
+        inviters.push(client);
+    }
+    run(&store_of(a), "erase alice@a.lit --yes").await?;
+    await_output(a, "erase alice@a.lit", "Confirmed by: rooms.hub.lit").await?;
+
+    // Waiting messages are delivered oldest first.
+    let mut hatter = hub.login("hatter").await?;
+    hatter.send_initial_presence().await?;
+    let first = String::from(&expect_text(&mut hatter, "invites you").await?);
+    ensure!(first.contains("hare@a.lit"), "{first}");
     Ok(())
 }

@@ -82,6 +82,7 @@ impl Federation<'_> {
         } else if next.is_none() {
             self.end_held_erasure(&user);
             if scan.result == SiteState::Confirmed {
+                erase::forget_remote_user(self.room, &mut scan.erasure);
                 self.remove_conversation_member(&user);
             }
         }
