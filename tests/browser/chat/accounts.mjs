@@ -62,6 +62,36 @@ test("unsent text outlasts an ended login, and no other account sees or sends it
   assert.deepEqual(await user.texts(".message .text"), ["delivered", "queued", "my own"]);
 });
 
+test("the login page deletes cached messages, also if the client was closed when the login ended", async () => {
+  const user = await device("sam");
+  await user.send(await user.create("Ledger", "private"), "Cached secret");
+  await until("the message is cached", async () => (await user.stored()).includes("Cached secret"));
+  hq.web.cut();
+  await user.write("queued");
+  await user.waitFor(".pending", "Not sent yet");
+  await user.page.goto("about:blank");
+  hq.web.restore();
+  await hq.command("account", "disable", "sam");
+  await user.page.goto(hq.url);
+  assert.doesNotMatch(await user.stored(), /Cached secret/);
+  await hq.command("account", "enable", "sam");
+  await user.logIn("sam");
+  await user.waitForMessage("queued");
+});
+
+test("logging out on the account page clears the browser without Clear-Site-Data, which needs TLS", async () => {
+  const user = await device("tess");
+  await user.send(await user.create("Memoirs", "private"), "Cached secret");
+  await until("the message is cached", async () => (await user.stored()).includes("Cached secret"));
+  await user.fill("textarea", "A secret draft");
+  await user.follow("#account a");
+  // Browsers obey the header for a loopback address, so answer the request in the node's place.
+  await user.page.setRequestInterception(true);
+  user.page.on("request", (request) => void request.respond({ contentType: "text/html", body: "Logged out" }));
+  await user.follow("form[action='/logout'] button");
+  assert.doesNotMatch(await user.stored(), /secret/);
+});
+
 test("a site without the browser cache stores nothing", async () => {
   const guest = await tab("about:blank");
   await guest.joinAsGuest(ship.url, "Visitor");

@@ -1,12 +1,21 @@
-// Crops and scales the chosen picture in the browser, so that the node needs no image decoder. This also drops the
-// picture's metadata, such as its location.
+// The script of the account page.
 
 export {};
 
 const AVATAR_PIXELS = 128;
 const JPEG_QUALITY = 0.85;
 
-/** @param {File} file */
+// Browsers obey the response's `Clear-Site-Data` only over TLS.
+document.getElementById("logout")?.addEventListener("submit", () => {
+  localStorage.clear();
+  sessionStorage.clear();
+});
+
+/**
+ * Crops and scales the chosen picture in the browser, so that the node needs no image decoder. This also drops the
+ * picture's metadata, such as its location.
+ * @param {File} file
+ */
 async function toJpegBase64(file) {
   const image = await createImageBitmap(file);
   const side = Math.min(image.width, image.height);
