@@ -9,8 +9,8 @@ use futures::future::BoxFuture;
 use jid::{BareJid, FullJid};
 use warren_accounts::{Accounts, Database, Exchange, Host, Threads};
 use warren_gateway::{Login, Reachability, SaslStep};
-use warren_model::Groups;
 use warren_model::clock_guard::Reading;
+use warren_model::{Blocklists, Groups};
 use warren_store::StoreError;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
@@ -131,6 +131,11 @@ impl Host for NodeHost {
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()> {
         // This fails only after the event loop has exited.
         Box::pin(async { self.control.set_groups(groups).await.unwrap_or_default() })
+    }
+
+    fn set_blocklists(&self, lists: Arc<Blocklists>) -> BoxFuture<'_, ()> {
+        self.c2s.set_blocklists(&lists);
+        Box::pin(async { self.control.set_blocklists(lists).await.unwrap_or_default() })
     }
 }
 

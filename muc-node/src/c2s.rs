@@ -126,6 +126,13 @@ impl C2s {
         self.shared.send(account, Command::Revoke { account: account.clone(), credential, text: text.to_owned() });
     }
 
+    /// Replaces the blocklists that the sessions on this node obey.
+    pub fn set_blocklists(&self, lists: &Arc<warren_model::Blocklists>) {
+        for worker in &self.shared.workers {
+            drop(worker.send(Command::Blocklists(lists.clone())));
+        }
+    }
+
     /// Serves a connection whose HTTP upgrade to a WebSocket is complete. `secure` states whether the client's
     /// connection is encrypted, up to this node or to a proxy.
     pub fn serve_websocket(&self, io: BoxedIo, from: IpAddr, secure: bool) {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use warren_control::grpc::Page;
 use warren_control::{Applied, CallError, Change};
-use warren_model::{Body, Groups, Object, ObjectName, ServiceConfig};
+use warren_model::{Blocklists, Body, Groups, Object, ObjectName, ServiceConfig};
 use warren_node::{Outcome, admin};
 
 use self::reload::ReloadQueue;
@@ -32,6 +32,8 @@ pub enum Call {
     Admin(Box<admin::Command>, oneshot::Sender<AdminResult>),
     /// Replaces the groups of the direct users.
     Groups(Arc<Groups>, oneshot::Sender<()>),
+    /// Replaces the blocklists of the direct users.
+    Blocklists(Arc<Blocklists>, oneshot::Sender<()>),
     /// Runs a job of the administration API.
     Run(Job),
 }
@@ -158,6 +160,16 @@ impl Control {
         self.calls.send(Call::Groups(groups, reply)).await.map_err(|_| NodeStopped)?;
         response.await.map_err(|_| NodeStopped)
     }
+
+    /// Like [`Self::set_groups`], for the blocklists.
+    ///
+    /// # Errors
+    /// If the event loop has stopped.
+    pub async fn set_blocklists(&self, lists: Arc<Blocklists>) -> Result<(), NodeStopped> {
+        let (reply, response) = oneshot::channel();
+        self.calls.send(Call::Blocklists(lists, reply)).await.map_err(|_| NodeStopped)?;
+        response.await.map_err(|_| NodeStopped)
+    }
 }
 
 /// Waits for the first call that applies a MucService, because the node cannot be created without one. Until then,
@@ -178,7 +190,7 @@ pub async fn await_service(calls: &mut Calls) -> Option<(ServiceConfig, Call)> {
             },
             Call::Change(Change::Remove { .. }, reply) => drop(reply.send(Outcome::Done(Applied::Unchanged))),
             Call::Page(.., reply) => drop(reply.send(Page::default())),
-            Call::Run(_) | Call::Groups(..) => {}
+            Call::Run(_) | Call::Groups(..) | Call::Blocklists(..) => {}
             Call::Admin(_, reply) => {
                 drop(reply.send(Err(admin::Error::Unavailable("this node is waiting for its MucService".to_owned()))));
             }

@@ -58,6 +58,7 @@ pub(super) struct Arrival {
 pub(super) enum Command {
     Attach(Box<Arrival>),
     Send(Bytes),
+    Blocklists(Arc<warren_model::Blocklists>),
     Revoke { account: BareJid, credential: Option<u64>, text: String },
 }
 
@@ -242,6 +243,7 @@ impl Worker {
     fn execute(&mut self, command: Command, now: Duration) {
         match command {
             Command::Attach(arrival) => self.attach(*arrival, now),
+            Command::Blocklists(lists) => self.gateway.set_blocklists(lists),
             Command::Send(stanza) => self.gateway.send(&stanza),
             Command::Revoke { account, credential, text } => self.gateway.revoke(&account, credential, text, now),
         }

@@ -32,6 +32,11 @@ impl Driver {
                 self.pending_commands.insert(number, reply);
                 self.handle(Input::Admin { call: number, command }, now)
             }
+            Call::Blocklists(lists, reply) => {
+                self.handle(Input::Blocklists(lists), now)?;
+                reply.send(()).unwrap_or_default();
+                Ok(())
+            }
             Call::Groups(groups, reply) => {
                 self.handle(Input::Groups(groups), now)?;
                 // The caller may have stopped waiting.

@@ -1,5 +1,6 @@
 //! Tests private conversations from end to end.
 
+mod blocking;
 mod sites;
 
 use anyhow::{Context, Result, ensure};
@@ -238,12 +239,12 @@ async fn block_stops_messages_in_both_directions_until_it_is_lifted() -> Result<
     let room = start(&mut hatter, "alice").await?;
     hatter.join(&room, "Hatter").await?;
     let block = |jid| format!("<block xmlns='urn:xmpp:blocking'><item jid='{jid}'/></block>");
-    assert_eq!(condition(&alice.iq("set", None, &block(ROOM)).await?), "bad-request");
+    assert_eq!(condition(&alice.iq("set", None, &block("@")).await?), "bad-request");
     alice.iq("set", None, &block("hatter@wonderland.lit")).await?;
     expect_text(&mut alice, "<block").await?;
     let list = "<blocklist xmlns='urn:xmpp:blocking'/>";
     assert!(String::from(&alice.iq("get", None, list).await?).contains("hatter@"));
-    assert_eq!(condition(&hatter.iq("get", Some(alice.bare()), list).await?), "forbidden");
+    assert_eq!(condition(&node.login("hare").await?.iq("get", Some(alice.bare()), list).await?), "forbidden");
 
     hatter.send_groupchat(&room, "In the room").await?;
     chat(&mut hatter, "alice", "To the account").await?;

@@ -15,14 +15,14 @@ use warren_model::GUEST_PREFIX;
 use warren_model::conversation::is_conversation;
 use warren_model::gcra::{Keyed, Rate};
 use warren_os::clock;
-use warren_room::conversation::creation_request;
+use warren_room::conversation::{bare_retraction, creation_request};
 use warren_room::is_transient_message;
 use warren_xmpp::{IqType, Kind, MessageType, PresenceType, Stanza, ns, result_reply};
 
 pub(super) use self::members::forget_user;
 use self::members::{Access, Intent, Target};
 use self::refusal::Refusal;
-pub(super) use self::remote::{Inquiry, blocks_non_user};
+pub(super) use self::remote::Inquiry;
 use super::data::Job;
 use super::{Accounts, name_of};
 
@@ -112,7 +112,13 @@ impl Accounts {
     async fn prepare(&self, stanza: &mut Stanza) -> Result<Next, Refusal> {
         let session = stanza.head.from.clone().ok_or(Refusal::NotAMember)?;
         let (target, intent) = classify(stanza, &session)?;
-        let access = self.authorize(session.to_bare(), target, intent).await?;
+        let access = match self.authorize(&session, target.clone(), intent).await {
+            Err(refusal) if refusal.is_read_only() && intent == Intent::Write && matches!(target, Target::Room(_)) => {
+                stanza.content = bare_retraction(&stanza.content).ok_or(refusal)?;
+                self.authorize(&session, target, Intent::Read).await?
+            }
+            result => result?,
+        };
         if !access.is_room_stored {
             let with = access.own.with.as_ref().ok_or(Refusal::Ended)?;
             self.0.host.forward(creation_request(&session, &access.room, with));
@@ -131,9 +137,10 @@ impl Accounts {
     }
 
     /// Checks the user's access, and stores the memberships if they are new or outdated.
-    async fn authorize(&self, user: BareJid, target: Target, intent: Intent) -> Result<Access, Refusal> {
+    async fn authorize(&self, session: &Jid, target: Target, intent: Intent) -> Result<Access, Refusal> {
         let settings = self.current_settings()?;
-        let request = members::Request { user: user.clone(), target, intent, settings };
+        let user = session.to_bare();
+        let request = members::Request { session: session.clone(), user: user.clone(), target, intent, settings };
         let first = request.clone();
         let checked = self.0.readers.run(move |store| store.read(|db| first.check(db))).await?;
         let is_new = checked.as_ref().is_ok_and(|access| access.is_new);

@@ -19,7 +19,8 @@ use warren_os::clock;
 use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapshot, Transaction};
 use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply, result_reply};
 
-use super::conversations::{Inquiry, blocks_non_user};
+use super::blocklists::blocks;
+use super::conversations::Inquiry;
 use super::credentials::is_valid;
 use super::online::Loaded;
 use super::pool::Pool;
@@ -225,6 +226,11 @@ impl Accounts {
         let transient = self.online().transient_data(account).cloned();
         if let Some(mut data) = transient {
             let outcome = account::handle(&data, iq, MAX_ANONYMOUS_DATA_BYTES);
+            if changes_blocklist(&outcome.changes) {
+                let text = "an anonymous guest has no blocklist: log in with an account";
+                self.respond(iq, error_reply(&iq.head, None, ErrorType::Cancel, Condition::NotAllowed, Some(text)));
+                return Ok(());
+            }
             outcome.changes.into_iter().for_each(|change| data.apply(change));
             self.online().set_transient_data(account, data, &*self.0.host);
             self.respond(iq, outcome.reply);
@@ -232,29 +238,50 @@ impl Accounts {
         }
         let (settings, name, needs) = (self.current_settings()?, name_of(account), Needs::of(iq));
         let limit = max_data_bytes(&name, &settings);
-        let key = name.clone();
-        let data = self.read(move |db| match db.account(&key)? {
-            Some(row) => load_data(db, &row, &settings, needs != Needs::Items),
-            None => Ok(AccountData::default()),
+        let owner = account.clone();
+        let requester = iq.head.from.clone();
+        let data = self.read(move |db| {
+            if requester.map_or(Ok(false), |from| blocks(db, &owner, &from))? {
+                return Err(Error::NotFound("this user does not answer your requests".to_owned()));
+            }
+            match db.account(&name_of(&owner))? {
+                Some(row) => load_data(db, &row, &settings, needs != Needs::Items),
+                None => Ok(AccountData::default()),
+            }
         });
         let account::Outcome { reply, changes } = account::handle(&data.await?, iq, limit);
-        if blocks_non_user(&changes, &*self.current_settings()?) {
-            let text = "blocking applies to private conversations: name a user of this site or of a connected one";
-            self.respond(iq, error_reply(&iq.head, None, ErrorType::Modify, Condition::BadRequest, Some(text)));
+        if changes.is_empty() {
+            self.respond(iq, reply);
             return Ok(());
         }
-        if !changes.is_empty() {
-            self.write(move |tx| {
-                existing(tx, &name)?;
-                store_changes(tx, &name, changes)
-            })
-            .await?;
-            // The client may send its presence as soon as it has the reply, and that needs the new avatar's hash. If
-            // this fails, the next poll repeats it.
-            drop(self.reload(account, &self.0.readers).await);
+        let is_blocklist = changes_blocklist(&changes);
+        let version = self.write(move |tx| {
+            existing(tx, &name)?;
+            store_changes(tx, &name, changes)?;
+            Ok(tx.next_id())
+        });
+        let version = version.await?;
+        // The client may send its presence as soon as it has the reply, and that needs the new avatar's hash. If this
+        // fails, the next poll repeats it.
+        drop(self.reload(account, &self.0.readers).await);
+        if is_blocklist {
+            self.respond_when_applied(version, iq, reply);
+        } else {
+            self.respond(iq, reply);
         }
-        self.respond(iq, reply);
         Ok(())
+    }
+
+    /// Responds once the rooms know of the change with this `version`. The queue, which other accounts share, goes on.
+    fn respond_when_applied(&self, version: u64, request: &Stanza, response: Option<Bytes>) {
+        let accounts = self.clone();
+        let mut waiting = Stanza::new(request.head.clone(), request.content.clone());
+        waiting.ack = request.ack.share();
+        tokio::spawn(async move {
+            // The change is stored, so a later poll applies it even after a timeout.
+            drop(accounts.await_rooms(version).await);
+            accounts.respond(&waiting, response);
+        });
     }
 
     /// Stores a message until its recipient connects. A message for an account that does not exist is dropped without
@@ -350,6 +377,10 @@ impl Accounts {
         }
         request.ack.acknowledge();
     }
+}
+
+fn changes_blocklist(changes: &[Change]) -> bool {
+    changes.iter().any(|change| change.collection == Collection::Blocked)
 }
 
 /// Whether a stanza for an account comes from the users' domain, and not from a room.

@@ -15,7 +15,7 @@ use warren_store::StoreError;
 use warren_store::accounts::{AccountStore, InboxRow, Snapshot};
 use warren_xmpp::{Stanza, ns};
 
-use super::{Accounts, Error, bans, conversations};
+use super::{Accounts, Error, bans, blocklists, conversations};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -42,7 +42,7 @@ fn author_of_invitation(stanza: &Stanza) -> Option<BareJid> {
     Jid::new(&element.attr("from")?).ok().map(Jid::into_bare)
 }
 
-/// Whether the message is current, and neither its recipient nor its inviter is banned.
+/// Whether the message is current, and no ban or block has come between its sender and its recipient.
 pub(super) fn is_deliverable(
     db: &mut Snapshot<'_>,
     message: &InboxRow,
@@ -53,6 +53,11 @@ pub(super) fn is_deliverable(
     let inviter = author_of_invitation(&stanza);
     for user in inviter.iter().chain([recipient]) {
         if bans::is_banned(db, user, settings)? {
+            return Ok(false);
+        }
+    }
+    for sender in inviter.map(Jid::from).iter().chain(&stanza.head.from) {
+        if blocklists::blocks(db, recipient, sender)? {
             return Ok(false);
         }
     }

@@ -8,6 +8,7 @@
 //! caller's task. The event loop only receives the groups.
 
 mod bans;
+mod blocklists;
 mod conversations;
 mod credentials;
 mod data;
@@ -47,7 +48,7 @@ use warren_admin::ErrorKind;
 pub use warren_crds::password::MIN_PASSWORD_CHARS;
 pub use warren_gateway::account::Avatar;
 use warren_model::clock_guard::Reading;
-use warren_model::{ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
+use warren_model::{Blocklists, ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
 use warren_os::entropy;
 use warren_store::StoreError;
 pub use warren_store::accounts::AccountKind;
@@ -204,6 +205,8 @@ pub trait Host: Send + Sync {
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
     /// Passes the groups to this node's rooms.
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()>;
+    /// Passes the blocklists to this node's rooms and sessions.
+    fn set_blocklists(&self, lists: Arc<Blocklists>) -> BoxFuture<'_, ()>;
 }
 
 /// The database that holds the accounts.

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use jid::BareJid;
 use tokio::time::sleep;
-use warren_model::{ClientSettings, Group};
+use warren_model::{Blocklists, ClientSettings, Group};
 use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, Meta, Snapshot};
 
 use super::directory::Directory;
-use super::{Accounts, Error, Result, address, links, manage};
+use super::{Accounts, Error, Result, address, blocklists, links, manage};
 
 /// The longest time for which a node acts on an outdated account while the store is reachable.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -47,6 +47,9 @@ impl Progress {
 struct Follower {
     progress: Progress,
     directory: Directory,
+    blocklists: Blocklists,
+    /// Whether the last poll has passed blocklists to the rooms.
+    has_new_blocklists: bool,
     /// The connected accounts that must be reloaded now.
     changed: HashSet<BareJid>,
     /// The connected accounts whose declared bookmarks may be outdated.
@@ -64,6 +67,7 @@ struct Changes {
     /// The groups of the invited guests among `rows`, by the id of their link.
     guest_groups: HashMap<u64, Group>,
     has_unsettled_links: bool,
+    blocklists: blocklists::Update,
 }
 
 pub(super) async fn follow_changes(accounts: Accounts) {
@@ -83,10 +87,12 @@ pub(super) async fn follow_changes(accounts: Accounts) {
             _ => {}
         }
         is_failing = result.is_err();
-        sleep(MIN_POLL_GAP).await;
+        // Any user can change a blocklist, and each change visits all loaded rooms.
+        let gap = if std::mem::take(&mut follower.has_new_blocklists) { POLL_INTERVAL } else { MIN_POLL_GAP };
+        sleep(gap).await;
         if is_failing || follower.outdated.is_empty() {
             tokio::select! {
-                () = sleep(POLL_INTERVAL.saturating_sub(MIN_POLL_GAP)) => {}
+                () = sleep(POLL_INTERVAL.saturating_sub(gap)) => {}
                 () = accounts.0.wake.notified() => {}
                 Ok(()) = settings.changed() => {}
             }
@@ -117,6 +123,10 @@ impl Follower {
         self.apply(accounts, &changes, &settings);
         if let Some(groups) = self.directory.take_change() {
             accounts.0.host.set_groups(groups).await;
+        }
+        if let Some(lists) = changes.blocklists.apply(&mut self.blocklists, &settings.clients) {
+            self.has_new_blocklists = !is_new;
+            accounts.0.host.set_blocklists(lists).await;
         }
         let Meta { version, last_deletion, .. } = changes.meta;
         self.progress = Progress { settings: Some(settings), version, last_deletion };
@@ -190,7 +200,12 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
     }
     let guest_groups = if rows.iter().any(|row| row.link.is_some()) { links::groups(db)? } else { HashMap::new() };
     let has_unsettled_links = !links::unsettled(db)?.is_empty();
-    Ok(Changes { meta, is_complete, rows, deleted: deleted.unwrap_or_default(), guest_groups, has_unsettled_links })
+    let blocklists = match &deleted {
+        Some(deleted) => blocklists::Update::read_changed(db, &rows, deleted)?,
+        None => blocklists::Update::read_all(db)?,
+    };
+    let deleted = deleted.unwrap_or_default();
+    Ok(Changes { meta, is_complete, rows, deleted, guest_groups, has_unsettled_links, blocklists })
 }
 
 /// Deletes expired guests, sessions, messages and links. Every node does this, because the work is idempotent.

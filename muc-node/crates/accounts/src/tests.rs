@@ -70,6 +70,10 @@ impl Host for Recorder {
         *self.groups.lock().unwrap() = groups;
         Box::pin(async {})
     }
+
+    fn set_blocklists(&self, _: Arc<Blocklists>) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 struct Site {

@@ -15,10 +15,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_model::Blocklists;
 use warren_xmpp::direct::{self, ConnectionId, Delivery, GatewayId};
 use warren_xmpp::{StreamCondition, StreamFault};
 
-use crate::account;
 use crate::directory::Directory;
 use crate::ended::EndedSessions;
 use crate::io::{Flow, Output, Reachability, StreamId};
@@ -28,6 +28,7 @@ use crate::session::{EndReason, Session};
 use crate::settings::Settings;
 use crate::slab::Slab;
 use crate::stream::Stream;
+use crate::{account, blocking};
 pub use shutdown::MAX_SHUTDOWN_TIME;
 
 /// The gateway stops reading from a stream while this much output other than stanzas is unwritten.
@@ -45,6 +46,7 @@ pub struct Gateway {
     sessions: Slab<Session>,
     ended: EndedSessions,
     directory: Directory,
+    blocklists: Arc<Blocklists>,
     generation: u32,
     writable: Vec<StreamId>,
     /// The deliveries since the last [`Gateway::take_writable`] that will share a write with an earlier one.
@@ -72,6 +74,7 @@ impl Gateway {
             sessions: Slab::default(),
             ended: EndedSessions::default(),
             directory: Directory::default(),
+            blocklists: Arc::default(),
             generation: 0,
             writable: Vec::new(),
             coalesced: 0,
@@ -94,6 +97,16 @@ impl Gateway {
             }
         }
         self.settings = settings;
+    }
+
+    /// Replaces the blocklists (XEP-0191) of all accounts.
+    pub fn set_blocklists(&mut self, lists: Arc<Blocklists>) {
+        for slot in self.sessions.indexes() {
+            if let Some(session) = self.sessions.get_mut(slot) {
+                session.blocklist = lists.of(&session.login().account).cloned();
+            }
+        }
+        self.blocklists = lists;
     }
 
     /// Takes over an authenticated stream. It may be closed at once.
@@ -226,6 +239,12 @@ impl Gateway {
     fn deliver_to(&mut self, connection: ConnectionId, stanza: &Rc<Outgoing>) -> bool {
         let session = self.sessions.get_mut(connection.slot() as usize);
         let Some(session) = session.filter(|session| session.id() == connection) else { return false };
+        if session.blocklist.as_ref().is_some_and(|list| blocking::withholds(list, stanza)) {
+            // Only a request gets an error. A room would take that of a message for a sign that the client is gone.
+            let error = stanza.as_failed_request(&self.settings.service);
+            self.outputs.extend(error.map(|error| Output::Node(direct::Event::Reply(error))));
+            return true;
+        }
         self.coalesced += usize::from(session.is_scheduled());
         self.writable.extend(session.push(Rc::clone(stanza)));
         true

@@ -13,6 +13,7 @@
 //! [`account`] answers the requests for an account's data, such as its bookmarks.
 
 pub mod account;
+mod blocking;
 mod directory;
 mod ended;
 mod gateway;
@@ -32,6 +33,7 @@ mod stream;
 pub mod upload;
 mod wire;
 
+pub use blocking::{BLOCKED_BY_SENDER, blocked_error};
 pub use gateway::{Gateway, MAX_SHUTDOWN_TIME};
 pub use io::{Flow, Output, Reachability, StreamId};
 pub use login::{Login, SaslStep};

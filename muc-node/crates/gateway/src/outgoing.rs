@@ -37,6 +37,7 @@ pub(crate) struct Outgoing {
     /// Whether each recipient's address has to be inserted.
     is_template: bool,
     is_urgent: OnceCell<bool>,
+    sender: OnceCell<Option<Box<Jid>>>,
     usage: Usage,
 }
 
@@ -53,11 +54,32 @@ impl Outgoing {
 
     fn new(bytes: Bytes, at: usize, is_template: bool, usage: &Usage) -> Rc<Self> {
         usage.add(size_of::<Self>() + bytes.len());
-        Rc::new(Self { bytes, at, is_template, is_urgent: OnceCell::new(), usage: usage.clone() })
+        Rc::new(Self {
+            bytes,
+            at,
+            is_template,
+            is_urgent: OnceCell::new(),
+            sender: OnceCell::new(),
+            usage: usage.clone(),
+        })
     }
 
     pub fn len(&self) -> usize {
         self.bytes.len()
+    }
+
+    /// The stanza's `from`, which is parsed once for all recipients.
+    pub fn sender(&self) -> Option<&Jid> {
+        self.sender.get_or_init(|| Jid::new(&start_tag(&self.bytes).attr("from")?).ok().map(Box::new)).as_deref()
+    }
+
+    /// Whether the stanza announces a room's subject.
+    pub fn is_subject(&self) -> bool {
+        let tag = start_tag(&self.bytes);
+        let content = tag.children();
+        tag.attr("type").is_some_and(|it| it == "groupchat")
+            && content.has("subject", ns::CLIENT)
+            && !content.has("body", ns::CLIENT)
     }
 
     pub fn is_message_error(&self) -> bool {

@@ -1,9 +1,11 @@
 //! A bound resource: its output queue, its stream management state (XEP-0198) and its client state (XEP-0352).
 
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use jid::FullJid;
+use warren_model::Blocklist;
 use warren_xmpp::direct::ConnectionId;
 use warren_xmpp::{AckHandle, Condition, El, Nonza, StreamCondition, StreamFault, escape_attr, ns};
 use xmpp_parsers::ns::CSI;
@@ -134,6 +136,8 @@ pub(crate) struct Session {
     scheduled: bool,
     inactive: bool,
     pub presence: PresenceState,
+    /// The account's blocklist, unless it is empty.
+    pub blocklist: Option<Arc<Blocklist>>,
 }
 
 impl Session {
@@ -152,6 +156,7 @@ impl Session {
             scheduled: false,
             inactive: false,
             presence: PresenceState::default(),
+            blocklist: None,
         }
     }
 

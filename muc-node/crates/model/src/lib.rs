@@ -6,6 +6,7 @@
 pub mod backlog;
 pub mod backoff;
 pub mod ban;
+pub mod blocking;
 pub mod clock_guard;
 pub mod cluster;
 pub mod config;
@@ -28,6 +29,7 @@ pub mod time;
 pub mod write;
 
 pub use ban::{Ban, ServiceBans};
+pub use blocking::{Blocklist, Blocklists};
 pub use cluster::{Assignment, Claim, ClusterView, NodeRow, NodeState, Owner};
 pub use config::{
     Affiliation, Anonymity, ClientLimits, ClientsConfig, ComponentConfig, Contacts, DeclaredAccount, FederationConfig,

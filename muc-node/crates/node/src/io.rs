@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
 use warren_model::{
-    Batch, ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard, UnixMs,
+    Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard,
+    UnixMs,
 };
 use warren_room::ReadId;
 use warren_store::Work;
@@ -110,6 +111,8 @@ pub enum Input {
     },
     /// The groups of the direct users have changed, or are known for the first time.
     Groups(Arc<Groups>),
+    /// The blocklists of the direct users have changed, or are known for the first time.
+    Blocklists(Arc<Blocklists>),
     /// Deletion by age has paused at this time, or with `None` has resumed (see [`warren_model::clock_guard`]). It must
     /// be the first input after a jump of the clock.
     ExpiryPause(Option<UnixMs>),

@@ -147,6 +147,7 @@ impl Node {
             }
             Input::Admin { call, command } => admin::submit(self, call, *command, now),
             Input::Groups(groups) => config::set_groups(self, groups, now),
+            Input::Blocklists(lists) => config::set_blocklists(self, lists, now),
             Input::ExpiryPause(paused_at) => config::set_expiry_pause(self, paused_at, now),
             Input::View(view) => ownership::handle_view(self, &view, now),
             Input::Connected(node) => ownership::handle_connected(self, node, ownership::Release::Current, now),

@@ -7,8 +7,8 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use warren_model::config::ServiceTimers;
 use warren_model::{
-    Ban, FilesConfig, GUEST_PREFIX, Generation, Groups, PeerConfig, Query, QueryResult, Retention, RoomConfig,
-    RoomCreation, Row, Secret, Seq, ServiceBans, ServiceLimits, Staff, UnixMs,
+    Ban, Blocklists, FilesConfig, GUEST_PREFIX, Generation, Groups, PeerConfig, Query, QueryResult, Retention,
+    RoomConfig, RoomCreation, Row, Secret, Seq, ServiceBans, ServiceLimits, Staff, UnixMs,
 };
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::{LinkActivity, Output, PathState};
@@ -44,6 +44,8 @@ pub struct Site {
     pub direct_domain: Option<Box<str>>,
     /// The groups of the direct users. While this is `None`, rooms keep the affiliations that groups have granted.
     pub groups: Option<Arc<Groups>>,
+    /// The addresses that the direct users block. `None` until the node has read them.
+    pub blocklists: Option<Arc<Blocklists>>,
     /// The limits for files and their base URL, if the site stores any.
     pub files: Option<FilesConfig>,
     /// The key with which a room recognises the uploader of a file.

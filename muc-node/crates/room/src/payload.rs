@@ -244,6 +244,17 @@ pub struct ConfigChange {
 }
 
 impl Payload {
+    /// Whether this is a change of an occupant whose presence is not broadcast.
+    pub(crate) fn is_hidden(&self) -> bool {
+        matches!(
+            self,
+            Self::Join(Join { hidden: true, .. })
+                | Self::Leave(Leave { hidden: true, .. })
+                | Self::Nick(NickChange { hidden: true, .. })
+                | Self::Role(RoleChange { hidden: true, .. })
+        )
+    }
+
     /// Serialises the payload for the store.
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(512);

@@ -18,7 +18,7 @@ use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::command::{self, Response, RoomCommand};
 use crate::feature::{
-    self, FeatureState, Incoming, activity, archive, change_notices, config, create, destroy, grace, groups,
+    self, FeatureState, Incoming, activity, archive, blocking, change_notices, config, create, destroy, grace, groups,
     pending_joins, retract, service_ban, service_settings,
 };
 use crate::federation::sharing::Shares;
@@ -170,6 +170,7 @@ impl Room {
                 let sessions_before = self.occupants.session_count();
                 service_ban::enforce(self);
                 groups::reconcile_changes(self);
+                blocking::conceal_members(self);
                 let removed_occupants = self.occupants.session_count() < sessions_before;
                 self.federation().on_site_change(&old);
                 self.federation().end_if_upstream_unavailable();

@@ -136,6 +136,21 @@ async fn messages_between_offline_ships_arrive_once_and_only_for_the_two_users()
 }
 
 #[tokio::test]
+async fn blocked_conversation_passes_only_retractions_between_the_sites() -> Result<()> {
+    let fleet = Fleet::start().await?;
+    let [_, a, b] = &fleet.nodes;
+    // One blocker is at the upstream end of the chain, and one at the downstream end.
+    for (name, own_site, other_site) in [("alice", a, b), ("hatter", b, a)] {
+        let mut blocker = own_site.login(name).await?;
+        let mut blocked = other_site.login(name).await?;
+        let own_room = start(&mut blocker, blocked.bare()).await?;
+        let other_room = start(&mut blocked, blocker.bare()).await?;
+        super::blocking::check_conversation(&mut blocker, &mut blocked, [&own_room, &other_room]).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn sender_learns_of_a_block_a_replaced_account_and_a_wrong_address() -> Result<()> {
     let fleet = Fleet::start().await?;
     let [hub, a, b] = &fleet.nodes;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use warren_gateway::account::{Collection, Membership};
 use warren_model::{ClientSettings, GUEST_PREFIX};
 use warren_os::clock;
@@ -15,6 +15,7 @@ use warren_store::StoreError;
 use warren_store::accounts::{AccountKind, AccountRow, ItemRow, Snapshot, Transaction};
 
 use super::Refusal;
+use crate::blocklists::blocks;
 use crate::{bans, name_of};
 
 /// The precision of [`Membership::used_at`]. Other messages within this time cause no account write.
@@ -41,6 +42,8 @@ pub(super) enum Intent {
 
 #[derive(Clone)]
 pub(super) struct Request {
+    pub session: Jid,
+    /// The account of `session`.
     pub user: BareJid,
     pub target: Target,
     pub intent: Intent,
@@ -140,10 +143,10 @@ impl Request {
         let is_new = stored.is_none();
         // A block does not keep either user from opening the messages that they already have.
         if is_new || self.intent != Intent::Start {
-            if blocks(db, sender, with)? {
+            if blocks(db, &self.user, with)? {
                 return Err(Refusal::Blocking);
             }
-            if blocks(db, recipient, &self.user)? {
+            if blocks(db, with, &self.session)? {
                 return Err(Refusal::Undeliverable);
             }
         }
@@ -179,11 +182,6 @@ pub(super) fn membership(
 ) -> Result<Option<Membership>, StoreError> {
     let item = db.item(&name_of(user), Collection::Conversation.name(), room.as_str())?;
     Ok(item.and_then(|item| Membership::decode(&item.payload)))
-}
-
-pub(super) fn blocks(db: &mut Snapshot<'_>, account: &AccountRow, user: &BareJid) -> Result<bool, StoreError> {
-    let mut lists = |address| db.item(&account.name, Collection::Blocked.name(), address).map(|item| item.is_some());
-    Ok(lists(user.as_str())? || lists(user.domain().as_str())?)
 }
 
 pub(super) fn mark_used(membership: &mut Membership) {

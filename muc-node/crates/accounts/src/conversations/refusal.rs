@@ -1,10 +1,10 @@
 //! The reasons for which a stanza does not reach a conversation, and their stanza errors.
 
 use bytes::Bytes;
+use warren_gateway::{BLOCKED_BY_SENDER, blocked_error};
 use warren_room::conversation::NOT_A_MEMBER;
 use warren_store::StoreError;
-use warren_xmpp::error::error_element;
-use warren_xmpp::{Condition, El, ErrorType, Head, StanzaType, StanzaWriter, error_reply};
+use warren_xmpp::{Condition, ErrorType, Head, error_reply};
 
 use crate::{BANNED, Error};
 
@@ -28,7 +28,7 @@ pub(super) enum Refusal {
     EndedElsewhere,
     #[error("this site has no private conversations with users of {0}: check the address, or ask the administrator")]
     NoRoute(String),
-    #[error("you have blocked this user: unblock them first")]
+    #[error("{BLOCKED_BY_SENDER}")]
     Blocking,
     #[error("this user cannot receive your messages")]
     Undeliverable,
@@ -62,21 +62,25 @@ impl Refusal {
             Self::NoRecipient => (ErrorType::Modify, Condition::BadRequest),
             Self::NoSuchUser => (ErrorType::Cancel, Condition::ItemNotFound),
             Self::Ended | Self::EndedElsewhere => (ErrorType::Cancel, Condition::Gone { new_address: None }),
-            Self::Blocking => (ErrorType::Cancel, Condition::NotAcceptable),
+            Self::Blocking => return blocked_error(request),
             Self::Undeliverable => (ErrorType::Cancel, Condition::ServiceUnavailable),
             Self::TooManyStarts | Self::Busy | Self::Upgrading => (ErrorType::Wait, Condition::ResourceConstraint),
             // As the response to a self-ping, this condition does not make a client leave the room (XEP-0410).
             Self::Failed(_) => (ErrorType::Wait, Condition::RemoteServerTimeout),
         };
-        let text = self.to_string();
-        if !matches!(self, Self::Blocking) {
-            return error_reply(request, None, type_, condition, Some(&text));
-        }
-        let detail = El::ns("blocked", "urn:xmpp:blocking:errors");
-        let reply = StanzaWriter::new(StanzaType::error(request.kind()))
-            .from(request.to.as_ref()?.as_str())
-            .id(request.id.as_deref())
-            .el(error_element(None, type_, condition, Some(&text)).child(detail));
-        Some(reply.finish().to(request.from.as_ref()?))
+        error_reply(request, None, type_, condition, Some(&self.to_string()))
+    }
+
+    /// Whether the user is a member who may read the conversation, but not write in it.
+    pub fn is_read_only(&self) -> bool {
+        matches!(
+            self,
+            Self::Blocking
+                | Self::Undeliverable
+                | Self::Ended
+                | Self::EndedElsewhere
+                | Self::SwitchedOff
+                | Self::NoRoute(_)
+        )
     }
 }

@@ -1,7 +1,7 @@
 //! The checks for a conversation with a user of another site. Each site knows only its own user's membership.
 
 use jid::BareJid;
-use warren_gateway::account::{Change, Collection, Membership};
+use warren_gateway::account::{Collection, Membership};
 use warren_model::conversation::{is_conversation, next_site};
 use warren_model::{ClientSettings, GUEST_PREFIX};
 use warren_room::conversation::{Arrival, CopyState, Verdict, addresses};
@@ -10,7 +10,8 @@ use warren_store::accounts::{AccountKind, ItemRow, Snapshot};
 use warren_xmpp::Stanza;
 
 use super::Refusal;
-use super::members::{Access, Intent, Request, blocks, item, mark_used, membership};
+use super::members::{Access, Intent, Request, item, mark_used, membership};
+use crate::blocklists::blocks;
 use crate::{Accounts, Error, name_of};
 
 /// This site's copy of a conversation.
@@ -44,14 +45,6 @@ fn has_route(user: &BareJid, ClientSettings { service, peers, .. }: &ClientSetti
     next_site(user, &service.domain, &service.home_domains, peers).is_some()
 }
 
-/// Whether the changes block an address that can have no conversation, such as that of a room.
-pub(crate) fn blocks_non_user(changes: &[Change], settings: &ClientSettings) -> bool {
-    let blocked = changes.iter().filter(|change| change.collection == Collection::Blocked && change.payload.is_some());
-    blocked
-        .filter_map(|change| BareJid::new(&change.id).ok())
-        .any(|user| *user.domain().as_str() != *settings.clients.domain && !has_route(&user, settings))
-}
-
 impl Request {
     /// Checks a request to write to `with`, in `room` or else in their current conversation.
     pub(super) fn check_remote(
@@ -77,7 +70,7 @@ impl Request {
         }
         let stored = membership(db, &self.user, &room)?;
         let is_new = stored.is_none();
-        if (is_new || self.intent != Intent::Start) && blocks(db, &sender, with)? {
+        if (is_new || self.intent != Intent::Start) && blocks(db, &self.user, with)? {
             return Err(Refusal::Blocking);
         }
         let mut own = stored.clone().unwrap_or_else(|| new_membership(with));
@@ -151,7 +144,7 @@ impl Inquiry {
         if is_new && local_copy(db, &self.room)? != LocalCopy::Unclaimed {
             return Ok(Verdict::Gone.into());
         }
-        if is_switched_off || account.disabled || blocks(db, &account, from)? || db.is_banned_from_service(from)? {
+        if is_switched_off || account.disabled || blocks(db, &self.user, from)? || db.is_banned_from_service(from)? {
             return Ok(Verdict::Refused.into());
         }
         if !self.arrival.is_stored {

@@ -1,9 +1,8 @@
-//! The blocklist (XEP-0191). Private conversations enforce it, because users cannot reach each other's accounts in any
-//! other way.
+//! Reads and edits the blocklist (XEP-0191).
 
 use std::collections::BTreeSet;
 
-use jid::BareJid;
+use jid::Jid;
 use warren_xmpp::{ChildRef, El, IqType, StanzaWriter, Template};
 pub(super) use xmpp_parsers::ns::BLOCKING;
 
@@ -19,10 +18,8 @@ pub(super) fn get(data: &AccountData) -> El {
 
 pub(super) fn set(edit: &mut Edit<'_>, request: &ChildRef<'_>) -> Response {
     let parse = |item: ChildRef<'_>| {
-        let user = item.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
-        user.ok_or_else(|| {
-            Refusal::bad_request("blocking applies to private conversations: name a user as NAME@DOMAIN")
-        })
+        let user = item.attr("jid").and_then(|jid| Jid::new(&jid).ok());
+        user.ok_or_else(|| Refusal::bad_request("each item needs a valid address in its 'jid' attribute"))
     };
     let items = request.children();
     let users: Vec<_> = items.iter().filter(|child| child.is("item", BLOCKING)).map(parse).collect::<Result<_, _>>()?;

@@ -87,7 +87,9 @@ impl Gateway {
             let text = "this account has too many sessions: close another client";
             return self.refuse_unbound(id, &request, ErrorType::Wait, Condition::ResourceConstraint, text);
         };
-        self.sessions.insert(Session::new(connection, jid.clone(), login.clone(), id, self.usage.clone()));
+        let mut session = Session::new(connection, jid.clone(), login.clone(), id, self.usage.clone());
+        session.blocklist = self.blocklists.of(&login.account).cloned();
+        self.sessions.insert(session);
         if let Some(stream) = self.streams.get_mut(id.0) {
             stream.session = Some(slot);
         }

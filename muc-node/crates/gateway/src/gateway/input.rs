@@ -5,6 +5,7 @@ use std::time::Duration;
 use warren_xmpp::{Event, Head, PresenceType, Refusal, Stanza, StreamFault, direct, error_reply};
 
 use super::{Gateway, binding};
+use crate::blocking;
 use crate::io::{Output, StreamId};
 use crate::outgoing::Outgoing;
 use crate::routing::{Route, route};
@@ -39,7 +40,13 @@ impl Gateway {
         let ack = session.track();
         stanza.ack = ack.share();
         let connection = session.id();
-        let route = route(stanza, session.jid(), session.login(), &self.settings);
+        let route = match &session.blocklist {
+            Some(list) if blocking::forbids(list, &stanza.head, session.jid(), &self.settings) => {
+                stanza.head.from = Some(session.jid().clone().into());
+                Route::Handled(blocking::blocked_error(&stanza.head))
+            }
+            _ => route(stanza, session.jid(), session.login(), &self.settings),
+        };
         if !matches!(route, Route::Rooms(_) | Route::Account(_)) {
             ack.acknowledge();
         }

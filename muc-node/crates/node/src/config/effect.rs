@@ -6,7 +6,8 @@ use std::sync::Arc;
 use jid::BareJid;
 use warren_control::Change;
 use warren_model::{
-    Address, Body, BodySummary, Groups, Now, Object, ObjectSummary, RoomConfig, ServiceBans, Shard, UnixMs, WriteId,
+    Address, Blocklists, Body, BodySummary, Groups, Now, Object, ObjectSummary, RoomConfig, ServiceBans, Shard, UnixMs,
+    WriteId,
 };
 use warren_room::NewRoom;
 
@@ -169,6 +170,12 @@ pub(crate) fn set_groups(node: &mut Node, groups: Arc<Groups>, now: Now) {
 /// Pauses or resumes the rooms' deletion by age.
 pub(crate) fn set_expiry_pause(node: &mut Node, paused_at: Option<UnixMs>, now: Now) {
     Arc::make_mut(&mut node.config.site).expiry_paused_at = paused_at;
+    node.host.set_site(&node.config.site, now);
+}
+
+/// Replaces the blocklists of the direct users.
+pub(crate) fn set_blocklists(node: &mut Node, lists: Arc<Blocklists>, now: Now) {
+    Arc::make_mut(&mut node.config.site).blocklists = Some(lists);
     node.host.set_site(&node.config.site, now);
 }
 

@@ -35,7 +35,7 @@ pub(crate) use calls::CallHandler;
 pub use calls::Outcome;
 pub(crate) use effect::{
     apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read, set_bans,
-    set_expiry_pause, set_groups, update_older_nodes,
+    set_blocklists, set_expiry_pause, set_groups, update_older_nodes,
 };
 pub(crate) use report::local_reports;
 pub use review::RoomReview;
@@ -222,6 +222,7 @@ impl ConfigState {
         let site = build_site(&self.registry, &self.site.domain, self.site.bans.clone(), self.site.file_key.clone());
         let site = Arc::new(Site {
             groups: site.groups.clone().or_else(|| self.site.groups.clone()),
+            blocklists: self.site.blocklists.clone(),
             has_older_nodes: self.site.has_older_nodes,
             expiry_paused_at: self.site.expiry_paused_at,
             ..site
@@ -249,6 +250,7 @@ fn build_site(registry: &Registry, domain: &str, bans: ServiceBans, file_key: Se
         direct_domain: service.and_then(|service| Some(service.clients.as_ref()?.domain.clone())),
         // A service without direct clients has no groups. Otherwise they arrive as `Input::Groups`.
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),
+        blocklists: None,
         files: service.and_then(|service| service.files.clone()),
         file_key,
         has_older_nodes: false,

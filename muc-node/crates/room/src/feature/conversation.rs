@@ -41,6 +41,12 @@ pub fn creation_request(session: &Jid, room: &BareJid, with: &BareJid) -> Stanza
     Stanza::new(head, Content::empty().with(request))
 }
 
+/// If `content` is a retraction, returns it without anything that a person would read. In this form, it passes even if
+/// its author may not write, so that an author can always take back a message and its files.
+pub fn bare_retraction(content: &Content) -> Option<Content> {
+    Some(Content::from_iter([El::ns("retract", ns::RETRACT).attr("id", retract::target(content)?)]))
+}
+
 /// The user or the other site's copy that creates a conversation with this stanza, if it may.
 pub(super) fn creator(stanza: &Stanza, site: &Site) -> Option<BareJid> {
     requested_members(stanza, site).or_else(|| offered_members(stanza, site))?;

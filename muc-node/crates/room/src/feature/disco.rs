@@ -160,10 +160,12 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
     let features = own.chain(state).chain(archive).chain(shared.is_some().then_some(ns::FMUC));
     let text = |var: &str, value: &str| field(var, FieldType::TextSingle, [value]);
     let flag = |var: &str, value: bool| field(var, FieldType::Boolean, [flag(value)]);
+    let listed =
+        if view.info.conceals_hidden_occupants() { view.occupants.visible_len() } else { view.occupants.len() };
     let unlisted = Topology::new(view.info, federation, view.occupants).unlisted_occupants();
     let mut fields = vec![
         text("muc#roominfo_description", &disclosure::description(view, federation, requester)),
-        text("muc#roominfo_occupants", &(view.occupants.len() + unlisted).to_string()),
+        text("muc#roominfo_occupants", &(listed + unlisted).to_string()),
         text("muc#maxhistoryfetch", &config.history.max_messages.to_string()),
         flag("muc#roominfo_changesubject", config.participants_may_set_subject),
         flag("muc#roominfo_subjectmod", config.participants_may_set_subject),

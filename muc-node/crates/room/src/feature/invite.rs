@@ -13,7 +13,7 @@ use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, MessageType, Stan
 
 use super::affiliation::{self, AFFILIATIONS_FULL, MAX_AFFILIATION_BYTES};
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
-use super::{Feature, Incoming, create};
+use super::{Feature, Incoming, blocking, create};
 use crate::room::Room;
 use crate::state::{Occupants, Outbox, RoomInfo, entry_bytes};
 
@@ -82,6 +82,9 @@ impl Invitations {
         let invited = |invited: &Invitation| invited.invitee == invitee && invited.inviter.to_bare() == by;
         let Some(at) = self.0.iter().position(invited) else { return };
         let Some(Invitation { inviter: client, .. }) = self.0.remove(at) else { return };
+        if blocking::blocks(info, &by, &incoming.from) {
+            return;
+        }
         let inviter = if occupants.nick_of(&client).is_some() { client } else { by.into() };
         let x = El::ns("x", ns::MUC_USER).child(relayed_element(decline, "decline", invitee.as_str()));
         let message = StanzaWriter::new(MessageType::Unspecified).from(info.jid().as_str()).el(x);
@@ -142,6 +145,16 @@ fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
         let text = "the invitee is banned from this service";
         return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, text);
     }
+    for invitee in &invitees {
+        let (kind, condition, text) = if blocking::blocks(&room.info, &incoming.from.to_bare(), invitee) {
+            blocking::SENDER_BLOCKS
+        } else if blocking::blocks(&room.info, &invitee.to_bare(), &incoming.from) {
+            blocking::RECIPIENT_BLOCKS
+        } else {
+            continue;
+        };
+        return room.outbox.refuse(head, kind, condition, text);
+    }
     let banned = |invitee: &Jid| room.affiliation(&invitee.to_bare()) == Affiliation::Outcast;
     // Refuse to invite a banned user to a members-only room, because the invitation would grant membership and so lift
     // the ban. In an open room the invitation is sent, because an error would reveal who is banned.
@@ -188,6 +201,10 @@ pub(crate) fn send_invitation(
     inviter: &Jid,
     invitee: &Jid,
 ) {
+    // The inviter's site cannot know of the block.
+    if blocking::blocks(info, &invitee.to_bare(), inviter) {
+        return;
+    }
     let password = info.config().password.as_deref();
     let children = invite.children();
     let reason = children.iter().find(|child| child.name == "reason").map(|child| child.text());

@@ -7,6 +7,7 @@
 use jid::Jid;
 use warren_xmpp::{Condition, Content, ErrorType, Kind, Stanza, StanzaError, StanzaWriter, error, ns};
 
+use super::blocking::{self, Blocked};
 use super::{Feature, Incoming};
 use crate::federation::{FederationState, peer_occupant_jid};
 use crate::room::Room;
@@ -53,18 +54,29 @@ fn forward_request(
     nick: &str,
 ) {
     let head = &incoming.stanza.head;
-    let requester =
-        incoming.sender.as_ref().or_else(|| Some(&resolve_remote_sender(occupants, federation, &incoming.from)?.nick));
-    let Some(requester) = requester.cloned() else {
+    let local = incoming.sender.as_ref().map(|nick| (&incoming.from, nick));
+    let remote =
+        || resolve_remote_sender(occupants, federation, &incoming.from).map(|it| (&it.sessions[0].jid, &it.nick));
+    let Some((session, requester)) = local.or_else(remote) else {
         let (kind, condition) = non_occupant_error(incoming.stanza);
         return outbox.refuse(head, kind, condition, "only occupants may query occupants: join the room first");
     };
     // Do not send a federated room's request back to that same room, because that would create a loop. A target who
     // joined through that room therefore counts as not found.
     let from = incoming.from.to_bare();
-    let Some(target) = occupants.get(nick).filter(|target| target.peer() != Some(&from)) else {
+    let is_concealed = |target: &Occupant| info.conceals(target) && target.nick != *requester;
+    let Some(target) = occupants.get(nick).filter(|target| target.peer() != Some(&from) && !is_concealed(target))
+    else {
         return outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "no occupant has this nick");
     };
+    if let Err(blocked) = blocking::check(info, occupants, (session, requester), target) {
+        let (kind, condition, text) = match blocked {
+            Blocked::Openly(refusal) => refusal,
+            // A request needs a response. This is the one of a client that does not support it.
+            Blocked::Silently => (ErrorType::Cancel, Condition::ServiceUnavailable, "the occupant does not answer"),
+        };
+        return outbox.refuse(head, kind, condition, text);
+    }
     let target = match &target.home {
         Home::Peer { room, .. } if info.has_slow_link(room) => {
             let text = "the link to the site of this occupant is slow, and carries only messages";
@@ -94,7 +106,7 @@ fn forward_request(
         );
     };
     let writer = StanzaWriter::new(head.type_.clone())
-        .from(info.occupant_jid(&requester))
+        .from(info.occupant_jid(requester))
         .id(Some(&id))
         .lang(head.lang.as_deref())
         .raw(incoming.stanza.content.bytes());

@@ -8,6 +8,7 @@ mod admin;
 pub(crate) mod affiliation;
 pub(crate) mod affiliation_versions;
 pub(crate) mod archive;
+pub(crate) mod blocking;
 mod bounce;
 pub(crate) mod change_notices;
 pub(crate) mod command;

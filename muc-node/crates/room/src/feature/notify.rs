@@ -80,7 +80,10 @@ impl Notifier {
         if mentioned.is_empty() && subscribers.is_empty() {
             return;
         }
-        let is_absent_reader = |user: &&BareJid| is_absent_reader(view, federation, pending_joins, user);
+        let is_absent_reader = |user: &&BareJid| {
+            is_absent_reader(view, federation, pending_joins, user)
+                && logged.row.jid.as_ref().is_none_or(|author| !super::blocking::blocks(view.info, user, author))
+        };
         let mentioned: Vec<BareJid> = mentioned.iter().filter(is_absent_reader).take(MAX_MENTIONED).cloned().collect();
         if age > MAX_MESSAGE_AGE {
             return self.late.add(mentioned, logged, view.now.mono);

@@ -6,6 +6,7 @@ use jid::Jid;
 use warren_model::{PrivateMessages, Role};
 use warren_xmpp::{Condition, Content, El, ErrorType, Head, Kind, MessageType, StanzaError, StanzaWriter, ns};
 
+use super::blocking::{self, Blocked};
 use super::message::sanitize_message;
 use super::settings::{ControlledBy, Kind as Values, Setting};
 use super::{Feature, Incoming};
@@ -180,6 +181,11 @@ pub(crate) fn route(room: &mut Room, message: PrivateMessage<'_>) -> Result<(), 
     let Some(target) = room.occupants.get(message.to) else {
         return Err((ErrorType::Cancel, Condition::ItemNotFound, "no occupant has this nick"));
     };
+    match blocking::check(&room.info, &room.occupants, (message.author, message.author_nick), target) {
+        Ok(()) => {}
+        Err(Blocked::Openly(refusal)) => return Err(refusal),
+        Err(Blocked::Silently) => return Ok(()),
+    }
     if !target.is_local() {
         return room.federation().send_private_to_peer(message);
     }

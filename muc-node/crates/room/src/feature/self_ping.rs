@@ -20,7 +20,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         }
         // The client may have pinged a nick that it no longer has. Under XEP-0410 3.2, a client takes
         // `service-unavailable` to mean that it is still joined.
-        Some(_) if room.occupants.get(nick).is_none() => {
+        Some(_) if room.occupants.get(nick).is_none_or(|it| room.info.conceals(it)) => {
             room.outbox.refuse(
                 &incoming.stanza.head,
                 ErrorType::Cancel,

@@ -30,7 +30,7 @@ impl Federation<'_> {
             .occupants
             .iter()
             .find(|occupant| occupant.peer().is_some_and(|from| !self.room.federation.has_uplink_to(from)));
-        let first = self.room.occupants.local().next().or(downstream_occupant);
+        let first = self.room.occupants.local().find(|it| !self.room.info.conceals(it)).or(downstream_occupant);
         let content =
             first.map(|first| render::presence_content(&self.room.info, peer, &first.presence)).unwrap_or_default();
         let relayed = first.is_some_and(|first| !first.is_local());

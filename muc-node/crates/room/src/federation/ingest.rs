@@ -100,9 +100,10 @@ impl Federation<'_> {
         if self.handle_duplicate(&received, digest) {
             return;
         }
-        if !self.admits_conversation_entry(kind) {
+        let user = fmuc.from.as_ref().filter(|_| received.moderation.is_none());
+        let Some(content) = self.admit_conversation_entry(kind, user, content) else {
             return self.status().record_refusal(peer, stanza);
-        }
+        };
         let file_source = reflection::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
         let Some(author) = self.resolve_author(&received) else {
             // An early copy is held or dropped at its turn.

@@ -85,6 +85,10 @@ impl Federation<'_> {
                 self.introduce_early_author(peer, turn.seq);
                 self.send_turn(peer, logged, turn);
             }
+            (Payload::Role(change), _) if change.disappears && self.room.info.conceals_hidden_occupants() => {
+                self.send_leave_to_peer(peer, logged, &Leave::default());
+            }
+            (payload, _) if payload.is_hidden() && self.room.info.conceals_hidden_occupants() => {}
             (Payload::Join(_) | Payload::Leave(_) | Payload::Nick(_) | Payload::Role(_), Some(user))
                 if self.room.federation.withholds(peer, user) => {}
             (Payload::Join(join), Some(user)) if !join.again => {
@@ -310,7 +314,7 @@ impl Federation<'_> {
     /// Sends an occupant's show, status and capabilities to the peers. These changes are not in the room log, so they
     /// have no sequence id and are not resent.
     pub(crate) fn federate_presence(&mut self, nick: &str) {
-        let Some(occupant) = self.room.occupants.get(nick) else { return };
+        let Some(occupant) = self.room.occupants.get(nick).filter(|it| !self.room.info.conceals(it)) else { return };
         let (from, user, content) =
             (occupant.peer().cloned(), occupant.sessions[0].jid.clone(), occupant.presence.clone());
         for peer in self.room.federation.live_peers(from.as_ref(), &self.room.delivery) {

@@ -124,7 +124,7 @@ pub(super) fn diff_occupants(
     peer: &BareJid,
     remote: Option<&OccupantSketch>,
 ) -> (Vec<Nick>, Option<OccupantDiff>) {
-    let occupants = || view.occupants.iter().filter(|occupant| occupant.peer() != Some(peer));
+    let occupants = || view.occupants.iter().filter(|it| it.peer() != Some(peer) && !view.info.conceals(it));
     let all = || occupants().map(|occupant| occupant.nick.clone()).collect();
     let Some(remote) = remote else { return (all(), None) };
     let fingerprint_of = |occupant: &Occupant| {

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_model::conversation::is_conversation;
 use warren_model::{
     Affiliation, Anonymity, Epoch, Generation, LogRow, Now, OutagePolicy, RemoteMembers, RemotePolicy, Role,
     RoomClients, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated,
 };
 
-use super::{Outbox, RoomLog};
+use super::{Occupant, Outbox, RoomLog};
 use crate::federation::sharing::Shares;
 use crate::ids::Keys;
 use crate::io::{Effect, Site};
@@ -24,11 +25,13 @@ pub(crate) struct RoomInfo {
     site: Arc<Site>,
     epoch: Epoch,
     shares: Shares,
+    /// The room is a conversation in which one member blocks the other.
+    conceals_members: bool,
 }
 
 impl RoomInfo {
     pub(crate) fn new(row: RoomRow, keys: Keys, config: RoomConfig, site: Arc<Site>, epoch: Epoch) -> Self {
-        Self { row, keys, config: Arc::new(config), site, epoch, shares: Shares::default() }
+        Self { row, keys, config: Arc::new(config), site, epoch, shares: Shares::default(), conceals_members: false }
     }
 
     pub(crate) fn shares(&self) -> &Shares {
@@ -203,7 +206,21 @@ impl RoomInfo {
 
     /// Whether the presence of occupants with this role is withheld from broadcasts.
     pub(crate) fn hides_role(&self, role: Role) -> bool {
-        self.config.broadcast_roles().is_some_and(|roles| !roles.contains(&role))
+        self.conceals_members || self.config.broadcast_roles().is_some_and(|roles| !roles.contains(&role))
+    }
+
+    pub(crate) fn set_conceals_members(&mut self, conceals_members: bool) {
+        self.conceals_members = conceals_members;
+    }
+
+    /// Whether a hidden occupant is hidden from peers too. Only a block hides a member of a conversation.
+    pub(crate) fn conceals_hidden_occupants(&self) -> bool {
+        is_conversation(self.jid())
+    }
+
+    /// Whether other users and peers must not learn that `occupant` is present.
+    pub(crate) fn conceals(&self, occupant: &Occupant) -> bool {
+        occupant.hidden && self.conceals_hidden_occupants()
     }
 
     /// Whether a FederatedRoom declares the room.

@@ -153,6 +153,16 @@ impl<'a> Snapshot<'a> {
             .pop())
     }
 
+    /// Lists an account's items in `collection`.
+    pub fn items_in(&mut self, account: &str, collection: &str) -> Result<Vec<ItemRow>> {
+        self.select("account = ?1 AND collection = ?2", [account.into(), collection.into()])
+    }
+
+    /// Like [`Self::items_in`], for all accounts. It scans the table.
+    pub fn all_items_in(&mut self, collection: &str) -> Result<Vec<ItemRow>> {
+        self.select("collection = ?1", [collection.into()])
+    }
+
     /// Lists an account's items in `collection` whose payload has the first line `head`.
     pub fn items_headed(&mut self, account: &str, collection: &str, head: &str) -> Result<Vec<ItemRow>> {
         let [low, high] = payloads_headed(head);

@@ -4,10 +4,12 @@
 
 use std::time::Duration;
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use warren_model::LogKind;
-use warren_xmpp::{ChildRef, El, IqType, Kind, Stanza, StanzaWriter, ns};
+use warren_xmpp::{ChildRef, Content, El, IqType, Kind, Stanza, StanzaWriter, ns};
 
+use crate::feature::blocking::blocks;
+use crate::feature::conversation::bare_retraction;
 use crate::feature::{is_transient_message, sanitize_message, subject_only};
 use crate::federation::Federation;
 use crate::federation::wire::Fmuc;
@@ -100,7 +102,7 @@ impl Gate {
     pub(super) fn intercept(&mut self, stanza: &Stanza) -> bool {
         match self.verdict {
             Some(Verdict::Accepted) => false,
-            // A sequenced message must be acknowledged. `admits_conversation_entry` keeps it out of the log.
+            // A sequenced message must be acknowledged. `admit_conversation_entry` keeps it out of the log.
             Some(_) => is_message(stanza) && !is_sequenced(stanza),
             None if self.waiting.is_empty() && !is_message(stanza) => false,
             None => {
@@ -175,15 +177,26 @@ impl Federation<'_> {
         }
     }
 
-    /// Whether a new message or subject from a peer may enter the log. Counts a refused message.
-    pub(in crate::federation) fn admits_conversation_entry(&mut self, kind: LogKind) -> bool {
-        let Some(conversation) = &mut self.room.federation.conversation else { return true };
+    /// The part of a peer's new message or subject that may enter the log, if any. Counts a refused message. `author`
+    /// is `None` for a room's moderation.
+    pub(in crate::federation) fn admit_conversation_entry(
+        &mut self,
+        kind: LogKind,
+        author: Option<&Jid>,
+        content: Content,
+    ) -> Option<Content> {
+        let Some(conversation) = &self.room.federation.conversation else { return Some(content) };
         if kind != LogKind::Message {
-            return false;
+            return None;
         }
-        let Some(side) = conversation.state.local_side() else { return true };
-        let is_accepted = conversation.gate.verdict == Some(Verdict::Accepted);
-        conversation.state.sides[side].refused += u64::from(!is_accepted);
-        is_accepted
+        let Some(side) = conversation.state.local_side() else { return Some(content) };
+        // The account has checked only the sender's bare JID.
+        let is_blocked = self.member(true).zip(author).is_some_and(|(to, from)| blocks(&self.room.info, to, from));
+        if conversation.gate.verdict == Some(Verdict::Accepted) && !is_blocked {
+            return Some(content);
+        }
+        let retraction = author.and_then(|_| bare_retraction(&content));
+        self.room.federation.conversation.as_mut()?.state.sides[side].refused += u64::from(retraction.is_none());
+        retraction
     }
 }
