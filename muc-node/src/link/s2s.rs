@@ -135,7 +135,7 @@ impl Streams {
             State::Open(open) => {
                 open.shared = None;
                 open.outgoing.close();
-                open.links.close();
+                open.links.relay.close();
                 open.apply_link_effects();
                 open.shutdown.send_replace(true);
             }
@@ -176,7 +176,7 @@ impl Streams {
         if let Some((shared, _)) = &open.shared {
             shared.notify_on_write.store(true, Ordering::SeqCst);
         }
-        open.outgoing.is_flushed(node, crate::clock::boot()) && open.links.is_flushed(node)
+        open.outgoing.is_flushed(node, crate::clock::boot()) && open.links.relay.is_flushed(node)
     }
 
     /// The time at which [`Streams::tick`] is due.

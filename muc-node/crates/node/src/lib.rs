@@ -20,6 +20,7 @@ mod inbound;
 mod io;
 mod link;
 pub mod monitor;
+pub mod relay;
 mod router;
 mod service;
 mod stored;

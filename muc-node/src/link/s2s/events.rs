@@ -33,19 +33,19 @@ impl Streams {
             | StreamEvent::Closed(domain, _)
             | StreamEvent::ConnectFailed(domain, _)
             | StreamEvent::IncomingClosed(domain, _)
-                if open.links.carries(&domain) => {}
+                if open.links.relay.carries(&domain) => {}
             StreamEvent::Online(domain) => {
                 self.connects += 1;
                 self.failures.record_online(&domain);
                 open.outgoing.on_online(&domain, now);
                 if open.outgoing.is_online(&domain) {
-                    open.links.on_xml_online(&domain);
+                    open.links.relay.on_xml_online(&domain);
                 }
             }
             StreamEvent::Written => {}
             StreamEvent::Keys(keys) => {
                 if let (Some(_), Some(before)) = (&open.shared, &open.keys) {
-                    open.links.reconnect_paired(|domain, pairing| keys.outdates(before, domain, pairing), now);
+                    open.links.relay.reconnect_paired(|domain, pairing| keys.outdates(before, domain, pairing), now);
                 }
                 open.keys = Some(keys);
             }
@@ -55,7 +55,7 @@ impl Streams {
             }
             StreamEvent::Closed(domain, reason) => {
                 open.outgoing.on_closed(&domain, &reason, now);
-                open.links.on_xml_closed(&domain, &reason, now);
+                open.links.relay.on_xml_closed(&domain, &reason, now);
                 let clean = matches!(reason, CloseReason::Requested | CloseReason::ByPeer);
                 open.events.push_back(LinkEvent::Input(Input::StreamLost(domain, clean)));
             }
@@ -99,7 +99,7 @@ impl Open {
             tracing::info!(%domain, retry_ms = wait.as_millis(), "cannot open an S2S stream: {}", failure.error);
         }
         failures.record_outgoing(&domain, failure, &site);
-        self.links.on_dial_failed(&domain);
+        self.links.relay.on_dial_failed(&domain);
         self.events.push_back(LinkEvent::Input(Input::Unreachable(domain)));
     }
 }

@@ -207,7 +207,7 @@ impl Outgoing {
     /// decides when a peer that may use the compact link is dialled.
     pub fn flush(&mut self, node: &mut Node, links: &mut Links, (shared, runtime): (&Arc<Shared>, &Handle), now: Now) {
         let egress = node.egress();
-        let rooms = egress.domains_with_output().chain(links.idle_dials(node.site(), now.mono));
+        let rooms = egress.domains_with_output().chain(links.idle_dials(now.mono));
         let rooms = rooms.map(|domain| (domain.clone(), MAX_CONNECTING));
         let replies = egress.domains_with_replies().map(|domain| (domain.clone(), MAX_CONNECTING / 2));
         let waiting: Vec<_> = rooms.chain(replies).collect();
@@ -243,10 +243,10 @@ impl Outgoing {
                 }
                 Some(State::Connecting { .. } | State::Evicting) => {}
                 Some(State::Failed(until)) if now.mono < *until => {}
-                _ if full || !links.may_dial(&domain, now.mono) => {}
+                _ if full || !links.relay.may_dial(&domain, now.mono) => {}
                 _ => match self.connect(&domain, max_connecting, now.mono) {
                     Some(buffers) => {
-                        links.on_dial(&domain);
+                        links.relay.on_dial(&domain);
                         let size_limit = self.size_limit(&domain, now.mono);
                         drop(runtime.spawn(dial::run(shared.clone(), domain, buffers, size_limit)));
                     }

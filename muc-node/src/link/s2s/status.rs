@@ -12,9 +12,10 @@ impl Streams {
     pub fn peer_link(&self, domain: &str) -> Option<PeerLink> {
         let State::Open(open) = &self.state else { return None };
         let (traffic, is_xml) = (open.traffic.get(domain)?, open.outgoing.is_online(domain));
-        let estimate = Some(traffic.estimate()).filter(|_| is_xml || open.links.holds(domain)).unwrap_or_default();
+        let estimate =
+            Some(traffic.estimate()).filter(|_| is_xml || open.links.relay.holds(domain)).unwrap_or_default();
         Some(PeerLink {
-            encoding: if open.links.carries(domain) {
+            encoding: if open.links.relay.carries(domain) {
                 Some(Encoding::Compact)
             } else {
                 is_xml.then_some(Encoding::Xml)

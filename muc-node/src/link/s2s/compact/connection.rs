@@ -9,12 +9,11 @@ use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 use warren_compact::{Codec, Control, Event as Decoded};
-use warren_mesh::grpc::proto::peer_link::Priority;
+use warren_node::relay::{Buffer, Priority};
 use warren_tls::BoxedIo;
 use warren_xmpp::elements;
 
 use super::chunk::{self, Flags};
-use super::feed::Buffer;
 use super::handshake::{Channel, Established};
 use super::window::Window;
 use super::{End, Event, Rank};

@@ -1,6 +1,10 @@
 //! Tests of the choice of a connection, and of the relay between the nodes of a site.
 
+use bytes::Bytes;
+
 use super::*;
+
+mod histories;
 
 const IDLE_DIAL_DELAY: Duration = Duration::from_secs(10);
 const NOW: Duration = Duration::from_secs(100);
@@ -12,13 +16,17 @@ struct Nodes {
     peers: Vec<Peer>,
     /// The inputs that each node's core has received, and the attempts that it has abandoned.
     logs: Vec<Vec<&'static str>>,
+    /// The buffers that have entered a connection.
+    written: Vec<Bytes>,
+    /// The number of connections that the nodes have closed.
+    closed: usize,
 }
 
 impl Nodes {
     fn new(count: usize) -> Self {
         let backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(16));
         let peers = (0..count).map(|_| Peer::new("ship.lit".into(), IDLE_DIAL_DELAY, backoff, Duration::ZERO));
-        let mut nodes = Self { peers: peers.collect(), logs: vec![Vec::new(); count] };
+        let mut nodes = Self { peers: peers.collect(), logs: vec![Vec::new(); count], written: Vec::new(), closed: 0 };
         nodes.settle();
         nodes
     }
@@ -27,7 +35,7 @@ impl Nodes {
     fn settle(&mut self) {
         let id = |index: usize| Incarnation(index as u128);
         while let Some(from) = self.peers.iter().position(|peer| !peer.effects.is_empty()) {
-            for effect in self.peers[from].take_effects() {
+            for effect in std::mem::take(&mut self.peers[from].effects) {
                 match effect {
                     Effect::Send(to, message) => {
                         let is_recipient = |node| node != from && to.is_none_or(|to| to == id(node));
@@ -35,6 +43,9 @@ impl Nodes {
                             self.peers[node].on_message(id(from), id(node), message.clone(), NOW);
                         }
                     }
+                    Effect::Chosen(_) => {}
+                    Effect::Write(buffer) => self.written.push(buffer.xml),
+                    Effect::Close => self.closed += 1,
                     Effect::Abandon => self.logs[from].push("abandon"),
                     Effect::Input(Input::LinkReport(_, report)) if report.compact => self.logs[from].push("up"),
                     Effect::Input(Input::StreamLost(..)) => self.logs[from].push("lost"),
@@ -69,12 +80,12 @@ fn all_nodes_choose_the_highest_rank_in_any_order() {
     for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
         for holders in [[0, 0, 0], [0, 1, 2], [2, 1, 0], [1, 0, 1]] {
             let mut nodes = Nodes::new(3);
-            let outputs = order.map(|index| (index, nodes.peers[holders[index]].adopt(ranks[index], true, NOW)));
+            let adopted =
+                order.into_iter().filter(|index| nodes.peers[holders[*index]].adopt(ranks[*index], true, NOW));
+            let adopted = adopted.count();
             nodes.settle();
             assert!(nodes.peers.iter().all(|peer| peer.rank() == Some(ranks[2])), "{order:?} {holders:?}");
-            for (index, output) in outputs {
-                assert_eq!(output.is_some_and(|output| !output.is_closed()), index == 2, "{order:?} {holders:?}");
-            }
+            assert!(nodes.peers[holders[2]].is_holder() && nodes.closed == adopted - 1, "{order:?} {holders:?}");
         }
     }
 }
@@ -82,11 +93,11 @@ fn all_nodes_choose_the_highest_rank_in_any_order() {
 #[test]
 fn a_replaced_connection_is_reported_as_lost_once() {
     let mut nodes = Nodes::new(2);
-    let _dead = nodes.peers[0].adopt(Rank::new(1, 9), false, NOW);
+    assert!(nodes.peers[0].adopt(Rank::new(1, 9), false, NOW));
     for node in 0..2 {
         nodes.take_log(node);
     }
-    let _new = nodes.peers[0].adopt(Rank::new(2, 0), false, NOW);
+    assert!(nodes.peers[0].adopt(Rank::new(2, 0), false, NOW));
     nodes.peers[0].on_closed(Rank::new(1, 9), &End::Clean, NOW, 1);
     assert_eq!(nodes.take_log(0), ["lost", "up", "abandon"]);
     assert_eq!(nodes.take_log(1), ["lost", "abandon", "up"]);
@@ -107,24 +118,22 @@ fn one_node_dials_and_all_learn_of_its_failure() {
 #[test]
 fn relayed_output_takes_turns_and_waits_for_the_connection() {
     let (mut nodes, rank) = (Nodes::new(2), Rank::new(1, 0));
-    let mut output = nodes.peers[0].adopt(rank, false, NOW).unwrap();
+    assert!(nodes.peers[0].adopt(rank, false, NOW));
     nodes.settle();
     assert!(nodes.write(1, "<b1/>"));
     assert!(!nodes.write(1, "<b2/>") && !nodes.write(0, "<a1/>"), "the connection has not asked for output");
-    let mut written = Vec::new();
     for own in ["<a1/>", "<a2/>", "<a2/>", ""] {
         nodes.peers[0].on_writable(rank, 100);
         nodes.write(0, own);
         nodes.write(1, "<b2/>");
-        written.push(output.try_recv().unwrap().xml);
     }
-    assert_eq!(written, ["<a1/>", "<b1/>", "<a2/>", "<b2/>"]);
+    assert_eq!(nodes.written, ["<a1/>", "<b1/>", "<a2/>", "<b2/>"]);
 }
 
 #[test]
 fn only_a_higher_priority_passes_without_a_request() {
     let mut nodes = Nodes::new(1);
-    let _output = nodes.peers[0].adopt(Rank::new(1, 0), false, NOW);
+    assert!(nodes.peers[0].adopt(Rank::new(1, 0), false, NOW));
     nodes.peers[0].on_writable(Rank::new(1, 0), 100);
     for priority in [Priority::Ordered, Priority::Live, Priority::Urgent] {
         assert!(nodes.write_as(0, priority, "<first/>"));
@@ -135,13 +144,12 @@ fn only_a_higher_priority_passes_without_a_request() {
 #[test]
 fn relayed_urgent_output_passes_other_nodes_but_not_its_own() {
     let mut nodes = Nodes::new(3);
-    let mut output = nodes.peers[0].adopt(Rank::new(1, 0), false, NOW).unwrap();
+    assert!(nodes.peers[0].adopt(Rank::new(1, 0), false, NOW));
     nodes.peers[0].on_writable(Rank::new(1, 0), 100);
     assert!(nodes.write(0, "<a/>") && nodes.write(1, "<b/>") && nodes.write(2, "<join/>"));
     assert!(nodes.write_as(2, Priority::Urgent, "<urgent/>") && !nodes.write_as(2, Priority::Urgent, "<more/>"));
     assert!(!nodes.write(0, "<a/>"));
-    let written: Vec<_> = std::iter::from_fn(|| output.try_recv().ok()).map(|buffer| buffer.xml).collect();
-    assert_eq!(written, ["<a/>", "<join/>", "<urgent/>"]);
+    assert_eq!(nodes.written, ["<a/>", "<join/>", "<urgent/>"]);
     assert!(nodes.write(2, "<c/>"), "the holder has confirmed both buffers");
 }
 
@@ -149,7 +157,7 @@ fn relayed_urgent_output_passes_other_nodes_but_not_its_own() {
 fn the_site_that_dialled_redials_first_when_the_holder_dies() {
     for dialled in [true, false] {
         let mut nodes = Nodes::new(2);
-        let _output = nodes.peers[0].adopt(Rank::new(1, 0), dialled, NOW);
+        assert!(nodes.peers[0].adopt(Rank::new(1, 0), dialled, NOW));
         nodes.take_log(1);
         nodes.peers[1].on_disconnected(Incarnation(0), NOW);
         assert_eq!(nodes.take_log(1), ["lost"]);
@@ -164,11 +172,11 @@ fn the_site_that_dialled_redials_first_when_the_holder_dies() {
 #[test]
 fn a_node_that_notices_the_holders_death_late_finds_the_new_connection() {
     let (mut nodes, new) = (Nodes::new(3), Rank::new(1, 0));
-    let _dead = nodes.peers[2].adopt(Rank::new(5, 0), false, NOW);
+    assert!(nodes.peers[2].adopt(Rank::new(5, 0), false, NOW));
     nodes.settle();
     nodes.peers.pop();
     nodes.peers[0].on_disconnected(Incarnation(2), NOW);
-    let _output = nodes.peers[0].adopt(new, false, NOW);
+    assert!(nodes.peers[0].adopt(new, false, NOW));
     nodes.settle();
     nodes.peers[1].on_disconnected(Incarnation(2), NOW);
     nodes.peers[1].on_dial();
@@ -181,7 +189,7 @@ fn repeated_faults_back_off_on_all_nodes() {
     let mut nodes = Nodes::new(2);
     for (generation, min_delay) in [(1, 1), (2, 2), (3, 4)] {
         let rank = Rank::new(generation, 0);
-        let _output = nodes.peers[0].adopt(rank, true, Duration::ZERO);
+        assert!(nodes.peers[0].adopt(rank, true, Duration::ZERO));
         nodes.peers[0].on_closed(rank, &End::Fault("invalid".to_owned()), NOW, 1);
         nodes.settle();
         assert!(nodes.peers.iter().all(|peer| peer.deadline(NOW) >= Some(NOW + Duration::from_secs(min_delay))));
@@ -206,12 +214,12 @@ fn a_peer_that_answered_in_xml_is_dialled_for_output_after_a_reset_or_much_later
 fn files_wait_for_the_chat_of_all_nodes_and_then_take_turns() {
     let mut nodes = Nodes::new(2);
     let rank = Rank::new(1, 0);
-    let mut output = nodes.peers[0].adopt(rank, false, NOW).unwrap();
+    assert!(nodes.peers[0].adopt(rank, false, NOW));
     nodes.settle();
-    let mut request = |nodes: &mut Nodes| {
+    let request = |nodes: &mut Nodes| {
         nodes.peers[0].on_writable(rank, 100);
         nodes.write_as(0, Priority::File, "<own/>");
-        output.try_recv().map(|buffer| buffer.xml).unwrap_or_default()
+        String::from_utf8(std::mem::take(&mut nodes.written).concat()).unwrap()
     };
     assert!(nodes.write_as(1, Priority::File, "<relayed/>"));
     for _ in 0..2 {
@@ -229,7 +237,7 @@ fn files_wait_for_the_chat_of_all_nodes_and_then_take_turns() {
 #[test]
 fn files_continue_after_a_node_with_a_backlog_has_died() {
     let mut nodes = Nodes::new(2);
-    let _output = nodes.peers[0].adopt(Rank::new(1, 0), false, NOW);
+    assert!(nodes.peers[0].adopt(Rank::new(1, 0), false, NOW));
     nodes.settle();
     assert!(nodes.write(1, BACKLOG));
     nodes.peers[0].on_disconnected(Incarnation(1), NOW);

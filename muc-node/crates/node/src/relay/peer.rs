@@ -6,15 +6,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tokio::sync::mpsc;
-use warren_mesh::grpc::proto::peer_link::{Holding, Priority, Released, What};
 use warren_model::Incarnation;
-use warren_node::{Input, LinkReport};
 use warren_stream::{Backoff, CloseReason};
 use warren_xmpp::StreamCondition;
 
-use super::feed::{Buffer, Demand, Feed, RemoteFeed};
-use super::{End, Rank};
+use super::feed::{Demand, Feed, RemoteFeed};
+use super::{Buffer, Effect, End, Holding, Message, Priority, Rank};
+use crate::{Input, LinkReport};
 
 /// A connection that ends within this time counts as a failed attempt.
 const MIN_LIFETIME: Duration = Duration::from_secs(5);
@@ -26,16 +24,6 @@ const MAX_HEAD_START: Duration = Duration::from_mins(2);
 /// How long after the end of an XML stream the compact link is offered again. The peer may have enabled it meanwhile,
 /// and may be unable to dial this site.
 const XML_REDIAL_DELAY: Duration = Duration::from_hours(1);
-
-/// An action for the caller of a [`Peer`] method.
-#[derive(Debug)]
-pub(super) enum Effect {
-    Input(Input),
-    /// Send the message to one node, or to all.
-    Send(Option<Incarnation>, What),
-    /// End this node's XML stream or connection attempt.
-    Abandon,
-}
 
 /// The state of the compact link to one peer, on one node.
 #[derive(Debug)]
@@ -101,12 +89,14 @@ impl Peer {
             idle_dial_delay,
             backoff,
             last_report: LinkReport::default(),
-            effects: vec![Effect::Send(None, What::Query(true))],
+            effects: vec![Effect::Send(None, Message::Query)],
         }
     }
 
-    pub fn take_effects(&mut self) -> Vec<Effect> {
-        std::mem::take(&mut self.effects)
+    /// Takes the pending effects, each with the peer's domain.
+    pub fn take_effects(&mut self) -> impl Iterator<Item = (Box<str>, Effect)> {
+        let domain = &self.domain;
+        self.effects.drain(..).map(|effect| (domain.clone(), effect))
     }
 
     /// The connection that carries this node's output.
@@ -142,7 +132,7 @@ impl Peer {
 
     pub fn on_dial(&mut self) {
         self.own = Attempt::Dialling;
-        self.broadcast(What::Dialling(true));
+        self.broadcast(Message::Dialling);
     }
 
     pub fn on_dial_failed(&mut self) {
@@ -165,18 +155,17 @@ impl Peer {
         }
     }
 
-    /// Makes a new connection the route, unless a better one is known. Returns the connection's channel for output.
-    pub fn adopt(&mut self, rank: Rank, dialled: bool, now: Duration) -> Option<mpsc::UnboundedReceiver<Buffer>> {
+    /// Makes a new connection the route. Returns false if a better one is known.
+    pub fn adopt(&mut self, rank: Rank, dialled: bool, now: Duration) -> bool {
         if self.rank() >= Some(rank) {
-            return None;
+            return false;
         }
-        let (output, receiver) = mpsc::unbounded_channel();
-        let local = Local { rank, dialled, since: now, feed: Feed::new(output) };
+        let local = Local { rank, dialled, since: now, feed: Feed::new() };
         self.replace_route(Route::Local(local));
         self.report(LinkReport { compact: true, ..LinkReport::default() });
         // Announce the connection first, so that no other node starts to dial in between.
         self.abandon_attempt();
-        Some(receiver)
+        true
     }
 
     pub fn on_writable(&mut self, rank: Rank, write_bytes: usize) {
@@ -221,12 +210,14 @@ impl Peer {
     }
 
     /// Passes output to the route as far as it accepts it. `write` returns this node's own output.
-    pub fn flush(&mut self, write: impl FnMut(Demand) -> Option<Buffer>) {
+    pub fn flush(&mut self, mut write: impl FnMut(Demand) -> Option<Buffer>) {
         match &mut self.route {
             Route::Local(local) => {
-                for (node, priority) in local.feed.flush(write) {
-                    let written = if priority == Priority::File { What::FileWritten } else { What::Written };
-                    self.effects.push(Effect::Send(Some(node), written(local.rank.0)));
+                while let Some((sender, buffer)) = local.feed.take(&mut write) {
+                    let written =
+                        if buffer.priority == Priority::File { Message::FileWritten } else { Message::Written };
+                    self.effects.push(Effect::Write(buffer));
+                    self.effects.extend(sender.map(|node| Effect::Send(Some(node), written(local.rank))));
                 }
             }
             Route::Remote(remote) => {
@@ -240,7 +231,7 @@ impl Peer {
 
     /// Tells `node` whether this node holds the connection or is dialling.
     pub fn announce_to(&mut self, node: Incarnation) {
-        let dialling = (self.own == Attempt::Dialling).then_some(What::Dialling(true));
+        let dialling = (self.own == Attempt::Dialling).then_some(Message::Dialling);
         self.effects.extend(self.holding(self.last_report).or(dialling).map(|what| Effect::Send(Some(node), what)));
     }
 
@@ -255,10 +246,10 @@ impl Peer {
     }
 
     /// Handles a message that the node `from` has sent to this node, `me`.
-    pub fn on_message(&mut self, from: Incarnation, me: Incarnation, message: What, now: Duration) {
+    pub fn on_message(&mut self, from: Incarnation, me: Incarnation, message: Message, now: Duration) {
         match (message, &mut self.route) {
-            (What::Query(_), _) => self.announce_to(from),
-            (What::Dialling(_), _) => {
+            (Message::Query, _) => self.announce_to(from),
+            (Message::Dialling, _) => {
                 self.diallers.insert(from);
                 if from < me && self.own == Attempt::Dialling {
                     self.abandon_attempt();
@@ -268,33 +259,38 @@ impl Peer {
                     self.announce_to(from);
                 }
             }
-            (What::DialEnded(failed), _) => {
+            (Message::DialEnded { has_failed }, _) => {
                 self.diallers.remove(&from);
                 // This node's rooms have waited for that attempt as if it were their own.
-                if failed && self.rank().is_none() && self.own == Attempt::None {
+                if has_failed && self.rank().is_none() && self.own == Attempt::None {
                     self.effects.push(Effect::Input(Input::Unreachable(self.domain.clone())));
                 }
             }
-            (What::Holding(holding), _) => self.follow(from, holding),
-            (What::Released(released), Route::Remote(remote)) if remote.rank.0 == released.rank => {
-                self.lose_route(released.clean, Duration::from_millis(released.retry_millis.into()), now);
+            (Message::Holding(holding), _) => self.follow(from, holding),
+            (Message::Released { rank, is_clean, retry_after }, Route::Remote(remote)) if remote.rank == rank => {
+                self.lose_route(is_clean, retry_after, now);
             }
-            (What::Output(output), Route::Local(local)) if local.rank.0 == output.rank => {
-                local
-                    .feed
-                    .relay(from, Buffer { priority: output.priority(), xml: output.xml, has_more: output.has_more });
+            (Message::Output(rank, buffer), Route::Local(local)) if local.rank == rank => {
+                local.feed.relay(from, buffer)
             }
-            (What::Written(rank), Route::Remote(remote)) if remote.rank.0 == rank => remote.feed.on_written(),
-            (What::FileWritten(rank), Route::Remote(remote)) if remote.rank.0 == rank => remote.feed.on_file_written(),
-            (What::Drained(rank), Route::Local(local)) if local.rank.0 == rank => local.feed.on_drained(from),
+            (Message::Written(rank), Route::Remote(remote)) if remote.rank == rank => remote.feed.on_written(),
+            (Message::FileWritten(rank), Route::Remote(remote)) if remote.rank == rank => remote.feed.on_file_written(),
+            (Message::Drained(rank), Route::Local(local)) if local.rank == rank => local.feed.on_drained(from),
             // The message concerns a connection that has ended. Its sender learns of that too, and resynchronises.
-            (What::Released(_) | What::Output(_) | What::Written(_) | What::FileWritten(_) | What::Drained(_), _) => {}
+            (
+                Message::Released { .. }
+                | Message::Output(..)
+                | Message::Written(_)
+                | Message::FileWritten(_)
+                | Message::Drained(_),
+                _,
+            ) => {}
         }
     }
 
     /// Handles another node's announcement of its connection.
     fn follow(&mut self, holder: Incarnation, holding: Holding) {
-        let rank = Rank(holding.rank);
+        let rank = holding.rank;
         if self.rank() < Some(rank) {
             let remote = Remote { holder, rank, dialled: holding.dialled, write_bytes: 0, feed: RemoteFeed::default() };
             self.replace_route(Route::Remote(remote));
@@ -303,28 +299,20 @@ impl Peer {
         if let Route::Remote(remote) = &mut self.route
             && remote.rank == rank
         {
-            remote.write_bytes = holding.write_bytes as usize;
-            let report = LinkReport {
-                compact: true,
-                round_trip: Duration::from_millis(holding.round_trip_millis.into()),
-                pending_bytes: holding.pending_bytes as usize + remote.feed.unwritten_bytes(),
-                receiving: holding.receiving,
-                moved: holding.moved,
-            };
-            self.report(report);
+            remote.write_bytes = holding.write_bytes;
+            let pending_bytes = holding.report.pending_bytes + remote.feed.unwritten_bytes();
+            self.report(LinkReport { pending_bytes, ..holding.report });
         }
     }
 
-    fn holding(&self, report: LinkReport) -> Option<What> {
+    fn holding(&self, report: LinkReport) -> Option<Message> {
         let Route::Local(local) = &self.route else { return None };
-        Some(What::Holding(Holding {
-            rank: local.rank.0,
+        let pending_bytes = report.pending_bytes + local.feed.relayed_bytes();
+        Some(Message::Holding(Holding {
+            rank: local.rank,
             dialled: local.dialled,
-            write_bytes: saturate(local.feed.write_bytes()),
-            round_trip_millis: saturate(report.round_trip.as_millis()),
-            pending_bytes: saturate(report.pending_bytes + local.feed.relayed_bytes()),
-            receiving: report.receiving,
-            moved: report.moved,
+            write_bytes: local.feed.write_bytes(),
+            report: LinkReport { compact: true, pending_bytes, ..report },
         }))
     }
 
@@ -334,6 +322,7 @@ impl Peer {
             self.end_route(false, Duration::ZERO);
         }
         self.route = route;
+        self.effects.extend(self.rank().map(Effect::Chosen));
     }
 
     /// Handles the end of the route, and schedules the next dial.
@@ -348,8 +337,8 @@ impl Peer {
 
     fn end_route(&mut self, clean: bool, delay: Duration) {
         if let Route::Local(local) = std::mem::replace(&mut self.route, Route::None) {
-            let retry_millis = saturate(delay.as_millis());
-            self.broadcast(What::Released(Released { rank: local.rank.0, clean, retry_millis }));
+            self.effects.push(Effect::Close);
+            self.broadcast(Message::Released { rank: local.rank, is_clean: clean, retry_after: delay });
         }
         self.last_report = LinkReport::default();
         self.effects.push(Effect::Input(Input::StreamLost(self.domain.clone(), clean)));
@@ -360,19 +349,15 @@ impl Peer {
         self.effects.push(Effect::Abandon);
     }
 
-    fn end_attempt(&mut self, failed: bool) {
+    fn end_attempt(&mut self, has_failed: bool) {
         if std::mem::replace(&mut self.own, Attempt::None) == Attempt::Dialling {
-            self.broadcast(What::DialEnded(failed));
+            self.broadcast(Message::DialEnded { has_failed });
         }
     }
 
-    fn broadcast(&mut self, message: What) {
+    fn broadcast(&mut self, message: Message) {
         self.effects.push(Effect::Send(None, message));
     }
-}
-
-fn saturate(value: impl TryInto<u32>) -> u32 {
-    value.try_into().unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

@@ -6,28 +6,16 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use bytes::Bytes;
-use tokio::sync::mpsc;
-use warren_mesh::grpc::proto::peer_link::{Output, Priority, What};
 use warren_model::{Incarnation, Now};
-use warren_node::Node;
 use warren_xmpp::broadcast::PeerClass;
 
-use super::Rank;
+use super::{Buffer, Message, Priority, Rank};
+use crate::Node;
 
 /// Leaves room for an urgent or live message behind the control stanzas that precede it.
 const MIN_OVERTAKING_BYTES: usize = 1 << 10;
 /// A demand assumes that XML shrinks to a quarter on the link, but Base64 shrinks only to three quarters.
 const FILE_DEMAND_DIVISOR: usize = 3;
-
-/// Whole stanzas for the connection.
-#[derive(Debug, PartialEq, Eq)]
-pub(in crate::link::s2s) struct Buffer {
-    pub xml: Bytes,
-    pub priority: Priority,
-    /// Whether the node has more chat queued.
-    pub has_more: bool,
-}
 
 /// What a route accepts of a node's output.
 #[derive(Clone, Copy, Debug)]
@@ -103,7 +91,6 @@ impl Turns {
 /// The input of a connection, on the node that holds it.
 #[derive(Debug)]
 pub(super) struct Feed {
-    output: mpsc::UnboundedSender<Buffer>,
     demand: Demand,
     chat: Turns,
     files: Turns,
@@ -112,9 +99,9 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    pub fn new(output: mpsc::UnboundedSender<Buffer>) -> Self {
+    pub fn new() -> Self {
         let demand = Demand { bytes: 0, above: Some(Priority::Urgent) };
-        Self { output, demand, chat: Turns::default(), files: Turns::default(), backlogged: BTreeSet::new() }
+        Self { demand, chat: Turns::default(), files: Turns::default(), backlogged: BTreeSet::new() }
     }
 
     pub fn write_bytes(&self) -> usize {
@@ -151,22 +138,17 @@ impl Feed {
         }
     }
 
-    /// Passes on the buffers that the connection accepts. Returns the sender and the priority of each relayed one.
-    pub fn flush(&mut self, mut write: impl FnMut(Demand) -> Option<Buffer>) -> Vec<(Incarnation, Priority)> {
-        let mut relayed = Vec::new();
-        loop {
-            let demand = self.demand;
-            let only_chat = Demand { above: demand.above.max(Some(Priority::File)), ..demand };
-            let mut next = self.chat.take(only_chat, &mut write);
-            if next.is_none() && demand.accepts(Priority::File) && self.backlogged.is_empty() {
-                next = self.files.take(demand, &mut write);
-            }
-            let Some((sender, buffer)) = next else { return relayed };
-            relayed.extend(sender.map(|sender| (sender, buffer.priority)));
-            self.demand.above = demand.above.max(Some(buffer.priority));
-            // If the connection has ended, its `Closed` event reports the loss.
-            drop(self.output.send(buffer));
+    /// Returns the next buffer that the connection accepts, and its sender if it is relayed.
+    pub fn take(&mut self, write: &mut impl FnMut(Demand) -> Option<Buffer>) -> Option<(Option<Incarnation>, Buffer)> {
+        let demand = self.demand;
+        let only_chat = Demand { above: demand.above.max(Some(Priority::File)), ..demand };
+        let mut next = self.chat.take(only_chat, write);
+        if next.is_none() && demand.accepts(Priority::File) && self.backlogged.is_empty() {
+            next = self.files.take(demand, write);
         }
+        let (sender, buffer) = next?;
+        self.demand.above = demand.above.max(Some(buffer.priority));
+        Some((sender, buffer))
     }
 }
 
@@ -197,18 +179,18 @@ impl RemoteFeed {
     }
 
     /// Returns the next message for the holder, which prefers buffers of about `bytes`.
-    pub fn flush(&mut self, rank: Rank, bytes: usize, write: impl FnOnce(Demand) -> Option<Buffer>) -> Option<What> {
+    pub fn flush(&mut self, rank: Rank, bytes: usize, write: impl FnOnce(Demand) -> Option<Buffer>) -> Option<Message> {
         let chat = self.unwritten.back().map(|(priority, _)| *priority);
         let above = chat.or(self.has_unwritten_file.then_some(Priority::File));
-        let Some(Buffer { xml, priority, has_more }) = write(Demand { bytes, above }) else {
-            return (chat.is_none() && std::mem::take(&mut self.has_more)).then_some(What::Drained(rank.0));
+        let Some(buffer) = write(Demand { bytes, above }) else {
+            return (chat.is_none() && std::mem::take(&mut self.has_more)).then_some(Message::Drained(rank));
         };
-        self.has_more = has_more;
-        if priority == Priority::File {
+        self.has_more = buffer.has_more;
+        if buffer.priority == Priority::File {
             self.has_unwritten_file = true;
         } else {
-            self.unwritten.push_back((priority, xml.len()));
+            self.unwritten.push_back((buffer.priority, buffer.xml.len()));
         }
-        Some(What::Output(Output { rank: rank.0, xml, priority: priority.into(), has_more }))
+        Some(Message::Output(rank, buffer))
     }
 }
