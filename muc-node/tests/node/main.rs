@@ -39,6 +39,7 @@ mod system {
     mod hostile;
     mod package;
     mod real;
+    mod reconnect;
     mod rolling;
     mod sharing;
 }

@@ -55,6 +55,19 @@ impl<T> FairQueue<T> {
         Some(item)
     }
 
+    /// Removes and returns the items of one room.
+    pub(crate) fn take_room(&mut self, room: RoomId) -> VecDeque<T> {
+        let Some(queue) = self.rooms.remove(&room) else { return VecDeque::new() };
+        // A room is usually taken just after it was added, so the search starts at the back.
+        for turns in [&mut self.sparse, &mut self.backlogged] {
+            if let Some(index) = turns.iter().rposition(|other| *other == room) {
+                turns.remove(index);
+                break;
+            }
+        }
+        queue
+    }
+
     pub(crate) fn of_room_mut(&mut self, room: RoomId) -> impl Iterator<Item = &mut T> {
         self.rooms.get_mut(&room).into_iter().flatten()
     }

@@ -378,8 +378,12 @@ impl Route {
 
     /// When to discard all state for this remote domain, or `None` while it is still in use.
     pub(crate) fn expires_at(&self, cx: &Context) -> Option<Duration> {
+        // Removing a path reports it as Up. The quiet rooms of a slow link send nothing during an outage, and would
+        // take that report for its end.
+        let awaits_peer = self.phase == Phase::Down && self.peer.is_slow() && !self.peer.is_suspended();
         let is_unused = self.groups.is_empty()
             && !self.peer.is_compact()
+            && !awaits_peer
             && (self.gaps.is_empty() || self.phase == Phase::Down)
             && !self.has_queued()
             && (self.phase.is_unhealthy() || self.silence.is_active() || self.chain.is_idle());

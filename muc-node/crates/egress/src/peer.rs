@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use warren_model::{Now, PeerConfig, RoomId};
 use warren_xmpp::broadcast::{LinkActivity, PeerClass};
 
@@ -13,6 +14,7 @@ use crate::Event;
 use crate::context::Context;
 use crate::link::Egress;
 use crate::path::{Phase, Route};
+use crate::queue::Item;
 
 /// The interval between pings to a peer that does not respond, unless its link is slow.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
@@ -23,6 +25,8 @@ const LONG_OUTAGE: Duration = Duration::from_hours(1);
 const BLOCKING_TRANSIT_TIME: Duration = Duration::from_secs(30);
 /// A longer measured round trip is the result of an outage.
 const MAX_ROUND_TRIP: Duration = Duration::from_mins(2);
+/// The key under which the service's own stanzas take turns. No room has it, because their ids have 63 bits.
+const SERVICE_STREAM: RoomId = RoomId(u64::MAX);
 
 /// The transport's observations of the connection to a peer on a slow link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -144,6 +148,15 @@ impl Egress {
                 route.request_replays(cx);
             }
         });
+        self.finish_update();
+    }
+
+    /// Queues a stanza of the service for the peer `remote`. Unlike a reply, it takes turns with the rooms' stanzas.
+    pub fn queue_for_peer(&mut self, remote: &str, bytes: Bytes, now: Now) {
+        self.start_link_timeout(now);
+        let slot = self.table.find_or_create(remote, now.mono);
+        let len = bytes.len();
+        self.table.push(slot, Item::Peer { room: SERVICE_STREAM, class: PeerClass::Ordered, bytes }, len, now.mono);
         self.finish_update();
     }
 

@@ -1,9 +1,10 @@
 //! Schedules the stanzas for a federated site by their [`PeerClass`]. Within a class, rooms take turns.
 //!
 //! The classes have strict priority, except that a deficit counter reserves a share of the link for the ordered streams.
+//! These streams have one lane for each [`Precedence`]. A room's whole stream is in one lane, which preserves its order.
 
 use warren_model::RoomId;
-use warren_xmpp::broadcast::PeerClass;
+use warren_xmpp::broadcast::{PeerClass, Precedence};
 
 use crate::fair_queue::FairQueue;
 
@@ -11,43 +12,44 @@ use crate::fair_queue::FairQueue;
 const OVERTAKING_WEIGHT: usize = 3;
 /// The urgent and live bytes that may pass before the ordered streams get their share. This is about ten messages.
 const OVERTAKING_BURST_BYTES: usize = 8 << 10;
+/// An ordered lane gets a turn after this many stanzas of a higher precedence have passed it.
+const MAX_PASSING_STANZAS: u8 = 7;
 
 const CONTROL: usize = 0;
 const URGENT: usize = 1;
 const LIVE: usize = 2;
-const ORDERED: usize = 3;
+/// The lanes of the ordered streams, with the highest precedence first.
+const ORDERED: [usize; 3] = [3, 4, 5];
+const LANES: usize = 6;
 
-#[derive(Debug)]
-struct Queued<T> {
-    room: RoomId,
-    class: PeerClass,
-    bytes: usize,
-    item: T,
-}
-
-impl<T> Queued<T> {
-    fn lane(&self) -> usize {
-        match self.class {
-            PeerClass::Control => CONTROL,
-            PeerClass::Urgent => URGENT,
-            PeerClass::Live => LIVE,
-            // Files have their own queue.
-            PeerClass::Ordered | PeerClass::Preview | PeerClass::File => ORDERED,
-        }
+fn ordered_lane(precedence: Precedence) -> usize {
+    match precedence {
+        Precedence::Urgent => ORDERED[0],
+        Precedence::Normal => ORDERED[1],
+        Precedence::Quiet => ORDERED[2],
     }
 }
 
 #[derive(Debug)]
+struct Queued<T> {
+    room: RoomId,
+    bytes: usize,
+    item: T,
+}
+
+#[derive(Debug)]
 pub(crate) struct PeerQueue<T> {
-    lanes: [FairQueue<Queued<T>>; 4],
-    /// The bytes that have passed the ordered lane, less the weighted bytes that it has written.
+    lanes: [FairQueue<Queued<T>>; LANES],
+    /// The bytes that have passed the ordered lanes, less the weighted bytes that those have written.
     deficit: usize,
+    /// For each ordered lane, the stanzas of a higher precedence that have passed it since its last turn.
+    passed: [u8; LANES],
     len: usize,
 }
 
 impl<T> Default for PeerQueue<T> {
     fn default() -> Self {
-        Self { lanes: Default::default(), deficit: 0, len: 0 }
+        Self { lanes: Default::default(), deficit: 0, passed: [0; LANES], len: 0 }
     }
 }
 
@@ -60,47 +62,81 @@ impl<T> PeerQueue<T> {
         self.lanes.iter().any(|lane| lane.contains(room))
     }
 
+    fn ordered_lane_of(&self, room: RoomId) -> Option<usize> {
+        ORDERED.into_iter().find(|lane| self.lanes[*lane].contains(room))
+    }
+
     pub(crate) fn push(&mut self, room: RoomId, class: PeerClass, bytes: usize, item: T) {
-        let queued = Queued { room, class, bytes, item };
+        let lane = match class {
+            PeerClass::Control => CONTROL,
+            PeerClass::Urgent => URGENT,
+            PeerClass::Live => LIVE,
+            // Files have their own queue.
+            PeerClass::Ordered | PeerClass::Preview | PeerClass::File => {
+                self.ordered_lane_of(room).unwrap_or(ordered_lane(Precedence::Normal))
+            }
+        };
         self.len += 1;
-        self.lanes[queued.lane()].push(room, queued);
+        self.lanes[lane].push(room, Queued { room, bytes, item });
     }
 
-    /// The next item apart from control traffic.
-    fn next_message(&self) -> Option<&Queued<T>> {
-        let is_ordered_due = self.deficit >= OVERTAKING_BURST_BYTES;
-        let order = if is_ordered_due { [ORDERED, URGENT, LIVE] } else { [URGENT, LIVE, ORDERED] };
-        order.into_iter().find_map(|lane| self.lanes[lane].front())
+    /// Moves the queued part of the room's ordered stream to the lane for `precedence`.
+    pub(crate) fn set_precedence(&mut self, room: RoomId, precedence: Precedence) {
+        let to = ordered_lane(precedence);
+        if let Some(from) = self.ordered_lane_of(room).filter(|from| *from != to) {
+            for queued in self.lanes[from].take_room(room) {
+                self.lanes[to].push(room, queued);
+            }
+        }
     }
 
-    fn next_item(&self) -> Option<&Queued<T>> {
-        self.lanes[CONTROL].front().or_else(|| self.next_message())
+    fn next_ordered_lane(&self) -> Option<usize> {
+        let mut waiting = ORDERED.into_iter().filter(|lane| !self.lanes[*lane].is_empty());
+        waiting.clone().find(|lane| self.passed[*lane] >= MAX_PASSING_STANZAS).or_else(|| waiting.next())
+    }
+
+    /// The lane of the next item apart from control traffic.
+    fn next_message_lane(&self) -> Option<usize> {
+        let overtaking = [URGENT, LIVE].into_iter().find(|lane| !self.lanes[*lane].is_empty());
+        let ordered = self.next_ordered_lane();
+        if self.deficit >= OVERTAKING_BURST_BYTES { ordered.or(overtaking) } else { overtaking.or(ordered) }
+    }
+
+    fn next_lane(&self) -> Option<usize> {
+        if self.lanes[CONTROL].is_empty() { self.next_message_lane() } else { Some(CONTROL) }
     }
 
     /// The class of the next item apart from control traffic, if it is urgent or live.
     pub(crate) fn overtaking_class(&self) -> Option<PeerClass> {
-        self.next_message().filter(|queued| queued.lane() != ORDERED).map(|queued| queued.class)
+        match self.next_message_lane()? {
+            URGENT => Some(PeerClass::Urgent),
+            LIVE => Some(PeerClass::Live),
+            _ => None,
+        }
     }
 
     pub(crate) fn front(&self) -> Option<&T> {
-        self.next_item().map(|queued| &queued.item)
+        self.lanes[self.next_lane()?].front().map(|queued| &queued.item)
     }
 
     pub(crate) fn pop(&mut self) -> Option<T> {
-        self.pop_queued().map(|queued| queued.item)
-    }
-
-    fn pop_queued(&mut self) -> Option<Queued<T>> {
-        let lane = self.next_item()?.lane();
+        let lane = self.next_lane()?;
         let queued = self.lanes[lane].pop()?;
         self.len -= 1;
         self.deficit = match lane {
-            _ if self.lanes[ORDERED].is_empty() => 0,
+            _ if self.next_ordered_lane().is_none() => 0,
             CONTROL => self.deficit,
-            ORDERED => self.deficit.saturating_sub(queued.bytes * OVERTAKING_WEIGHT),
-            _ => self.deficit + queued.bytes,
+            URGENT | LIVE => self.deficit + queued.bytes,
+            _ => self.deficit.saturating_sub(queued.bytes * OVERTAKING_WEIGHT),
         };
-        Some(queued)
+        if ORDERED.contains(&lane) {
+            self.passed[lane] = 0;
+            for lower in lane + 1..LANES {
+                self.passed[lower] =
+                    if self.lanes[lower].is_empty() { 0 } else { self.passed[lower].saturating_add(1) };
+            }
+        }
+        Some(queued.item)
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
@@ -115,15 +151,42 @@ impl<T> PeerQueue<T> {
     pub(crate) fn extract(&mut self, mut take: impl FnMut(&T) -> bool) -> Vec<T> {
         let mut taken = Vec::new();
         if self.iter().any(&mut take) {
-            let mut before = std::mem::take(self);
-            while let Some(Queued { room, class, bytes, item }) = before.pop_queued() {
-                if take(&item) {
-                    taken.push(item);
-                } else {
-                    self.push(room, class, bytes, item);
-                }
+            let before = std::mem::take(self);
+            for (lane, mut queue) in before.lanes.into_iter().enumerate() {
+                self.refill(lane, std::iter::from_fn(|| queue.pop()), &mut take, &mut taken);
             }
         }
         taken
+    }
+
+    /// Like [`Self::extract`], for the items of one room. The other rooms keep their turns.
+    pub(crate) fn extract_of_room(&mut self, room: RoomId, mut take: impl FnMut(&T) -> bool) -> Vec<T> {
+        let mut taken = Vec::new();
+        for lane in 0..LANES {
+            if self.lanes[lane].of_room_mut(room).any(|queued| take(&queued.item)) {
+                let queue = self.lanes[lane].take_room(room);
+                self.len -= queue.len();
+                self.refill(lane, queue, &mut take, &mut taken);
+            }
+        }
+        taken
+    }
+
+    /// Adds the items that match `take` to `taken`, and the others to the lane.
+    fn refill(
+        &mut self,
+        lane: usize,
+        items: impl IntoIterator<Item = Queued<T>>,
+        mut take: impl FnMut(&T) -> bool,
+        taken: &mut Vec<T>,
+    ) {
+        for queued in items {
+            if take(&queued.item) {
+                taken.push(queued.item);
+            } else {
+                self.len += 1;
+                self.lanes[lane].push(queued.room, queued);
+            }
+        }
     }
 }

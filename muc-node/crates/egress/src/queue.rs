@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use jid::BareJid;
 use warren_model::{RoomId, Seq};
-use warren_xmpp::broadcast::{Broadcast, GroupChange, PeerClass};
+use warren_xmpp::broadcast::{Broadcast, GroupChange, PeerClass, Precedence};
 
 use crate::confirmation::Row;
 use crate::pacing::Pacer;
@@ -309,7 +309,14 @@ impl Queue {
                 *bytes = replacement;
             }
         }
-        self.extract(|item| matches!(item, Item::Peer { bytes, .. } if bytes.is_empty()));
+        let is_removed = |entry: &Entry| matches!(&entry.item, Item::Peer { bytes, .. } if bytes.is_empty());
+        for entry in self.peers.extract_of_room(room, is_removed) {
+            self.size.remove(entry.size);
+        }
+    }
+
+    pub(crate) fn set_precedence(&mut self, room: RoomId, precedence: Precedence) {
+        self.peers.set_precedence(room, precedence);
     }
 
     /// Requests a ghost check (a test whether clients are still connected) after every queued change of recipients, so

@@ -42,6 +42,11 @@ impl Egress {
                 let len = bytes.len();
                 self.table.push(slot, Item::Peer { room, class, bytes }, len, now.mono);
             }
+            Output::Precedence { peer, precedence } => {
+                if let Some(slot) = self.table.find(peer.domain().as_str()) {
+                    self.table.update(slot, now.mono, |route, _| route.queue.set_precedence(room, precedence));
+                }
+            }
             Output::Recall { peer, id, replace } => {
                 if let Some(slot) = self.table.find(peer.domain().as_str()) {
                     let replace = |stanza: &[u8]| replace(stanza, &id);

@@ -110,14 +110,17 @@ fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
         Event::Path { path, state } => {
             tracing::info!(%path, ?state, "path state changed");
             if state == PathState::Up && node.config.site().peers.contains_key(&path.remote) {
-                host.recover_peer(&path.remote, &node.egress, now);
+                recover_peer(node, &path.remote, now);
             } else {
                 host.set_path_state(&path.remote, state, now);
             }
         }
-        Event::PeerRecovered { path } => host.recover_peer(&path.remote, &node.egress, now),
+        Event::PeerRecovered { path } => recover_peer(node, &path.remote, now),
         Event::PeerOutputDropped { path, last_write } => host.report_unsent(&path.remote, last_write, now),
-        Event::PeerInterrupted { path } => host.interrupt_peer(&path.remote, now),
+        Event::PeerInterrupted { path } => {
+            host.interrupt_peer(&path.remote, now);
+            service::quiet_peerings::restart(node, &path.remote, now);
+        }
         Event::Replay { path, rooms } => {
             tracing::info!(%path, rooms = rooms.len(), "replaying unconfirmed output");
             for (_, room, after) in rooms {
@@ -126,4 +129,9 @@ fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
         }
         Event::Delivered { path, room } => host.mark_delivered(&room, path.remote, now),
     }
+}
+
+fn recover_peer(node: &mut Node, remote: &str, now: Now) {
+    node.host.recover_peer(remote, &node.egress, now);
+    service::quiet_peerings::restart(node, remote, now);
 }

@@ -458,7 +458,10 @@ impl Node {
             }
             Frame::Pong(stanza) => drop(self.egress.handle_stanza(&stanza, now)),
             Frame::Service(stanza) => {
-                delivery::send_reply(&mut self.egress, self.service.handle_shared(&stanza, self.config.site(), now));
+                if !service::quiet_peerings::handle_stanza(self, &stanza, now) {
+                    let reply = self.service.handle_shared(&stanza, self.config.site(), now);
+                    delivery::send_reply(&mut self.egress, reply);
+                }
             }
             Frame::StreamLost { remote, clean } => self.egress.stream_lost(&remote, clean, now),
             Frame::Changed(change) => config::apply_committed_change(self, change, now),
@@ -505,6 +508,7 @@ impl Node {
         self.config.read_declarations(&self.host, &mut self.requests);
         if self.link.is_up() {
             self.service.poll_peer_rooms(self.config.site(), &mut self.egress, now);
+            service::quiet_peerings::poll(self, now);
         }
         if self.link.is_up() && self.cluster.is_leader() {
             self.service.poll_hubs(self.config.site(), &mut self.egress, now);

@@ -119,6 +119,13 @@ pub enum Input {
         /// When a stanza for that site last left the node, in monotonic time.
         last_write: Duration,
     },
+    /// The node has compared the fingerprint of a peering with the other site. See [`crate::reconnect`].
+    PeeringChecked {
+        /// The peer room.
+        peer: BareJid,
+        /// Whether that room has the same fingerprint.
+        is_match: bool,
+    },
     /// Appends a log row that nobody sees. The store refuses a move of the room that was requested before a new row.
     Fence,
     /// Asks the room to resend its log to the occupants of the domain `remote`, because the rows after the position

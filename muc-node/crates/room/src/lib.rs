@@ -43,6 +43,7 @@ pub use feature::{
     non_occupant_error,
 };
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
+pub use federation::reconnect;
 pub use federation::sharing::{CopyKind, copy};
 pub use federation::versioned::{self, Retry};
 pub use federation::{

@@ -124,6 +124,7 @@ impl Room {
         room.federation().maintain_sharing();
         retract::resume(&mut room, &messages);
         room.federation().continue_background_work();
+        room.federation().review_reconnections(first_effect);
         room.federation().update_health(first_effect);
         room.federation().announce_outages();
         room.outbox.finish(effects);
@@ -186,6 +187,7 @@ impl Room {
             Input::LinkActivity(links) => self.federation().on_link_activity(links),
             Input::LinkUnsent { remote, last_write } => self.federation().on_link_unsent(&remote, last_write),
             Input::LinkInterrupted { remote } => self.federation().on_link_interrupted(&remote),
+            Input::PeeringChecked { peer, is_match } => self.federation().on_peering_checked(&peer, is_match),
             Input::Fence => drop(self.append(Entry::new(LogKind::Waiting, Payload::Waiting(None)))),
             Input::Replay { remote, after } => {
                 self.delivery.start_catchup(Target::Path(remote), after, &self.info, &self.log, &mut self.outbox);
@@ -241,6 +243,7 @@ impl Room {
             self.federation().continue_background_work();
             groups::reconcile_noted(self);
             change_notices::flush(self);
+            self.federation().review_reconnections(first_effect);
             self.federation().update_health(first_effect);
             self.federation().announce_outages();
             self.federation().announce_added_sites();

@@ -67,6 +67,18 @@ impl PeerClass {
     }
 }
 
+/// Decides which rooms' [`PeerClass::Ordered`] stanzas go first while many rooms reconnect to one site.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Precedence {
+    /// The room is reconnecting, and has no message for the peer.
+    Quiet,
+    /// The room is connected, or has messages for the peer.
+    #[default]
+    Normal,
+    /// The room is reconnecting, and an urgent message waits for that.
+    Urgent,
+}
+
 /// Identifies one client session of an occupant while the room is in memory. The id is not stored: a reloaded room
 /// assigns new ids, and announces them with [`GroupChange::Reset`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -106,14 +118,21 @@ pub enum Output {
         /// The complete stanza.
         bytes: Bytes,
     },
-    /// Takes a retracted message out of the room's [`Output::Peer`] stanzas that are still queued.
+    /// Sets the precedence of the room's ordered stream to a peer's site. It lasts until no such stanza is queued.
+    Precedence {
+        /// The address of the peer room.
+        peer: BareJid,
+        /// The new precedence.
+        precedence: Precedence,
+    },
+    /// Edits or removes the room's [`Output::Peer`] stanzas that are still queued, for example a retracted message.
     Recall {
         /// The address of the peer room.
         peer: BareJid,
-        /// The message's stanza id.
+        /// Identifies the stanzas, for example by a message's stanza id.
         id: Box<str>,
-        /// Receives a queued stanza and `id`. Returns the replacement if the stanza holds that message. An empty
-        /// replacement removes the stanza.
+        /// Receives a queued stanza and `id`. Returns the replacement if the stanza is affected. An empty replacement
+        /// removes the stanza.
         replace: fn(&[u8], &str) -> Option<Bytes>,
     },
     /// Marks the start or the end of a replay. In a replay, the room resends log entries to one domain because their

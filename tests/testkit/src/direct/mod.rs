@@ -5,6 +5,7 @@ mod client;
 mod crowd;
 pub mod files;
 mod node;
+pub mod relayed;
 
 pub use client::{Connector, DirectClient, Socket};
 pub use crowd::{Crowd, CrowdConfig, read_archive};

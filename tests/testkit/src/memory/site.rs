@@ -274,6 +274,11 @@ impl MemorySite {
         self.handle_on_node(0, input, now)
     }
 
+    /// Passes an input to every node, as the transport does with the state of a link.
+    pub fn handle_on_all(&mut self, input: impl Fn() -> Input, now: Now) -> Result<()> {
+        (0..self.nodes().count()).try_for_each(|index| self.handle_on_node(index, input(), now))
+    }
+
     /// Fires the expired timers of all nodes.
     pub fn tick(&mut self, now: Now) -> Result<()> {
         for index in 0..self.running.as_ref().map_or(0, |running| running.nodes.len()) {

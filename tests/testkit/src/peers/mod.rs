@@ -32,7 +32,7 @@ pub use link::Link;
 pub use openfire::Openfire;
 pub use ports::{BlackHole, Port};
 pub use prosody::Prosody;
-pub use proxy::{Counters, Mode, Proxy};
+pub use proxy::{Counters, Mode, Proxy, Throttle};
 pub use user::User;
 pub use world::{ComponentAccess, ProxyGroup, Site, World, WorldBuilder};
 pub use xml::{StanzaError, body_of, element, error_of, notice_type};

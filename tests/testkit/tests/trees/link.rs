@@ -58,6 +58,11 @@ pub struct Sites {
 impl Sites {
     /// Creates the `rooms` on both sites. `peer` is the template for both FederationPeers.
     pub fn new(peer: &PeerConfig, shape: Option<Shape>, rooms: &[String]) -> Self {
+        Self::with_nodes(peer, shape, rooms, [1, 1])
+    }
+
+    /// Like [`Self::new`], with this many nodes on each site.
+    pub fn with_nodes(peer: &PeerConfig, shape: Option<Shape>, rooms: &[String], nodes: [usize; 2]) -> Self {
         let now = Now { mono: Duration::from_secs(1000), wall: UnixMs(1 << 40) };
         let sites = [UPSTREAM, DOWNSTREAM].map(|site| {
             let vouch = Vouch::Domains([HOMES[1 - site].into()].into());
@@ -72,7 +77,7 @@ impl Sites {
                 };
                 (format!("{name}@{}", DOMAINS[site]).parse().unwrap(), config)
             };
-            let mut memory = MemorySite::new(DOMAINS[site], 1);
+            let mut memory = MemorySite::new(DOMAINS[site], nodes[site]);
             memory.start(now).unwrap();
             memory
                 .apply(service(DOMAINS[site], HOMES[site]), vec![peer], rooms.iter().map(declare).collect(), now)
@@ -116,11 +121,16 @@ impl Sites {
         self.sites[site].handle(input, self.now).unwrap();
     }
 
+    /// Reports the state of the link to all nodes of `site`.
+    pub fn report(&mut self, site: usize, input: impl Fn() -> Input) {
+        self.sites[site].handle_on_all(input, self.now).unwrap();
+    }
+
     /// Closes the connection, which loses the stanzas in transit.
     pub fn disconnect(&mut self) {
         self.wires = Default::default();
         for site in [UPSTREAM, DOWNSTREAM] {
-            self.handle(site, Input::StreamLost(DOMAINS[1 - site].into(), false));
+            self.report(site, || Input::StreamLost(DOMAINS[1 - site].into(), false));
         }
     }
 
@@ -159,7 +169,7 @@ impl Sites {
             receiving: self.wires[1 - site].sending.is_some(),
             moved: self.wires.iter().any(|wire| wire.has_moved),
         };
-        self.handle(site, Input::LinkReport(DOMAINS[1 - site].into(), report));
+        self.report(site, || Input::LinkReport(DOMAINS[1 - site].into(), report));
     }
 
     fn transmit(&mut self, site: usize) {

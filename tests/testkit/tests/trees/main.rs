@@ -14,6 +14,7 @@ mod link;
 mod link_timers;
 mod overtaking;
 mod recall;
+mod reconnect;
 mod sharing;
 mod summary;
 mod world;

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use warren_egress::LinkReport;
 use warren_model::{PeerConfig, PeerTimers, RoomId};
-use warren_xmpp::broadcast::Output;
 use warren_xmpp::broadcast::PeerClass::{self, Control, File, Live, Ordered, Preview, Urgent};
+use warren_xmpp::broadcast::{Output, Precedence};
 
 use crate::world::{World, settings};
 
@@ -201,4 +201,22 @@ fn files_open_a_path_and_end_with_its_connection() {
     assert_eq!(world.events(), ["x.lit interrupted"]);
     world.egress.report_link(PEER, LinkReport { compact: true, ..LinkReport::default() }, world.now);
     assert!(world.write_to_peer(9).is_empty());
+}
+
+#[test]
+fn precedence_orders_the_rooms_but_not_their_stanzas_and_starves_none() {
+    let mut world = World::with_compact_link();
+    let set = |world: &mut World, room, precedence| {
+        world.release(room, None, Output::Precedence { peer: format!("r@{PEER}").parse().unwrap(), precedence });
+    };
+    world.send_to_peer(1, "quiet1");
+    set(&mut world, 1, Precedence::Quiet);
+    world.send_to_peer(1, "quiet2");
+    for _ in 0..8 {
+        world.send_to_peer(2, "normal");
+    }
+    world.send_to_peer(3, "urgent");
+    set(&mut world, 3, Precedence::Urgent);
+    let expected = [&["urgent"][..], &["normal"; 6], &["quiet1"], &["normal"; 2], &["quiet2"]].concat();
+    assert_eq!(world.write_to_peer(20), expected);
 }

@@ -57,8 +57,8 @@ pub enum Frame {
     /// A remote server's response to a ping. The response may arrive at any node, which then forwards it to the node
     /// that sent the ping.
     Pong(Box<Stanza>),
-    /// Shares a stanza that was addressed to the service's domain and that every node must see. It is either a change
-    /// to an activity subscription (XEP-0437) or a peer's room list.
+    /// Shares a stanza that was addressed to the service's domain and that every node must see. It is a change
+    /// to an activity subscription (XEP-0437), a peer's room list, or part of a comparison of quiet peerings.
     Service(Box<Stanza>),
     /// An incoming S2S stream to the sending node has ended. Stanzas in flight on it, such as ping responses and
     /// unavailable presences, may have been lost.

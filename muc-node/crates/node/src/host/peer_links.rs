@@ -1,11 +1,13 @@
 //! Tells the rooms about the links to federated sites (*peers*): their delays, their interruptions and their recovery.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use jid::BareJid;
 use warren_egress::Egress;
 use warren_model::Now;
-use warren_room::Input;
+use warren_room::{Input, reconnect};
 use warren_xmpp::broadcast::{LinkActivity, PathState};
 
 use super::RoomHost;
@@ -34,9 +36,29 @@ impl RoomHost {
     pub(crate) fn recover_peer(&mut self, remote: &str, egress: &Egress, now: Now) {
         self.shared.set_path_state(remote, PathState::Up);
         let users = self.rooms.iter().filter(|(_, hosted)| hosted.uses_path(remote));
+        let (paused, mut others): (Vec<_>, Vec<_>) =
+            users.partition(|(_, hosted)| hosted.room().is_some_and(|room| reconnect::is_paused_at(room, remote)));
+        others.sort_by_cached_key(|(_, hosted)| {
+            Reverse(hosted.room().map(|room| reconnect::precedence_at(room, remote)))
+        });
         self.recoveries.rooms.retain(|(_, other)| **other != *remote);
-        self.recoveries.rooms.extend(users.map(|(key, _)| (*key, remote.into())));
+        self.recoveries.rooms.extend(others.into_iter().map(|(key, _)| (*key, remote.into())));
+        // A paused room resumes without a sync, and must be up before the peer compares fingerprints.
+        for key in paused.into_iter().map(|(key, _)| *key).collect::<Vec<_>>() {
+            self.report_recovery(key, remote, egress, now);
+        }
         self.run_recovery_step(egress, now);
+    }
+
+    /// Tells a room whether `peer` has the same fingerprint of their peering.
+    pub(crate) fn report_peering_check(&mut self, room: &BareJid, peer: BareJid, is_match: bool, now: Now) {
+        let Some(&key) = self.keys_by_jid.get(room) else { return };
+        self.visit(key, now, |hosted, cx| {
+            if hosted.accepts_input() {
+                hosted.feed_room(Input::PeeringChecked { peer, is_match }, None, cx);
+                hosted.update_idle_timer(cx.now.mono);
+            }
+        });
     }
 
     /// Tells the rooms that a connection to the peer `remote` has ended.
@@ -79,13 +101,17 @@ impl RoomHost {
             if self.shared.paths.contains_key(&remote) {
                 continue;
             }
-            self.visit(key, now, |hosted, cx| {
-                hosted.report_link_activity(egress, cx);
-                hosted.handle_path_change(&remote, PathState::Up, cx);
-                hosted.update_idle_timer(cx.now.mono);
-            });
+            self.report_recovery(key, &remote, egress, now);
         }
         self.recoveries.next_step = now.mono + RECOVERY_INTERVAL;
+    }
+
+    fn report_recovery(&mut self, key: RoomKey, remote: &str, egress: &Egress, now: Now) {
+        self.visit(key, now, |hosted, cx| {
+            hosted.report_link_activity(egress, cx);
+            hosted.handle_path_change(remote, PathState::Up, cx);
+            hosted.update_idle_timer(cx.now.mono);
+        });
     }
 }
 

@@ -8,6 +8,7 @@ mod activity;
 mod commands;
 mod locate;
 mod peer_rooms;
+pub(crate) mod quiet_peerings;
 mod requests;
 mod room_list;
 mod subscription;
@@ -36,6 +37,7 @@ use crate::{Frame, Node, Request, inbound};
 use activity::{Subscribers, Subscription};
 use commands::Command;
 use peer_rooms::PeerRoomLists;
+use quiet_peerings::Comparisons;
 use requests::Response;
 use room_list::{Admitted, ListRequest, RoomList};
 use subscription::HubRequests;
@@ -49,6 +51,7 @@ pub(crate) struct ServiceState {
     rooms: RoomList,
     peer_rooms: PeerRoomLists,
     hubs: HubRequests,
+    comparisons: Comparisons,
     subscribers: Subscribers,
     /// Announcements that wait for the store's list of occupied rooms, each as the request and the text.
     announcements: VecDeque<(Stanza, String)>,
@@ -60,6 +63,7 @@ impl ServiceState {
             rooms: RoomList::new(standalone),
             peer_rooms: PeerRoomLists::default(),
             hubs: HubRequests::default(),
+            comparisons: Comparisons::default(),
             subscribers: Subscribers::default(),
             announcements: VecDeque::new(),
         }
@@ -188,6 +192,9 @@ impl ServiceState {
 pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
     if subscription::handle_request(node, &stanza, now) {
         return;
+    }
+    if quiet_peerings::handle_stanza(node, &stanza, now) {
+        return node.cluster.broadcast(&Frame::Service(Box::new(stanza)), &mut node.requests);
     }
     let site = node.config.site();
     if node.service.peer_rooms.handle_response(&stanza, site, now) || node.service.hubs.handle_response(&stanza, site) {

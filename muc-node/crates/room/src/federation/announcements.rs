@@ -163,7 +163,7 @@ impl PeerFeature<'_, Announcements> {
                 }
                 self.schedule();
             }
-            PeerEvent::Disconnected(_) => self.schedule(),
+            PeerEvent::Disconnected(_) | PeerEvent::Resumed => self.schedule(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use jid::Jid;
 use warren_model::RoomInstance;
+use warren_xmpp::broadcast::Precedence;
 use warren_xmpp::{ChildRef, ns};
 
 use super::announcements::{Announcement, Known};
@@ -10,6 +11,7 @@ use super::early::EarlyReceipt;
 use super::erasures::EraseSignal;
 use super::files::FileSignal;
 use super::gap::Missed;
+use super::reconnect::parse_waiting;
 use super::status::signal::Signal as StatusSignal;
 use super::unheard::Unheard;
 use super::versioned::Version;
@@ -37,6 +39,8 @@ pub(super) enum Control {
     /// The sender cannot resend all log entries that the receiver missed, because some have been deleted.
     Truncated,
     Missed(Box<Missed>),
+    /// The sender has messages that wait for a sync.
+    Waiting(Precedence),
     Clock(ClockSignal),
     /// The sender has received the private message with this number.
     Receipt(u64),
@@ -81,6 +85,7 @@ impl Control {
                 Self::Synced { confirmed_user: child.attr("with").and_then(|jid| Jid::new(&jid).ok()) }
             }
             ("gone", ns::WARREN_FMUC) => Self::Gone,
+            ("waiting", ns::WARREN_FMUC) => Self::Waiting(parse_waiting(child)),
             ("clock", ns::WARREN_FMUC) => Self::Clock(ClockSignal::parse(child)?),
             ("received", ns::WARREN_FMUC) => Self::Receipt(child.attr("n")?.parse().ok()?),
             ("path" | "total" | "away" | "unreachable", ns::WARREN_FMUC) => {

@@ -16,6 +16,7 @@ impl Federation<'_> {
     pub(crate) fn handle_stanza(&mut self, stanza: &Stanza, from: &Jid) {
         let peer = from.to_bare();
         self.dispatch(&peer, stanza, from);
+        self.sync_if_paused(&peer);
         // An acknowledgement states whether messages were refused, so it must follow that decision.
         if self.room.federation.peering(&peer).is_some_and(super::Peering::owes_ack_now) {
             self.send_ack_to_peer(&peer);
@@ -159,6 +160,7 @@ impl Federation<'_> {
             Control::Gone => self.drive_peering(peer, Event::DownstreamEmpty),
             Control::Truncated => self.handle_truncated(peer, fmuc),
             Control::Missed(missed) => self.handle_missed(peer, missed, fmuc),
+            Control::Waiting(precedence) => self.handle_waiting(peer, *precedence),
             Control::Clock(signal) => self.handle_clock(peer, *signal),
             Control::Receipt(number) => self.room.federation.receipts.confirm(peer, *number),
             Control::Announcement(announcement, version) => self.handle_announcement(peer, announcement, *version),

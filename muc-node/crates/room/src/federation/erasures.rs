@@ -92,6 +92,7 @@ impl PeerFeature<'_, Erasures> {
             }
             PeerEvent::SyncStarted(..)
             | PeerEvent::Disconnected(_)
+            | PeerEvent::Resumed
             | PeerEvent::Removed(_)
             | PeerEvent::Interrupted(_) => {}
         }

@@ -28,6 +28,8 @@ pub(super) struct Extensions {
     pub files: bool,
     /// Reports of gaps are relayed.
     pub gaps: bool,
+    /// A quiet peering outlasts an outage without a sync, and the rooms send `<waiting/>`.
+    pub pause: bool,
     /// The sender's time, if it takes part in measuring the clocks.
     pub time: Option<UnixMs>,
     /// Announcements have versions, and the sender's are outdated up to this one.
@@ -45,6 +47,7 @@ impl Extensions {
             receipts: flag("receipts"),
             files: flag("files"),
             gaps: flag("gaps"),
+            pause: flag("pause"),
             time: element.attr("t").and_then(|t| t.parse().ok()),
             versions: element.attr("versions").and_then(|floor| floor.parse().ok()),
         }
@@ -59,6 +62,7 @@ impl Extensions {
             .attr_opt("receipts", self.receipts.then_some("true"))
             .attr_opt("files", self.files.then_some("true"))
             .attr_opt("gaps", self.gaps.then_some("true"))
+            .attr_opt("pause", self.pause.then_some("true"))
             .attr_opt("t", self.time.map(|time| time.to_string()))
             .attr_opt("versions", self.versions.map(|floor| floor.to_string()))
     }
@@ -77,6 +81,7 @@ impl Federation<'_> {
             receipts: true,
             files: offers_files(self.room.info.site()),
             gaps: true,
+            pause: self.offers_pause(peer),
             time: Some(self.now.wall),
             versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),
         }
@@ -88,6 +93,7 @@ impl Federation<'_> {
             summary: None,
             early: join.early.and(self.early_offer(peer)),
             files: join.files && offers_files(self.room.info.site()),
+            pause: join.pause && self.offers_pause(peer),
             time: join.time.and(Some(self.now.wall)),
             versions: join.versions.map(|_| self.room.peer_features.announcements.floor_for(peer, self.now)),
             ..join
@@ -99,9 +105,11 @@ impl Federation<'_> {
         // In a conversation, each acknowledgement also carries the latest delivery state.
         let has_priority_acks =
             extensions.duplex && self.room.info.has_slow_link(peer) && self.room.federation.conversation.is_none();
+        let pause = extensions.pause && self.offers_pause(peer);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
+            peering.precedence.on_sync_started(pause);
             peering.extensions =
-                Extensions { files: extensions.files && offers_files(self.room.info.site()), ..extensions };
+                Extensions { files: extensions.files && offers_files(self.room.info.site()), pause, ..extensions };
             peering.set_priority_acks(has_priority_acks);
         }
     }

@@ -27,6 +27,8 @@ pub(super) enum PeerEvent<'a> {
     SyncStarted(&'a BareJid, SyncStart),
     /// The peering was up, and no longer is.
     Disconnected(&'a BareJid),
+    /// The peering is up again without a sync, because nothing has changed since it was disconnected.
+    Resumed,
     /// The peering was deleted.
     Removed(&'a BareJid),
     /// A connection to the site with this domain has ended, and stanzas in transit may be lost.
@@ -156,6 +158,7 @@ impl Federation<'_> {
     pub(super) fn notify_features(&mut self, event: PeerEvent<'_>) {
         match event {
             PeerEvent::SyncStarted(peer, sync) => {
+                self.recall_sequence(peer);
                 self.adopt_extensions(peer, sync.extensions);
                 self.negotiate_early_copies(peer, sync);
             }
@@ -163,7 +166,8 @@ impl Federation<'_> {
                 self.hurry_offers(site);
                 self.check_source_at(site);
             }
-            PeerEvent::Disconnected(_) | PeerEvent::Removed(_) | PeerEvent::Interrupted(_) => {}
+            PeerEvent::Disconnected(peer) => self.recall_sequence_if_lost(peer),
+            PeerEvent::Resumed | PeerEvent::Removed(_) | PeerEvent::Interrupted(_) => {}
         }
         self.status().on_peer_event(event);
         self.files().on_peer_event(event);

@@ -149,7 +149,7 @@ impl PeerFeature<'_, Transfers> {
     pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
         match event {
             PeerEvent::SyncStarted(peer, sync) => self.begin_transfers(peer, sync.position),
-            PeerEvent::Disconnected(_) => {}
+            PeerEvent::Disconnected(_) | PeerEvent::Resumed => {}
             PeerEvent::Removed(peer) => self.state.forget_peer(peer),
             PeerEvent::Interrupted(site) | PeerEvent::Reachable(site) => self.state.recover(site, self.now.mono),
         }

@@ -32,6 +32,7 @@
 //! - `early`: messages that overtake a backlog
 //! - `gap`: reports of missing messages
 //! - `link`: delays and interruptions of the link to a peer's site
+//! - `reconnect`: peerings that outlast an outage without a sync, and the order of the syncs on a slow link
 //! - `render`: serialisation of entries and occupants for peers
 //! - `dispatch`: classification of incoming stanzas
 //! - `remote_occupants`: presence of the peers' users
@@ -102,6 +103,7 @@ mod reason;
 mod recall;
 mod receipts;
 mod reconcile;
+pub mod reconnect;
 mod records;
 mod remote_bans;
 mod remote_occupants;
@@ -176,6 +178,7 @@ impl<'a> Federation<'a> {
 
     /// Applies a change of the site's configuration or its list of peers.
     pub(crate) fn on_site_change(&mut self, old: &Site) {
+        self.forbid_pauses_after_change(old);
         if old.maintenance_until != self.room.info.site().maintenance_until {
             self.announce_maintenance();
         }
@@ -368,10 +371,14 @@ impl<'a> Federation<'a> {
         let event = match state {
             PathState::Up => {
                 self.notify_features(PeerEvent::Reachable(remote));
+                self.resume_paused_peerings(remote);
                 Event::Reachable
             }
             PathState::Suspect => return,
-            PathState::Down => Event::Lost(Loss::DomainUnreachable),
+            PathState::Down => {
+                self.pause_quiet_peerings(remote);
+                Event::Lost(Loss::DomainUnreachable)
+            }
         };
         // A domain that becomes reachable normally triggers an immediate retry. Skip that for upstream rooms if this
         // room is already joined to one. Otherwise a flapping connection would make this room switch its upstream room

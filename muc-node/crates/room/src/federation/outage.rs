@@ -182,9 +182,10 @@ impl Federation<'_> {
     /// Starts to track new peers, and discards the sessions of lost peerings.
     fn track_peers(&self, outages: &mut Outages) {
         let federation = &self.room.federation;
-        outages
-            .sessions
-            .retain(|peer, _| matches!(federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up)));
+        // A paused peering resumes without a sync, so neither room repeats its report.
+        let has_session =
+            |it: &Peering| it.is_paused() || matches!(it.state(), PeeringState::Syncing | PeeringState::Up);
+        outages.sessions.retain(|peer, _| federation.peering(peer).is_some_and(has_session));
         for (peer, peering) in federation.peerings() {
             let known = outages.trackers.get(peer).map(Tracker::episode);
             // A room that was known only from reports can become a peer, after a failover.

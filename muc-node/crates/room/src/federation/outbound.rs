@@ -27,6 +27,7 @@ impl Federation<'_> {
         if self.room.federation.has_peers() {
             self.room.federation.outages.outgoing.record(logged);
         }
+        self.cancel_pauses_for(logged);
         self.offer_early_copies(logged);
         let may_need_uplink = logged.row.kind == LogKind::Join
             && !logged.row.ingress.as_ref().is_some_and(|from| self.room.federation.has_uplink_to(from));

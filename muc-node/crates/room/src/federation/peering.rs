@@ -12,6 +12,7 @@ mod gaps;
 mod health;
 mod link;
 mod parts;
+mod pause;
 mod plain;
 mod sequence;
 mod state;
@@ -29,11 +30,13 @@ use warren_xmpp::broadcast::LinkActivity;
 
 use health::Health;
 use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
+use pause::Pause;
 
 use crate::federation::clock::PeerClock;
 use crate::federation::early::EarlyCopies;
 use crate::federation::extensions::Extensions;
 use crate::federation::reason::Loss;
+use crate::federation::reconnect::SyncPrecedence;
 use crate::federation::summary::Summary;
 use crate::payload::Cause;
 use crate::state::has_elapsed;
@@ -67,6 +70,8 @@ pub(super) struct Peering {
     health: Health,
     link: LinkActivity,
     gaps: Gaps,
+    pause: Pause,
+    pub(super) precedence: SyncPrecedence,
     pub(super) summary: Summary,
     pub(super) early: EarlyCopies,
     pub(super) extensions: Extensions,
@@ -116,6 +121,8 @@ impl Peering {
             health: Health::new(&row),
             link: LinkActivity::default(),
             gaps: Gaps::default(),
+            pause: Pause::None,
+            precedence: SyncPrecedence::default(),
             summary: Summary::default(),
             early: EarlyCopies::default(),
             extensions: Extensions::default(),
@@ -142,6 +149,8 @@ impl Peering {
             }
             Event::Lost(loss) => self.on_lost(loss, context, &mut actions),
             Event::Reachable => self.on_reachable(context, &mut actions),
+            Event::Pause => self.on_pause(context),
+            Event::Resume => self.on_resume(context),
             Event::Interrupted => self.on_interrupted(context, &mut actions),
             Event::RejoinRequested => self.on_rejoin_requested(context, &mut actions),
             Event::Rejected => {
@@ -258,7 +267,7 @@ impl Peering {
     fn on_reachable(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         if self.reconnect.retry_at.is_some() && self.row.state != PeeringState::Rejected {
             self.reconnect.forget_attempts();
-            if self.is_link_blocked(context.now.mono) {
+            if self.is_link_blocked(context.now.mono) && self.pause != Pause::Cancelled {
                 // The last attempt is still queued, and will be sent now.
                 self.reconnect.schedule_retry(context);
             } else {
@@ -362,6 +371,10 @@ impl Peering {
             return;
         }
         self.reconnect.schedule_retry(context);
+        if self.is_paused() {
+            return;
+        }
+        self.pause = Pause::None;
         match self.row.direction {
             Direction::Uplink => self.join(context, actions),
             Direction::Downlink if self.is_plain_downlink() && context.next_transfer_at > context.now.mono => {
@@ -402,6 +415,7 @@ impl Peering {
 
     fn set_state(&mut self, state: PeeringState, now: Now) {
         self.state_entered_at = now.mono;
+        self.pause = Pause::None;
         self.end_backlog();
         if matches!(state, PeeringState::Up | PeeringState::Idle) {
             self.reconnect.retry_at = None;

@@ -169,7 +169,7 @@ impl PeerFeature<'_, DeliveryStatus> {
                     known.asked.clear();
                 }
             }
-            PeerEvent::Reachable(_) => {}
+            PeerEvent::Reachable(_) | PeerEvent::Resumed => {}
         }
     }
 

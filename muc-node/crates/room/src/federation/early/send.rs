@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{Query, QueryResult, RoomInstance, Seq};
+use warren_model::{PeeringState, Query, QueryResult, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, ns};
 
 use super::arrivals::MAX_ARRIVALS;
 use super::candidates::{Candidate, Priority};
-use super::{EarlyOffer, EarlySignal};
+use super::{EarlyOffer, EarlySignal, Overtaking};
 use crate::federation::peering::Peering;
 use crate::federation::records::Record;
 use crate::federation::{Federation, render, wire};
@@ -88,6 +88,17 @@ impl EarlyCopies {
     }
 }
 
+impl Overtaking {
+    /// Whether an urgent message has reached the peer neither early nor in sequence.
+    pub(in crate::federation) fn has_urgent_message_for(&self, peer: &BareJid, peering: &Peering) -> bool {
+        self.candidates.with_priority(Priority::Urgent).iter().any(|(seq, candidate)| {
+            candidate.ingress.as_ref() != Some(peer)
+                && candidate.turn.is_none_or(|turn| turn > peering.row().tx_acked)
+                && !peering.early.is_stored(*seq)
+        })
+    }
+}
+
 impl Peering {
     pub(in crate::federation) fn accepts_early_copies(&self) -> bool {
         self.is_warren() && self.early.offer.is_some()
@@ -120,9 +131,25 @@ impl Federation<'_> {
         self.send_early_copies(peer);
     }
 
+    /// Whether the peer can be sent early copies of this priority now.
+    fn is_open_for_copies(&self, peer: &BareJid, priority: Priority) -> bool {
+        match self.room.federation.peering_state(peer) {
+            Some(PeeringState::Up) => true,
+            // On a slow link, the response to the join may wait behind other traffic in the opposite direction. A room
+            // that has failed over sends its messages to the other upstream room.
+            Some(PeeringState::Joining | PeeringState::Syncing) => {
+                priority == Priority::Urgent
+                    && self.room.info.has_slow_link(peer)
+                    && self.room.delivery.path_is_up(peer.domain().as_str())
+                    && self.topology().path_to_root().first().is_none_or(|upstream| upstream == peer)
+            }
+            _ => false,
+        }
+    }
+
     /// Fills the peer's windows.
-    pub(super) fn send_early_copies(&mut self, peer: &BareJid) {
-        if !self.room.federation.is_up(peer) || !self.supports_overtaking() {
+    pub(in crate::federation) fn send_early_copies(&mut self, peer: &BareJid) {
+        if !self.is_open_for_copies(peer, Priority::Urgent) || !self.supports_overtaking() {
             return;
         }
         let timeout = self.policy().peer_timers(peer).ack_timeout;
@@ -151,11 +178,13 @@ impl Federation<'_> {
         let is_slow_chat = priority == Priority::Live && self.room.info.has_slow_link(peer);
         let window = if is_slow_chat { SLOW_LIVE_WINDOW_COPIES } else { WINDOW_COPIES };
         let free = window.saturating_sub(copies.unanswered.iter().filter(|copy| copy.priority == priority).count());
-        if free == 0 {
+        if free == 0 || !self.is_open_for_copies(peer, priority) {
             return Vec::new();
         }
         let early = &self.room.federation.early;
-        let position = peering.row().tx_acked.max(copies.backlog_after);
+        let is_syncing = peering.state() == PeeringState::Syncing;
+        let position =
+            peering.row().tx_acked.max(if is_syncing { peering.resync_after() } else { copies.backlog_after });
         let is_delivered =
             |it: &Candidate| it.ingress.as_ref() == Some(peer) || it.turn.is_some_and(|at| at <= position);
         let peer_has = |seq: Seq| copies.is_stored(seq) || early.candidates.get(seq).is_some_and(is_delivered);
@@ -186,7 +215,8 @@ impl Federation<'_> {
 
     /// Whether entries before the position `turn` are waiting, in the store or in the link's queue.
     fn has_backlog_before(&self, peer: &BareJid, peering: &Peering, turn: Seq, priority: Priority) -> bool {
-        if self.room.delivery.sent_to_peer_through(peer).is_some_and(|sent| sent.next() < turn) {
+        let is_catching_up = self.room.delivery.sent_to_peer_through(peer).is_some_and(|sent| sent.next() < turn);
+        if is_catching_up || peering.state() != PeeringState::Up {
             return true;
         }
         let mut ahead = peering.unacknowledged_entries().take_while(|(seq, _)| *seq < turn);
@@ -229,7 +259,7 @@ impl Federation<'_> {
         let Some((peer, copy)) = found else { return };
         let row = if let QueryResult::Log(rows) = answer { rows.pop() } else { None };
         let logged = row.filter(|row| row.seq == copy.seq).and_then(DecodedRow::decode);
-        let is_sent = self.room.federation.is_up(&peer)
+        let is_sent = self.is_open_for_copies(&peer, copy.priority)
             && logged.is_some_and(|logged| self.send_early_copy(&peer, &logged, copy.priority));
         if !is_sent {
             self.handle_early_receipt(&peer, &copy.id, false);

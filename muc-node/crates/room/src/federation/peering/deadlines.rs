@@ -36,9 +36,10 @@ impl Peering {
         Some(self.silent_since(since, timers) + timers.ack_timeout)
     }
 
-    /// When a sync or a leave that makes no progress times out.
+    /// When a sync or a leave that makes no progress times out, or the wait for the confirmation after a pause.
     pub(super) fn progress_deadline(&self, timers: PeerTimers) -> Option<Duration> {
-        Some(self.silent_since(self.awaiting_progress_since()?, timers) + timers.ack_timeout * 2)
+        let since = self.awaiting_progress_since().or(self.unconfirmed_since())?;
+        Some(self.silent_since(since, timers) + timers.ack_timeout * 2)
     }
 
     /// When to join again, or to ask the peer to. The wait for the response to an earlier attempt follows the link.

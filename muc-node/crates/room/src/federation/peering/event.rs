@@ -22,6 +22,10 @@ pub(in crate::federation) enum Event {
     Lost(Loss),
     /// The peer can be reached.
     Reachable,
+    /// The peer's site is unreachable, and the peering is quiet.
+    Pause,
+    /// The site of a paused peering is reachable again.
+    Resume,
     /// A connection to the peer's site has ended, and stanzas in transit may be lost.
     Interrupted,
     /// The upstream peer asked this room to join again.

@@ -43,6 +43,7 @@ impl Peering {
             return SequenceCheck::Gap;
         }
         self.row.rx_last = Some(id.into());
+        self.confirm_resumption();
         SequenceCheck::Next
     }
 
@@ -77,6 +78,7 @@ impl Peering {
     /// Records a sent stanza. Returns false if too many stanzas are unacknowledged.
     pub(in crate::federation) fn record_sent(&mut self, seq: Seq, now: Duration) -> bool {
         self.send.unacked.push_back((seq, now));
+        self.confirm_resumption();
         if !self.acks_overtake() {
             self.receive.cancel_ack();
         }
