@@ -1,6 +1,6 @@
 //! A hub and many paired ships, each a real node: exactly-once delivery, the hub's cost, and the bytes on one link.
 
-mod site;
+pub mod site;
 pub mod status;
 mod user;
 

@@ -5,6 +5,7 @@
 
 mod files;
 mod overtaking;
+mod reconnect;
 mod sites;
 mod users;
 
@@ -21,7 +22,7 @@ use crate::{Bound, Limit};
 /// The name that selects all measurements.
 const ALL: &str = "link";
 type Measurement = fn() -> Result<Vec<Bound>>;
-const MEASUREMENTS: [(&str, Measurement); 14] = [
+const MEASUREMENTS: [(&str, Measurement); 17] = [
     ("link-bytes", compact_bytes),
     ("link-bytes", xml_bytes),
     ("link-300", at_300_bits_per_second),
@@ -33,6 +34,9 @@ const MEASUREMENTS: [(&str, Measurement); 14] = [
     ("link-burst", overtaking::live_first_after_burst),
     ("link-duplex", overtaking::against_backlog),
     ("link-hub", overtaking::through_hub),
+    ("link-cut", reconnect::against_backlog),
+    ("link-rooms", reconnect::quiet_rooms),
+    ("link-conversations", reconnect::quiet_conversations),
     ("link-preview", files::preview),
     ("link-file", files::rate_and_delay),
     ("link-resume", files::through_outages),
