@@ -7,7 +7,11 @@
 use std::thread;
 
 use tempfile::TempDir;
-use warren_model::{Affiliation, AffiliationRow, ArchiveRef, RoomId, Row, Secret, Seq, UnixMs};
+use warren_model::clock_guard::SiteTime;
+use warren_model::rows::Tombstone;
+use warren_model::{
+    Affiliation, AffiliationRow, ArchiveRef, Lane, LoadLimits, Query, QueryResult, RoomId, Row, Secret, Seq, UnixMs,
+};
 use warren_store::accounts::{
     AccountKind, AccountRow, AccountStore, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Snapshot,
     Transaction,
@@ -80,6 +84,7 @@ fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
     };
     undeclared_affiliations_are_found(&mut commit, connect);
     references_follow_their_room(&mut commit, connect);
+    tombstone_from_a_wrong_clock_prunes_only_by_the_trusted_time(backend, lane, connect);
 }
 
 fn rows_round_trip(connect: Connect<'_>) {
@@ -289,6 +294,28 @@ fn undeclared_affiliations_are_found(commit: &mut dyn FnMut(Work), connect: Conn
     }
     let found = read(&mut connect(), |db| db.undeclared_affiliations(&entry.jid));
     assert_eq!(found, [(bare("tea@rooms.example"), Affiliation::Admin)]);
+}
+
+fn tombstone_from_a_wrong_clock_prunes_only_by_the_trusted_time(
+    backend: &mut dyn Backend,
+    lane: Lane,
+    connect: Connect<'_>,
+) {
+    let store = &mut connect();
+    assert_eq!(read(store, |db| db.site_time()), None);
+    let tombstone = |name, destroyed_at| Tombstone { jid: bare(name), destroyed_at, alternate: None, owner_hash: None };
+    let old = tombstone("old@rooms.example", NOW);
+    let new = tombstone("new@rooms.example", NOW.plus(Tombstone::LIFETIME * 730));
+    for (id, trusted, is_kept) in [(20, NOW, true), (21, NOW.plus(Tombstone::LIFETIME), false)] {
+        let time = SiteTime { trusted, paused_for: Tombstone::LIFETIME };
+        write(store, |tx| tx.set_site_time(time));
+        assert_eq!(read(store, |db| db.site_time()), Some(time));
+        let rows = [Row::Room(room(id, "new@rooms.example")), Row::Tombstone(old.clone()), Row::Tombstone(new.clone())];
+        backend.commit(lane, &[work(id, rows.into_iter().chain([Row::RoomGone]).collect())]).unwrap();
+        let limits = LoadLimits { messages: 0, bytes: 0, keys: 0 };
+        let found = backend.read(&Query::Room { jid: old.jid.clone(), limits }).unwrap();
+        assert_eq!(matches!(found, QueryResult::Room { tombstone: Some(_), .. }), is_kept);
+    }
 }
 
 #[test]
