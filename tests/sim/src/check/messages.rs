@@ -54,10 +54,15 @@ fn check_outcomes(history: &History, site: usize, findings: &mut Findings) {
         state.log.iter().filter(|entry| entry.kind == EntryKind::Removed).map(|entry| &*entry.jid).collect();
     let public = |message: &SentMessage| message.site == site && !matches!(message.kind, MessageKind::Private(_));
     for (token, message) in history.sent.iter().enumerate().filter(|(_, message)| public(message)) {
+        // A site that starts with an empty store can recover its own users' messages from a peer's archive.
+        let is_recovered = |lost: &Entry| rows.get(&token).into_iter().flatten().any(|row| row.id == lost.id);
+        let recovered = lost.get(&token).into_iter().flatten().filter(|lost| is_recovered(lost)).count();
         let lost = lost.get(&token).map_or(0, Vec::len);
         // If a replica room loses log entries in a database failover, the primary room on the other site sends them
         // again. Such a message then appears both in `lost_tail` and in the final log, and must be counted only once.
-        let logged = rows.get(&token).map_or(lost, |rows| rows.len() + if history.is_replica(site) { 0 } else { lost });
+        let logged = rows
+            .get(&token)
+            .map_or(lost, |rows| rows.len() + if history.is_replica(site) { 0 } else { lost - recovered });
         let logged = logged - usize::from(rows.get(&token).is_some_and(|rows| is_subject_shown_again(rows)));
         let arrived = message.arrivals.len();
         if message.reflected && logged == 0 {

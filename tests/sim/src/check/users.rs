@@ -76,7 +76,9 @@ fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: 
             // back. The author may have left by then.
             (None, None) => entry.remote || history.is_replica(site),
         };
-        if !nick_matches {
+        // A peer returns a message that this site has lost under the author's nick on that peer, which may have a suffix.
+        let is_recovered = |lost: &Entry| entry.returned && lost.id == entry.id && entry.nick.starts_with(&lost.nick);
+        if !nick_matches && !history.sites[site].lost_tail.iter().any(is_recovered) {
             findings.add(
                 "wrong nick",
                 format!("{} is logged under {:?}, but its author's nick is {nick:?}", location(), entry.nick),
