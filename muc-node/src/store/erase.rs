@@ -289,7 +289,8 @@ fn erase_from_room(
         changes.push(Row::AffiliationGone(user.clone()));
     }
     let has_changes = erasure.has_entries() || !changes.is_empty();
-    let request = if user_site == UserSite::This { request_rows(&rows, user, has_changes, now) } else { Vec::new() };
+    let request =
+        if user_site == UserSite::This { request_rows(&rows, &erasure, has_changes, now) } else { Vec::new() };
     let needs_request = !request.is_empty();
     // An earlier confirmation does not cover newer entries.
     let mut sites = if has_changes { BTreeMap::new() } else { stored_progress(&rows, user) };

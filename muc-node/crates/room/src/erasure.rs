@@ -31,6 +31,9 @@ pub struct Erasure {
     user: BareJid,
     /// Every nickname that the user has had in the room.
     nicks: BTreeSet<Box<str>>,
+    /// The latest time of the user's entries. It is in the future if the clock was set back since.
+    #[serde(default)]
+    latest_at: UnixMs,
     report: Report,
 }
 
@@ -66,7 +69,7 @@ impl Erasure {
 
     /// Starts the erasure of `user`.
     pub fn new(user: BareJid) -> Self {
-        Self { user, nicks: BTreeSet::new(), report: Report::default() }
+        Self { user, nicks: BTreeSet::new(), latest_at: UnixMs(0), report: Report::default() }
     }
 
     /// The user who is being erased.
@@ -83,6 +86,14 @@ impl Erasure {
             }
             self.nicks.insert(row.nick.clone());
         }
+        // An interrupted erasure may already have removed the author from an entry.
+        let may_be_own = |row: &&LogRow| author.wrote(row) || row.jid.is_none() && row.ingress.is_none();
+        self.latest_at = page.iter().filter(may_be_own).map(|row| row.sent_at).fold(self.latest_at, UnixMs::max);
+    }
+
+    /// The time up to which other sites must erase the user's messages.
+    pub(crate) fn until(&self, now: UnixMs) -> UnixMs {
+        self.latest_at.max(now)
     }
 
     /// Whether [`Self::collect_nicks`] has found any entry of the user.

@@ -113,7 +113,7 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
             let was_listed = room.affiliations.get(erasure.user()).is_some();
             erase_from_lists(room, &mut erasure);
             let was_removed = was_listed && room.affiliations.get(erasure.user()).is_none();
-            room.federation().erasures().request_erasure(erasure.user(), erasure.has_entries() || was_removed);
+            room.federation().erasures().request_erasure(&erasure, erasure.has_entries() || was_removed);
             Ok(Response::Erased(erasure.into_report()))
         }
     }

@@ -21,6 +21,7 @@ use super::feature::{PeerEvent, PeerFeature};
 use super::records::Record;
 use super::versioned::Retry;
 use super::wire;
+use crate::erasure::Erasure;
 
 /// The limit on one peer's unfinished requests. The peer repeats further ones later.
 const MAX_OPEN_TASKS_PER_PEER: usize = 256;
@@ -98,9 +99,10 @@ impl PeerFeature<'_, Erasures> {
         }
     }
 
-    /// Asks the other sites to erase `user`, whom this room has just erased, if that is one of the site's own users.
+    /// Asks the other sites to erase the user whom this room has just erased, if that is one of the site's own users.
     /// `is_known` is whether the room had data about the user.
-    pub(crate) fn request_erasure(&mut self, user: &BareJid, is_known: bool) {
+    pub(crate) fn request_erasure(&mut self, erasure: &Erasure, is_known: bool) {
+        let user = erasure.user();
         let info = self.room.info;
         let is_shared = self.room.federation.has_peers() || self.room.federation.conversation_copies().next().is_some();
         if !is_shared || !info.site().home_domains.contains(user.domain().as_str()) {
@@ -109,8 +111,8 @@ impl PeerFeature<'_, Erasures> {
         let Some(key) = Task::key(info.jid(), user, None) else { return };
         let earlier = self.state.tasks.get(&key);
         if needs_request(info.jid(), earlier, is_known) {
-            let mut task = Task::new(user, self.now.wall.max(self.room.log.last_at()), None, self.now.wall);
-            task.inherit(earlier);
+            let until = erasure.until(self.now.wall.max(self.room.log.last_at()));
+            let task = Task::for_own_user(user, until, earlier, self.now.wall);
             self.pass_erasure_on(key, task);
         }
     }

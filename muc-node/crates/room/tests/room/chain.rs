@@ -248,6 +248,23 @@ fn ship_erases_only_the_earlier_messages_of_its_own_users() {
 }
 
 #[test]
+fn erasure_covers_the_messages_from_before_the_clock_was_set_back() {
+    let mut chain = Chain::after_exchange();
+    chain.write(A, "before");
+    chain.settle();
+    chain.copy(A).now.wall = NOW.wall;
+    chain.write(A, "after");
+    chain.settle();
+    assert_eq!([chain.count("before"), chain.count("after")], [[1; 3]; 2]);
+
+    chain.copy(A).now.wall = NOW.wall;
+    chain.erase(A);
+    chain.settle();
+    assert!(chain.sent.concat().contains("confirmed='rooms.b.lit rooms.hub.lit'"), "{:#?}", chain.sent);
+    assert_eq!([chain.count("before"), chain.count("after")], [[0; 3]; 2]);
+}
+
+#[test]
 fn erasure_reports_a_suspended_site_and_reaches_it_when_repeated() {
     let mut chain = Chain::after_exchange();
     let mut suspended = config_of(HUB);
@@ -261,6 +278,24 @@ fn erasure_reports_a_suspended_site_and_reaches_it_when_repeated() {
         chain.settle();
         assert!(chain.sent.concat().contains(report), "{:#?}", chain.sent);
         assert_eq!(chain.count("question"), [0, kept, 0]);
+    }
+}
+
+#[test]
+fn repeated_erasure_covers_what_the_first_one_covered_although_the_clock_was_set_back() {
+    let mut chain = Chain::after_exchange();
+    chain.write(A, "before");
+    chain.settle();
+    let mut suspended = config_of(HUB);
+    suspended.peers.get_mut("rooms.b.lit").unwrap().suspended = true;
+    for (config, kept) in [(suspended, 1), (config_of(HUB), 0)] {
+        let effects = chain.copy(HUB).handle(Input::Site(config.into()));
+        chain.collect(&effects);
+        chain.erase(A);
+        chain.settle();
+        assert_eq!(chain.count("before"), [0, kept, 0]);
+        chain.copy(A).now.wall = NOW.wall;
+        chain.write(A, "after");
     }
 }
 

@@ -9,6 +9,7 @@ use sha2::{Digest, Sha256};
 use warren_model::conversation::is_conversation;
 use warren_model::{Direction, Flavour, PeeringRow, RecordRow, RoomRows, Row, UnixMs};
 
+use crate::erasure::Erasure;
 use crate::federation::awake;
 use crate::federation::records::Record;
 
@@ -78,6 +79,15 @@ impl Task {
         }
     }
 
+    /// The task for one of the site's own users. It covers more than the `earlier` one whatever the clock shows, and so
+    /// has a new id.
+    pub fn for_own_user(user: &BareJid, until: UnixMs, earlier: Option<&Self>, now: UnixMs) -> Self {
+        let after_earlier = earlier.map(|earlier| UnixMs(earlier.until.0.saturating_add(1))).unwrap_or_default();
+        let mut task = Self::new(user, until.max(after_earlier), None, now);
+        task.inherit(earlier);
+        task
+    }
+
     /// The key of the record, which has the form of a domain.
     pub fn key(room: &BareJid, user: &BareJid, source: Option<&BareJid>) -> Option<BareJid> {
         BareJid::new(&format!("{}.invalid", hash(&format!("{} {user}", source.unwrap_or(room))))).ok()
@@ -142,16 +152,16 @@ pub fn stored_site_states(rows: &RoomRows, user: &BareJid) -> SiteStates {
     stored_task(&rows.room.jid, &rows.records, user).map(|task| merge(task.peers.values())).unwrap_or_default()
 }
 
-/// The rows that make a stored room ask its other sites to erase `user`, who must be one of the site's own users. Empty
+/// The rows that make a stored room ask its other sites to erase a user, who must be one of the site's own users. Empty
 /// if no request is needed. `is_known` is whether the room has data about the user that an erasure removes.
-pub fn request_rows(rows: &RoomRows, user: &BareJid, is_known: bool, now: UnixMs) -> Vec<Row> {
+pub fn request_rows(rows: &RoomRows, erasure: &Erasure, is_known: bool, now: UnixMs) -> Vec<Row> {
+    let user = erasure.user();
     let room = &rows.room.jid;
     let earlier = stored_task(room, &rows.records, user);
     if rows.peerings.is_empty() || !needs_request(room, earlier.as_ref(), is_known) {
         return Vec::new();
     }
-    let mut task = Task::new(user, now, None, now);
-    task.inherit(earlier.as_ref());
+    let mut task = Task::for_own_user(user, erasure.until(now), earlier.as_ref(), now);
     task.add_peers(&rows.peerings);
     task.forget_user_if_finished();
     Task::key(room, user, None).map(|key| vec![task.to_row(&key), awake::row()]).unwrap_or_default()
