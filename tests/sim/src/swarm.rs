@@ -81,7 +81,7 @@ pub struct WrongClock {
     pub offset_ms: i64,
 }
 
-const HOUR_MS: i64 = 3_600_000;
+const MINUTE_MS: i64 = 60_000;
 
 impl Plan {
     /// Derives a plan with all of its options from `seed`.
@@ -195,7 +195,7 @@ impl WrongClock {
     fn draw(plan: &Plan, rng: &mut Rng) -> Self {
         let start = plan.draw_time(rng);
         let end = plan.faults_end.min(start + rng.range(2, 60) * SEC);
-        let offset_ms = [1, 48, 2 * 365 * 24][rng.index(3)] * HOUR_MS;
+        let offset_ms = [30, 48 * 60, 2 * 365 * 24 * 60][rng.index(3)] * MINUTE_MS;
         Self { site: rng.index(plan.tree.sites().len()), period: start..end, offset_ms }
     }
 }
@@ -241,8 +241,8 @@ impl fmt::Display for Configuration<'_> {
             writeln!(f, "site {site} loses its store at {} s, and has {backup}", at / SEC)?;
         }
         if let Some(WrongClock { site, period, offset_ms }) = &swarm.wrong_clock {
-            let hours = offset_ms / HOUR_MS;
-            writeln!(f, "site {site} is {hours} h ahead from {} to {} s", period.start / SEC, period.end / SEC)?;
+            let minutes = offset_ms / MINUTE_MS;
+            writeln!(f, "site {site} is {minutes} min ahead from {} to {} s", period.start / SEC, period.end / SEC)?;
         }
         Ok(())
     }

@@ -79,13 +79,6 @@ impl World {
         }
     }
 
-    pub(super) fn move_clock(&mut self, at: Location, jump_ms: i64) {
-        self.slot(at).clock_offset += jump_ms;
-        let offset = self.slot(at).clock_offset;
-        let skew = &mut self.history.sites[at.site].clock_skew;
-        *skew = (skew.0.min(offset), skew.1.max(offset));
-    }
-
     fn black_hole_link(&mut self, at: Location) {
         let duration = self.rng.range(500, 40_000) * MS;
         let link = &mut self.slot(at).link;

@@ -3,6 +3,7 @@
 
 mod actions;
 mod client;
+mod clock;
 mod compact;
 mod control;
 mod conversation;
@@ -34,9 +35,7 @@ mod status;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
-use warren_model::{Now, UnixMs};
 use warren_node::Request;
 use warren_store::FaultyStore;
 use warren_xmpp::Stanza;
@@ -325,13 +324,6 @@ impl World {
 
     fn schedule_in(&mut self, wait: Micros, event: Event) {
         self.queue.push(self.now + wait, event);
-    }
-
-    /// Returns the time as a node sees it, including the offset of its wall clock.
-    fn clock(&self, at: Location) -> Now {
-        let offset = self.sites[at.site].nodes[at.node].clock_offset;
-        let wall = START_UNIX_MS.saturating_add(self.now / 1000).saturating_add_signed(offset);
-        Now { mono: Duration::from_micros(self.now), wall: UnixMs(wall) }
     }
 
     /// Records that a fault affected delivery from `site` to the users of `domain`, or to all users if `domain` is

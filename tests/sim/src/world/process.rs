@@ -7,6 +7,7 @@ use warren_node::{Input, Node, Request, Settings, StoredState};
 use warren_store::{Incarnation, LaneQueue, Limits, Ownership, Work};
 
 use super::World;
+use super::clock::GuardedClock;
 use super::member::Member;
 use super::queue::{Event, Pid};
 use super::site::{Process, ShutdownPhase};
@@ -45,10 +46,12 @@ impl World {
         let home = warren_node::home_shard(Domain::rooms(at.site).name(), self.uses_s2s(at.site));
         let mut requests = Vec::new();
         let node = Node::new(Domain::rooms(at.site).name(), settings, stored, now, &mut requests);
+        let clock = GuardedClock::new(self.sites[at.site].time, now);
         self.slot(at).process = Some(Process {
             pid,
             incarnation,
             node,
+            clock,
             queue: LaneQueue::new(ownership.lane, ownership.batch, Limits::default()),
             lane: ownership.lane,
             epoch: ownership.epoch,
@@ -121,8 +124,11 @@ impl World {
         }
         let now = self.clock(at);
         let mut requests = std::mem::take(&mut self.requests);
+        let pause = self.check_clock(at, now);
         if let Some(process) = self.process(at) {
-            process.node.handle(input, now, &mut requests);
+            for input in pause.into_iter().chain([input]) {
+                process.node.handle(input, now, &mut requests);
+            }
         }
         self.execute(at, requests);
         self.drive_process(at);

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use warren_model::clock_guard::SiteTime;
 use warren_model::{Batch, Epoch, Lane, Path};
 use warren_node::Node;
 use warren_store::{Cluster, ClusterView, FaultyStore, Incarnation, LaneQueue, Model, NodeState, TxId};
 
 use super::World;
+use super::clock::GuardedClock;
 use super::link::Link;
 use super::member::Member;
 use super::mesh::{MeshRoute, Session};
@@ -19,6 +21,7 @@ pub(crate) struct Process {
     pub pid: Pid,
     pub incarnation: Incarnation,
     pub node: Node,
+    pub clock: GuardedClock,
     pub lane: Lane,
     /// The epoch (fencing token) that the store assigned to this process, if it is the site's only node. With the
     /// injected bug `EpochNotRaised`, the node itself uses an older epoch.
@@ -84,6 +87,8 @@ pub(crate) struct Slot {
 pub(crate) struct Site {
     pub nodes: Vec<Slot>,
     pub store: FaultyStore,
+    /// The last trusted time, which the program keeps in the store.
+    pub time: Option<SiteTime>,
     /// A cache of the store's list of nodes and shard owners. It is cleared whenever ownership may change.
     pub view: Option<ClusterView>,
     /// The mesh sessions between the site's nodes.
@@ -120,6 +125,7 @@ impl Site {
         Self {
             nodes: (0..NODES[site]).map(|_| Slot::default()).collect(),
             store: FaultyStore::default(),
+            time: None,
             view: None,
             sessions: Vec::new(),
             last_session: 0,
