@@ -33,6 +33,7 @@ enum Source {
     Creator(BareJid),
     Undeclared,
     Copy,
+    DetachedCopy,
 }
 
 impl Catalog {
@@ -74,6 +75,7 @@ impl Catalog {
                 let creation = config.owners.user_created.unwrap_or_default();
                 let source = match creation.by {
                     Some(creator) => Source::Creator(creator),
+                    None if creation.detached => Source::DetachedCopy,
                     // A room that has outlived its FederatedRoom keeps its own retention.
                     None if stays_joined && creation.inherits_retention => Source::Copy,
                     None => Source::Undeclared,
@@ -87,14 +89,25 @@ impl Catalog {
     /// Returns the rooms, without the fields that only a running node knows.
     pub fn into_rooms(self) -> impl Iterator<Item = Room> {
         self.rooms.into_iter().map(|(room, Listed { title, source })| {
+            let detached = matches!(source, Source::DetachedCopy);
             let (origin, resource, creator) = match source {
                 Source::Resource(resource) => (RoomOrigin::Declared, Some(resource.into()), None),
                 Source::Creator(creator) => (RoomOrigin::UserCreated, None, Some(creator)),
-                Source::Copy => (RoomOrigin::Copy, None, None),
+                Source::Copy | Source::DetachedCopy => (RoomOrigin::Copy, None, None),
                 Source::Undeclared => (RoomOrigin::Undeclared, None, None),
             };
             let title = title.into();
-            Room { room, title, origin, resource, creator, node: None, local_occupants: 0, remote_occupants: 0 }
+            Room {
+                room,
+                title,
+                origin,
+                detached,
+                resource,
+                creator,
+                node: None,
+                local_occupants: 0,
+                remote_occupants: 0,
+            }
         })
     }
 }

@@ -22,6 +22,7 @@ mod init_site;
 mod pairing;
 mod releases;
 mod reload;
+mod reordered_offers;
 mod restart;
 mod search;
 mod standby;

@@ -2,6 +2,7 @@
 
 mod guards;
 mod site;
+mod survival;
 
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};

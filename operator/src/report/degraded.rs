@@ -107,7 +107,8 @@ pub(super) fn cause(problems: &[ServiceProblem]) -> Option<(&str, String)> {
 }
 
 /// Whether `problem` only reports a refused join from an unknown or suspended site. The configuration demands that
-/// refusal, and any remote server can trigger it, so it does not count as degradation.
+/// refusal, and any remote server can trigger it, so it does not count as degradation. Neither does a detached
+/// copy, which a site may keep for good.
 fn is_intended(problem: &ServiceProblem) -> bool {
-    problem.reason == "JoinRefused" && problem.severity == ProblemSeverity::Warning
+    matches!(&*problem.reason, "JoinRefused" | "CopyDetached") && problem.severity == ProblemSeverity::Warning
 }

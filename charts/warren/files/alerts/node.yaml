@@ -254,6 +254,13 @@ groups:
     annotations:
       summary: The clock of a federated site differs from this site's.
       runbook_url: docs/troubleshooting.md#peerclockskew
+  - alert: WarrenCopyDetached
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="CopyDetached"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A copy of another site's room has lost its original.
+      runbook_url: docs/troubleshooting.md#copydetached
 
   # ---- Certificates ----
   - alert: WarrenCertificateNameMismatch

@@ -122,6 +122,7 @@ pub async fn rooms(output: Output, service: &dyn Service, console: &mut Console)
             RoomOrigin::Declared => "declared",
             RoomOrigin::UserCreated => "user-created",
             RoomOrigin::Undeclared => "undeclared",
+            RoomOrigin::Copy if room.detached => "detached",
             RoomOrigin::Copy => "copy",
             RoomOrigin::Unknown => "unknown",
         };

@@ -72,6 +72,9 @@ pub struct Room {
     pub title: String,
     /// How the room came to exist.
     pub origin: RoomOrigin,
+    /// Whether the room is a copy whose original is gone, or is no longer shared with this site.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub detached: bool,
     /// The namespace and name of the FederatedRoom that declares the room.
     pub resource: Option<String>,
     /// The user who created the room.

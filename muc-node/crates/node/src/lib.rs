@@ -314,6 +314,11 @@ impl Node {
         self.monitor.peerings(&self.host)
     }
 
+    /// The detached copies that this node runs. A copy is always loaded.
+    pub fn detached_copies(&self) -> impl Iterator<Item = &BareJid> {
+        self.host.rooms().filter(|room| room.is_detached_copy()).map(Room::jid)
+    }
+
     /// The latency of messages, and the traffic of each peer.
     pub fn monitor(&self) -> &Monitor {
         &self.monitor

@@ -153,6 +153,37 @@ pub enum Input {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ReadId(pub u64);
 
+/// Why a room was deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deletion {
+    /// An owner has destroyed it, or has cancelled its first configuration.
+    ByOwner,
+    /// An administrator has destroyed it.
+    ByAdministrator,
+    /// Its FederatedRoom was deleted with `deletionPolicy: Destroy`.
+    Undeclared,
+    /// It was temporary or on demand, and nobody was left in it.
+    Abandoned,
+    /// It was an on-demand room whose upstream room cannot be joined.
+    UpstreamUnavailable,
+    /// It was a copy, and its source has withdrawn it.
+    Withdrawn,
+}
+
+impl Deletion {
+    /// The text for the log.
+    pub fn cause(self) -> &'static str {
+        match self {
+            Self::ByOwner => "an owner destroyed it",
+            Self::ByAdministrator => "an administrator destroyed it",
+            Self::Undeclared => "its FederatedRoom was deleted with deletionPolicy: Destroy",
+            Self::Abandoned => "it was not persistent, and was empty",
+            Self::UpstreamUnavailable => "it was created on demand, and the other site's room is unavailable",
+            Self::Withdrawn => "it was a copy, and its source withdrew it",
+        }
+    }
+}
+
 /// An action that a room asks its node to perform. The node executes every effect except [`Effect::Persist`] only after
 /// the store has committed the room's earlier `Persist` effects.
 #[derive(Clone, Debug)]
@@ -179,6 +210,10 @@ pub enum Effect {
     AffiliationChanged,
     /// A request or a notification exceeded the named limit. The node counts this in its metrics.
     LimitExceeded(&'static str),
+    /// The room and its messages were deleted. The node logs the cause.
+    Deleted(Deletion),
+    /// This copy of the room has a newer state than the room itself. The node logs a warning.
+    RestoreDetected(BareJid),
     /// Something happened to the federation with this remote room. The node logs it and shows it in its status.
     Peering(BareJid, PeeringEvent),
     /// The input was a message from a peer, and it was logged. The node measures the federation lag from this.

@@ -50,7 +50,7 @@ pub use federation::{
     Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason,
     TransferFailure, is_peer_join, received_bytes, rejection,
 };
-pub use io::{Effect, Input, ReadId, Site};
+pub use io::{Deletion, Effect, Input, ReadId, Site};
 pub use load::{NewRoom, stored_config};
 pub use name::display_name;
 pub use notice::notice_type;

@@ -24,7 +24,7 @@ use crate::feature::{
 use crate::federation::sharing::Shares;
 use crate::federation::{Federation, FederationState, PeerFeatures, PeeringHealth, Topology};
 use crate::ids::Keys;
-use crate::io::{Effect, Input, Site};
+use crate::io::{Deletion, Effect, Input, Site};
 use crate::load::{NewRoom, stored_config};
 use crate::payload::Payload;
 use crate::state::{
@@ -210,7 +210,7 @@ impl Room {
                     create::destroy_if_abandoned(self);
                 }
             }
-            Input::Destroy => destroy::destroy_room(self, None, None, None),
+            Input::Destroy => destroy::destroy_room(self, Deletion::Undeclared, None, None, None),
         }
         self.finish_input(first_effect, previous_last_at, effects);
     }
@@ -355,6 +355,11 @@ impl Room {
         self.federation.health(self.info.jid())
     }
 
+    /// Whether this is a copy that has lost its connection to the original room.
+    pub fn is_detached_copy(&self) -> bool {
+        self.info.shares().is_detached()
+    }
+
     /// The number of local and remote sessions.
     pub fn session_count(&self) -> usize {
         self.occupants.session_count()
@@ -469,7 +474,7 @@ impl Room {
         if self.federation().intercept_for_conversation(stanza, &from) {
             return;
         }
-        if self.federation().intercept_for_sharing(stanza, &from) {
+        if self.federation().handle_sharing_error(stanza, &from) {
             return;
         }
         if self.topology().is_federation_stanza(stanza, &from) {

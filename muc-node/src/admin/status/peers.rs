@@ -1,7 +1,7 @@
 //! The status of federation. A peering connects one local room to one room at a peer site. This module lists the
 //! peerings, sums them up for each peer site, and derives each site's problems.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warren_admin::{Direction, PeerSummary, Peering, PeeringState};
@@ -23,6 +23,7 @@ const LAG_ACK_TIMEOUTS: u32 = 3;
 const MAX_CLOCK_OFFSET_MS: u64 = 10_000;
 /// How long a final gap is reported.
 const GAP_REPORT_PERIOD: Duration = Duration::from_hours(24);
+const MAX_NAMED_COPIES: usize = 3;
 const PAIRED_OUTAGE_REMEDY: &str = "On the invited site, run `peer join` if it has not joined yet, and then `peer check`. \
                                     Both sites keep their messages, and exchange them after the outage.";
 const PAIRING_REMEDY: &str = "Unless the intended site is connected, run `peer invite --replace` at the hub and \
@@ -112,7 +113,24 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
     tallies.into_iter().map(finish).collect()
 }
 
+/// One more copy than a problem names, which shows that there are others.
+pub(super) fn detached_copies(node: &Node) -> Vec<String> {
+    let copies: BTreeSet<_> = node.detached_copies().map(|room| room.as_str()).collect();
+    copies.into_iter().take(MAX_NAMED_COPIES + 1).map(str::to_owned).collect()
+}
+
 pub(super) fn diagnose(sample: &Sample, findings: &mut Vec<Finding>) {
+    if !sample.detached_copies.is_empty() {
+        let (named, others) = sample.detached_copies.split_at(sample.detached_copies.len().min(MAX_NAMED_COPIES));
+        let others = if others.is_empty() { "" } else { ", and others" };
+        findings.push(Finding::warning(
+            Reason::CopyDetached,
+            "copies",
+            format!("the original rooms of these copies are gone or no longer shared: {}{others}", named.join(", ")),
+            "The copies stay readable, and reconnect if their rooms return. `rooms` lists them as detached. To delete \
+             one with its messages, run `destroy ROOM`.",
+        ));
+    }
     findings.extend(sample.peers.iter().flat_map(|peer| peer.findings.iter().cloned()));
     if !sample.unknown_sites.is_empty() {
         findings.push(Finding::warning(

@@ -71,6 +71,7 @@ reasons! {
     MessagesMissing,
     PeerLagging,
     PeerClockSkew,
+    CopyDetached,
 }
 
 impl Reason {

@@ -37,6 +37,8 @@ pub(crate) struct Sample {
     pub peers: Vec<PeerSample>,
     /// Some domains without a FederationPeer that have tried to federate.
     pub unknown_sites: Vec<String>,
+    /// The first addresses of the detached copies.
+    pub detached_copies: Vec<String>,
 }
 
 /// The addresses at which direct clients expect the service.
@@ -77,6 +79,7 @@ impl Sample {
             message_latency: node.monitor().message_latency().clone(),
             peers: peers::sample(node, link, &domains, now.mono),
             domains,
+            detached_copies: peers::detached_copies(node),
             unknown_sites: node.monitor().unknown_sites().map(str::to_owned).collect(),
         }
     }

@@ -183,6 +183,34 @@ spec:
         self.ok("peer rotate-key").await.split([' ', '.']).find(|word| word.len() == 64).unwrap().to_owned()
     }
 
+    pub async fn back_up(&self) {
+        self.ok(&format!("backup {}", self.path("../backup.db").display())).await;
+    }
+
+    /// Restarts the node with its backup, or with an empty store if it has none.
+    pub async fn lose_store(&mut self) {
+        self.kill().await;
+        for file in ["../rooms.db", "../rooms.db-wal", "../rooms.db-shm"].map(|file| self.path(file)) {
+            if file.exists() {
+                std::fs::remove_file(file).unwrap();
+            }
+        }
+        if self.path("../backup.db").exists() {
+            std::fs::rename(self.path("../backup.db"), self.path("../rooms.db")).unwrap();
+        }
+        self.restart().await;
+    }
+
+    pub async fn enter(&self, room: &str) -> anyhow::Result<DirectClient> {
+        let mut client = self.login().await;
+        client.join(room, &format!("alice of {}", self.users)).await?;
+        Ok(client)
+    }
+
+    pub async fn login(&self) -> DirectClient {
+        Connector::plain(self.c2s.addr(), self.users).login("alice", PASSWORD).await.unwrap()
+    }
+
     /// Logs in, enters `ops`, and writes a message there.
     pub async fn say(&self, body: &str) -> DirectClient {
         let mut client = Connector::plain(self.c2s.addr(), self.users).login("alice", PASSWORD).await.unwrap();

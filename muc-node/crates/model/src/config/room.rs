@@ -314,6 +314,9 @@ pub struct UserCreated {
     /// The `MucService`, and not an owner, has disabled the archive. It is enabled again when the service allows it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub archive_disabled_by_service: bool,
+    /// The room is a detached copy. This mirrors the room's own record, for the list of rooms.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub detached: bool,
 }
 
 /// The occupants that may send private messages (`muc#roomconfig_allowpm`).

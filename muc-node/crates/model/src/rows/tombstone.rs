@@ -20,6 +20,8 @@ pub struct Tombstone {
     /// A hash that identifies the owner who destroyed the room. That user may recreate the room at once. A hash is
     /// stored because a JID would remain here even after the user's data was erased. `None` if an administrator
     /// destroyed the room.
+    ///
+    /// A copy of another site's room has no owner. If it was withdrawn, this is the version of the withdrawal.
     pub owner_hash: Option<u64>,
 }
 

@@ -64,7 +64,7 @@ impl ChangeLog {
 fn needs_attention(state: PeeringStatus, reason: &PeeringReason) -> bool {
     match reason {
         PeeringReason::Maintenance | PeeringReason::Lost(Loss::Reloaded | Loss::VouchChanged) => false,
-        PeeringReason::NotVouchedHere(_) | PeeringReason::NotVouchedByPeer(_) => true,
+        PeeringReason::NotVouchedHere(_) | PeeringReason::NotVouchedByPeer(_) | PeeringReason::Detached => true,
         _ => matches!(state, PeeringStatus::Unreachable | PeeringStatus::Rejected),
     }
 }

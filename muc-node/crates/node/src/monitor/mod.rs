@@ -176,6 +176,13 @@ impl Monitor {
                         peer.traffic.lag.record(now.wall.since(*sent_at));
                     }
                 }
+                (Effect::Deleted(deletion), _) => tracing::info!(%room, cause = deletion.cause(), "deleted a room"),
+                (Effect::RestoreDetected(copy), _) => tracing::warn!(
+                    %room,
+                    peer = %copy,
+                    "the peer has a newer state of the room, so this site seems to have been restored from a backup; \
+                     removals and bans of the peers' users still apply, but check the other members and the settings"
+                ),
                 (Effect::Peering(peer, event), _) => self.observe_peering(room, peer, event, site, now),
                 _ => {}
             }

@@ -12,7 +12,7 @@ use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 use super::{Incoming, config, conversation, destroy, service_ban};
 use crate::federation::on_demand;
 use crate::federation::sharing::copy;
-use crate::io::Site;
+use crate::io::{Deletion, Site};
 use crate::room::Room;
 use crate::state::{Affiliations, RoomInfo};
 
@@ -27,6 +27,8 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
     }
     if let (Some(from), Some(to)) = (&head.from, &head.to) {
         match (copy::is_offer(stanza), copy::authorize(&to.to_bare(), &from.to_bare(), site)) {
+            // Otherwise a relay would restore a detached copy that an administrator has destroyed.
+            (true, Ok(_)) if copy::is_detached_offer(stanza) => return Err("the original room is gone".into()),
             (true, decision) => return decision.map(|_| from.to_bare()).map_err(Cow::from),
             (false, Ok(_)) => return Err("there is no such room".into()),
             (false, Err(_)) => {}
@@ -142,6 +144,6 @@ pub(crate) fn destroy_if_abandoned(room: &mut Room) {
     }
     let abandoned = room.lifecycle.take_abandoned() && room.info.creation().is_some_and(|creation| creation.temporary);
     if !room.lifecycle.is_closed() && (abandoned || room.info.is_locked()) && !room.occupants.any_local() {
-        destroy::destroy_room(room, None, None, None);
+        destroy::destroy_room(room, Deletion::Abandoned, None, None, None);
     }
 }

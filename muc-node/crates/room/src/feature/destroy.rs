@@ -6,7 +6,7 @@ use warren_xmpp::broadcast::Output;
 use warren_xmpp::{Condition, Content, El, ErrorType, ns};
 
 use super::{Feature, Incoming};
-use crate::io::Effect;
+use crate::io::{Deletion, Effect};
 use crate::payload::{Cause, Leave};
 use crate::render::leave_presence;
 use crate::room::Room;
@@ -37,7 +37,13 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let text = |name: &str| children.iter().find(|child| child.name == name).map(|child| child.text());
     let (reason, password) = (text("reason"), text("password"));
     reserve_address(&room.info, &mut room.outbox, Some(&incoming.from.to_bare()), alternate.as_ref());
-    destroy_room(room, reason.as_deref(), alternate.as_ref().map(|jid| (jid, password.as_deref())), Some(incoming));
+    destroy_room(
+        room,
+        Deletion::ByOwner,
+        reason.as_deref(),
+        alternate.as_ref().map(|jid| (jid, password.as_deref())),
+        Some(incoming),
+    );
     true
 }
 
@@ -60,6 +66,7 @@ pub(super) fn reserve_address(
 /// room, which the occupants receive.
 pub(crate) fn destroy_room(
     room: &mut Room,
+    cause: Deletion,
     reason: Option<&str>,
     alternate: Option<(&BareJid, Option<&str>)>,
     request: Option<&Incoming<'_>>,
@@ -79,6 +86,7 @@ pub(crate) fn destroy_room(
     let destroy = Content::empty().with(destroy).bytes().to_vec();
     close_and_delete(
         room,
+        cause,
         &Leave { cause: Cause::Destroyed, destroy: Some(destroy.into()), ..Leave::default() },
         request,
     );
@@ -86,7 +94,7 @@ pub(crate) fn destroy_room(
 
 /// Disconnects from all federated rooms, removes all local occupants, answers `request` and deletes the room. `details`
 /// gives the cause that the occupants see.
-pub(crate) fn close_and_delete(room: &mut Room, details: &Leave, request: Option<&Incoming<'_>>) {
+pub(crate) fn close_and_delete(room: &mut Room, cause: Deletion, details: &Leave, request: Option<&Incoming<'_>>) {
     room.federation().close_all();
     let local = room.occupants.local();
     let sessions: Vec<_> = local.flat_map(|o| o.sessions.iter().map(|s| (o.nick.clone(), s.clone()))).collect();
@@ -102,6 +110,7 @@ pub(crate) fn close_and_delete(room: &mut Room, details: &Leave, request: Option
         room.outbox.send_result(&incoming.stanza.head, None);
     }
     room.outbox.persist(Row::RoomGone);
+    room.outbox.push(Effect::Deleted(cause));
     room.outbox.push(Effect::Out(Output::Close));
     room.lifecycle.close();
 }

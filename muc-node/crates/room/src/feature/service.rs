@@ -4,6 +4,7 @@
 use warren_xmpp::ns;
 
 use super::{Feature, Incoming, destroy};
+use crate::io::Deletion;
 use crate::notice::{self, NoticeKind};
 use crate::room::Room;
 
@@ -33,7 +34,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 /// Destroys the room for an administrator, and reserves its address.
 pub(super) fn destroy(room: &mut Room, reason: Option<&str>) {
     destroy::reserve_address(&room.info, &mut room.outbox, None, None);
-    destroy::destroy_room(room, reason, None, None);
+    destroy::destroy_room(room, Deletion::ByAdministrator, reason, None, None);
 }
 
 /// Broadcasts a notice to the local occupants, without logging it.

@@ -17,6 +17,7 @@ use super::{
     subject, urgent,
 };
 use crate::federation::{outage, shared};
+use crate::io::Deletion;
 use crate::room::Room;
 use crate::state::{Affiliations, Occupants, RoomInfo};
 
@@ -197,7 +198,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             }
             // Cancelling the initial configuration destroys the room (XEP-0045 10.1.3).
             Some((Some("cancel"), _)) if room.info.is_locked() => {
-                destroy::destroy_room(room, None, None, Some(incoming));
+                destroy::destroy_room(room, Deletion::ByOwner, None, None, Some(incoming));
             }
             Some((Some("cancel"), _)) => room.outbox.send_result(head, None),
             _ => {

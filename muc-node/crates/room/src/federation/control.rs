@@ -12,6 +12,7 @@ use super::erasures::EraseSignal;
 use super::files::FileSignal;
 use super::gap::Missed;
 use super::reconnect::parse_waiting;
+use super::sharing::signal::Signal as SharingSignal;
 use super::status::signal::Signal as StatusSignal;
 use super::unheard::Unheard;
 use super::versioned::Version;
@@ -52,6 +53,7 @@ pub(super) enum Control {
     Status(Box<StatusSignal>),
     Unheard(Unheard),
     File(FileSignal),
+    Sharing(SharingSignal),
 }
 
 /// The `<resumed/>` element, which starts the response to a Warren peer's join.
@@ -97,6 +99,7 @@ impl Control {
             ("locate" | "located", ns::WARREN_FMUC) => Self::Status(Box::new(StatusSignal::parse(child)?)),
             ("unheard", ns::WARREN_FMUC) => Self::Unheard(Unheard::parse(child)?),
             (_, ns::WARREN_FILES) => Self::File(FileSignal::parse(child)?),
+            (_, ns::WARREN_FMUC) => Self::Sharing(SharingSignal::parse(child)?),
             _ => return None,
         })
     }

@@ -59,6 +59,9 @@ impl Federation<'_> {
         if !self.policy().may_be_warren(peer) {
             fmuc = fmuc.without_extensions();
         }
+        if self.intercept_for_sharing(peer, stanza, &fmuc) {
+            return;
+        }
         if !self.policy().is_allowed_peer(peer) {
             if is_join(stanza) {
                 self.reject_peer(peer, JoinRefusal::SiteNotAllowed);
@@ -169,8 +172,8 @@ impl Federation<'_> {
             Control::EarlyReceipt(receipt) => self.handle_early_receipt(peer, &receipt.id, receipt.is_stored),
             Control::Status(signal) => self.status().handle_status_signal(peer, signal),
             Control::Unheard(report) => self.handle_unheard(peer, report),
-            // `dispatch` has already handled it.
-            Control::File(_) => {}
+            // `dispatch` has already handled these.
+            Control::File(_) | Control::Sharing(_) => {}
         }
         true
     }

@@ -78,6 +78,7 @@ impl Federation<'_> {
                 fmuc = seen::add_seen_ids(&self.room.info, &self.room.federation, fmuc, |_| true);
             }
             fmuc = fmuc.children(long_position).children(self.conversation_offer(peer));
+            fmuc = fmuc.children(self.stored_offer_element(peer));
             if is_only_join && !self.topology().expects_summary_from(peer) {
                 fmuc = self.add_occupant_sketch(peer, fmuc);
             }
@@ -300,6 +301,7 @@ impl Federation<'_> {
     pub(super) fn close_peering(&mut self, peer: &BareJid) {
         let Some(direction) = self.room.federation.peering(peer).map(Peering::direction) else { return };
         self.flush_gap_notices(peer);
+        self.keep_backlog_for(peer);
         match direction {
             Direction::Downlink => self.send_left(peer),
             Direction::Uplink => self.send_gone(peer),

@@ -162,10 +162,7 @@ impl Federation<'_> {
                 self.adopt_extensions(peer, sync.extensions);
                 self.negotiate_early_copies(peer, sync);
             }
-            PeerEvent::Reachable(site) => {
-                self.hurry_offers(site);
-                self.check_source_at(site);
-            }
+            PeerEvent::Reachable(site) => self.resume_sharing_with(site),
             PeerEvent::Disconnected(peer) => self.recall_sequence_if_lost(peer),
             PeerEvent::Resumed | PeerEvent::Removed(_) | PeerEvent::Interrupted(_) => {}
         }

@@ -280,7 +280,7 @@ impl<'a> Federation<'a> {
         self.replica_tick();
         self.room.peer_features.transfers.on_tick();
         self.expire_private_messages();
-        self.send_due_offers();
+        self.send_due_signals();
         self.send_due_totals();
         self.announcements().on_tick();
         self.select_uplink();

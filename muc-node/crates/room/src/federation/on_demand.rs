@@ -25,7 +25,7 @@ use super::policy::Policy;
 use super::shared::shared_with_field;
 use super::topology::Topology;
 use crate::feature::{conference_info, destroy, disco_node};
-use crate::io::Site;
+use crate::io::{Deletion, Site};
 use crate::payload::{Cause, Leave};
 use crate::state::{DecodedRow, RoomInfo, RoomLog};
 
@@ -142,7 +142,7 @@ impl Federation<'_> {
         match (self.room.occupants.any_local(), empty_since) {
             _ if self.room.lifecycle.is_closed() => {}
             (true, Some(_)) => self.room.info.set_empty_since(None, &self.room.log, &mut self.room.outbox),
-            (false, _) if expired => destroy::destroy_room(self.room, None, None, None),
+            (false, _) if expired => destroy::destroy_room(self.room, Deletion::Abandoned, None, None, None),
             (false, None) => self.room.info.set_empty_since(Some(self.now.wall), &self.room.log, &mut self.room.outbox),
             _ => {}
         }
@@ -164,13 +164,25 @@ impl Federation<'_> {
         }
         if !is_available_on_demand(&upstream, self.room.info.site()) {
             let reason_text = format!("this service no longer provides access to {upstream}");
-            destroy::destroy_room(self.room, Some(&reason_text), Some((&upstream, None)), None);
+            destroy::destroy_room(
+                self.room,
+                Deletion::UpstreamUnavailable,
+                Some(&reason_text),
+                Some((&upstream, None)),
+                None,
+            );
         } else if state == Some(PeeringState::Rejected) {
             let reason_text = format!(
                 "cannot join {upstream}: the room does not exist, its site does not share it, or another room of this site has \
                  already joined it"
             );
-            destroy::destroy_room(self.room, Some(&reason_text), Some((&upstream, None)), None);
+            destroy::destroy_room(
+                self.room,
+                Deletion::UpstreamUnavailable,
+                Some(&reason_text),
+                Some((&upstream, None)),
+                None,
+            );
         } else if self.room.federation.upstream_deadline().is_some_and(|until| failed || until <= self.now.mono) {
             // Remove the occupants without `<destroy/>`, which would make clients forget the room.
             let reason = if failed {
@@ -181,6 +193,7 @@ impl Federation<'_> {
             };
             destroy::close_and_delete(
                 self.room,
+                Deletion::UpstreamUnavailable,
                 &Leave { cause: Cause::Technical, reason: Some(reason), ..Leave::default() },
                 None,
             );

@@ -393,7 +393,9 @@ impl Federation<'_> {
 /// Whether the room has occupants but no upstream room. After an upstream room has ended the peering, this lasts for the
 /// peer's `retry` time, which is minutes on a slow link. The messages written meanwhile are late, not history.
 fn awaits_rejoin(room: &Room) -> bool {
-    room.occupants.any_local() && room.federation.uplinks().all(|peering| peering.state() == PeeringState::Idle)
+    room.occupants.any_local()
+        && !room.info.shares().is_cut_off()
+        && room.federation.uplinks().all(|peering| peering.state() == PeeringState::Idle)
 }
 
 /// Derives the state of the connection to a peer from the peering's health.

@@ -28,6 +28,7 @@ impl Federation<'_> {
             self.room.federation.outages.outgoing.record(logged);
         }
         self.cancel_pauses_for(logged);
+        self.note_local_message(logged);
         self.offer_early_copies(logged);
         let may_need_uplink = logged.row.kind == LogKind::Join
             && !logged.row.ingress.as_ref().is_some_and(|from| self.room.federation.has_uplink_to(from));
@@ -166,6 +167,7 @@ impl Federation<'_> {
             self.introduce_author(peer, &row.nick, author, message);
         }
         let id = self.room.info.position_id(row);
+        let fmuc = fmuc.children(self.require_offer(peer));
         let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc).children(extension);
         let bytes = render::message(self.topology(), peer, logged, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
@@ -182,6 +184,7 @@ impl Federation<'_> {
         let user =
             subject.as_ref().and_then(|logged| render::author_jid(&self.room.info, &self.room.occupants, logged));
         let fmuc = wire::user_element(&user.unwrap_or_else(|| Jid::from(self.room.info.jid().clone())));
+        let fmuc = fmuc.children(self.require_offer(peer));
         let fmuc = self.sequence(peer, self.room.log.head(), &id, None, fmuc);
         let current = subject.as_ref().map(|logged| (logged, &logged.payload));
         let bytes = if let Some((logged, Payload::Message(message))) = current {
@@ -354,12 +357,13 @@ impl Federation<'_> {
             } else if self.room.info.has_slow_link(&peer) || self.room.federation.withholds(&peer, &user) {
                 continue;
             }
+            let required = if has_body { self.require_offer(&peer) } else { None };
             let bytes = StanzaWriter::new(MessageType::Groupchat)
                 .from(self.room.info.occupant_jid(nick))
                 .id(head.id.as_deref())
                 .lang(head.lang.as_deref())
                 .raw(content.bytes())
-                .el(wire::user_element(&user))
+                .el(wire::user_element(&user).children(required))
                 .finish()
                 .to(&Jid::from(peer.clone()));
             self.room.outbox.send_to_peer(&peer, bytes);

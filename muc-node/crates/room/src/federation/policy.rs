@@ -171,6 +171,11 @@ impl<'a> Policy<'a> {
         self.info.config().joins_always() && self.is_uplink_candidate(peer) && self.expects_warren(peer)
     }
 
+    /// Whether this room is a copy that has stopped joining its source `peer`.
+    pub(super) fn is_detached_from(self, peer: &BareJid) -> bool {
+        self.info.shares().is_cut_off() && self.is_uplink_candidate(peer)
+    }
+
     pub(super) fn has_standby_uplink(self) -> bool {
         self.info.config().uplink().is_some_and(|uplink| !uplink.standby.is_empty())
     }

@@ -27,6 +27,8 @@ pub enum PeeringReason {
     Closed,
     /// The upstream room has ended the peering, although this room still needs it.
     ClosedByPeer,
+    /// This room is a copy whose source has vanished, or no longer knows it.
+    Detached,
     /// The peering was lost.
     Lost(Loss),
     /// The peering was lost during a maintenance window that the peer has announced.
@@ -69,6 +71,7 @@ impl fmt::Display for PeeringReason {
             Self::Resynchronising => f.write_str("exchanging missed messages"),
             Self::Closed => f.write_str("this site closed the peering"),
             Self::ClosedByPeer => f.write_str("the peer closed the peering"),
+            Self::Detached => f.write_str("the copy is detached, because the peer no longer has or shares the room"),
             Self::Lost(loss) => loss.fmt(f),
             Self::Maintenance => f.write_str("the peer is down for announced maintenance"),
             Self::Cycle => f.write_str("this room left the peer, because the rooms form a cycle"),

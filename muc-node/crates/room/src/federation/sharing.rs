@@ -2,25 +2,37 @@
 //!
 //! - `offers`: what a room offers to each site, repeated until that site has stored it
 //! - `copy`: the creation of a copy, and how it follows its *source*
-//! - `invitations`: invitations for users of other sites
-//! - `terms`: the content of an offer, and its XML form
+//! - `access`: the order of a loss of access and the later messages
+//! - `ending`: withdrawn and detached copies
+//! - `restore`: what a restored source adopts from its copies
+//! - `invitations`: invitations for users of other sites, and the routes to them
+//! - `terms`, `signal`: the content of an offer, and the XML forms
 
+mod access;
 pub mod copy;
+mod ending;
 mod invitations;
 mod offers;
+mod restore;
+pub(super) mod signal;
 mod terms;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use bytes::Bytes;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use warren_model::conversation::is_conversation;
-use warren_model::{PeerConfig, RecordRow};
-use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
+use warren_model::{PeerConfig, RecordRow, Seq};
+use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter};
 
+use self::ending::{Detachment, LocalAccess};
+use self::signal::{Header, MAX_ID_CHARS, Signal, element, version_of};
+use super::control::Control;
 use super::records::Record;
-use super::versioned::Retry;
+use super::versioned::{Retry, Version};
+use super::wire::Fmuc;
 use super::{Federation, wire};
 
 /// Why a site has a copy.
@@ -48,13 +60,47 @@ struct Source {
     kind: CopyKind,
     /// Distinguishes the source from a later room at its address. `None` until an offer is complete.
     session: Option<String>,
-    /// The id of the last complete offer.
+    /// The session of the original room, if the source is itself a copy.
+    #[serde(default)]
+    origin: Option<String>,
+    /// The id of the last complete offer or withdrawal.
     offer: Option<String>,
     is_withdrawn: bool,
+    /// Set while the copy is withdrawn.
+    #[serde(default)]
+    local_access: Option<LocalAccess>,
+    #[serde(default)]
+    detachment: Option<Detachment>,
+    /// The log position that the source had confirmed when the last peering with it was deleted.
+    #[serde(default)]
+    confirmed_through: Option<Seq>,
     /// The serial number of the last invitation that the copy has handled.
     last_invitation: u64,
     /// The invitees whom this site cannot reach, with the reasons, until the source has acknowledged them.
     undelivered: BTreeMap<BareJid, String>,
+}
+
+impl Source {
+    fn version(&self) -> Version {
+        self.offer.as_deref().and_then(version_of).unwrap_or(Version::NONE)
+    }
+
+    /// The session of the original room.
+    fn original(&self) -> Option<&String> {
+        self.origin.as_ref().or(self.session.as_ref())
+    }
+
+    /// Whether the sender of `header` is the room that the copy follows, or relays the same original.
+    fn is_same_room(&self, header: &Header) -> bool {
+        self.session.is_none()
+            || self.session == header.session
+            || self.original() == header.origin.as_ref().or(header.session.as_ref())
+    }
+
+    /// Whether the copy has stopped joining its source.
+    fn is_cut_off(&self) -> bool {
+        matches!(self.detachment, Some(Detachment::Lost | Detachment::Released))
+    }
 }
 
 /// The access that offers have granted. It is a record instead of a part of the configuration, where an earlier release
@@ -64,6 +110,9 @@ pub(crate) struct Shares {
     source: Option<Source>,
     /// The domains of the peers with which invitations have shared the room.
     invited: BTreeSet<Box<str>>,
+    /// An invitation has shared the room, and it still has members on other sites, even if no route leads to them.
+    #[serde(default)]
+    follows_members: bool,
 }
 
 impl Record for Shares {
@@ -94,6 +143,21 @@ impl Shares {
         self.source.as_ref().is_some_and(|source| source.kind == CopyKind::Invited)
     }
 
+    /// Whether this is a copy that has lost its connection to the original room, and waits for it to return.
+    pub(crate) fn is_detached(&self) -> bool {
+        self.active_source().is_some_and(|source| source.detachment.is_some())
+    }
+
+    /// Whether this is a detached copy that has stopped joining its source.
+    pub(super) fn is_cut_off(&self) -> bool {
+        self.active_source().is_some_and(Source::is_cut_off)
+    }
+
+    /// The log position after which a new peering with the source must resend.
+    pub(super) fn confirmed_through(&self) -> Option<Seq> {
+        self.source.as_ref()?.confirmed_through
+    }
+
     /// Whether an invitation lets `peer` join.
     pub(super) fn admits(&self, peer: &PeerConfig) -> bool {
         peer.shares_user_rooms && self.invited.contains(&peer.domain)
@@ -117,6 +181,11 @@ pub(crate) struct Sharing {
     incoming: Option<terms::Assembly>,
     /// Repeats [`Source::undelivered`].
     reports: Retry,
+    /// Asks for a new offer while the source is lost.
+    probes: Retry,
+    /// Whether the source has confirmed this copy's offer since the room was loaded, so that no restore lies between.
+    has_heard_source: bool,
+    has_announced_restore: bool,
 }
 
 impl Sharing {
@@ -130,7 +199,8 @@ impl Sharing {
     }
 
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        self.offers.values().filter_map(|offer| offer.retry.deadline()).chain(self.reports.deadline()).min()
+        let offers = self.offers.values().map(|offer| offer.state.deadline());
+        offers.chain([self.reports.deadline(), self.probes.deadline()]).flatten().min()
     }
 
     /// The domains to which the room offers itself.
@@ -140,89 +210,159 @@ impl Sharing {
 
     /// Whether the room must stay loaded. It has to notice changes of the peers, and each load costs a resync per site.
     pub(crate) fn keeps_loaded(&self, shares: &Shares) -> bool {
-        !self.offers.is_empty() || shares.source().is_some()
+        shares.source().is_some() || !self.offers.values().all(offers::Offer::has_ended)
     }
 }
 
 impl Federation<'_> {
-    /// Sees each stanza first. Returns true if the stanza needs no further handling.
-    pub(crate) fn intercept_for_sharing(&mut self, stanza: &Stanza, from: &Jid) -> bool {
-        if stanza.head.kind() != Kind::Presence || is_conversation(self.room.info.jid()) {
+    fn may_share_with(&self, peer: &Jid) -> bool {
+        self.room.info.site().peers.get(peer.domain().as_str()).is_some_and(|peer| !peer.suspended)
+            && !is_conversation(self.room.info.jid())
+    }
+
+    /// Returns true if the stanza is an error that responds to an offer, or reveals the loss of this copy's source.
+    /// Such an error can come from a room with which there is no peering.
+    pub(crate) fn handle_sharing_error(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+        if stanza.head.kind() != Kind::Presence || !stanza.head.type_.is_error() || !self.may_share_with(from) {
             return false;
         }
-        if self.room.info.site().peers.get(from.domain().as_str()).is_none_or(|peer| peer.suspended) {
+        let peer = from.to_bare();
+        self.handle_error_from_copy(&peer, stanza) || self.handle_error_from_source(&peer, stanza)
+    }
+
+    /// Sees each other stanza of a peer first. Returns true if the stanza needs no further handling.
+    pub(super) fn intercept_for_sharing(&mut self, peer: &BareJid, stanza: &Stanza, fmuc: &Fmuc) -> bool {
+        if stanza.head.kind() == Kind::Message {
+            return !self.admits_message_of(peer, fmuc.required_offer);
+        }
+        if !self.may_share_with(peer) {
             return false;
         }
-        if stanza.head.type_.is_error() {
-            let peer = from.to_bare();
-            return self.handle_error_from_copy(&peer, stanza) || self.handle_error_from_source(&peer, stanza);
+        if let Some(stored) = fmuc.stored_offer {
+            self.handle_versioned_copy(peer);
+            self.handle_report(peer, stored);
         }
-        let Err(peer) = from.try_as_full() else { return false };
-        let Some(children) = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()) else { return false };
-        if children.has("reject", ns::FMUC) && self.room.info.shares().source() == Some(peer) {
-            // The source may not know that this copy exists.
-            self.report_stored_offer(peer);
-        }
-        let Some(signal) = children.iter().find(|child| child.ns == ns::WARREN_FMUC) else { return false };
-        match signal.name {
-            "subscribe" => self.check_copies_at(peer.domain().as_str()),
-            "offer" => self.handle_offer(peer, stanza, &signal),
-            "withdraw" => self.handle_withdrawal(peer, stanza, &signal),
-            "check" => self.report_stored_offer(peer),
-            "accepted" => self.handle_acceptance(peer, stanza.head.id.as_deref()),
-            "undelivered" => self.handle_undelivered(peer, &signal),
-            "noted" => self.handle_noted(peer, &signal),
-            "gone" => {
-                self.repeat_offer(peer);
-                return false;
+        match &fmuc.control {
+            Some(Control::Sharing(signal)) => {
+                self.handle_signal(peer, stanza, signal);
+                return true;
             }
-            _ => return false,
+            Some(Control::Resumed(resumed)) => return !self.admits_sync_with(peer, resumed.session),
+            // The source may not know that this copy exists.
+            Some(Control::Reject(_)) if self.room.info.shares().source() == Some(peer) => {
+                self.report_stored_offer(peer)
+            }
+            Some(Control::Gone) => self.handle_missing_copy(peer),
+            None if fmuc.peering && (fmuc.h.is_some() || fmuc.stored_offer.is_some()) => self.prepare_sync_with(peer),
+            _ => {}
         }
-        true
+        false
+    }
+
+    fn handle_signal(&mut self, peer: &BareJid, stanza: &Stanza, signal: &Signal) {
+        let id = stanza.head.id.as_deref().map(|id| truncate(id, MAX_ID_CHARS));
+        let id = id.as_deref();
+        let version = id.and_then(version_of).unwrap_or(Version::NONE);
+        match signal {
+            Signal::Subscribe => self.check_copies_at(peer.domain().as_str()),
+            Signal::Check => self.report_stored_offer(peer),
+            Signal::Offer(part) => self.handle_offer(peer, stanza, id.unwrap_or_default(), part),
+            Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
+            Signal::Accepted { .. } if !self.room.federation.sharing.offers.contains_key(peer) => {
+                if id.is_some() {
+                    self.send_signal(peer, id, element("unknown"));
+                }
+            }
+            Signal::Accepted { has_versions } => {
+                if *has_versions {
+                    self.handle_versioned_copy(peer);
+                }
+                self.handle_report(peer, version);
+            }
+            Signal::Newer(objection) => self.handle_objection(peer, version, objection),
+            Signal::Unknown => self.handle_unknown(peer, id),
+            Signal::Undelivered { invitee, reason } => self.handle_undelivered(peer, invitee, reason),
+            Signal::Noted(invitee) => self.handle_noted(peer, invitee),
+        }
     }
 
     /// Brings the offers up to date. Called after each input.
     pub(crate) fn maintain_sharing(&mut self) {
-        if std::mem::replace(&mut self.room.federation.sharing.is_current, true) {
+        if self.room.federation.sharing.is_current {
             return;
         }
         if self.room.info.is_declared() {
             // A FederatedRoom has taken over the address, and alone decides with whom the room is shared.
             self.change_shares(|shares| *shares = Shares::default());
         }
-        self.end_unused_shares();
+        self.maintain_detachment();
+        self.update_routes();
         self.update_offers();
         if self.room.info.shares().active_source().is_some_and(|source| !source.undelivered.is_empty()) {
             self.room.federation.sharing.reports.start(self.now.mono);
         }
+        self.room.federation.sharing.is_current = true;
     }
 
-    fn change_shares(&mut self, change: impl FnOnce(&mut Shares)) {
+    pub(super) fn send_due_signals(&mut self) {
+        self.maintain_sharing();
+        self.send_due_offers();
+        self.send_due_delivery_reports();
+        self.send_due_probe();
+    }
+
+    /// Ends the backoff of everything that waits for the site `domain`, which has become reachable.
+    pub(super) fn resume_sharing_with(&mut self, domain: &str) {
+        self.hurry_offers(domain);
+        self.check_invited_copy_at(domain);
+        self.check_source_at(domain);
+        if self.room.info.shares().source().is_some_and(|source| source.domain().as_str() == domain) {
+            self.room.federation.sharing.reports.hurry(self.now.mono);
+            self.room.federation.sharing.probes.hurry(self.now.mono);
+        }
+    }
+
+    /// Returns whether anything has changed.
+    fn store_shares(&mut self, change: impl FnOnce(&mut Shares)) -> bool {
         let mut shares = self.room.info.shares().clone();
         change(&mut shares);
-        if shares != *self.room.info.shares() {
+        let has_changed = shares != *self.room.info.shares();
+        if has_changed {
             shares.save(self.room.info.jid(), &mut self.room.outbox);
             self.room.info.set_shares(shares);
+        }
+        has_changed
+    }
+
+    fn store_source(&mut self, change: impl FnOnce(&mut Source)) -> bool {
+        self.store_shares(|shares| {
+            if let Some(source) = &mut shares.source {
+                change(source);
+            }
+        })
+    }
+
+    /// Like [`Self::store_shares`], and applies the consequences for the peerings.
+    fn change_shares(&mut self, change: impl FnOnce(&mut Shares)) {
+        if self.store_shares(change) {
             self.apply_policy();
         }
     }
 
     fn change_source(&mut self, change: impl FnOnce(&mut Source)) {
-        self.change_shares(|shares| {
-            if let Some(source) = &mut shares.source {
-                change(source);
-            }
-        });
+        if self.store_source(change) {
+            self.apply_policy();
+        }
     }
 
     fn send_signal(&mut self, peer: &BareJid, id: Option<&str>, signal: El) {
-        let presence = StanzaWriter::new(PresenceType::Available).from(self.room.info.jid().as_str()).id(id);
-        self.room.outbox.send_to_peer(peer, presence.el(wire::control_element().child(signal)).finish().to(peer));
+        let stanza = presence(self.room.info.jid(), peer, id, wire::control_element().child(signal));
+        self.room.outbox.send_to_peer(peer, stanza);
     }
 }
 
-fn signal(name: &str) -> El {
-    El::ns(name, ns::WARREN_FMUC)
+fn presence(room: &BareJid, peer: &BareJid, id: Option<&str>, fmuc: El) -> Bytes {
+    StanzaWriter::new(PresenceType::Available).from(room.as_str()).id(id).el(fmuc).finish().to(peer)
 }
 
 /// The maximum length of an invitation's reason, and of another site's explanation for a refusal.

@@ -78,7 +78,7 @@ impl<'a> Topology<'a> {
 
     /// Whether there is a reason to be joined to `peer`.
     pub(super) fn needs_uplink_to(self, peer: &BareJid) -> bool {
-        self.has_occupants_in_subtree() || self.policy().always_joins(peer)
+        !self.info.shares().is_cut_off() && (self.has_occupants_in_subtree() || self.policy().always_joins(peer))
     }
 
     /// Whether to request the whole archive when joining `peer`. A room requests it only if it has never completed a
@@ -185,7 +185,8 @@ impl<'a> Topology<'a> {
         if self.state.conversation.is_some() {
             return Seq(0);
         }
-        let confirmed = self.state.uplinks().map(Peering::resync_after).min();
+        let confirmed =
+            self.state.uplinks().map(Peering::resync_after).min().or(self.info.shares().confirmed_through());
         confirmed.unwrap_or(Seq(log.head().0.saturating_sub(u64::from(self.has_occupants_in_subtree()))))
     }
 

@@ -18,8 +18,10 @@ use super::extensions::Extensions;
 use super::gap::Gap;
 use super::reconcile::{OccupantDiff, OccupantSketch};
 use super::remote_bans::BanSignal;
+use super::sharing::signal::version_of;
 use super::sketch::Sketch;
 use super::status::signal::Proof;
+use super::versioned::Version;
 use crate::attachment::MAX_FILES;
 
 /// A parsed `<fmuc/>` element.
@@ -84,6 +86,10 @@ pub(super) struct Fmuc {
     pub removal_ignored: bool,
     pub early: Option<EarlySignal>,
     pub ban: Option<BanSignal>,
+    /// The version of the offer that the sender, a copy, has.
+    pub stored_offer: Option<Version>,
+    /// The version of the offer that the receiver must apply before this message.
+    pub required_offer: Version,
     /// The members of a private conversation whose copy the receiver may create.
     pub conversation: Option<Box<[BareJid; 2]>>,
     pub delivery: Option<Delivery>,
@@ -167,6 +173,8 @@ impl Fmuc {
                     let jid = child.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
                     parsed.ban = BanSignal::parse(text("type").as_deref(), jid);
                 }
+                ("copy", ns::WARREN_FMUC) => parsed.stored_offer = Some(read_offer(&child)),
+                ("requires", ns::WARREN_FMUC) => parsed.required_offer = read_offer(&child),
                 ("conversation", ns::WARREN_FMUC) => parsed.conversation = parse_members(&child),
                 ("delivery", ns::WARREN_FMUC) => parsed.delivery = Some(Delivery::parse(&child)),
                 ("early", ns::WARREN_FMUC) => parsed.early = EarlySignal::parse(&child),
@@ -200,6 +208,10 @@ pub(super) fn is_ack_only(content: &Content) -> bool {
     content.iter().count() == 1
         && fmuc.attr("from").is_none()
         && fmuc.children().iter().all(|child| child.is("s", ns::WARREN_FMUC))
+}
+
+fn read_offer(child: &ChildRef<'_>) -> Version {
+    child.attr("offer").and_then(|id| version_of(&id)).unwrap_or(Version::NONE)
 }
 
 pub(super) fn read_session(child: &ChildRef<'_>) -> Option<RoomInstance> {

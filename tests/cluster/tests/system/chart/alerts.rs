@@ -79,7 +79,7 @@ fn cases() -> Vec<Case> {
                   CertificateNameMismatch CertificateExpired WebListenerDown ClientListenerDown LoginProviderFailing";
     let warnings = "ReloadFailed WeakPassword StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring \
                     CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing \
-                    PeerClockSkew ClockJumped MessagesMissing FileQuotaAlmostFull";
+                    PeerClockSkew ClockJumped MessagesMissing CopyDetached FileQuotaAlmostFull";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
         (errors, "error", "critical"),

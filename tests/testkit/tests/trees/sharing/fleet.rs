@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warren_model::{
-    ClientsConfig, LoadLimits, Now, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, UnixMs, Vouch,
+    ClientsConfig, LoadLimits, Now, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, Seq, UnixMs, Vouch,
 };
 use warren_node::Input;
+use warren_store::Model;
 use warren_testkit::memory::{MemorySite, service};
 use warren_xmpp::direct::{ConnectionId, Delivery, Event, resource};
 use warren_xmpp::{Stanza, ns};
@@ -28,11 +29,13 @@ pub struct Fleet {
     pub offline: BTreeSet<usize>,
     /// The next stanza between sites that contains this text is lost.
     pub lose: Option<&'static str>,
+    /// The stanzas between sites that contain this text wait for [`Self::release`].
+    pub delay: Option<&'static str>,
+    delayed: Vec<(usize, String)>,
     /// This text is removed from the stanzas between sites.
     pub strip: Option<&'static str>,
     /// The stanzas that each site has received from other sites.
     pub arrived: [String; SITES],
-    nodes: usize,
     inboxes: BTreeMap<(usize, ConnectionId), String>,
 }
 
@@ -53,9 +56,10 @@ impl Fleet {
             now: Now { mono: Duration::ZERO, wall: UnixMs(START_UNIX_MS) },
             offline: BTreeSet::new(),
             lose: None,
+            delay: None,
+            delayed: Vec::new(),
             strip: None,
             arrived: Default::default(),
-            nodes,
             inboxes: BTreeMap::new(),
         };
         (0..SITES).for_each(|site| fleet.reinstall(site));
@@ -64,7 +68,8 @@ impl Fleet {
 
     /// Starts a site with an empty store.
     pub fn reinstall(&mut self, site: usize) {
-        self.sites[site] = MemorySite::new(&domain(site), self.nodes);
+        self.sites[site].crash();
+        self.sites[site].store().restore(Model::default());
         self.sites[site].start(self.now).unwrap();
         for other in (0..SITES).filter(|other| (*other == HUB) != (site == HUB)) {
             self.set_peer(site, other, |_| {});
@@ -76,6 +81,15 @@ impl Fleet {
         self.sites[site].crash();
         self.sites[site].start(self.now).unwrap();
         self.log_in(site);
+    }
+
+    pub fn back_up(&mut self, site: usize) -> Model {
+        self.sites[site].store().snapshot()
+    }
+
+    pub fn restore(&mut self, site: usize, backup: Model) {
+        self.sites[site].store().restore(backup);
+        self.restart(site);
     }
 
     fn log_in(&mut self, site: usize) {
@@ -121,9 +135,18 @@ impl Fleet {
         warren_store::Reader::load_room(self.sites[site].store(), &jid, limits).unwrap()
     }
 
+    /// The payloads of the whole room log.
+    pub fn log(&mut self, site: usize, room: &str) -> String {
+        let id = self.stored(site, room).unwrap().room.id;
+        let rows = self.back_up(site).page(id, Seq(0), usize::MAX);
+        rows.iter().map(|row| String::from_utf8_lossy(&row.payload)).collect()
+    }
+
     /// What `status` would say about a site's peerings.
     pub fn problems(&self, site: usize) -> String {
-        self.sites[site].nodes().flat_map(warren_node::Node::peerings).map(|it| it.reason.to_string()).collect()
+        let nodes = || self.sites[site].nodes();
+        let detached = nodes().flat_map(warren_node::Node::detached_copies).map(|room| format!("{room} is detached"));
+        nodes().flat_map(warren_node::Node::peerings).map(|it| it.reason.to_string()).chain(detached).collect()
     }
 
     pub fn wait(&mut self, seconds: u32) {
@@ -159,7 +182,9 @@ impl Fleet {
             let to = World::site_of(stanza.head.to.as_ref().unwrap()).filter(|to| site == HUB || *to == HUB);
             let to = to.unwrap_or_else(|| panic!("no link carries {xml}"));
             let is_cut = self.offline.contains(&site) || self.offline.contains(&to);
-            if !is_cut && self.lose.take_if(|part| xml.contains(*part)).is_none() {
+            if !is_cut && self.delay.is_some_and(|part| xml.contains(part)) {
+                self.delayed.push((to, xml));
+            } else if !is_cut && self.lose.take_if(|part| xml.contains(*part)).is_none() {
                 self.arrived[to].push_str(&xml);
                 let stanza = self.strip.map_or(stanza, |part| Stanza::parse(xml.replace(part, "").as_bytes()).unwrap());
                 self.sites[to].handle(Input::Stanza(stanza), self.now).unwrap();
@@ -172,6 +197,24 @@ impl Fleet {
     pub fn inject(&mut self, site: usize, xml: &str) {
         self.sites[site].handle(Input::Stanza(Stanza::parse(xml.as_bytes()).unwrap()), self.now).unwrap();
         self.wait(1);
+    }
+
+    /// Delivers the delayed stanzas.
+    pub fn release(&mut self) {
+        assert!(!self.delayed.is_empty());
+        for (site, xml) in std::mem::take(&mut self.delayed) {
+            self.inject(site, &xml);
+        }
+    }
+
+    /// Lets both ends of the link to the hub notice an outage, and then its end.
+    pub fn reconnect(&mut self, ship: usize) {
+        self.offline.insert(ship);
+        self.sites[ship].probe(&domain(HUB), self.now);
+        self.sites[HUB].probe(&domain(ship), self.now);
+        self.wait(10);
+        self.offline.remove(&ship);
+        self.wait(20);
     }
 
     /// Delivers the last offer to `site` again, as a node does that was cut off from the room's owner for a while.
@@ -210,6 +253,23 @@ impl Fleet {
     pub fn say(&mut self, user: User, room: &str, text: &str) {
         let xml = format!("<message type='groupchat' to='{room}@{}'><body>{text}</body></message>", domain(user.0));
         assert_has(&self.send(user, &xml), text);
+    }
+
+    pub fn set_affiliation(&mut self, user: User, room: &str, jid: &str, affiliation: &str) {
+        let item = format!("<item jid='{jid}' affiliation='{affiliation}'/>");
+        assert_has(&self.query(user, room, ns::MUC_ADMIN, &item), "type='result'");
+    }
+
+    /// Submits the configuration form with the field `muc#roomconfig_NAME`.
+    pub fn configure(&mut self, user: User, room: &str, name: &str, value: &str) {
+        let field = format!("<field var='muc#roomconfig_{name}'><value>{value}</value></field>");
+        let form = format!("<x xmlns='jabber:x:data' type='submit'>{field}</x>");
+        assert_has(&self.query(user, room, ns::MUC_OWNER, &form), "type='result'");
+    }
+
+    /// The first page of the archive, or the error.
+    pub fn archive(&mut self, user: User, room: &str) -> String {
+        self.query(user, room, ns::MAM, "")
     }
 
     pub fn invite(&mut self, user: User, room: &str, invitee: &str) -> String {

@@ -6,13 +6,13 @@ use warren_xmpp::ns;
 
 use super::fleet::{Fleet, HUB, assert_has};
 
-const JOINED: &str = "code='110'";
+pub const JOINED: &str = "code='110'";
 
-fn open() -> RoomConfig {
+pub fn open() -> RoomConfig {
     RoomConfig { title: "Operations".into(), ..RoomConfig::default() }
 }
 
-fn members_only(entries: &[(&str, Affiliation)]) -> RoomConfig {
+pub fn members_only(entries: &[(&str, Affiliation)]) -> RoomConfig {
     let affiliations = entries.iter().map(|(user, value)| (user.parse().unwrap(), *value)).collect();
     RoomConfig { members_only: true, affiliations, ..open() }
 }

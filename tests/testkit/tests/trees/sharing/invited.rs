@@ -5,19 +5,19 @@ use warren_xmpp::ns;
 
 use super::fleet::{Fleet, HUB, User, assert_has};
 
-const ANN: User = (1, "ann");
-const BOB: User = (2, "bob");
+pub const ANN: User = (1, "ann");
+pub const BOB: User = (2, "bob");
 /// The name of Ann's room on the other sites.
-const COPY: &str = "plans%rooms.s1.lit";
+pub const COPY: &str = "plans%rooms.s1.lit";
 
-fn fleet_with_room(nodes: usize) -> Fleet {
+pub fn fleet_with_room(nodes: usize) -> Fleet {
     let mut fleet = Fleet::new(nodes);
     fleet.join(ANN, "plans");
     fleet.say(ANN, "plans", "at dawn");
     fleet
 }
 
-fn fleet_with_shared_room() -> Fleet {
+pub fn fleet_with_shared_room() -> Fleet {
     let mut fleet = fleet_with_room(1);
     fleet.invite(ANN, "plans", "bob@s2.lit");
     fleet.wait(3);

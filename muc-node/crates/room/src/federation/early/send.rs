@@ -281,7 +281,8 @@ impl Federation<'_> {
         let author = render::author_jid(info, &self.room.occupants, logged);
         let fmuc = wire::user_element(&author.unwrap_or_else(|| Jid::from(info.jid().clone())))
             .child(El::ns("s", ns::WARREN_FMUC).attr("t", logged.row.sent_at.to_string()))
-            .child(EarlySignal::Copy.to_element());
+            .child(EarlySignal::Copy.to_element())
+            .children(self.require_offer(peer));
         let is_late = self.room.federation.peering(peer).is_some_and(|it| logged.row.seq <= it.early.backlog_through);
         let class = if priority == Priority::Urgent { PeerClass::Urgent } else { PeerClass::Live };
         let bytes = render::message(self.topology(), peer, logged, message, fmuc, is_late);

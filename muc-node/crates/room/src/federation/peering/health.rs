@@ -216,6 +216,7 @@ impl Peering {
         }
         let reason = match state {
             PeeringStatus::Joined => PeeringReason::Healthy,
+            PeeringStatus::Idle if room.policy.is_detached_from(room.peer) => PeeringReason::Detached,
             PeeringStatus::Idle if self.row.direction == Direction::Uplink && self.reconnect.retry_at.is_some() => {
                 PeeringReason::ClosedByPeer
             }

@@ -5,24 +5,27 @@ use std::collections::BTreeMap;
 use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
 use warren_model::{
-    Affiliation, FederationConfig, OwnersConfig, PeeringState, RemoteMembers, RoomConfig, Uplink, UserCreated,
+    Affiliation, AffiliationRow, FederationConfig, OwnersConfig, PeeringState, RemoteMembers, RoomConfig, Uplink,
+    UserCreated,
 };
-use warren_xmpp::{ChildRef, Condition, ErrorType, PresenceType, Stanza, StanzaError, ns};
+use warren_xmpp::{Condition, El, ErrorType, PresenceType, Stanza, ns};
 
-use super::offers::is_final;
+use super::ending::Detachment;
+pub use super::ending::response_from_tombstone;
+use super::signal::{self, Objection, Part, Signal, element, id_of, version_of};
 use super::terms::Assembly;
-use super::{CopyKind, Source, signal, truncate};
-use crate::feature::{affiliation, config, destroy};
+use super::{CopyKind, Source};
+use crate::feature::{affiliation, config};
+use crate::federation::control::Control;
 use crate::federation::on_demand::{on_demand_upstream, split_on_demand_name};
 use crate::federation::peering::Event;
+use crate::federation::wire::Fmuc;
 use crate::federation::{Federation, JoinRefusal, PeeringEvent};
 use crate::io::{Effect, Site};
-use crate::notice::{self, NoticeKind};
 
 const NAME_IN_USE: &str = "another room already has this name; destroy it, or rename one of the two";
-const CHECK_ID: &str = "check";
-/// The maximum stored length of a session or of an offer's id.
-const MAX_ID_CHARS: usize = 64;
+const RESTRICTED: &str = "the withdrawn copy is restricted to fewer people than the offer admits; lift that \
+                          restriction, or destroy the copy";
 
 /// The kind of copy that an address can hold.
 pub fn kind_at(copy: &BareJid, site: &Site) -> CopyKind {
@@ -44,6 +47,12 @@ pub fn is_offer(stanza: &Stanza) -> bool {
     stanza.head.type_ == PresenceType::Available
         && stanza.head.from.as_ref().is_some_and(Jid::is_bare)
         && stanza.content.find("fmuc", ns::FMUC).is_some_and(|fmuc| fmuc.children().has("offer", ns::WARREN_FMUC))
+}
+
+/// Whether a stanza is an offer from a detached copy.
+pub(crate) fn is_detached_offer(stanza: &Stanza) -> bool {
+    let control = Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.control);
+    matches!(control, Some(Control::Sharing(Signal::Offer(part))) if part.is_detached)
 }
 
 /// Checks that this site accepts a copy of `source` at the address `copy`. The error is the text for the other site.
@@ -101,71 +110,121 @@ impl Federation<'_> {
             room: from.to_bare(),
             kind,
             session: None,
+            origin: None,
             offer: None,
             is_withdrawn: false,
+            local_access: None,
+            detachment: None,
+            confirmed_through: None,
             last_invitation: 0,
             undelivered: BTreeMap::new(),
         };
         self.change_shares(|shares| shares.source = Some(source));
     }
 
-    pub(super) fn handle_offer(&mut self, peer: &BareJid, stanza: &Stanza, part: &ChildRef<'_>) {
-        let id = truncate(stanza.head.id.as_deref().unwrap_or_default(), MAX_ID_CHARS);
-        match self.receive_offer(peer, &id, part) {
-            Ok(false) => {}
-            Ok(true) => self.send_signal(peer, Some(&id), signal("accepted")),
-            Err(reason) => {
-                self.room.outbox.refuse(&stanza.head, ErrorType::Cancel, Condition::NotAcceptable, reason);
-                let refusal = JoinRefusal::OfferRefused(reason);
-                self.room.outbox.push(Effect::Peering(peer.clone(), PeeringEvent::JoinRefused(refusal)));
-            }
+    pub(super) fn handle_offer(&mut self, peer: &BareJid, stanza: &Stanza, id: &str, part: &Part) {
+        if let Err(reason) = self.receive_offer(peer, id, part) {
+            self.room.outbox.refuse(&stanza.head, ErrorType::Cancel, Condition::NotAcceptable, reason);
+            let refusal = JoinRefusal::OfferRefused(reason);
+            self.room.outbox.push(Effect::Peering(peer.clone(), PeeringEvent::JoinRefused(refusal)));
         }
     }
 
-    /// Returns whether the offer is complete and needs a confirmation.
-    fn receive_offer(&mut self, peer: &BareJid, id: &str, part: &ChildRef<'_>) -> Result<bool, &'static str> {
+    fn receive_offer(&mut self, peer: &BareJid, id: &str, part: &Part) -> Result<(), &'static str> {
         let info = &self.room.info;
-        let is_last = part.attr("more").is_none();
         if info.is_declared() && self.policy().is_uplink_candidate(peer) {
             // The administrator has already connected the two rooms, and keeps control of the settings.
-            if part.children().has("invite", ns::WARREN_FMUC) {
+            if part.items.has("invite", ns::WARREN_FMUC) {
                 return Err("it manages its own copy, so a user of that site has to send the invitation");
             }
-            return Ok(is_last);
+            if part.is_last {
+                self.send_signal(peer, Some(id), signal::accepted());
+            }
+            return Ok(());
         }
         let kind = authorize(info.jid(), peer, info.site())?;
-        let source = info.shares().source.as_ref().filter(|source| source.room == *peer).ok_or(NAME_IN_USE)?;
-        let session = truncate(&part.attr("session").unwrap_or_default(), MAX_ID_CHARS);
-        // The members of a new room at the source's address must not inherit a private archive.
-        if source.session.as_ref().is_some_and(|known| *known != session) && info.config().members_only {
-            if kind == CopyKind::Followed {
-                return Err(NAME_IN_USE);
-            }
-            self.end_copy(peer);
-            return Ok(false);
+        let source = info.shares().source.clone().ok_or(NAME_IN_USE)?;
+        let is_same_room = source.is_same_room(&part.header);
+        let is_new_relay = source.room != *peer;
+        let may_change_relay = kind == CopyKind::Invited && source.detachment.is_some() && !part.is_detached;
+        if is_new_relay && !(may_change_relay && is_same_room) {
+            return Err(NAME_IN_USE);
         }
-        let last_invitation = source.last_invitation;
         let Some(offer) = Assembly::extend(self.room.federation.sharing.incoming.take(), id, part)? else {
-            return Ok(false);
+            return Ok(());
         };
-        if !is_last {
+        if !part.is_last {
             self.room.federation.sharing.incoming = Some(offer);
-            return Ok(false);
+            return Ok(());
         }
-        self.change_source(|source| {
-            source.session = Some(session);
+        if !is_new_relay && version_of(id).is_some_and(|version| part.header.may_predate(version, source.version())) {
+            self.object(peer, is_same_room.then_some(&offer.entries));
+            return Ok(());
+        }
+        // The members of a new room at the source's address must not inherit a private archive.
+        if !is_same_room && self.room.info.config().members_only {
+            self.detach(Detachment::Lost);
+            return Err(NAME_IN_USE);
+        }
+        if self.lifts_local_restriction(&source, &offer) {
+            return Err(RESTRICTED);
+        }
+        self.accept_offer(peer, id, part, &source, offer);
+        Ok(())
+    }
+
+    /// `old` is the source before this offer.
+    fn accept_offer(&mut self, peer: &BareJid, id: &str, part: &Part, old: &Source, offer: Assembly) {
+        let header = &part.header;
+        let is_new_session = old.session.is_some() && old.session != header.session;
+        if is_new_session && old.kind == CopyKind::Invited && !old.is_withdrawn {
+            self.leave_lost_relay(&old.room, peer);
+        }
+        self.store_source(|source| {
+            source.room = peer.clone();
+            if header.origin.is_some() || is_new_session {
+                source.origin.clone_from(&header.origin);
+            }
+            source.session = Some(header.session.clone().unwrap_or_default());
             source.offer = Some(id.to_owned());
             source.is_withdrawn = false;
-            source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(last_invitation, u64::max);
+            source.local_access = None;
+            source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });
-        self.apply_offer(peer, kind, &offer);
-        for invitation in offer.invitations.into_iter().filter(|invitation| invitation.serial > last_invitation) {
+        self.room.federation.sharing.has_heard_source = true;
+        self.send_signal(peer, Some(id), signal::accepted());
+        self.apply_offer(peer, old.kind, &offer);
+        if old.is_withdrawn {
+            self.remove_entries(|row| !row.managed && row.value >= Affiliation::Member);
+        }
+        self.set_detachment(part.is_detached.then_some(Detachment::Upstream));
+        self.apply_policy();
+        for invitation in offer.invitations.into_iter().filter(|invitation| invitation.serial > old.last_invitation) {
             self.pass_on_invitation(peer, invitation);
         }
-        if matches!(self.room.federation.peering_state(peer), Some(PeeringState::Rejected | PeeringState::Idle)) {
+        let state = self.room.federation.peering_state(peer);
+        if matches!(state, Some(PeeringState::Rejected | PeeringState::Idle | PeeringState::Down)) {
             self.drive_peering(peer, Event::RejoinRequested);
         }
-        Ok(true)
+    }
+
+    /// Deletes the peering with a relay that `new` replaces, so that the next join states which messages the copy has.
+    fn leave_lost_relay(&mut self, old: &BareJid, new: &BareJid) {
+        self.close_peering(old);
+        self.close_peering(new);
+        if old == new {
+            // The relay may have confirmed the latest messages without passing them on.
+            let history = self.room.log.position_before_history(&self.room.info, self.now);
+            self.store_source(|source| source.confirmed_through = source.confirmed_through.min(Some(history)));
+        }
+    }
+
+    /// Reports that the copy has a newer version. Only the same room learns how that differs from the entries `offered`.
+    pub(super) fn object(&mut self, peer: &BareJid, offered: Option<&BTreeMap<BareJid, Affiliation>>) {
+        let Some(source) = &self.room.info.shares().source else { return };
+        let id = id_of(source.version());
+        let objection = offered.map_or_else(Objection::default, |offered| self.objection_to(offered));
+        self.send_signal(peer, Some(&id), objection.to_element());
     }
 
     fn apply_offer(&mut self, source: &BareJid, kind: CopyKind, offer: &Assembly) {
@@ -182,6 +241,7 @@ impl Federation<'_> {
         config.history.max_age = config.history.max_age.into_iter().chain(config.retention.max_age).min();
         if let Some(creation) = &mut config.owners.user_created {
             creation.archive_disabled_by_service = site.archive_disabled && !config.archive_disabled;
+            creation.detached = self.room.info.creation().is_some_and(|old| old.detached);
         }
         config.archive_disabled |= site.archive_disabled;
         // Add members before the room closes and remove them after it opens, so that no occupant is removed needlessly.
@@ -199,90 +259,41 @@ impl Federation<'_> {
         self.remove_offered_entries(|user, _| !offer.entries.contains_key(user));
     }
 
-    fn remove_offered_entries(&mut self, is_removed: impl Fn(&BareJid, Affiliation) -> bool) {
-        let offered = self.room.affiliations.iter().filter(|row| row.managed && !row.is_from_group());
+    /// The entries of the affiliation list that come from the source.
+    pub(super) fn offered_entries(&self) -> impl Iterator<Item = &AffiliationRow> {
+        self.room.affiliations.iter().filter(|row| is_offered(row))
+    }
+
+    pub(super) fn remove_offered_entries(&mut self, is_removed: impl Fn(&BareJid, Affiliation) -> bool) {
+        self.remove_entries(|row| is_offered(row) && is_removed(&row.jid, row.value));
+    }
+
+    fn remove_entries(&mut self, is_removed: impl Fn(&AffiliationRow) -> bool) {
         let removed: Vec<_> =
-            offered.filter(|row| is_removed(&row.jid, row.value)).map(|row| row.jid.clone()).collect();
+            self.room.affiliations.iter().filter(|row| is_removed(row)).map(|row| row.jid.clone()).collect();
         for user in removed {
             affiliation::set(self.room, &user, Affiliation::None, None, None, false);
         }
     }
 
+    /// The id of the offer or withdrawal from `peer` that is in effect.
+    fn stored_offer(&self, peer: &BareJid) -> Option<&str> {
+        let source = self.room.info.shares().active_source().filter(|source| source.room == *peer)?;
+        source.offer.as_deref().filter(|_| source.detachment != Some(Detachment::Lost))
+    }
+
     /// Tells `peer` which of its offers this room has.
     pub(super) fn report_stored_offer(&mut self, peer: &BareJid) {
-        let source = self.room.info.shares().active_source().filter(|source| source.room == *peer);
-        let id = source.and_then(|source| source.offer.clone());
-        self.send_signal(peer, id.as_deref(), signal("accepted"));
+        let id = self.stored_offer(peer).map(str::to_owned);
+        self.send_signal(peer, id.as_deref(), signal::accepted());
     }
 
-    pub(super) fn handle_withdrawal(&mut self, peer: &BareJid, stanza: &Stanza, withdrawal: &ChildRef<'_>) {
-        self.send_signal(peer, stanza.head.id.as_deref(), signal("accepted"));
-        if self.room.info.shares().source() != Some(peer) {
-            return;
-        }
-        if withdrawal.attr("members-only").is_some() {
-            self.remove_offered_entries(|_, value| value == Affiliation::Member);
-            let closed = RoomConfig { members_only: true, ..self.room.info.config().clone() };
-            config::change(self.room, closed);
-        }
-        self.end_copy(peer);
+    /// The element with which a join tells the source which offer this room has. A restore may have changed that.
+    pub(in crate::federation) fn stored_offer_element(&self, peer: &BareJid) -> Option<El> {
+        Some(element("copy").attr("offer", self.stored_offer(peer)?))
     }
+}
 
-    /// Ends the copy if the error says that its source no longer exists. A room that exists sends `<reject/>` instead.
-    pub(super) fn handle_error_from_source(&mut self, peer: &BareJid, stanza: &Stanza) -> bool {
-        let means_absence = |condition: &Condition| match condition {
-            Condition::NotAllowed => self.room.federation.peering_state(peer) == Some(PeeringState::Joining),
-            Condition::ItemNotFound => stanza.head.id.as_deref() == Some(CHECK_ID),
-            _ => false,
-        };
-        let is_gone = self.room.info.shares().source() == Some(peer)
-            && !stanza.content.has("fmuc", ns::FMUC)
-            && StanzaError::read(&stanza.content)
-                .is_some_and(|error| is_final(&error, peer) && means_absence(&error.condition));
-        if is_gone {
-            self.end_copy(peer);
-        }
-        is_gone
-    }
-
-    /// Deletes a withdrawn copy of a user's room, once the sites beyond this one have confirmed their own withdrawals.
-    pub(crate) fn destroy_ended_copy(&mut self) -> bool {
-        let shares = self.room.info.shares();
-        let is_due = shares.is_invited_copy() && !self.room.federation.sharing.keeps_loaded(shares);
-        if is_due && !self.room.lifecycle.is_closed() {
-            destroy::destroy_room(self.room, Some("the room is no longer shared with this site"), None, None);
-        }
-        is_due
-    }
-
-    /// Asks whether a user's room has survived an outage of `domain`. A destroyed room cannot repeat its withdrawal, and
-    /// on a relaying site no user would notice.
-    pub(in crate::federation) fn check_source_at(&mut self, domain: &str) {
-        let shares = self.room.info.shares();
-        if shares.is_invited_copy()
-            && let Some(source) = shares.source().filter(|source| source.domain().as_str() == domain).cloned()
-            && self.room.federation.is_up(&source)
-        {
-            self.send_signal(&source, Some(CHECK_ID), signal("check"));
-        }
-    }
-
-    fn end_copy(&mut self, source: &BareJid) {
-        let local = RoomConfig { federation: None, ..self.room.info.config().clone() };
-        config::change(self.room, local);
-        self.close_peering(source);
-        self.change_source(|source| source.is_withdrawn = true);
-        if self.room.info.shares().is_invited_copy() {
-            if !self.destroy_ended_copy() {
-                self.remove_offered_entries(|_, _| true);
-                self.change_shares(|shares| shares.invited.clear());
-            }
-            return;
-        }
-        let text = format!(
-            "{} no longer shares this room. Its earlier messages remain here, and new ones do not reach that site.",
-            source.domain()
-        );
-        notice::post(self.room, NoticeKind::Closed, source, &text);
-    }
+fn is_offered(row: &AffiliationRow) -> bool {
+    row.managed && !row.is_from_group()
 }

@@ -6,13 +6,13 @@ use std::collections::BTreeSet;
 use jid::{BareJid, Jid};
 use warren_model::peer::route_to;
 use warren_model::{Affiliation, PeerConfig, Vouch};
-use warren_xmpp::{ChildRef, Content, El};
+use warren_xmpp::{Content, El};
 
-use super::terms::{self, Invitation, MAX_INVITATIONS};
-use super::{CopyKind, MAX_REASON_CHARS, copy, signal, truncate};
+use super::signal::element;
+use super::terms::{Invitation, MAX_INVITATIONS};
+use super::{CopyKind, MAX_REASON_CHARS, copy, truncate};
 use crate::feature::{affiliation, config, invite};
 use crate::federation::Federation;
-use crate::federation::records::Record;
 use crate::io::Site;
 use crate::notice::{self, NoticeKind};
 
@@ -104,9 +104,11 @@ impl Federation<'_> {
         }
         let offer = self.room.federation.sharing.offers.entry(copy.clone()).or_default();
         // The clock keeps the serial numbers rising after the store has been restored from a backup.
-        offer.invite(Invitation { serial: self.now.wall.0, from, to, reason: truncate(reason, MAX_REASON_CHARS) });
-        offer.retry.start(self.now.mono);
-        offer.save(copy, &mut self.room.outbox);
+        offer.invite(
+            Invitation { serial: self.now.wall.0, from, to, reason: truncate(reason, MAX_REASON_CHARS) },
+            self.now,
+        );
+        offer.store(copy, &mut self.room.outbox);
         self.room.federation.sharing.invalidate();
     }
 
@@ -164,39 +166,54 @@ impl Federation<'_> {
         let timers = self.policy().peer_timers(&source.room);
         if self.room.federation.sharing.reports.poll(timers, self.now.mono) {
             for (invitee, reason) in &source.undelivered {
-                self.send_signal(&source.room, None, signal("undelivered").attr("jid", invitee.as_str()).text(reason));
+                self.send_signal(&source.room, None, element("undelivered").attr("jid", invitee.as_str()).text(reason));
             }
         }
     }
 
-    pub(super) fn handle_undelivered(&mut self, copy: &BareJid, report: &ChildRef<'_>) {
-        let Some(invitee) = terms::address(report, "jid") else { return };
-        if self.room.federation.sharing.offers.get_mut(copy).is_some_and(|offer| offer.take_invitee(&invitee)) {
-            self.room.federation.sharing.offers[copy].save(copy, &mut self.room.outbox);
-            self.fail_invitation(&invitee, truncate(&report.text(), MAX_REASON_CHARS));
-        }
-        self.send_signal(copy, None, signal("noted").attr("jid", invitee.as_str()));
-    }
-
-    pub(super) fn handle_noted(&mut self, peer: &BareJid, noted: &ChildRef<'_>) {
-        if self.room.info.shares().source() == Some(peer)
-            && let Some(invitee) = terms::address(noted, "jid")
+    pub(super) fn handle_undelivered(&mut self, copy: &BareJid, invitee: &BareJid, reason: &str) {
+        if let Some(offer) = self.room.federation.sharing.offers.get_mut(copy)
+            && offer.take_invitee(invitee)
         {
-            self.change_source(|source| drop(source.undelivered.remove(&invitee)));
+            offer.store(copy, &mut self.room.outbox);
+            self.fail_invitation(invitee, reason.to_owned());
+        }
+        self.send_signal(copy, None, element("noted").attr("jid", invitee.as_str()));
+    }
+
+    pub(super) fn handle_noted(&mut self, peer: &BareJid, invitee: &BareJid) {
+        if self.room.info.shares().source() == Some(peer) {
+            self.change_source(|source| drop(source.undelivered.remove(invitee)));
         }
     }
 
-    /// Stops sharing the room with the sites that lead to no member, and with all sites once it has a password.
-    pub(super) fn end_unused_shares(&mut self) {
+    /// Shares a room that an invitation has shared with exactly the sites that lead to its members. A site on the route
+    /// thus needs no invitation after it has lost its store or was paired again. A password ends the sharing.
+    pub(super) fn update_routes(&mut self) {
         let info = &self.room.info;
-        if info.shares().invited.is_empty() {
+        let shares = info.shares();
+        if !shares.is_invited_copy() && !shares.follows_members && shares.invited.is_empty() {
             return;
         }
         let is_shareable = info.config().password.is_none();
-        let members = self.room.affiliations.iter().filter(|row| row.value >= Affiliation::Member);
-        let used: BTreeSet<_> =
-            members.filter_map(|row| Some(next_site(info.site(), &row.jid)?.domain.clone())).collect();
-        self.change_shares(|shares| shares.invited.retain(|domain| is_shareable && used.contains(domain)));
+        let members = self.room.affiliations.iter().filter(|row| is_shareable && row.value >= Affiliation::Member);
+        let remote: Vec<_> =
+            members.filter(|row| !info.site().home_domains.contains(row.jid.domain().as_str())).collect();
+        let routes: BTreeSet<_> =
+            remote.iter().filter_map(|row| Some(&next_site(info.site(), &row.jid)?.domain)).collect();
+        let is_usable = |peer: &&PeerConfig| {
+            let is_source = shares.source().is_some_and(|source| *source.domain().as_str() == *peer.domain);
+            let may_start =
+                || self.copy_for_invitation(peer).is_ok_and(|it| copy::kind_at(&it, info.site()) == CopyKind::Invited);
+            !is_source && (shares.invited.contains(&peer.domain) || may_start())
+        };
+        let peers = routes.into_iter().filter_map(|domain| info.site().peers.get(domain));
+        let invited = peers.filter(is_usable).map(|peer| peer.domain.clone()).collect();
+        let follows_members = !remote.is_empty();
+        self.change_shares(|shares| {
+            shares.invited = invited;
+            shares.follows_members = follows_members;
+        });
     }
 
     /// Deletes the waiting invitations from and to an erased user.
@@ -205,7 +222,7 @@ impl Federation<'_> {
             let before = offer.invitations.len();
             offer.invitations.retain(|invitation| invitation.from != *user && invitation.to != *user);
             if offer.invitations.len() < before {
-                offer.save(copy, &mut self.room.outbox);
+                offer.store(copy, &mut self.room.outbox);
             }
         }
         self.change_source(|source| drop(source.undelivered.remove(user)));

@@ -1,5 +1,5 @@
-//! The offering side. A room derives what each site should have from its own state, and repeats that until the site has
-//! confirmed its digest.
+//! The offering side. A room derives what each site should have from its own state, and publishes that as versioned
+//! state.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -8,30 +8,53 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use warren_model::conversation::is_conversation;
-use warren_model::{Affiliation, AffiliationRow};
+use warren_model::{Affiliation, AffiliationRow, Now, RoomConfig};
+use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, El, ErrorType, Stanza, StanzaError};
 
+use super::access::{Access, key_of};
 use super::invitations::next_site;
+use super::restore::Decisions;
+use super::signal::{Header, Withdrawal, element, id_of, version_of};
 use super::terms::{self, Invitation};
-use super::{CopyKind, MAX_REASON_CHARS, Retry, copy, signal, truncate};
+use super::{CopyKind, MAX_REASON_CHARS, Source, copy, presence, truncate};
 use crate::federation::records::Record;
-use crate::federation::{Federation, JoinRefusal, PeeringEvent};
+use crate::federation::versioned::{Published, Report, Version};
+use crate::federation::{Federation, JoinRefusal, PeeringEvent, wire};
 use crate::io::Effect;
+use crate::state::Outbox;
 
-/// What a room offers to one site.
+/// What a room offers to one site. A confirmed withdrawal is kept, because the site may be restored from a backup.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "nodes of release 0.2.0 read the serialised form")]
 pub(super) struct Offer {
+    /// The value is [`Self::digest`] and [`Self::last_invitation`].
+    pub state: Published<(Box<str>, u64)>,
     /// A digest of the terms, without the invitations.
-    version: Box<str>,
+    #[serde(rename = "version")]
+    digest: Box<str>,
+    /// Mirrors `state` for nodes of release 0.2.0.
     is_confirmed: bool,
     is_withdrawn: bool,
+    /// Nobody has decided to end the copy, so a withdrawal only detaches it.
+    pub keeps_copy: bool,
+    /// The copy stays members-only although the room is open, because a restore has lost that setting.
+    pub is_members_only: bool,
+    /// The latest version that has taken access from somebody.
+    narrowed_at: Version,
+    pub decisions: Decisions,
     /// The invitations that the site has not confirmed.
     pub invitations: Vec<Invitation>,
     last_invitation: u64,
     /// Hashes of the latest invitees, oldest first. The record thus keeps no address of an erased user.
     invitees: VecDeque<Box<str>>,
+    /// The entries of the current version. `None` until the room has derived them after loading.
     #[serde(skip)]
-    pub retry: Retry,
+    access: Option<Access>,
+    /// The copy ignores outdated offers, so one may pass an earlier one on the link.
+    #[serde(skip)]
+    may_overtake: bool,
 }
 
 impl Record for Offer {
@@ -39,12 +62,56 @@ impl Record for Offer {
 }
 
 impl Offer {
-    /// The id of the offer's stanzas, which the response repeats.
-    fn id(&self) -> String {
-        match self.last_invitation {
-            0 => self.version.to_string(),
-            serial => format!("{}-{serial}", self.version),
+    pub(super) fn store(&mut self, copy: &BareJid, outbox: &mut Outbox) {
+        self.is_confirmed = self.state.is_acknowledged();
+        self.save(copy, outbox);
+    }
+
+    /// Whether the site has confirmed a withdrawal.
+    pub(super) fn has_ended(&self) -> bool {
+        self.is_withdrawn && self.state.is_acknowledged()
+    }
+
+    fn is_accepted(&self) -> bool {
+        !self.is_withdrawn && self.state.is_acknowledged()
+    }
+
+    /// The version that the copy must apply before any further message, unless it has confirmed that one.
+    pub(super) fn unconfirmed_narrowing(&self) -> Option<Version> {
+        (self.state.acknowledged() < self.narrowed_at).then_some(self.narrowed_at)
+    }
+
+    /// Gives changed terms a new version. Returns whether the record has changed.
+    fn update(&mut self, digest: Box<str>, is_withdrawn: bool, access: Access, now: Now) -> bool {
+        let version = self.state.version().next(now.wall);
+        let is_first = self.state.version() == Version::NONE;
+        // The entries may have changed in any way if the site's configuration did while the room was not loaded.
+        let is_unexplained = is_first || self.access.is_none() && self.digest != digest;
+        if is_unexplained {
+            self.decisions.settle(version);
         }
+        let previous = self.access.take().or_else(|| is_unexplained.then(Access::default));
+        let mut narrows = is_withdrawn || is_unexplained;
+        let mut has_changed = false;
+        for (key, old, new) in previous.iter().flat_map(|previous| previous.changes(&access)) {
+            narrows |= new < old;
+            if old == Affiliation::Member || new != Affiliation::Outcast {
+                self.decisions.record(key, version);
+                has_changed = true;
+            }
+        }
+        self.access = Some(access);
+        if self.state.set((digest.clone(), self.last_invitation), now) {
+            self.decisions.on_issued(version);
+            self.digest = digest;
+            self.is_withdrawn = is_withdrawn;
+            if narrows {
+                self.narrowed_at = version;
+            }
+            has_changed = true;
+        }
+        self.state.resume(now);
+        has_changed
     }
 
     /// Forgets that `user` was invited. Returns false if there is no such invitation, so a site can fail only those that
@@ -55,7 +122,8 @@ impl Offer {
     }
 
     /// Queues an invitation. It replaces an earlier one for the same user.
-    pub(super) fn invite(&mut self, invitation: Invitation) {
+    pub(super) fn invite(&mut self, invitation: Invitation, now: Now) {
+        self.decisions.record(key_of(&invitation.to), self.state.version().next(now.wall));
         self.last_invitation = invitation.serial.max(self.last_invitation + 1);
         if !self.take_invitee(&invitation.to) && self.invitees.len() == terms::MAX_INVITATIONS {
             self.invitees.pop_front();
@@ -63,18 +131,32 @@ impl Offer {
         self.invitees.push_back(invitee_hash(&invitation.to));
         self.invitations.retain(|earlier| earlier.to != invitation.to);
         self.invitations.push(Invitation { serial: self.last_invitation, ..invitation });
-        self.is_confirmed = false;
     }
 }
 
 /// What a site should have.
-enum Terms {
-    /// A copy with these settings, bans and members.
-    Offered(Vec<El>),
-    /// No copy. The element says so.
-    Withdrawn(El),
-    /// An administrator has paused the sharing. The site keeps what it has.
-    Paused,
+struct Terms<'a> {
+    /// The bans, and the members who are reached through the site.
+    entries: Vec<&'a AffiliationRow>,
+    is_members_only: bool,
+    withdrawal: Option<Withdrawal>,
+}
+
+impl Terms<'_> {
+    fn items(&self, config: &RoomConfig) -> Vec<El> {
+        let settings = terms::settings_element(config, self.is_members_only);
+        let entries = self.entries.iter().map(|row| terms::entry_element(&row.jid, row.value));
+        std::iter::once(settings).chain(entries).collect()
+    }
+}
+
+/// The result of comparing the room's state with one offer.
+struct Update {
+    digest: Box<str>,
+    access: Access,
+    is_withdrawn: bool,
+    /// The site no longer leads to somebody who is still a member.
+    has_lost_route: bool,
 }
 
 impl Federation<'_> {
@@ -100,160 +182,197 @@ impl Federation<'_> {
             && !info.is_replica()
     }
 
-    fn terms_for(&self, copy: &BareJid, entries: &[&AffiliationRow]) -> Terms {
+    /// Returns `None` if an administrator has paused the sharing. The site then keeps what it has.
+    fn terms_for<'a>(&self, copy: &BareJid, entries: &[&'a AffiliationRow]) -> Option<Terms<'a>> {
         let info = &self.room.info;
         let site = info.site();
-        let Some(peer) = site.peers.get(copy.domain().as_str()).filter(|peer| !peer.suspended) else {
-            return Terms::Paused;
-        };
+        let peer = site.peers.get(copy.domain().as_str()).filter(|peer| !peer.suspended)?;
         let is_invited = copy::kind_at(copy, site) == CopyKind::Invited;
-        let is_shared =
-            if is_invited { info.shares().invited.contains(&peer.domain) } else { self.is_offered_as(copy) };
-        if !is_shared || info.config().password.is_some() {
-            return Terms::Withdrawn(signal("withdraw"));
-        }
-        if is_invited && !peer.shares_user_rooms {
-            return Terms::Paused;
+        let is_shared = info.config().password.is_none()
+            && if is_invited { info.shares().invited.contains(&peer.domain) } else { self.is_offered_as(copy) };
+        if is_shared && is_invited && !peer.shares_user_rooms {
+            return None;
         }
         let belongs = |user: &BareJid| {
             peer.vouch.covers(user.domain().as_str())
                 && (!is_invited || next_site(site, user).is_some_and(|next| next.domain == peer.domain))
         };
         let entries: Vec<_> =
-            entries.iter().filter(|row| row.value == Affiliation::Outcast || belongs(&row.jid)).collect();
-        if info.config().members_only && entries.iter().all(|row| row.value == Affiliation::Outcast) {
-            return Terms::Withdrawn(signal("withdraw").attr("members-only", "true"));
-        }
-        let entries = entries.iter().map(|row| terms::entry_element(&row.jid, row.value));
-        Terms::Offered(std::iter::once(terms::settings_element(info.config())).chain(entries).collect())
+            entries.iter().copied().filter(|row| row.value == Affiliation::Outcast || belongs(&row.jid)).collect();
+        let is_members_only = info.config().members_only
+            || self.room.federation.sharing.offers.get(copy).is_some_and(|offer| offer.is_members_only);
+        let withdrawal = if is_shared {
+            let has_member = entries.iter().any(|row| row.value != Affiliation::Outcast);
+            (is_members_only && !has_member).then_some(Withdrawal::NoMember)
+        } else {
+            Some(Withdrawal::Unshared)
+        };
+        Some(Terms { entries, is_members_only, withdrawal })
     }
 
-    /// Schedules each offer that has changed or is unconfirmed. Only a timer sends it, so a room that has just been
+    /// Schedules each offer that has changed or is unconfirmed. It is not sent at once, so a room that has just been
     /// loaded first applies its newest declaration.
     pub(super) fn update_offers(&mut self) {
         let info = &self.room.info;
-        let subscribers = info.site().peers.values().filter(|peer| peer.offers_rooms);
-        let copies: BTreeSet<_> = subscribers
-            .filter_map(|peer| copy::address(info.jid(), CopyKind::Followed, &peer.domain, info.site()))
+        let site = info.site();
+        let subscribers = site.peers.values().filter(|peer| peer.offers_rooms);
+        let followed = subscribers.map(|peer| (CopyKind::Followed, &peer.domain));
+        let invited = info.shares().invited.iter().map(|domain| (CopyKind::Invited, domain));
+        let copies: BTreeSet<_> = followed
+            .chain(invited)
+            .filter_map(|(kind, domain)| copy::address(info.jid(), kind, domain, site))
             .chain(self.room.federation.sharing.offers.keys().cloned())
             .collect();
         if copies.is_empty() || is_conversation(info.jid()) {
             return;
         }
         let entries = self.shared_entries();
-        let version = |copy: &BareJid| match self.terms_for(copy, &entries) {
-            Terms::Offered(items) => Some((digest(&items), false)),
-            Terms::Withdrawn(element) => Some((digest(&[element]), true)),
-            Terms::Paused => None,
+        let updates: Vec<_> = copies.iter().map(|copy| self.derive_offer(copy, &entries)).collect();
+        for (copy, update) in copies.iter().zip(updates) {
+            if let Some(update) = update {
+                self.update_offer(copy, update);
+            } else if !self.room.info.site().peers.contains_key(copy.domain().as_str()) {
+                self.room.federation.sharing.offers.remove(copy);
+                Offer::delete(copy, &mut self.room.outbox);
+            }
+        }
+    }
+
+    /// Returns `None` if the sharing is paused, or if there is nothing to withdraw.
+    fn derive_offer(&self, copy: &BareJid, entries: &[&AffiliationRow]) -> Option<Update> {
+        let info = &self.room.info;
+        let terms = self.terms_for(copy, entries)?;
+        let access = Access::new(&terms.entries, terms.is_members_only);
+        let Some(withdrawal) = terms.withdrawal else {
+            let mut items = terms.items(info.config());
+            items.extend(info.shares().is_detached().then(|| element("detach")));
+            return Some(Update { digest: digest(&items), access, is_withdrawn: false, has_lost_route: false });
         };
-        let versions: Vec<_> = copies.iter().map(version).collect();
-        for (copy, version) in copies.iter().zip(versions) {
-            if !self.room.info.site().peers.contains_key(copy.domain().as_str()) {
-                self.delete_offer(copy);
-            }
-            let offers = &mut self.room.federation.sharing.offers;
-            let Some((version, is_withdrawn)) = version else { continue };
-            if is_withdrawn && !offers.contains_key(copy) {
-                continue;
-            }
-            let offer = offers.entry(copy.clone()).or_default();
-            if offer.version != version {
-                offer.version = version;
-                offer.is_withdrawn = is_withdrawn;
-                offer.is_confirmed = false;
-                offer.retry.stop();
-                offer.save(copy, &mut self.room.outbox);
-            }
-            if !offer.is_confirmed && offer.retry.deadline().is_none() {
-                offer.retry.start(self.now.mono);
-            }
+        let offer = self.room.federation.sharing.offers.get(copy)?;
+        // A change of the members is committed together with the offers, so it is never found only after loading.
+        let was_offered = |row: &&AffiliationRow| {
+            offer.access.as_ref().is_none_or(|access| access.get(key_of(&row.jid)) == Affiliation::Member)
+        };
+        let has_lost_route = !offer.is_withdrawn
+            && copy::kind_at(copy, info.site()) == CopyKind::Invited
+            && info.config().password.is_none()
+            && entries.iter().any(|row| row.value != Affiliation::Outcast && was_offered(row));
+        Some(Update { digest: digest(&[withdrawal.to_element()]), access, is_withdrawn: true, has_lost_route })
+    }
+
+    fn update_offer(&mut self, copy: &BareJid, update: Update) {
+        let Update { digest, access, is_withdrawn, has_lost_route } = update;
+        let offer = self.room.federation.sharing.offers.entry(copy.clone()).or_default();
+        let was_restricted = offer.is_members_only;
+        offer.is_members_only &= !self.room.info.config().members_only;
+        offer.keeps_copy = is_withdrawn && (offer.keeps_copy || has_lost_route);
+        if offer.update(digest, is_withdrawn, access, self.now) || offer.is_members_only != was_restricted {
+            offer.store(copy, &mut self.room.outbox);
         }
     }
 
-    fn delete_offer(&mut self, copy: &BareJid) {
-        self.room.federation.sharing.offers.remove(copy);
-        Offer::delete(copy, &mut self.room.outbox);
-    }
-
-    pub(in crate::federation) fn send_due_offers(&mut self) {
-        self.maintain_sharing();
-        let now = self.now.mono;
+    pub(super) fn send_due_offers(&mut self) {
         let offers = self.room.federation.sharing.offers.iter();
-        let due = offers.filter(|(_, offer)| offer.retry.deadline().is_some_and(|at| at <= now));
+        let due = offers.filter(|(_, offer)| offer.state.deadline().is_some_and(|at| at <= self.now.mono));
         for copy in due.map(|(copy, _)| copy.clone()).collect::<Vec<_>>() {
-            let terms = self.terms_for(&copy, &self.shared_entries());
             let timers = self.policy().peer_timers(&copy);
-            let Some(offer) = self.room.federation.sharing.offers.get_mut(&copy) else { continue };
-            offer.retry.poll(timers, now);
-            let parts = match terms {
-                Terms::Offered(items) => {
-                    let items = items.into_iter().chain(offer.invitations.iter().map(Invitation::to_element));
-                    terms::split(&self.room.info.instance().to_string(), items)
-                }
-                Terms::Withdrawn(element) => vec![element],
-                Terms::Paused => {
-                    offer.retry.stop();
-                    continue;
-                }
-            };
-            let id = offer.id();
-            for part in parts {
-                self.send_signal(&copy, Some(&id), part);
+            if self.room.federation.sharing.offers.get_mut(&copy).is_some_and(|it| it.state.poll(timers, self.now)) {
+                self.send_offer(&copy);
             }
         }
-        self.send_due_delivery_reports();
     }
 
-    /// Ends the backoff of everything that waits for the site `domain`, which has become reachable.
-    pub(in crate::federation) fn hurry_offers(&mut self, domain: &str) {
-        let sharing = &mut self.room.federation.sharing;
-        let offers = sharing.offers.iter_mut().filter(|(copy, _)| copy.domain().as_str() == domain);
-        for retry in offers.map(|(_, offer)| &mut offer.retry).chain([&mut sharing.reports]) {
-            if retry.deadline().is_some() {
-                retry.start(self.now.mono);
+    /// The attributes that identify this room.
+    fn header(&self) -> Header {
+        let origin = self.room.info.shares().source.as_ref().and_then(Source::original).cloned();
+        Header { session: Some(self.room.info.instance().to_string()), origin, unseen: None }
+    }
+
+    pub(super) fn send_offer(&mut self, copy: &BareJid) {
+        let Some(offer) = self.room.federation.sharing.offers.get(copy) else { return };
+        let Some(terms) = self.terms_for(copy, &self.shared_entries()) else {
+            return self.room.federation.sharing.offers.entry(copy.clone()).or_default().state.pause();
+        };
+        let version = offer.state.version();
+        let header = Header { unseen: offer.decisions.unseen(version), ..self.header() };
+        let mut class = PeerClass::Ordered;
+        let parts = match terms.withdrawal {
+            // The room has changed during the current input, and will publish a new version after it.
+            withdrawal if withdrawal.is_some() != offer.is_withdrawn => Vec::new(),
+            Some(_) if offer.keeps_copy => vec![header.add_to(Withdrawal::Detach.to_element())],
+            Some(withdrawal) => vec![header.add_to(withdrawal.to_element())],
+            None => {
+                // Urgent messages pass the backlog, and the copy would have to refuse them.
+                if offer.may_overtake && offer.unconfirmed_narrowing().is_some() {
+                    class = PeerClass::Control;
+                }
+                let detached = self.room.info.shares().is_detached().then_some("true");
+                let items = terms.items(self.room.info.config());
+                let items = items.into_iter().chain(offer.invitations.iter().map(Invitation::to_element));
+                terms::split(|| header.add_to(element("offer")).attr_opt("detached", detached), items)
             }
+        };
+        for part in parts {
+            let stanza =
+                presence(self.room.info.jid(), copy, Some(&id_of(version)), wire::control_element().child(part));
+            self.room.outbox.send_to_peer_as(copy, class, stanza);
         }
+    }
+
+    pub(super) fn hurry_offers(&mut self, domain: &str) {
+        let offers = self.room.federation.sharing.offers.iter_mut();
+        for (_, offer) in offers.filter(|(copy, _)| copy.domain().as_str() == domain) {
+            offer.state.hurry(self.now);
+        }
+    }
+
+    fn accepted_copies_at(&self, domain: &str) -> Vec<BareJid> {
+        let offers = self.room.federation.sharing.offers.iter();
+        let accepted = offers.filter(|(copy, offer)| offer.is_accepted() && copy.domain().as_str() == domain);
+        accepted.map(|(copy, _)| copy.clone()).collect()
     }
 
     /// Handles the start of the site `domain`, which may have lost its copy or restored an older one.
     pub(super) fn check_copies_at(&mut self, domain: &str) {
         self.hurry_offers(domain);
-        let offers = self.room.federation.sharing.offers.iter();
-        let confirmed = offers.filter(|(copy, offer)| offer.is_confirmed && copy.domain().as_str() == domain);
-        for copy in confirmed.map(|(copy, _)| copy.clone()).collect::<Vec<_>>() {
-            self.send_signal(&copy, None, signal("check"));
+        for copy in self.accepted_copies_at(domain) {
+            self.send_signal(&copy, None, element("check"));
         }
     }
 
-    /// Sends a confirmed offer again, because the site no longer has it.
-    pub(super) fn repeat_offer(&mut self, copy: &BareJid) {
-        if let Some(offer) = self.room.federation.sharing.offers.get_mut(copy).filter(|offer| offer.is_confirmed) {
-            offer.is_confirmed = false;
-            offer.retry.start(self.now.mono);
-            offer.save(copy, &mut self.room.outbox);
-        }
-    }
-
-    pub(super) fn handle_acceptance(&mut self, copy: &BareJid, id: Option<&str>) {
-        let Some(offer) = self.room.federation.sharing.offers.get_mut(copy) else {
-            // A delayed offer or a restored backup has revived the copy. The response to this withdrawal has no id,
-            // which ends the exchange.
-            if id.is_some()
-                && let Terms::Withdrawn(withdrawal) = self.terms_for(copy, &self.shared_entries())
-            {
-                self.send_signal(copy, None, withdrawal);
+    /// Asks whether the copy of a quiet user's room has survived an outage of `domain`. The sites beyond a relay that has
+    /// lost its copy cannot reach this room.
+    pub(super) fn check_invited_copy_at(&mut self, domain: &str) {
+        for copy in self.accepted_copies_at(domain) {
+            if copy::kind_at(&copy, self.room.info.site()) == CopyKind::Invited && self.room.federation.is_up(&copy) {
+                self.send_signal(&copy, None, element("check"));
             }
+        }
+    }
+
+    pub(super) fn handle_versioned_copy(&mut self, copy: &BareJid) {
+        if let Some(offer) = self.room.federation.sharing.offers.get_mut(copy) {
+            offer.may_overtake = true;
+        }
+    }
+
+    /// Handles the copy's statement of the version that it has. A copy that is ahead objects to the repeated offer.
+    pub(super) fn handle_report(&mut self, copy: &BareJid, stored: Version) {
+        let Some(offer) = self.room.federation.sharing.offers.get_mut(copy) else { return };
+        if stored == offer.state.acknowledged() {
             return;
-        };
-        if id != Some(&offer.id()) {
-            self.repeat_offer(copy);
-        } else if offer.is_withdrawn {
-            self.delete_offer(copy);
-        } else if !offer.is_confirmed {
-            offer.is_confirmed = true;
+        }
+        if offer.state.on_report(stored, self.now) == Report::Current {
             offer.invitations.clear();
-            offer.retry.stop();
-            offer.save(copy, &mut self.room.outbox);
+            offer.decisions.settle(stored);
+        }
+        offer.store(copy, &mut self.room.outbox);
+    }
+
+    /// Repeats an offer, because the site has no copy or has stopped joining.
+    pub(super) fn handle_missing_copy(&mut self, copy: &BareJid) {
+        if self.room.federation.sharing.offers.get(copy).is_some_and(|offer| !offer.is_withdrawn) {
+            self.handle_report(copy, Version::NONE);
         }
     }
 
@@ -263,19 +382,20 @@ impl Federation<'_> {
         let Some(error) = StanzaError::read(&stanza.content).filter(|error| is_final(error, copy)) else {
             return false;
         };
-        if stanza.head.id.as_deref() != Some(&offer.id()) {
+        let version = offer.state.version();
+        if stanza.head.id.as_deref().and_then(version_of) != Some(version) {
             if error.condition == Condition::ItemNotFound {
-                self.repeat_offer(copy);
+                self.handle_missing_copy(copy);
             }
             return false;
         }
         if offer.is_withdrawn {
-            self.delete_offer(copy);
+            self.handle_report(copy, version);
             return true;
         }
         let invitations = std::mem::take(&mut offer.invitations);
         if !invitations.is_empty() {
-            offer.save(copy, &mut self.room.outbox);
+            offer.store(copy, &mut self.room.outbox);
         }
         let reason = match error.text {
             Some(text) if error.condition == Condition::NotAcceptable => truncate(&text, MAX_REASON_CHARS),
@@ -284,18 +404,26 @@ impl Federation<'_> {
         for invitation in invitations {
             self.fail_invitation(&invitation.to, format!("{} refused the room: {reason}", copy.domain()));
         }
-        if copy::kind_at(copy, self.room.info.site()) == CopyKind::Followed {
+        if self.room.info.shares().is_detached() {
+            // The site keeps no detached copy. The offer gets a new version when the original room returns.
+            self.handle_report(copy, version);
+        } else if copy::kind_at(copy, self.room.info.site()) == CopyKind::Followed {
             let refusal = JoinRefusal::OfferRefusedByPeer(reason.into());
             self.room.outbox.push(Effect::Peering(copy.clone(), PeeringEvent::JoinRefused(refusal)));
         }
         true
     }
 
-    /// Tells the copies that this room ends. One that misses this learns it from the response to its next join.
+    /// Tells the copies that this room ends. One that misses this learns it from the room's tombstone.
     pub(in crate::federation) fn withdraw_all_offers(&mut self) {
-        for copy in std::mem::take(&mut self.room.federation.sharing.offers).into_keys() {
-            if self.policy().is_allowed_peer(&copy) {
-                self.send_signal(&copy, None, signal("withdraw"));
+        let header = self.header();
+        // The end of a relay is no decision about the room.
+        let is_relay = self.room.info.shares().is_invited_copy() && self.room.info.shares().source().is_some();
+        let withdrawal = if is_relay { Withdrawal::Detach } else { Withdrawal::Destroyed };
+        for (copy, offer) in std::mem::take(&mut self.room.federation.sharing.offers) {
+            if !offer.has_ended() && self.policy().is_allowed_peer(&copy) {
+                let id = id_of(offer.state.version().next(self.now.wall));
+                self.send_signal(&copy, Some(&id), header.add_to(withdrawal.to_element()));
             }
         }
     }

@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, Anonymity, History, PrivateMessages, Role, RoomConfig, UrgentPolicy, UrgentSenders};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
-use super::{MAX_REASON_CHARS, signal, truncate};
+use super::signal::Part;
+use super::{MAX_REASON_CHARS, truncate};
 use crate::feature::affiliation::MAX_AFFILIATION_BYTES;
 use crate::state::entry_bytes;
 
 /// The size at which an offer continues in another stanza. Every server accepts 10,000 bytes (RFC 6120 13.12).
-const MAX_PART_BYTES: usize = 8000;
+pub(super) const MAX_PART_BYTES: usize = 8000;
 const MAX_TITLE_CHARS: usize = 256;
 const MAX_DESCRIPTION_CHARS: usize = 1024;
 const MAX_LANGUAGE_CHARS: usize = 35;
@@ -61,7 +62,7 @@ pub(super) fn entry_element(user: &BareJid, affiliation: Affiliation) -> El {
     El::new(if affiliation == Affiliation::Outcast { "outcast" } else { "member" }).attr("jid", user.as_str())
 }
 
-pub(super) fn settings_element(config: &RoomConfig) -> El {
+pub(super) fn settings_element(config: &RoomConfig, is_members_only: bool) -> El {
     let flag = |is_set: bool| is_set.then_some("true");
     let text = |text: &str, max_chars| (!text.is_empty()).then(|| truncate(text, max_chars));
     let history = config.history.max_messages;
@@ -72,7 +73,7 @@ pub(super) fn settings_element(config: &RoomConfig) -> El {
     El::new("settings")
         .attr_opt("title", text(&config.title, MAX_TITLE_CHARS))
         .attr_opt("lang", text(&config.owners.language, MAX_LANGUAGE_CHARS))
-        .attr_opt("members-only", flag(config.members_only))
+        .attr_opt("members-only", flag(is_members_only))
         .attr_opt("moderated", flag(config.moderated))
         .attr_opt("hidden", flag(config.owners.hidden))
         .attr_opt("non-anonymous", flag(config.anonymity == Anonymity::NonAnonymous))
@@ -120,8 +121,8 @@ fn apply_settings(settings: &ChildRef<'_>, config: &mut RoomConfig) {
     config.owners.member_list = roles("member-list");
 }
 
-/// Distributes the items of an offer over `<offer/>` elements.
-pub(super) fn split(session: &str, items: impl Iterator<Item = El>) -> Vec<El> {
+/// Distributes the items of an offer over copies of the empty element `offer`.
+pub(super) fn split(offer: impl Fn() -> El, items: impl Iterator<Item = El>) -> Vec<El> {
     let mut parts: Vec<Vec<u8>> = Vec::new();
     for item in items.map(|item| item.to_bytes()) {
         match parts.last_mut() {
@@ -130,7 +131,7 @@ pub(super) fn split(session: &str, items: impl Iterator<Item = El>) -> Vec<El> {
         }
     }
     let element = |(index, part): (usize, &Vec<u8>)| {
-        let offer = signal("offer").attr("session", session).attr_opt("part", (index > 0).then(|| index.to_string()));
+        let offer = offer().attr_opt("part", (index > 0).then(|| index.to_string()));
         offer.attr_opt("more", (index + 1 < parts.len()).then_some("true")).raw(part)
     };
     parts.iter().enumerate().map(element).collect()
@@ -149,14 +150,14 @@ pub(super) struct Assembly {
 
 impl Assembly {
     /// Adds a part to `previous`, or starts anew. Returns `None` if an earlier part was lost.
-    pub(super) fn extend(previous: Option<Self>, id: &str, part: &ChildRef<'_>) -> Result<Option<Self>, &'static str> {
+    pub(super) fn extend(previous: Option<Self>, id: &str, part: &Part) -> Result<Option<Self>, &'static str> {
         const MALFORMED: &str = "the offer is malformed";
-        let items = part.children();
-        let mut assembly = match (part.attr("part"), previous) {
-            (None, _) if !items.has("settings", ns::WARREN_FMUC) => return Err(MALFORMED),
-            (None, _) => Self { id: id.into(), first_part: items.clone(), ..Self::default() },
-            (Some(index), Some(previous)) if *previous.id == *id && index.parse() == Ok(previous.parts) => previous,
-            (Some(_), _) => return Ok(None),
+        let items = &part.items;
+        let mut assembly = match (part.index, previous) {
+            (0, _) if !items.has("settings", ns::WARREN_FMUC) => return Err(MALFORMED),
+            (0, _) => Self { id: id.into(), first_part: items.clone(), ..Self::default() },
+            (index, Some(previous)) if *previous.id == *id && index == previous.parts => previous,
+            _ => return Ok(None),
         };
         assembly.parts += 1;
         for item in items.iter() {
@@ -174,6 +175,10 @@ impl Assembly {
             return Err("the room has too many members, bans or invitations");
         }
         Ok(Some(assembly))
+    }
+
+    pub(super) fn is_members_only(&self) -> bool {
+        self.first_part.find("settings", ns::WARREN_FMUC).is_some_and(|it| it.attr("members-only").is_some())
     }
 
     pub(super) fn apply_settings(&self, config: &mut RoomConfig) {

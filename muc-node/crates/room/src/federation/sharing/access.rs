@@ -1,0 +1,84 @@
+//! Makes a copy apply a loss of access before it shows any later message.
+//!
+//! Until the copy has confirmed an offer that narrows access, each message for it names that offer and follows it on the
+//! link. If the offer is lost, the copy treats such a message as lost too, and the resync repeats both.
+
+use std::collections::BTreeMap;
+
+use jid::BareJid;
+use sha2::{Digest, Sha256};
+use warren_model::{Affiliation, AffiliationRow, PeeringState};
+use warren_xmpp::El;
+
+use super::signal::{element, id_of};
+use crate::federation::peering::Event;
+use crate::federation::versioned::Version;
+use crate::federation::{Federation, Loss};
+
+/// The hash of an entry's address. Records thus keep no address of an erased user.
+pub(super) type Key = u64;
+
+/// Stands for everybody without an entry. A members-only room bans this key.
+pub(super) const EVERYBODY: Key = 0;
+
+pub(super) fn key_of(user: &BareJid) -> Key {
+    Sha256::digest(user.as_str()).iter().take(8).fold(0, |key, byte| (key << 8) | Key::from(*byte))
+}
+
+/// The members and the bans that an offer contains.
+#[derive(Debug, Default)]
+pub(super) struct Access(BTreeMap<Key, Affiliation>);
+
+impl Access {
+    pub(super) fn new(entries: &[&AffiliationRow], is_members_only: bool) -> Self {
+        let entries = entries.iter().map(|row| (key_of(&row.jid), row.value.min(Affiliation::Member)));
+        Self(entries.chain(is_members_only.then_some((EVERYBODY, Affiliation::Outcast))).collect())
+    }
+
+    pub(super) fn get(&self, key: Key) -> Affiliation {
+        self.0.get(&key).copied().unwrap_or(Affiliation::None)
+    }
+
+    /// The entries that differ in `next`, with their old and their new value.
+    pub(super) fn changes<'a>(&'a self, next: &'a Self) -> impl Iterator<Item = (Key, Affiliation, Affiliation)> {
+        let keys = self.0.keys().chain(next.0.keys().filter(|key| !self.0.contains_key(key)));
+        keys.map(|key| (*key, self.get(*key), next.get(*key))).filter(|(_, old, new)| old != new)
+    }
+}
+
+impl Federation<'_> {
+    /// The element that a message for `peer` needs, if any. Sends the offer first, unless it is already on its way.
+    pub(in crate::federation) fn require_offer(&mut self, peer: &BareJid) -> Option<El> {
+        let version = self.room.federation.sharing.offers.get(peer)?.unconfirmed_narrowing()?;
+        let timers = self.policy().peer_timers(peer);
+        if self.room.federation.sharing.offers.get_mut(peer)?.state.flush(timers, self.now) {
+            self.send_offer(peer);
+        }
+        Some(element("requires").attr("offer", id_of(version)))
+    }
+
+    /// Repeats an offer that narrows access ahead of the response to the copy's join.
+    pub(super) fn prepare_sync_with(&mut self, copy: &BareJid) {
+        if let Some(offer) = self.room.federation.sharing.offers.get_mut(copy)
+            && offer.unconfirmed_narrowing().is_some()
+        {
+            offer.state.hurry(self.now);
+            self.require_offer(copy);
+        }
+    }
+
+    /// Whether this room may handle a message from `peer` that requires this version of the offer.
+    pub(super) fn admits_message_of(&mut self, peer: &BareJid, required: Version) -> bool {
+        let Some(source) = self.room.info.shares().active_source().filter(|source| source.room == *peer) else {
+            return true;
+        };
+        if source.version() >= required {
+            self.room.federation.sharing.has_heard_source |= self.room.federation.has_active_uplink_to(peer);
+            return true;
+        }
+        if matches!(self.room.federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up)) {
+            self.drive_peering(peer, Event::Lost(Loss::Gap));
+        }
+        false
+    }
+}

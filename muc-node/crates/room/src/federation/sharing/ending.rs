@@ -1,0 +1,301 @@
+//! How a copy loses its source. Only a current withdrawal ends a copy. If the source has merely vanished or forgotten
+//! it, the copy is *detached*: it keeps its members, its messages and its backlog, and waits for a new offer.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+use warren_model::conversation::is_conversation;
+use warren_model::rows::Tombstone;
+use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row};
+use warren_xmpp::{Condition, PresenceType, Stanza, StanzaError, ns};
+
+use super::copy::kind_at;
+use super::offers::is_final;
+use super::signal::{self, Header, Objection, Signal, Withdrawal, element, id_of, version_of};
+use super::terms::Assembly;
+use super::{CopyKind, Source, presence};
+use crate::feature::{config, destroy};
+use crate::federation::Federation;
+use crate::federation::control::Control;
+use crate::federation::on_demand::on_demand_upstream;
+use crate::federation::peering::Event;
+use crate::federation::versioned::Version;
+use crate::federation::wire::{self, Fmuc};
+use crate::io::{Deletion, Site};
+use crate::notice::{self, NoticeKind};
+use crate::state::DecodedRow;
+
+const CHECK_ID: &str = "check";
+/// The longest interval at which a detached copy asks for a new offer.
+const MAX_PROBE_DELAY: Duration = Duration::from_hours(1);
+
+/// Why a copy is detached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Detachment {
+    /// The source has vanished, or has no record of the copy.
+    Lost,
+    /// The source has sent `<detach/>`.
+    Released,
+    /// The source is a detached copy itself. The two stay connected.
+    Upstream,
+}
+
+/// Who could read a copy since its withdrawal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum LocalAccess {
+    /// The copy was open, so any restriction is this site's own.
+    Open,
+    /// The copy was members-only, and nobody has written in it since.
+    Members,
+    /// The copy was members-only, and has messages that its source has never seen.
+    MembersHaveWritten,
+}
+
+/// The response for a room that `tombstone` has replaced, if the stanza comes from its former source or copy.
+pub fn response_from_tombstone(tombstone: &Tombstone, stanza: &Stanza, site: &Site) -> Option<Bytes> {
+    let peer = stanza.head.from.as_ref().filter(|_| stanza.head.type_ == PresenceType::Available)?.to_bare();
+    site.peers.get(peer.domain().as_str()).filter(|peer| !peer.suspended && !is_conversation(&tombstone.jid))?;
+    let fmuc = Fmuc::read(&stanza.content)?;
+    let is_copy = kind_at(&tombstone.jid, site) == CopyKind::Invited;
+    let withdrawn_at = tombstone.owner_hash.filter(|_| is_copy).map(Version);
+    let (version, response) = if let Some(Control::Sharing(Signal::Offer(part))) = &fmuc.control {
+        let offered = version_of(stanza.head.id.as_deref()?)?;
+        let stored = withdrawn_at.filter(|stored| part.header.may_predate(offered, *stored))?;
+        (stored, Objection { is_deleted: true, ..Objection::default() }.to_element())
+    } else if fmuc.stored_offer.is_some() && (!is_copy || withdrawn_at.is_some()) {
+        (Version(tombstone.destroyed_at.0), Withdrawal::Destroyed.to_element())
+    } else {
+        return None;
+    };
+    Some(presence(&tombstone.jid, &peer, Some(&id_of(version)), wire::control_element().child(response)))
+}
+
+impl Federation<'_> {
+    pub(super) fn handle_withdrawal(&mut self, peer: &BareJid, id: Option<&str>, header: &Header, kind: Withdrawal) {
+        let Some(source) = self.room.info.shares().source.clone().filter(|source| source.room == *peer) else {
+            return self.send_signal(peer, id, signal::accepted());
+        };
+        let is_outdated = id.and_then(version_of).is_some_and(|it| header.may_predate(it, source.version()));
+        let is_same_room = match header.session {
+            Some(_) => source.is_same_room(header),
+            // The room that a detached copy has followed may have been replaced since.
+            None => !source.is_cut_off(),
+        };
+        if is_outdated && kind != Withdrawal::Destroyed {
+            return self.object(peer, is_same_room.then_some(&BTreeMap::new()));
+        }
+        self.send_signal(peer, id, signal::accepted());
+        // Release 0.2.0 omits the id if the room is being destroyed, but also if it has forgotten the copy.
+        let is_forgotten = id.is_none() && !self.room.federation.is_up(peer);
+        if is_outdated || !is_same_room || is_forgotten {
+            return self.detach(Detachment::Lost);
+        }
+        self.room.federation.sharing.has_heard_source = true;
+        self.change_source(|source| source.offer = id.map(str::to_owned));
+        match kind {
+            _ if source.is_withdrawn => {}
+            Withdrawal::Detach => self.detach(Detachment::Released),
+            Withdrawal::NoMember => {
+                self.remove_offered_entries(|_, value| value == Affiliation::Member);
+                let closed = RoomConfig { members_only: true, ..self.room.info.config().clone() };
+                config::change(self.room, closed);
+                self.end_copy(peer);
+            }
+            Withdrawal::Unshared | Withdrawal::Destroyed => self.end_copy(peer),
+        }
+    }
+
+    fn end_copy(&mut self, source: &BareJid) {
+        let local = RoomConfig { federation: None, ..self.room.info.config().clone() };
+        let access = if local.members_only { LocalAccess::Members } else { LocalAccess::Open };
+        config::change(self.room, local);
+        self.close_peering(source);
+        self.change_source(|source| {
+            source.is_withdrawn = true;
+            source.local_access = Some(access);
+            source.detachment = None;
+            source.confirmed_through = None;
+        });
+        if self.room.info.shares().is_invited_copy() {
+            if !self.destroy_ended_copy() {
+                self.remove_offered_entries(|_, _| true);
+            }
+            return;
+        }
+        let text = format!(
+            "{} no longer shares this room. Its earlier messages remain here, and new ones do not reach that site.",
+            source.domain()
+        );
+        notice::post(self.room, NoticeKind::Closed, source, &text);
+    }
+
+    /// Deletes a withdrawn copy of a user's room, once the sites beyond this one have confirmed their own withdrawals.
+    pub(crate) fn destroy_ended_copy(&mut self) -> bool {
+        let shares = self.room.info.shares();
+        let is_due = shares.is_invited_copy() && !self.room.federation.sharing.keeps_loaded(shares);
+        if is_due && !self.room.lifecycle.is_closed() {
+            // The tombstone keeps the version, so that an older offer does not create the copy again.
+            if let Some(version) = shares.source.as_ref().map(Source::version).filter(|it| *it != Version::NONE) {
+                let tombstone = crate::tombstone::new(self.room.info.jid(), None, None, self.now.wall);
+                self.room.outbox.persist(Row::Tombstone(Tombstone { owner_hash: Some(version.0), ..tombstone }));
+            }
+            let reason = Some("the room is no longer shared with this site");
+            destroy::destroy_room(self.room, Deletion::Withdrawn, reason, None, None);
+        }
+        is_due
+    }
+
+    /// Detaches a copy that is still connected to its source.
+    pub(super) fn detach(&mut self, cause: Detachment) {
+        let Some(source) = self.room.info.shares().active_source().filter(|source| !source.is_cut_off()) else {
+            return;
+        };
+        let room = source.room.clone();
+        self.set_detachment(Some(cause));
+        // The idle peering retains the backlog.
+        self.drive_peering(&room, Event::Left);
+    }
+
+    /// Stores whether the copy is detached, and tells its users of a change.
+    pub(super) fn set_detachment(&mut self, detachment: Option<Detachment>) {
+        let Some(source) = self.room.info.shares().active_source() else { return };
+        let has_changed = source.detachment.is_some() != detachment.is_some();
+        let origin = on_demand_upstream(self.room.info.jid(), self.room.info.site());
+        let origin = origin.unwrap_or_else(|| source.room.clone());
+        self.change_source(|source| source.detachment = detachment);
+        let site = origin.domain();
+        if has_changed && detachment.is_some() {
+            let text = format!(
+                "{site} no longer has this room, or no longer shares it with this site. The messages remain here. New \
+                 ones are delivered there if the room returns."
+            );
+            notice::post(self.room, NoticeKind::Closed, &origin, &text);
+        } else if has_changed {
+            notice::post(self.room, NoticeKind::Restored, &origin, &format!("{site} shares this room again."));
+        }
+    }
+
+    /// Detaches a copy whose source is no longer a peer, and updates what depends on the detachment.
+    pub(super) fn maintain_detachment(&mut self) {
+        let info = &self.room.info;
+        if let Some(source) = info.shares().active_source()
+            && info.site().peers.get(source.room.domain().as_str()).is_none_or(|it| !source.kind.is_accepted_from(it))
+        {
+            self.detach(Detachment::Lost);
+        }
+        let probes = &mut self.room.federation.sharing.probes;
+        if self.room.info.shares().active_source().is_none_or(|source| source.detachment != Some(Detachment::Lost)) {
+            probes.stop();
+        } else if probes.deadline().is_none() {
+            probes.start(self.now.mono);
+        }
+        let is_detached = self.room.info.shares().is_detached();
+        if self.room.info.creation().is_some_and(|creation| creation.detached != is_detached) {
+            let mut config = self.room.info.config().clone();
+            config.owners.user_created.get_or_insert_default().detached = is_detached;
+            self.room.info.replace_config(config.into(), &self.room.log, &mut self.room.outbox);
+        }
+    }
+
+    /// Reports that this copy has no offer. A source that considers its offer confirmed then repeats it.
+    pub(super) fn send_due_probe(&mut self) {
+        let source = self.room.info.shares().source().filter(|source| self.policy().is_allowed_peer(source));
+        let Some(source) = source.cloned() else { return self.room.federation.sharing.probes.stop() };
+        let timers = self.policy().peer_timers(&source);
+        if self.room.federation.sharing.probes.poll_with_max_delay(timers, MAX_PROBE_DELAY, self.now.mono) {
+            self.report_stored_offer(&source);
+        }
+    }
+
+    pub(super) fn handle_unknown(&mut self, peer: &BareJid, id: Option<&str>) {
+        if self.room.info.shares().active_source().is_some_and(|it| it.room == *peer && it.offer.as_deref() == id) {
+            self.detach(Detachment::Lost);
+        }
+    }
+
+    /// Detaches the copy if the error says that its source no longer exists. A room that exists sends `<reject/>`.
+    pub(super) fn handle_error_from_source(&mut self, peer: &BareJid, stanza: &Stanza) -> bool {
+        let means_absence = |condition: &Condition| match condition {
+            Condition::NotAllowed => self.room.federation.peering_state(peer) == Some(PeeringState::Joining),
+            Condition::ItemNotFound => stanza.head.id.as_deref() == Some(CHECK_ID),
+            _ => false,
+        };
+        let is_gone = self.room.info.shares().source() == Some(peer)
+            && !stanza.content.has("fmuc", ns::FMUC)
+            && StanzaError::read(&stanza.content)
+                .is_some_and(|error| is_final(&error, peer) && means_absence(&error.condition));
+        if is_gone {
+            self.detach(Detachment::Lost);
+        }
+        is_gone
+    }
+
+    /// Whether the response to this room's join may start a sync. A private copy exchanges no messages with a new room
+    /// at its source's address, unless an offer has shown that both relay the same room.
+    pub(super) fn admits_sync_with(&mut self, peer: &BareJid, session: Option<RoomInstance>) -> bool {
+        let source = self.room.info.shares().active_source().filter(|source| source.room == *peer);
+        let known = source.and_then(|source| source.session.as_deref()?.parse().ok());
+        let is_replaced = self.room.info.config().members_only && known.is_some() && known != session;
+        if is_replaced {
+            self.detach(Detachment::Lost);
+        }
+        !is_replaced
+    }
+
+    /// Asks whether a user's room has survived an outage of `domain`. A destroyed room cannot repeat its withdrawal, and
+    /// on a relaying site no user would notice.
+    pub(super) fn check_source_at(&mut self, domain: &str) {
+        let shares = self.room.info.shares();
+        if shares.is_invited_copy()
+            && let Some(source) = shares.source().filter(|source| source.domain().as_str() == domain).cloned()
+            && self.room.federation.is_up(&source)
+        {
+            let fmuc = wire::control_element().child(element("check")).children(self.stored_offer_element(&source));
+            self.room.outbox.send_to_peer(&source, presence(self.room.info.jid(), &source, Some(CHECK_ID), fmuc));
+        }
+    }
+
+    /// Remembers what the source has confirmed before the peering with `peer` is deleted. The next one continues there.
+    pub(in crate::federation) fn keep_backlog_for(&mut self, peer: &BareJid) {
+        if self.room.info.shares().source() == Some(peer)
+            && let Some(position) = self.room.federation.peering(peer).map(|peering| peering.row().tx_acked)
+        {
+            self.store_source(|source| source.confirmed_through = Some(position));
+        }
+    }
+
+    /// Notes that the members of a withdrawn copy have written among themselves.
+    pub(in crate::federation) fn note_local_message(&mut self, logged: &DecodedRow) {
+        if self.room.info.shares().source.as_ref().is_some_and(|it| it.local_access == Some(LocalAccess::Members))
+            && logged.row.kind == LogKind::Message
+            && !logged.row.nick.is_empty()
+        {
+            self.store_source(|source| source.local_access = Some(LocalAccess::MembersHaveWritten));
+        }
+    }
+
+    /// Whether `offer` would lift a restriction under which this site has used its withdrawn copy.
+    pub(super) fn lifts_local_restriction(&self, source: &Source, offer: &Assembly) -> bool {
+        let config = self.room.info.config();
+        if !source.is_withdrawn || source.kind == CopyKind::Invited {
+            return false;
+        }
+        let is_new_member = |(user, value): (&BareJid, &Affiliation)| {
+            *value == Affiliation::Member && self.room.affiliations.listed(user) < Affiliation::Member
+        };
+        config.password.is_some()
+            || config.members_only
+                && match source.local_access {
+                    Some(LocalAccess::Open) => true,
+                    Some(LocalAccess::Members) => false,
+                    Some(LocalAccess::MembersHaveWritten) => {
+                        !offer.is_members_only() || offer.entries.iter().any(is_new_member)
+                    }
+                    // Release 0.2.0 has handled the withdrawal.
+                    None => !offer.is_members_only(),
+                }
+    }
+}
