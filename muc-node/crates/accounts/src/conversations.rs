@@ -4,6 +4,7 @@
 mod members;
 mod refusal;
 mod remote;
+mod resend;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;

@@ -156,7 +156,10 @@ impl Accounts {
             return;
         };
         // A room has only one inquiry outstanding, so those need no rate limit.
-        if stanza.head.kind() == Kind::Iq && Inquiry::parse(&stanza).is_none() {
+        if stanza.head.kind() == Kind::Iq
+            && Inquiry::parse(&stanza).is_none()
+            && self.message_to_resend(&stanza).is_none()
+        {
             let needs = Needs::of(&stanza);
             let is_search = people::request(&stanza).is_some();
             if needs == Needs::Nothing && !is_search {
@@ -220,6 +223,11 @@ impl Accounts {
         }
         if let Some(inquiry) = Inquiry::parse(iq) {
             let verdict = self.answer_inquiry(inquiry).await?;
+            self.respond(iq, result_reply(&iq.head, Some(verdict.to_element())));
+            return Ok(());
+        }
+        if let Some(message) = self.message_to_resend(iq) {
+            let verdict = self.resend(message).await?;
             self.respond(iq, result_reply(&iq.head, Some(verdict.to_element())));
             return Ok(());
         }

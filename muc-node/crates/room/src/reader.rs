@@ -13,6 +13,7 @@ pub(crate) enum Reader {
     Archive,
     Attachments,
     CatchUp,
+    Conversation,
     DeliveryStatus,
     EarlyCopies,
     Erasure,
@@ -34,6 +35,7 @@ pub(crate) fn on_result(room: &mut Room, read: ReadId, mut result: QueryResult) 
             room.federation().on_peer_page(read, result)
         }
         Reader::CatchUp => catchup::on_page(room, read, result),
+        Reader::Conversation => room.federation().on_resend_read(read, &mut result),
         Reader::DeliveryStatus => room.federation().status().on_read(read, &mut result),
         Reader::EarlyCopies => room.federation().on_candidate_read(read, &mut result),
         Reader::Erasure => room.federation().on_erasure_page(read, &mut result),

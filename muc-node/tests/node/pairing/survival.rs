@@ -1,6 +1,6 @@
 //! Shared rooms on paired sites that lose their stores, are restored, or are paired again.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use tokio::time::sleep;
@@ -11,6 +11,7 @@ use warren_xmpp::ns;
 use super::site::{HEADER, Site};
 use super::two_sites;
 use crate::accounts::expect_text;
+use crate::common::TIMEOUT;
 
 const ROOM: &str = "plans@rooms.a.lit";
 const COPY: &str = "plans%rooms.a.lit@rooms.b.lit";
@@ -150,5 +151,48 @@ async fn removed_member_stays_out_after_a_restore_of_the_hub() -> Result<()> {
     ship.wait_for(&format!("bans --room {OPS_ABOARD}"), "mallory").await;
     assert!(ship.enter(OPS_ABOARD).await.is_err());
     hub.wait_for_log("restored from a backup").await;
+    Ok(())
+}
+
+async fn write(site: &Site, to: &str, body: &str) -> Result<DirectClient> {
+    let mut client = site.login().await;
+    client.send(&format!("<message type='chat' to='{to}'><body>{body}</body></message>")).await?;
+    Ok(client)
+}
+
+/// Waits until a conversation of `site` has `text`, and returns its log.
+async fn conversation_with(site: &Site, text: &str) -> String {
+    let deadline = Instant::now() + TIMEOUT * 2;
+    loop {
+        let rooms = site.ok("rooms").await;
+        for room in rooms.split_whitespace().filter(|word| word.starts_with("dm~")) {
+            let log = site.ok(&format!("log {room}")).await;
+            if log.contains(text) {
+                return log;
+            }
+        }
+        assert!(Instant::now() < deadline, "no conversation has {text:?}: {rooms}");
+        sleep(Duration::from_millis(500)).await;
+    }
+}
+
+#[tokio::test]
+async fn first_messages_from_a_rebuilt_ship_reach_its_earlier_contacts() -> Result<()> {
+    let mut fleet = Fleet::start().await?;
+    // The user with the greater address has the upstream copy, so the two directions differ.
+    let _first = write(&fleet.a, "alice@b.lit", "Before").await?;
+    conversation_with(&fleet.b, "Before").await;
+    fleet.a.lose_store().await;
+    pair(&fleet.hub, &fleet.a, "a.lit").await;
+    let _second = write(&fleet.a, "alice@b.lit", "New disk on a").await?;
+    assert!(!conversation_with(&fleet.b, "New disk on a").await.contains("Before"));
+
+    fleet.b.lose_store().await;
+    let mut third = write(&fleet.b, "alice@a.lit", "New disk on b").await?;
+    third.send("<message type='chat' to='alice@a.lit'><body>And more</body></message>").await?;
+    conversation_with(&fleet.b, "And more").await;
+    pair(&fleet.hub, &fleet.b, "b.lit").await;
+    assert_eq!(conversation_with(&fleet.a, "And more").await.matches("New disk on").count(), 1);
+    assert!(!conversation_with(&fleet.b, "continues as a new one").await.contains("Check the address"));
     Ok(())
 }

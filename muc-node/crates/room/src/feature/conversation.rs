@@ -13,6 +13,7 @@ use warren_xmpp::{Condition, Content, El, ErrorType, Head, MessageType, Presence
 use super::{Feature, Incoming, create, is_transient_message, message, repeats, retract, subject, urgent};
 pub use crate::federation::conversation::CopyState;
 pub use crate::federation::conversation::gate::{Arrival, Verdict};
+pub use crate::federation::conversation::resend::message_to_resend;
 use crate::federation::conversation::route::offered_members;
 pub use crate::federation::conversation::route::{is_between_copies, refusal_without_copy};
 use crate::io::Site;

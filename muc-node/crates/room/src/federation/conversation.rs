@@ -4,6 +4,7 @@
 //! towards the member with the greater address. Both ends can therefore start at once.
 
 pub(crate) mod gate;
+pub(crate) mod resend;
 pub(crate) mod route;
 pub(super) mod signal;
 
@@ -49,6 +50,7 @@ struct Side {
 /// The stored state of one site's copy. The members are in the affiliation list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "nodes of release 0.2.0 read the serialised form")]
 pub struct CopyState {
     sides: [Side; 2],
     /// Whether an account of this site has been the member. No later account of that name may become one.
@@ -57,6 +59,11 @@ pub struct CopyState {
     pub has_ended: bool,
     /// Whether the local member's account has forgotten the other member, who was erased.
     is_name_forgotten: bool,
+    /// Whether another site has an earlier conversation at this address, so that this one has never connected.
+    is_address_used: bool,
+    /// The position up to which the local member's messages have been sent in a new conversation instead.
+    resent_through: Seq,
+    has_resent: bool,
 }
 
 impl Record for CopyState {
@@ -88,7 +95,12 @@ impl CopyState {
 
     /// What has become of the messages from `side`.
     fn delivery_for(&self, side: usize) -> Delivery {
-        Delivery { refused: self.sides[1 - side].refused, has_ended: self.has_ended, is_closed: false }
+        let Self { has_ended, is_address_used, .. } = *self;
+        Delivery { refused: self.sides[1 - side].refused, has_ended, is_closed: false, is_address_used }
+    }
+
+    fn must_resend(&self) -> bool {
+        self.is_address_used && self.has_ended && self.is_claimed && !self.has_resent
     }
 
     fn close(&mut self, side: usize) {
@@ -103,16 +115,17 @@ pub(super) struct Conversation {
     /// The state before the current input.
     stored: CopyState,
     gate: Gate,
+    resending: Option<resend::Attempt>,
 }
 
 impl Conversation {
     pub(super) fn restore(rows: &[RecordRow]) -> Option<Box<Self>> {
         let (_, state) = CopyState::restore(rows).next()?;
-        Some(Box::new(Self { stored: state.clone(), state, gate: Gate::default() }))
+        Some(Box::new(Self { stored: state.clone(), state, ..Self::default() }))
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.gate.deadline()
+        self.gate.deadline().into_iter().chain(self.resending.as_ref().map(|attempt| attempt.deadline)).min()
     }
 }
 
@@ -200,6 +213,11 @@ impl Federation<'_> {
         }
         // A copy that was created again may belong to a new account, which must not get the earlier messages.
         let is_replaced = fmuc.peering && (link.session.is_none() || link.session != fmuc.session);
+        // A refusal may answer a delayed offer, long after the two copies have connected.
+        state.is_address_used |= match link.session {
+            None => delivery.is_address_used || is_replaced,
+            Some(_) => delivery.is_address_used && !delivery.is_closed,
+        };
         if delivery.is_closed || is_replaced {
             state.close(side);
             self.refuse_copy(stanza, peer);
@@ -209,7 +227,7 @@ impl Federation<'_> {
     }
 
     fn refuse_copy(&mut self, stanza: &Stanza, peer: &BareJid) {
-        if let Some(refusal) = route::refusal(stanza) {
+        if let Some(refusal) = route::refusal(stanza, self.room.info.site()) {
             self.room.outbox.send(peer, refusal);
         }
     }
@@ -256,13 +274,17 @@ impl Federation<'_> {
                 && !self.room.delivery.is_syncing(peer)
                 && federation.peering(peer).is_some_and(|peering| peering.unacknowledged() == 0)
         };
-        federation.conversation.as_ref().is_some_and(|it| !it.state.open_rooms().iter().flatten().all(is_settled))
+        federation
+            .conversation
+            .as_ref()
+            .is_some_and(|it| it.state.must_resend() || !it.state.open_rooms().iter().flatten().all(is_settled))
     }
 
     pub(super) fn maintain_conversation(&mut self) {
         if self.room.federation.conversation.is_some() {
             self.ask_account();
             self.store_conversation();
+            self.continue_resending();
             self.call_downstream_copy();
         }
     }
@@ -291,7 +313,7 @@ impl Federation<'_> {
             }
             if let Some(peer) = room.as_ref().filter(|peer| self.policy().is_allowed_peer(peer)) {
                 self.send_control(peer, wire::control_element());
-            } else if state.local_side() == Some(side) && state.is_claimed && !old.has_ended {
+            } else if state.local_side() == Some(side) && state.is_claimed && !old.has_ended && !state.must_resend() {
                 self.announce_delivery_failure(state.has_ended);
             }
         }

@@ -16,7 +16,7 @@ use crate::federation::wire::Fmuc;
 
 /// The limit on the waiting stanzas. Dropping further ones causes a resync.
 const MAX_WAITING_BYTES: usize = 1 << 20;
-const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the copy of a conversation asks the account of its local member.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,8 +153,9 @@ impl Federation<'_> {
 
     /// Handles an IQ response from the local member's bare JID, which no client can send.
     pub(super) fn handle_account_response(&mut self, response: &Stanza) {
-        let Some(conversation) = &mut self.room.federation.conversation else { return };
         let Some(verdict) = response.content.iter().find_map(|child| Verdict::parse(&child)) else { return };
+        self.handle_resend_response(response.head.id.as_deref(), verdict);
+        let Some(conversation) = &mut self.room.federation.conversation else { return };
         let is_awaited = |question: &mut Question| response.head.id.as_deref() == Some(&*question.id);
         let Some(question) = conversation.gate.question.take_if(is_awaited) else { return };
         conversation.state.is_name_forgotten |= question.arrival.from.is_none();

@@ -57,16 +57,18 @@ pub fn is_between_copies(stanza: &Stanza, site: &Site) -> bool {
 /// The response of a site that has no copy. A valid offer gets none, because only a limit can have stopped it, and the
 /// peer repeats it.
 pub fn refusal_without_copy(stanza: &Stanza, site: &Site) -> Option<Bytes> {
-    if offered_members(stanza, site).is_some() { None } else { refusal(stanza) }
+    if offered_members(stanza, site).is_some() { None } else { refusal(stanza, site) }
 }
 
-/// Tells a peer to stop its attempts to connect. The response does not reveal whether the conversation exists.
-pub(super) fn refusal(stanza: &Stanza) -> Option<Bytes> {
+/// Tells a peer to stop its attempts to connect. The response reveals the conversation only to a neighbour that has
+/// tried to start it.
+pub(super) fn refusal(stanza: &Stanza, site: &Site) -> Option<Bytes> {
     let fmuc = Fmuc::read(&stanza.content)?;
     if stanza.head.type_ != PresenceType::Available || !(fmuc.peering || fmuc.control == Some(Control::Resync)) {
         return None;
     }
-    let closed = Delivery { is_closed: true, ..Delivery::default() };
+    let closed =
+        Delivery { is_closed: true, is_address_used: offered_members(stanza, site).is_some(), ..Delivery::default() };
     let reply = StanzaWriter::new(PresenceType::Available).from(stanza.head.to.as_ref()?.to_bare().to_string());
     let reply = reply.el(wire::control_element().child(closed.to_element()));
     Some(reply.finish().to(&stanza.head.from.as_ref()?.to_bare().into()))

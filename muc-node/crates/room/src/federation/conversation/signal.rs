@@ -20,6 +20,8 @@ pub(in crate::federation) struct Delivery {
     pub has_ended: bool,
     /// The sender will never connect to the receiver. This ends the conversation too.
     pub is_closed: bool,
+    /// An earlier conversation has the address, so none of the receiver's messages was delivered.
+    pub is_address_used: bool,
 }
 
 impl Delivery {
@@ -29,6 +31,7 @@ impl Delivery {
             refused: element.attr("refused").and_then(|count| count.parse().ok()).unwrap_or_default(),
             has_ended: is_set("ended"),
             is_closed: is_set("closed"),
+            is_address_used: is_set("used"),
         }
     }
 
@@ -37,5 +40,6 @@ impl Delivery {
             .attr_opt("refused", (self.refused > 0).then(|| self.refused.to_string()))
             .attr_opt("ended", self.has_ended.then_some("true"))
             .attr_opt("closed", self.is_closed.then_some("true"))
+            .attr_opt("used", self.is_address_used.then_some("true"))
     }
 }
