@@ -56,8 +56,8 @@ test("a message sets the topic exactly if the room takes it for a subject", () =
     ["<subject>Tea</subject><body>text</body>", "text"],
   ] as const) {
     const stanza = groupchat("1", "bob", content);
-    for (const xml of [stanza, stanza.replace("<message", "<message xmlns='jabber:client'")]) {
-      assert.equal(parseEntry(parse(xml), 0).kind, kind, xml);
+    for (const text of [stanza, stanza.replace("<message", "<message xmlns='jabber:client'")]) {
+      assert.equal(parseEntry(parse(text), 0).kind, kind, text);
     }
   }
 });
