@@ -41,11 +41,17 @@ pub enum FaultInjection {
     StoredWhenSent,
     /// A room does not request the lost pieces of a file again. It needs `--files`.
     LostPiecesIgnored,
+    /// A site deletes a copy whose source has vanished or forgotten it. It needs `--swarm`.
+    SilenceEndsCopy,
+    /// A room that fails over to another upstream room gets only the join history. It needs `--swarm`.
+    FailoverSkipsBacklog,
+    /// A copy shows messages before it has applied an earlier loss of access. It needs `--swarm`.
+    OfferNotRequired,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 20] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -63,6 +69,9 @@ impl FaultInjection {
         Self::RepeatFilterOff,
         Self::StoredWhenSent,
         Self::LostPiecesIgnored,
+        Self::SilenceEndsCopy,
+        Self::FailoverSkipsBacklog,
+        Self::OfferNotRequired,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -85,6 +94,9 @@ impl FaultInjection {
             Self::RepeatFilterOff => "repeat-filter-off",
             Self::StoredWhenSent => "stored-when-sent",
             Self::LostPiecesIgnored => "lost-pieces-ignored",
+            Self::SilenceEndsCopy => "silence-ends-copy",
+            Self::FailoverSkipsBacklog => "failover-skips-backlog",
+            Self::OfferNotRequired => "offer-not-required",
         }
     }
 
@@ -107,6 +119,9 @@ impl FaultInjection {
                 repeat_filter_off: injection == Some(Self::RepeatFilterOff),
                 stored_when_sent: injection == Some(Self::StoredWhenSent),
                 lost_pieces_ignored: injection == Some(Self::LostPiecesIgnored),
+                silence_ends_copy: injection == Some(Self::SilenceEndsCopy),
+                failover_skips_backlog: injection == Some(Self::FailoverSkipsBacklog),
+                offer_not_required: injection == Some(Self::OfferNotRequired),
             },
         }
     }

@@ -131,3 +131,30 @@ fn detects_file_that_stays_incomplete() {
     let seed = (0..MAX_SEEDS).find(|seed| is_incomplete(*seed, Some(FaultInjection::LostPiecesIgnored)));
     assert!(seed.is_some_and(|seed| !is_incomplete(seed, None)), "{seed:?}");
 }
+
+/// Asserts that one of these swarm seeds violates `rule` with the bug `injection`, and passes without it.
+fn assert_detected_by_swarm(seeds: &[u64], injection: FaultInjection, rule: &str) {
+    let violations = |seed, injection| run_plan(Plan::swarm(seed), injection, false).violations;
+    let is_detected = |seed: &&u64| violations(**seed, Some(injection)).iter().any(|violation| violation.rule == rule);
+    let seed = seeds.iter().find(is_detected).unwrap_or_else(|| panic!("{} was not detected", injection.name()));
+    assert_eq!(violations(*seed, None), [], "seed {seed}");
+}
+
+/// In these seeds, a site that relays a user's room loses its store.
+#[test]
+fn detects_deletion_without_a_decision() {
+    assert_detected_by_swarm(&[6314, 7115], FaultInjection::SilenceEndsCopy, "deleted without a decision");
+}
+
+/// In these seeds, a ship is cut off from both its hub and its standby.
+#[test]
+fn detects_gap_after_a_failover() {
+    let seeds = [113, 3216, 7968];
+    assert_detected_by_swarm(&seeds, FaultInjection::FailoverSkipsBacklog, "gap neither filled nor reported");
+}
+
+/// In these seeds, an owner often removes members while offers are lost or delayed.
+#[test]
+fn detects_message_shown_after_the_end_of_access() {
+    assert_detected_by_swarm(&[4, 2, 36], FaultInjection::OfferNotRequired, "shown after the end of access");
+}

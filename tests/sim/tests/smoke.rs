@@ -238,3 +238,16 @@ fn files_reach_every_site() {
     }
     assert!(copies >= 20, "{copies}");
 }
+
+#[test]
+fn swarm_seeds_pass() {
+    for (seed, situation) in [
+        (13, "the source of a user's room is restored"),
+        (16, "a withdrawal arrives after the next offer"),
+        (19, "a subscriber is restored"),
+        (38, "an empty store recovers its own users' messages"),
+    ] {
+        let violations = run_plan(Plan::swarm(seed), None, false).violations;
+        assert!(violations.is_empty(), "seed {seed} with --swarm, in which {situation}: {violations:?}");
+    }
+}

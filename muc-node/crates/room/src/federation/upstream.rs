@@ -2,6 +2,7 @@
 //! node.
 
 use jid::{BareJid, Jid, ResourceRef};
+use warren_model::fault::injected;
 use warren_model::{Direction, Flavour, PeeringState};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, Stanza, ns};
@@ -60,7 +61,10 @@ impl Federation<'_> {
         if !self.reserve_peering_slot(peer) {
             return self.reject_peer(peer, JoinRefusal::TooManyPeerings);
         }
-        let start = self.positions(peer).for_join(fmuc, joining_user.map(|(user, _)| user));
+        let mut start = self.positions(peer).for_join(fmuc, joining_user.map(|(user, _)| user));
+        if !start.continues && fmuc.behind.is_some() && injected(self.room.hooks.faults().failover_skips_backlog) {
+            start.position = None;
+        }
         let position = start.position;
         let join = self.build_join_request(peer, fmuc, start);
         let (head, now) = (self.room.log.head(), self.now);

@@ -18,6 +18,12 @@ pub struct FaultInjection {
     pub stored_when_sent: bool,
     /// Does not request the lost pieces of a file again.
     pub lost_pieces_ignored: bool,
+    /// Ends a copy whose source has vanished, as if the source had withdrawn it.
+    pub silence_ends_copy: bool,
+    /// Sends only the join history to a peer that comes from another upstream room.
+    pub failover_skips_backlog: bool,
+    /// Lets messages reach a copy that has not yet applied a loss of access.
+    pub offer_not_required: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use jid::BareJid;
 use sha2::{Digest, Sha256};
+use warren_model::fault::injected;
 use warren_model::{Affiliation, AffiliationRow, PeeringState};
 use warren_xmpp::El;
 
@@ -49,6 +50,9 @@ impl Access {
 impl Federation<'_> {
     /// The element that a message for `peer` needs, if any. Sends the offer first, unless it is already on its way.
     pub(in crate::federation) fn require_offer(&mut self, peer: &BareJid) -> Option<El> {
+        if injected(self.room.hooks.faults().offer_not_required) {
+            return None;
+        }
         let version = self.room.federation.sharing.offers.get(peer)?.unconfirmed_narrowing()?;
         let timers = self.policy().peer_timers(peer);
         if self.room.federation.sharing.offers.get_mut(peer)?.state.flush(timers, self.now) {

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::conversation::is_conversation;
+use warren_model::fault::injected;
 use warren_model::rows::Tombstone;
 use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row};
 use warren_xmpp::{Condition, PresenceType, Stanza, StanzaError, ns};
@@ -154,6 +155,9 @@ impl Federation<'_> {
             return;
         };
         let room = source.room.clone();
+        if cause == Detachment::Lost && injected(self.room.hooks.faults().silence_ends_copy) {
+            return self.end_copy(&room);
+        }
         self.set_detachment(Some(cause));
         // The idle peering retains the backlog.
         self.drive_peering(&room, Event::Left);
