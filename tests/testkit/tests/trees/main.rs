@@ -17,6 +17,7 @@ mod recall;
 mod reconnect;
 mod sharing;
 mod summary;
+mod syncs;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};

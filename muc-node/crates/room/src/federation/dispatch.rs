@@ -142,7 +142,9 @@ impl Federation<'_> {
     /// Handles the children of `<fmuc/>` that control the peering itself: `<reject/>`, `<left/>` and Warren's
     /// extensions such as `<resync/>`. Returns true if the stanza needs no further handling.
     fn handle_peer_control(&mut self, peer: &BareJid, fmuc: &Fmuc) -> bool {
-        if let (Some(_), Some(path)) = (fmuc.resumed(), &fmuc.path) {
+        if let (Some(_), Some(path)) = (fmuc.resumed(), &fmuc.path)
+            && !self.room.federation.is_other_sync(peer, fmuc)
+        {
             self.handle_upstream_path(peer, path);
         }
         self.handle_peer_ack(peer, fmuc);
@@ -156,7 +158,7 @@ impl Federation<'_> {
         match control {
             Control::Reject(explanation) => self.handle_rejection(peer, explanation),
             Control::Left => self.drive_peering(peer, Event::Left),
-            Control::Resync => self.handle_resync_request(peer),
+            Control::Resync => self.handle_resync_request(peer, fmuc.sync),
             Control::Resumed(resumed) => self.handle_resumed(peer, resumed, fmuc),
             Control::Backlog => self.handle_backlog(peer, fmuc),
             Control::Synced { confirmed_user } => self.handle_synced(peer, confirmed_user.as_ref(), fmuc),

@@ -11,7 +11,7 @@ use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaEr
 
 use super::control::Resumed;
 use super::feature::{PeerEvent, SyncStart};
-use super::peering::{Event, Peering};
+use super::peering::{Event, Peering, Response};
 use super::wire::{self, Fmuc};
 use super::{Federation, Loss, PeeringEvent, PeeringReason, openfire, reconcile, render, seen};
 use crate::feature::leave;
@@ -42,12 +42,12 @@ impl Federation<'_> {
         let behind = self.time_behind();
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         peering.record_join(first.clone());
+        let sync = peering.number_join(self.now);
         let has_no_position = peering.row().rx_last.is_none();
         let long_position = peering.row().rx_last.as_deref().and_then(|h| wire::long_position_element(h, peer));
         // The join may carry a sketch: a compact summary of which of the peer's occupants this room already knows. Omit
-        // the sketch if an earlier join is still unanswered. The answer to that join can change the known occupants, so
-        // the sketch would be outdated.
-        let is_only_join = !peering.has_multiple_pending_joins();
+        // the sketch if this room may still accept the response to an earlier join, which would outdate it.
+        let is_only_join = !peering.has_ambiguous_joins();
         let state = El::ns("s", ns::WARREN_FMUC)
             .attr("session", self.room.info.instance().to_string())
             .attr_opt("h", peering.row().rx_last.as_deref())
@@ -77,7 +77,7 @@ impl Federation<'_> {
             if has_no_position || self.policy().has_standby_uplink() {
                 fmuc = seen::add_seen_ids(&self.room.info, &self.room.federation, fmuc, |_| true);
             }
-            fmuc = fmuc.children(long_position).children(self.conversation_offer(peer));
+            fmuc = fmuc.child(sync).children(long_position).children(self.conversation_offer(peer));
             fmuc = fmuc.children(self.stored_offer_element(peer));
             if is_only_join && !self.topology().expects_summary_from(peer) {
                 fmuc = self.add_occupant_sketch(peer, fmuc);
@@ -103,18 +103,14 @@ impl Federation<'_> {
     /// Handles `<resumed/>`, which starts the upstream room's response to this room's join. The rest of the response
     /// consists of the upstream room's occupants, the missed messages and finally the subject.
     pub(super) fn handle_resumed(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
-        self.room.federation.outages.on_join_response(peer, self.now);
-        let awaited = |peering: &Peering| {
-            peering.direction() == Direction::Uplink
-                && matches!(peering.state(), PeeringState::Joining | PeeringState::Syncing)
-        };
-        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        if peering.awaits_backlog() {
-            // The peer has abandoned its first response, which would have reported the leaves since its occupant list.
-            return self.drive_peering(peer, Event::Lost(Loss::Gap));
+        if !self.room.federation.is_other_sync(peer, fmuc) {
+            self.room.federation.outages.on_join_response(peer, self.now);
         }
-        if !awaited(peering) {
-            return peering.set_in_surplus_response(true);
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        match peering.classify_response(fmuc.sync) {
+            Response::Accept => {}
+            Response::Ignore => return,
+            Response::Rejoin => return self.drive_peering(peer, Event::Lost(Loss::Gap)),
         }
         let unchanged = match fmuc
             .diff

@@ -89,7 +89,7 @@ impl Federation<'_> {
         if kind == LogKind::Subject
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.set_in_surplus_response(false);
+            peering.end_surplus_response();
         }
         let state = self.room.federation.peering_state(peer);
         if !matches!(state, Some(PeeringState::Syncing | PeeringState::Up | PeeringState::Leaving))

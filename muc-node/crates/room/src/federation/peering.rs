@@ -11,12 +11,14 @@ mod event;
 mod gaps;
 mod health;
 mod link;
+mod numbering;
 mod parts;
 mod pause;
 mod plain;
 mod sequence;
 mod state;
 mod sync;
+mod unnumbered;
 mod unvouched;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -29,8 +31,10 @@ use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, Seq, UnixM
 use warren_xmpp::broadcast::LinkActivity;
 
 use health::Health;
+use numbering::Numbering;
 use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
 use pause::Pause;
+use unnumbered::Guesses;
 
 use crate::federation::clock::PeerClock;
 use crate::federation::early::EarlyCopies;
@@ -44,6 +48,7 @@ use crate::state::has_elapsed;
 pub(super) use event::{Action, Event, PeeringContext};
 pub(super) use gaps::Gaps;
 pub(super) use health::Surroundings;
+pub(super) use numbering::Response;
 pub(super) use sequence::SequenceCheck;
 pub(super) use sync::JoinRequest;
 
@@ -66,6 +71,8 @@ pub(super) struct Peering {
     send: SendState,
     receive: ReceiveState,
     roster: RosterSync,
+    numbering: Numbering,
+    guesses: Guesses,
     options: PeerOptions,
     health: Health,
     link: LinkActivity,
@@ -117,6 +124,8 @@ impl Peering {
             send: SendState { resync_after: row.tx_acked, ..SendState::default() },
             receive: ReceiveState::default(),
             roster: RosterSync::default(),
+            numbering: Numbering::default(),
+            guesses: Guesses::default(),
             options: PeerOptions::default(),
             health: Health::new(&row),
             link: LinkActivity::default(),
@@ -278,7 +287,7 @@ impl Peering {
 
     fn on_rejoin_requested(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         self.reconnect.forget_attempts();
-        if self.row.state == PeeringState::Joining {
+        if self.may_have_crossed_request() {
             // This room's join may have crossed the peer's request in transit and still get a response, or it may be
             // lost. Wait briefly before sending another.
             let soon = context.now.mono + CROSSED_JOIN_TIMEOUT.max(context.timers.ack_timeout / 10);

@@ -156,7 +156,7 @@ impl Federation<'_> {
         let synced = El::ns("synced", ns::WARREN_FMUC).attr_opt("with", with);
         let s = self.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
         let diff = self.room.federation.peering_mut(peer).and_then(Peering::take_occupant_diff);
-        let fmuc = wire::control_element().child(synced).child(s);
+        let fmuc = wire::control_element().child(synced).child(s).children(self.sync_element(peer));
         self.send_control(peer, diff.iter().fold(fmuc, |fmuc, diff| fmuc.child(wire::diff_element(diff))));
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.complete_join();

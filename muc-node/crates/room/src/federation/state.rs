@@ -214,6 +214,11 @@ impl FederationState {
         self.peering(peer).map(Peering::state)
     }
 
+    /// Whether a stanza from `peer` names another sync than the current one.
+    pub(super) fn is_other_sync(&self, peer: &BareJid, fmuc: &Fmuc) -> bool {
+        self.peering(peer).is_some_and(|peering| peering.is_other_sync(fmuc.sync))
+    }
+
     /// Whether the peer supports Warren's protocol extensions.
     pub(super) fn is_warren(&self, peer: &BareJid) -> bool {
         self.peering(peer).is_some_and(Peering::is_warren)

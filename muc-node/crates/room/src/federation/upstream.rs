@@ -147,6 +147,7 @@ impl Federation<'_> {
             always: fmuc.always,
             wants_full_archive: self.positions(peer).grants_full_archive(fmuc),
             session: fmuc.session,
+            number: fmuc.sync,
             h: fmuc.h.clone().filter(|_| start.continues),
             position: start.position.unwrap_or_else(|| log.position_before_history(info, self.now)),
             skip_before: start.skip_before,
@@ -170,6 +171,7 @@ impl Federation<'_> {
             element = seen::add_seen_ids(&self.room.info, &self.room.federation, element, is_wanted);
         }
         element = element.children(self.take_total(peer).map(|total| total.to_element(None)));
+        element = element.children(self.sync_element(peer));
         self.send_control(peer, element.children(diff.map(wire::diff_element)));
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.set_path_to_root(&path);
@@ -217,6 +219,9 @@ impl Federation<'_> {
         else {
             return;
         };
+        if peering.is_other_sync(fmuc.sync) {
+            return;
+        }
         if fmuc.p.is_some() && fmuc.p != peering.row().rx_last {
             return self.drive_peering(peer, Event::Lost(Loss::Gap));
         }
@@ -242,7 +247,7 @@ impl Federation<'_> {
     }
 
     /// Handles `<resync/>`, the upstream room's request to rejoin.
-    pub(super) fn handle_resync_request(&mut self, peer: &BareJid) {
+    pub(super) fn handle_resync_request(&mut self, peer: &BareJid, sync: Option<u64>) {
         if !self.topology().is_uplink_or_candidate(peer) {
             return;
         }
@@ -250,6 +255,9 @@ impl Federation<'_> {
             // This room is empty or uses another upstream room, so it does not join again, and the peer may remove this
             // room's users. Any messages that the peer has missed are sent after the next join.
             return self.send_gone(peer);
+        }
+        if let Some(peering) = self.room.federation.peering_mut(peer) {
+            peering.record_resync_request(sync);
         }
         self.drive_peering(peer, Event::RejoinRequested);
     }
@@ -262,7 +270,11 @@ impl Federation<'_> {
                 .attr("session", self.room.info.instance().to_string())
                 .attr_opt("id", self.room.federation.peering(peer).and_then(|peering| peering.row().rx_last.clone())),
         );
-        self.send_control(peer, fmuc.children(self.conversation_offer(peer)));
+        self.send_control(peer, fmuc.children(self.sync_element(peer)).children(self.conversation_offer(peer)));
+    }
+
+    pub(super) fn sync_element(&self, peer: &BareJid) -> Option<El> {
+        self.room.federation.peering(peer)?.sync_element()
     }
 
     /// Sends `<left/>`, which tells a downstream room that the peering is closed (XEP-0289 listing 10).

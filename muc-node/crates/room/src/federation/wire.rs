@@ -46,6 +46,8 @@ pub(super) struct Fmuc {
     pub t: Option<UnixMs>,
     /// Identifies the current lifetime of the sending room. It changes if that room is destroyed and created again.
     pub session: Option<RoomInstance>,
+    /// The number of the join, or of the join to which this stanza refers.
+    pub sync: Option<u64>,
     /// The stanza is the join of a Warren peer.
     pub peering: bool,
     /// The sender joins as a replica: it shows its own users' messages only after the receiver has logged them and sent
@@ -154,6 +156,7 @@ impl Fmuc {
                     parsed.wants_full_archive = text("all").as_deref() == Some("true");
                 }
                 ("resumed", ns::WARREN_FMUC) => parsed.extensions = Extensions::read(&child),
+                ("sync", ns::WARREN_FMUC) => parsed.sync = child.attr("n").and_then(|n| n.parse().ok()),
                 ("total", ns::WARREN_FMUC) => parsed.total = child.attr("n").and_then(|n| n.parse().ok()),
                 ("gap", ns::WARREN_FMUC) => parsed.gap = Gap::read(&child),
                 ("successor", ns::WARREN_FMUC) => parsed.successor = Jid::new(&child.text()).ok(),

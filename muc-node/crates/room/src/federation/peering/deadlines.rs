@@ -108,6 +108,7 @@ impl Peering {
     /// Records that a stanza arrived from the peer.
     pub(in crate::federation) fn record_received(&mut self, now: Duration) {
         self.receive.last_at = now;
+        self.postpone_retry(now);
         if self.row.state == PeeringState::Up {
             self.reconnect.forget_attempts();
             self.reconnect.lost_since = None;

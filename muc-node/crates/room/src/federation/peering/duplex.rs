@@ -1,7 +1,7 @@
 //! Lets both directions catch up at once. With `<backlog/>`, the upstream room ends the sync before it sends the missed
 //! messages. They follow while the peering is up, and the subject still marks their end.
 
-use warren_model::{Direction, PeeringState};
+use warren_model::PeeringState;
 
 use super::Peering;
 
@@ -37,11 +37,6 @@ impl Peering {
 
     /// Whether acknowledgements must pass this room's queued stanzas, so that the peer's catch-up does not stall.
     pub(in crate::federation) fn acks_overtake(&self) -> bool {
-        // The upstream room distrusts a join whose position precedes an acknowledgement. A repeated join may be queued
-        // until the peer has acknowledged a later stanza.
-        let may_pass_join = self.row.direction == Direction::Uplink
-            && self.roster.join_was_repeated
-            && self.send.acked_at <= self.state_entered_at;
-        self.receive.has_priority_acks && self.send.unacked.len() >= MIN_QUEUED_STANZAS && !may_pass_join
+        self.receive.has_priority_acks && self.send.unacked.len() >= MIN_QUEUED_STANZAS && !self.may_have_queued_join()
     }
 }

@@ -162,16 +162,9 @@ pub(super) struct RosterSync {
     pub backlog: Option<Backlog>,
     /// Downstream side: the JID and nickname of the user on whose behalf this room sent its last join.
     pub join_user: Option<(Jid, Nick)>,
-    /// The number of joins that this room has sent since it last finished exchanging occupants and missed messages with
-    /// the peer.
-    pub joins_sent: u32,
-    /// Whether the latest join repeated an unanswered one.
-    pub join_was_repeated: bool,
     /// Downstream side: the `session` id from the peer's `<resumed/>`, which changes if the peer room is recreated. It
     /// is kept here until the peer's response to the join is complete, and persisted only then.
     pub pending_session: Option<RoomInstance>,
-    /// Downstream side: a further response to a join has started after the sync, and has not ended.
-    pub in_surplus_response: bool,
     /// Downstream side: a compact summary of which of this room's occupants the peer already knows. The peer sends it
     /// in its response to the join.
     pub sketch_received: Option<OccupantSketch>,

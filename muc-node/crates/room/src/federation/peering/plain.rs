@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use jid::Jid;
 use warren_model::{Flavour, PeeringState, Seq};
 
-use super::{Peering, PeeringContext};
-use crate::state::{Nick, has_elapsed};
+use super::Peering;
+use crate::state::Nick;
 
 /// The maximum number of unavailable presences queued for a peer. Further ones are dropped. A peer without Warren's
 /// extensions then keeps listing those users until its administrator closes the room's federation.
@@ -19,16 +19,6 @@ impl Peering {
     /// Records that the peer was detected as Openfire. Returns true if that was not known before.
     pub(in crate::federation) fn mark_as_openfire(&mut self) -> bool {
         std::mem::replace(&mut self.row.flavour, Flavour::Openfire) != Flavour::Openfire
-    }
-
-    /// Whether a `<left/>` from Openfire only separates its responses to two joins. This room's users leave before it
-    /// repeats a join. If Openfire was merely slow, it responds to the first join, confirms that leave with `<left/>`,
-    /// and then responds to the repetition.
-    pub(super) fn expects_another_openfire_response(&self, context: &PeeringContext) -> bool {
-        self.is_openfire()
-            && self.roster.join_was_repeated
-            && self.row.state == PeeringState::Up
-            && !has_elapsed(self.state_entered_at, context.timers.ack_timeout, context.now.mono)
     }
 
     /// Queues an unavailable presence for a user who has left, but whom the peer may still list.

@@ -26,6 +26,7 @@ pub(in crate::federation) struct JoinRequest {
     /// The peer receives the whole archive.
     pub wants_full_archive: bool,
     pub session: Option<RoomInstance>,
+    pub number: Option<u64>,
     /// The id of the last stanza that the peer has accepted from this room.
     pub h: Option<Box<str>>,
     /// The position in this room's log up to which the peer has all entries. For a new peer, it is the position just
@@ -42,18 +43,7 @@ impl Peering {
     /// Downstream side: records that this room sent a join, and the user on whose behalf it did so, if any.
     pub(in crate::federation) fn record_join(&mut self, user: Option<(Jid, Nick)>) {
         self.roster.join_user = user;
-        self.roster.joins_sent += 1;
-        self.roster.join_was_repeated = self.has_multiple_pending_joins();
-    }
-
-    /// Downstream side: whether the peer may still know users of this room from an earlier join.
-    pub(in crate::federation) fn is_rejoining(&self) -> bool {
-        self.row.state == PeeringState::Joining && (self.roster.joins_sent > 0 || self.reconnect.lost_since.is_some())
-    }
-
-    /// Downstream side: whether this room has sent several joins, each of which may still get a response.
-    pub(in crate::federation) fn has_multiple_pending_joins(&self) -> bool {
-        self.roster.joins_sent > 1
+        self.guesses.on_join();
     }
 
     /// Downstream side: stores the peer's summary of which of this room's occupants it already knows. The summary is
@@ -95,7 +85,7 @@ impl Peering {
     /// Downstream side: ends the join, after this room has sent the peer its occupants and missed messages.
     pub(in crate::federation) fn complete_join(&mut self) {
         self.roster.join_user = None;
-        self.roster.joins_sent = 0;
+        self.guesses.on_sync_completed();
     }
 
     /// Downstream side: handles `<resumed/>`, which starts a Warren peer's response to this room's join.
@@ -114,7 +104,7 @@ impl Peering {
         now: Now,
     ) -> bool {
         let continues = p == self.row.rx_last.as_deref();
-        // This room sends another join if a response is late, so it can get two responses. If the first is still
+        // A peer that does not number its syncs can respond to two joins. If the first response is still
         // incomplete, accept the second only if it continues from the last id that this room accepted.
         if self.row.state == PeeringState::Syncing && !continues {
             return false;
@@ -133,21 +123,11 @@ impl Peering {
         true
     }
 
-    /// Downstream side: records the start or the end of a response that this room did not wait for.
-    pub(in crate::federation) fn set_in_surplus_response(&mut self, is_inside: bool) {
-        self.roster.in_surplus_response = is_inside;
-    }
-
-    /// Downstream side: whether an unsequenced presence may be older than the last sync.
-    pub(in crate::federation) fn is_in_surplus_response(&self) -> bool {
-        self.roster.in_surplus_response && self.row.direction == Direction::Uplink
-    }
-
     /// Downstream side: starts receiving the peer's response to a join. The response lists the peer's occupants and the
     /// missed messages, and ends with the subject.
     pub(in crate::federation) fn begin_sync(&mut self, is_resync: bool, stale: BTreeSet<Nick>, now: Now) {
         self.roster.is_resync = is_resync;
-        self.roster.in_surplus_response = false;
+        self.end_surplus_response();
         self.roster.stale = stale;
         self.roster.sketch_received = None;
         self.health.recheck_refused_users(now.mono);
@@ -161,9 +141,9 @@ impl Peering {
             self.row.rx_last.clone_from(&fmuc.id);
         }
         // This room sends its occupant list next. The list normally omits `join_user`, because the join already
-        // announced that user. After several joins, this room cannot know which one the peer received, so the list must
-        // include every occupant.
-        if self.roster.joins_sent > 1 {
+        // announced that user. If this room cannot know which join the peer has received, the list must include every
+        // occupant.
+        if self.has_ambiguous_joins() {
             self.roster.join_user = None;
         }
         self.row.peer_session = if self.is_warren() { self.roster.pending_session } else { Some(PLAIN_SESSION) };
@@ -178,6 +158,7 @@ impl Peering {
         self.options.joined_from_idle = self.row.state == PeeringState::Idle;
         self.row.direction = Direction::Downlink;
         self.row.flavour = join.flavour;
+        self.adopt_number(join.number);
         (self.options.replica, self.receive.last_forwarded_id) = (join.replica, None);
         (self.options.always_joined, self.options.wants_full_archive) = (join.always, join.wants_full_archive);
         if self.row.peer_session != join.session {
