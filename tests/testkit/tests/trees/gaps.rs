@@ -240,6 +240,7 @@ fn gap_is_reported_as_final_when_the_hub_is_removed_from_the_candidates() {
     world.advance(SETTLE);
     let notices = world.gap_notices(SHIP);
     assert!(notices.len() == 2 && notices[1].contains("cannot supply them"), "{notices:?}");
+    world.assert_reported(HUB, "may not have reached rooms.s2.lit");
 }
 
 #[test]
@@ -358,7 +359,9 @@ fn rebuilt_ship_gets_the_messages_that_were_waiting_for_it() {
 #[test]
 fn author_on_another_ship_learns_that_the_hub_has_deleted_the_backlog() {
     const BOAT: usize = 3;
-    let mut world = Sites::with_users(&[&[], &[HUB], &[HUB], &[SHIP]], &[HUB, STANDBY, SHIP, BOAT]);
+    // The author's site has an unreachable standby, so its joins have `<seen/>`.
+    let mut world = Sites::with_users(&[&[], &[HUB, BOAT], &[HUB], &[SHIP]], &[HUB, STANDBY, SHIP, BOAT]);
+    world.disconnect(STANDBY, &[BOAT]);
     world.disconnect(SHIP, &[HUB]);
     world.post(STANDBY, 2);
     world.expire_log(HUB);

@@ -85,7 +85,9 @@ fn gap_warning(cause: GapCause) -> String {
         GapCause::Pending => {
             return "the standby may lack messages; they will arrive from the first uplink candidate".to_owned();
         }
-        GapCause::Unsupplied => return "the peer may lack messages that this room has missed".to_owned(),
+        GapCause::Unsupplied | GapCause::Inherited => {
+            return "the peer may lack messages that this room has missed".to_owned();
+        }
         GapCause::Rebuilt => return "the peer has lost its data, perhaps with messages for this room".to_owned(),
         GapCause::Restored => return "the peer has entries of this room that the store has lost".to_owned(),
     };

@@ -21,7 +21,7 @@ use super::{Federation, PeeringEvent, inbound};
 use crate::io::Effect;
 use crate::notice::{self, NoticeKind};
 
-pub(super) use relay::{MAX_UNREACHED_ROOMS, Missed};
+pub(super) use relay::{MAX_UNREACHED_ROOMS, Missed, has_report};
 
 /// A peer's report of a larger gap is treated as one of unknown size.
 const MAX_REPORTED_MESSAGES: u64 = 100_000_000;
@@ -56,6 +56,8 @@ pub enum GapCause {
     Pending,
     /// The sender cannot continue where this room stopped.
     Unsupplied,
+    /// The sender may lack them itself.
+    Inherited,
     /// The upstream room has lost its data during an outage.
     Rebuilt,
     /// This site's store has lost entries that a peer had received.
@@ -63,7 +65,7 @@ pub enum GapCause {
 }
 
 impl GapCause {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Retention,
         Self::ArchiveAge,
         Self::ArchiveSize,
@@ -71,6 +73,7 @@ impl GapCause {
         Self::Relayed,
         Self::Pending,
         Self::Unsupplied,
+        Self::Inherited,
         Self::Rebuilt,
         Self::Restored,
     ];
@@ -85,6 +88,7 @@ impl GapCause {
             Self::Relayed => "relayed",
             Self::Pending => "pending",
             Self::Unsupplied => "unsupplied",
+            Self::Inherited => "inherited",
             Self::Rebuilt => "rebuilt",
             Self::Restored => "restored",
         }
@@ -92,7 +96,7 @@ impl GapCause {
 
     /// Whether retention has deleted messages. With any other cause, it is only possible that some are missing.
     pub fn is_certain(self) -> bool {
-        !matches!(self, Self::Pending | Self::Unsupplied | Self::Rebuilt | Self::Restored)
+        !matches!(self, Self::Pending | Self::Unsupplied | Self::Inherited | Self::Rebuilt | Self::Restored)
     }
 }
 
@@ -130,10 +134,15 @@ impl GapDirection {
 impl Gap {
     /// The sum of two gaps.
     pub(super) fn merge(self, other: Self) -> Self {
+        let cause = match (self.cause, other.cause) {
+            (a, b) if a == b => a,
+            (a, b) if a.is_certain() && b.is_certain() => GapCause::Retention,
+            _ => GapCause::Unsupplied,
+        };
         Self {
             messages: self.messages.saturating_add(other.messages),
             period: self.period.zip(other.period).map(|(a, b)| (a.0.min(b.0), a.1.max(b.1))),
-            cause: if self.cause == other.cause { self.cause } else { GapCause::Retention },
+            cause,
         }
     }
 

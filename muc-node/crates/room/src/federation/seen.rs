@@ -8,6 +8,7 @@ use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::{FmucKeyRow, LogRow, Seq, UnixMs};
 use warren_xmpp::{El, ns};
 
+use super::gap;
 use super::state::FederationState;
 use crate::ids::{long_form, may_be_issued_by, short_form};
 use crate::state::{RoomInfo, RoomLog};
@@ -216,7 +217,10 @@ impl<'a> Claims<'a> {
                 }
                 _ => entry.seq > base && !overtaken.contains(&entry.origin),
             });
-        let position = first_missing.map_or(self.log.head(), |entry| Seq(entry.seq.0.saturating_sub(1)));
+        // The claims do not cover the reports of gaps.
+        let first_report = self.log.history().iter().find(|logged| logged.row.seq > base && gap::has_report(logged));
+        let needed = [first_missing.map(|entry| entry.seq), first_report.map(|logged| logged.row.seq)];
+        let position = needed.into_iter().flatten().min().map_or(self.log.head(), |seq| Seq(seq.0.saturating_sub(1)));
         let certain = self.implied_position(base);
         let is_covered = self.messages.forgotten_through.max(self.log.loaded_head()) <= certain;
         if is_covered { position } else { position.min(certain) }

@@ -13,7 +13,8 @@ use super::{Gap, GapCause};
 use crate::federation::Federation;
 use crate::federation::wire::{self, Fmuc};
 use crate::notice::{self, NoticeKind};
-use crate::payload::Message;
+use crate::payload::{Message, Payload};
+use crate::render::contains;
 use crate::state::DecodedRow;
 
 /// The maximum number of rooms that one report names.
@@ -33,10 +34,21 @@ impl Missed {
         Self { gap: Gap::read(element).unwrap_or_default(), unreached }
     }
 
+    /// An upstream room that cannot supply messages does not know whether another room will. Their authors therefore
+    /// learn of a final gap from the room that has it.
+    fn is_news_to_source(&self) -> bool {
+        self.gap.cause == GapCause::Unsupplied && self.unreached.is_empty()
+    }
+
     fn to_element(&self) -> El {
         let rooms: Vec<_> = self.unreached.iter().map(|room| room.as_str()).collect();
         self.gap.add_to(El::ns("missed", ns::WARREN_FMUC).text(&rooms.join(" ")))
     }
+}
+
+/// Whether a log entry is a notice with a report for other rooms.
+pub(in crate::federation) fn has_report(logged: &DecodedRow) -> bool {
+    matches!(&logged.payload, Payload::Message(it) if logged.row.nick.is_empty() && contains(&it.content, b"<missed "))
 }
 
 impl Federation<'_> {
@@ -47,7 +59,9 @@ impl Federation<'_> {
         let is_from_below = !self.room.federation.has_uplink_to(source);
         let report = missed.to_element().attr_opt("up", is_from_below.then_some("true"));
         let logged = notice::post_with(self.room, NoticeKind::Gap, Some(source), text, Some(report));
-        for peer in self.room.federation.live_peers(Some(source), &self.room.delivery) {
+        // A catch-up to `source` may be between two pages, and only a report about this room concerns that peer.
+        let except = (!missed.is_news_to_source()).then_some(source);
+        for peer in self.room.federation.live_peers(except, &self.room.delivery) {
             self.send_live_row(&peer, &logged);
         }
     }
@@ -60,11 +74,17 @@ impl Federation<'_> {
         let Ok(content) = Content::parse(&notice.content) else { return };
         let Some(report) = content.find("missed", ns::WARREN_FMUC) else { return };
         let source = content.find("notice", ns::WARREN_FMUC).and_then(|it| BareJid::new(&it.attr("peer")?).ok());
-        if source.as_ref() == Some(peer) || peering.direction() == Direction::Uplink && report.attr("up").is_none() {
+        let mut missed = Missed::parse(&report);
+        if source.as_ref() == Some(peer) {
+            if !missed.is_news_to_source() {
+                return;
+            }
+            missed.unreached.insert(self.room.info.jid().clone());
+        } else if peering.direction() == Direction::Uplink && report.attr("up").is_none() {
             return;
         }
         let id = self.room.info.position_id(&logged.row);
-        let fmuc = wire::control_element().child(Missed::parse(&report).to_element());
+        let fmuc = wire::control_element().child(missed.to_element());
         let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc);
         self.send_control(peer, fmuc);
     }
@@ -74,7 +94,7 @@ impl Federation<'_> {
             return;
         }
         if missed.unreached.is_empty() {
-            let cause = if missed.gap.cause.is_certain() { GapCause::Relayed } else { GapCause::Unsupplied };
+            let cause = if missed.gap.cause.is_certain() { GapCause::Relayed } else { GapCause::Inherited };
             return self.handle_missing(peer, Some(Gap { cause, ..missed.gap }));
         }
         let is_upstream = self.room.federation.has_uplink_to(peer);

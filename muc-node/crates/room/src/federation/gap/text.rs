@@ -32,7 +32,11 @@ impl Gap {
                 preferred.unwrap_or(peer).domain()
             ),
             (_, GapCause::Unsupplied) => format!("{possibly_missing}, because {site} cannot supply them."),
-            (_, GapCause::Rebuilt) => format!("{possibly_missing}, because {site} has lost its data for this room."),
+            (_, GapCause::Inherited) => format!("{possibly_missing}, because {site} may lack them."),
+            (_, GapCause::Rebuilt) => format!(
+                "{possibly_missing}, because {site} has lost its data for this room. Messages written here may not have \
+                 reached the other sites."
+            ),
             (_, GapCause::Restored) => format!(
                 "This site was restored from an earlier state. Messages that were written here after that state may \
                  be missing, although people at {site} have seen them."
@@ -44,7 +48,12 @@ impl Gap {
     pub(super) fn notice_for_authors<'a>(self, rooms: impl Iterator<Item = &'a BareJid>, now: UnixMs) -> String {
         let sites = notice::site_list(rooms.map(|room| room.domain().as_str())).unwrap_or_default();
         let count = self.count();
-        format!("{count}{} will not reach {sites}: retention at another site deleted the backlog.", self.sent_in(now))
+        let period = self.sent_in(now);
+        if self.cause.is_certain() {
+            format!("{count}{period} will not reach {sites}: retention at another site deleted the backlog.")
+        } else {
+            format!("Some messages{period} may not have reached {sites}, and will not be sent again.")
+        }
     }
 
     fn count(self) -> String {
