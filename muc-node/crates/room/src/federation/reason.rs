@@ -207,7 +207,7 @@ impl fmt::Display for JoinRefusal {
             }
             Self::JidExposureUndecided => "the room is semi-anonymous, and does not set spec.federation.jidExposure",
             Self::HasPassword => {
-                "the room has a password, so rooms.all does not cover it; name it in rooms.localparts of the FederationPeer"
+                "the room has a password, so rooms.all does not cover it; list the peer in the room's downlinks"
             }
             Self::MutualJoin => "each of the two rooms has an uplink to the other",
             Self::Cycle(via) => return write!(f, "the join would form a cycle through {via}"),
