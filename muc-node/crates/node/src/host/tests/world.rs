@@ -265,6 +265,8 @@ impl World {
                         | Effect::MessageLogged
                         | Effect::Peering(..)
                         | Effect::PeerMessageLogged { .. }
+                        | Effect::Deleted(_)
+                        | Effect::RestoreDetected(_)
                         | Effect::AffiliationChanged => {}
                     }
                 }
