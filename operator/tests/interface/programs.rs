@@ -176,6 +176,10 @@ fn metrics(exposition: &str) -> Value {
             let mut names: BTreeSet<String> = serde_json::from_value(schema["labels"].take()).unwrap();
             names.extend(labels.clone().map(|(name, _)| name.to_owned()));
             schema["labels"] = json!(names);
+            // These values name the build, so each release has others.
+            if family.ends_with("_build_info") {
+                continue;
+            }
             for (name, value) in labels.filter(|(_, value)| !value.is_empty()) {
                 schema["properties"][format!("{name}={value}")] = json!({});
             }
