@@ -88,7 +88,7 @@ pub(crate) fn post_with(
     text: &str,
     extra: Option<El>,
 ) -> Arc<DecodedRow> {
-    let content = extra.into_iter().fold(content(kind, peer, text), |content, child| content.with(child));
+    let content = extra.into_iter().fold(content(kind, peer, text), Content::with);
     let message = Message {
         id: Some(room.log.generate_message_id(&room.info)),
         content: ByteBuf::from(content.bytes().to_vec()),

@@ -32,7 +32,7 @@ pub(crate) fn on_result(room: &mut Room, read: ReadId, mut result: QueryResult) 
         Reader::Archive => archive::on_read(room, read, &mut result),
         Reader::Attachments => attachment::on_read(room, read, &result),
         Reader::CatchUp if matches!(result, QueryResult::PeerPage { .. }) => {
-            room.federation().on_peer_page(read, result)
+            room.federation().on_peer_page(read, result);
         }
         Reader::CatchUp => catchup::on_page(room, read, result),
         Reader::Conversation => room.federation().on_resend_read(read, &mut result),

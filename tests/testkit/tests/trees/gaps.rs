@@ -185,7 +185,7 @@ fn standby_sends_a_late_ship_nothing_from_before_its_join_history() {
     world.disconnect(SHIP, &[HUB, STANDBY]);
     world.post(HUB, 10);
     world.reconnect(SHIP, STANDBY);
-    assert_eq!(world.numbers(SHIP), Vec::from_iter(17..30));
+    assert_eq!(world.numbers(SHIP), (17..30).collect::<Vec<_>>());
 }
 
 #[test]
@@ -268,7 +268,7 @@ fn restored_site_gets_the_other_sites_messages_again_and_reports_the_loss_of_its
         world.post(restored, 1);
         world.restart_with(restored, backup);
         world.advance(SETTLE);
-        assert_eq!(world.numbers(restored), Vec::from_iter(0..22), "site {restored}");
+        assert_eq!(world.numbers(restored), (0..22).collect::<Vec<_>>(), "site {restored}");
         world.assert_reported(restored, "restored from an earlier state");
         world.assert_has_all(other);
     }
@@ -353,7 +353,7 @@ fn rebuilt_ship_gets_the_messages_that_were_waiting_for_it() {
     world.declare(SHIP, STAR, None);
     world.join_all(&[SHIP]);
     world.reconnect(SHIP, HUB);
-    assert_eq!(world.numbers(SHIP), Vec::from_iter(5..25));
+    assert_eq!(world.numbers(SHIP), (5..25).collect::<Vec<_>>());
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn hold_responses(world: &mut World, count: usize) -> VecDeque<(Duration, Stanza
 
 fn assert_in_sync(world: &mut World, absent: &str) {
     let (log, occupants) = world.log(SHIP);
-    assert_eq!(log.iter().filter_map(message_number).collect::<Vec<_>>(), Vec::from_iter(0..10));
+    assert_eq!(log.iter().filter_map(message_number).collect::<Vec<_>>(), (0..10).collect::<Vec<_>>());
     assert!(occupants == world.log(HUB).1 && !occupants.contains(absent), "{occupants:?}");
 }
 

@@ -271,7 +271,7 @@ impl Peer {
                 self.lose_route(is_clean, retry_after, now);
             }
             (Message::Output(rank, buffer), Route::Local(local)) if local.rank == rank => {
-                local.feed.relay(from, buffer)
+                local.feed.relay(from, buffer);
             }
             (Message::Written(rank), Route::Remote(remote)) if remote.rank == rank => remote.feed.on_written(),
             (Message::FileWritten(rank), Route::Remote(remote)) if remote.rank == rank => remote.feed.on_file_written(),

@@ -250,7 +250,7 @@ impl Federation<'_> {
             Some(Control::Resumed(resumed)) => return !self.admits_sync_with(peer, resumed.session),
             // The source may not know that this copy exists.
             Some(Control::Reject(_)) if self.room.info.shares().source() == Some(peer) => {
-                self.report_stored_offer(peer)
+                self.report_stored_offer(peer);
             }
             Some(Control::Gone) => self.handle_missing_copy(peer),
             None if fmuc.peering && (fmuc.h.is_some() || fmuc.stored_offer.is_some()) => self.prepare_sync_with(peer),

@@ -142,7 +142,9 @@ proptest! {
     #[test]
     fn output_is_written_once_and_in_order_or_reported_as_lost(steps in vec(step(), 0..300), last in 0..NODES) {
         let mut site = Site::new();
-        steps.into_iter().for_each(|step| site.run(step));
+        for step in steps {
+            site.run(step);
+        }
         site.settle();
         prop_assert!(site.sent.iter().all(|sent| sent.is_written || sent.is_reported_lost), "{:?}", site.sent);
         prop_assert!(site.peers.iter().filter(|peer| peer.is_holder()).count() <= 1);
