@@ -50,6 +50,8 @@ struct Chain {
     in_transit: VecDeque<Stanza>,
     /// Every stanza that a room has sent to another room or to an account.
     sent: Vec<String>,
+    /// The messages that the accounts were asked to send in a new conversation.
+    resent: Vec<Stanza>,
     /// The index in `sent` of the stanza that is lost.
     lost: Option<usize>,
     /// Whether the recipient of the lost stanza also restarts.
@@ -95,7 +97,10 @@ impl Chain {
                 self.sent.push(String::from_utf8_lossy(&stanza.to_bytes()).into_owned());
                 let to = stanza.head.to.as_ref().unwrap();
                 let at = DOMAINS.iter().position(|domain| to.domain().trim_start_matches("rooms.") == *domain).unwrap();
-                if Arrival::parse(&stanza).is_some() {
+                let resent = conversation::message_to_resend(&stanza, address(at).domain().as_str());
+                assert_eq!(conversation::message_to_resend(&stanza, "rooms.elsewhere.lit"), None);
+                if Arrival::parse(&stanza).is_some() || resent.is_some() {
+                    self.resent.extend(resent);
                     let reply = result_reply(&stanza.head, Some(Verdict::Accepted.to_element()));
                     stanza = Stanza::parse(&reply.unwrap()).unwrap();
                 }
@@ -190,14 +195,19 @@ fn first_connection_and_erasure_cover_more_than_the_join_history() {
 }
 
 #[test]
-fn copy_that_is_created_again_gets_no_earlier_message() {
+fn copy_that_is_created_again_gets_no_earlier_message_and_hands_back_its_own() {
     for ship in [A, B] {
         let mut chain = Chain::after_exchange();
         chain.copies[ship] = None;
         chain.write(ship, "anew");
         chain.settle();
         assert_eq!(["question", "answer"].map(|body| chain.count(body)[ship]), [0, 0]);
-        assert_eq!(chain.count("has ended"), [1, 1, 0]);
+        assert_eq!(["question", "answer"].map(|body| chain.count(body)[1 - ship]), [1, 1]);
+        assert_eq!(chain.count("has ended")[1 - ship], 1);
+        assert_eq!(["anew", "continues as a new one", "has ended"].map(|text| chain.count(text)[ship]), [1, 1, 0]);
+        let [resent] = &chain.resent[..] else { panic!("{:?}", chain.resent) };
+        assert_eq!(resent.head.to, Some(user(1 - ship).into()));
+        assert_eq!(resent.content.find("body", ns::CLIENT).unwrap().text(), "anew");
     }
 }
 
