@@ -209,8 +209,9 @@ impl<'a> Claims<'a> {
         let mut overtaken = BTreeSet::new();
         let first_missing =
             self.messages.iter().map(|(_, entry)| entry).find(|entry| match self.newest.get(&entry.origin) {
-                _ if entry.origin == *self.peer && !self.needs_own => false,
+                // This also holds for the peer's own messages, because a replica lacks those that were not reflected.
                 Some(Some(newest)) => entry.seq > *newest,
+                _ if entry.origin == *self.peer && !self.needs_own => false,
                 Some(None) if entry.seq <= base && entry.origin != *self.room => {
                     overtaken.insert(&entry.origin);
                     false
