@@ -258,6 +258,22 @@ fn hub_fills_the_gap_that_the_standbys_retention_left() {
 }
 
 #[test]
+fn hub_fills_the_gap_that_a_rebuilt_standby_left() {
+    let mut world = Sites::with_users(FLEET, &[HUB, STANDBY, SHIP]);
+    world.disconnect(SHIP, &[HUB]);
+    world.post(HUB, 5);
+    world.disconnect(SHIP, &[STANDBY]);
+    world.post(HUB, 20);
+    world.leave(STANDBY, 0);
+    world.advance(SETTLE);
+    world.restart_with(STANDBY, Model::new());
+    world.declare(STANDBY, FLEET, None);
+    world.reconnect(SHIP, STANDBY);
+    world.reconnect(SHIP, HUB);
+    world.assert_has_all(SHIP);
+}
+
+#[test]
 fn restored_site_gets_the_other_sites_messages_again_and_reports_the_loss_of_its_own() {
     for (restored, other) in [(HUB, SHIP), (SHIP, HUB)] {
         let mut world = Sites::with_users(STAR, &[HUB, SHIP]);

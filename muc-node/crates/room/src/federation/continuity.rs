@@ -113,7 +113,7 @@ impl Federation<'_> {
         }
         let Some(resumed) = resumed else { return self.handle_missing(peer, None) };
         if self.room.federation.peering(peer).is_some_and(|peering| peering.has_lost_its_data(resumed.session)) {
-            self.record_gap(peer, GapDirection::Inbound, self.possible_gap(GapCause::Rebuilt));
+            self.handle_missing(peer, Some(self.possible_gap(GapCause::Rebuilt)));
         } else if resumed.p.is_none() && resumed.is_complete != Some(true) {
             self.handle_missing(peer, resumed.is_complete.map(|_| self.possible_gap(GapCause::Unsupplied)));
         }
