@@ -5,11 +5,26 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid};
 use warren_gateway::account::Collection;
-use warren_model::{Blocklist, Blocklists, ClientsConfig};
+use warren_model::{Blocklist, Blocklists, ClientsConfig, GUEST_PREFIX};
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, Snapshot};
 
-use super::{address, name_of};
+use super::{Error, address, name_of};
+
+/// Anybody may be able to create guests, and every node holds their lists in memory.
+const MAX_GUEST_LIST_BYTES: usize = 1 << 10;
+
+/// Fails if the account `name` is a guest whose stored list is too long.
+pub(super) fn check_guest_limit(db: &mut Snapshot<'_>, name: &str) -> Result<(), Error> {
+    if !name.starts_with(GUEST_PREFIX) {
+        return Ok(());
+    }
+    let bytes: usize = db.items_in(name, Collection::Blocked.name())?.iter().map(|item| item.id.len()).sum();
+    if bytes > MAX_GUEST_LIST_BYTES {
+        return Err(Error::Invalid("a guest's blocklist is full: unblock another address first".to_owned()));
+    }
+    Ok(())
+}
 
 /// Whether the stored list of `account` blocks `other`. Unlike the copy, this is current on every node.
 pub(super) fn blocks(db: &mut Snapshot<'_>, account: &BareJid, other: &Jid) -> Result<bool, StoreError> {

@@ -19,7 +19,7 @@ use warren_os::clock;
 use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapshot, Transaction};
 use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply, result_reply};
 
-use super::blocklists::blocks;
+use super::blocklists::{self, blocks};
 use super::conversations::Inquiry;
 use super::credentials::is_valid;
 use super::online::Loaded;
@@ -263,9 +263,13 @@ impl Accounts {
             return Ok(());
         }
         let is_blocklist = changes_blocklist(&changes);
+        let is_block = is_blocklist && changes.iter().any(|change| change.payload.is_some());
         let version = self.write(move |tx| {
             existing(tx, &name)?;
             store_changes(tx, &name, changes)?;
+            if is_block {
+                blocklists::check_guest_limit(tx, &name)?;
+            }
             Ok(tx.next_id())
         });
         let version = version.await?;

@@ -128,3 +128,22 @@ async fn flood_of_requests_is_refused() {
     }
     node.expect("slow down").await;
 }
+
+#[tokio::test]
+async fn blocklist_of_a_guest_is_small() {
+    let site = Site::new();
+    let node = site.node();
+    node.add("ann", &[]).await;
+    let (_, _, guest, _) = node.admit_guest().await;
+    for (name, count, expected) in [("ann", 100, "'result'"), (&guest, 100, "not-acceptable"), (&guest, 10, "'result'")]
+    {
+        let items: Vec<_> = (0..count).map(|n| format!("<item jid='{ROOM}/{n}'/>")).collect();
+        node.receive(&format!(
+            "<iq type='set' id='b' from='{name}@example.org/a' to='{name}@example.org'>\
+             <block xmlns='urn:xmpp:blocking'>{}</block></iq>",
+            items.concat()
+        ));
+        let reply = node.expect("id='b'").await;
+        assert!(reply.contains(expected), "{name}, {count}: {reply}");
+    }
+}
