@@ -8,7 +8,7 @@ use warren_model::PeeringStatus::{Connecting, Idle, Joined, Rejected, Unreachabl
 use warren_model::{FederationConfig, PeerConfig, PeerRooms, PeeringStatus, RoomConfig, RoomInstance, Secret, Uplink};
 use warren_room::command::{EraseStep, Response};
 use warren_room::{Effect, Input, JoinRefusal, Loss, NewRoom, PeeringEvent, PeeringHealth, PeeringReason, Site};
-use warren_xmpp::broadcast::PathState;
+use warren_xmpp::broadcast::{LinkActivity, PathState};
 
 use crate::harness::{Effects, NOW, RoomHarness, declared, peer, site};
 
@@ -350,4 +350,23 @@ fn record_of_an_abandoned_erasure_is_deleted_while_later_messages_are_held() {
     room.complete_reads();
     assert!(room.log_contains("Brutus speaks") && !room.log_contains("Iago speaks"));
     assert!(!is_recorded(&pair));
+}
+
+#[test]
+fn traffic_of_other_rooms_does_not_postpone_the_retry_of_a_join_that_has_failed() {
+    let mut pair = Pair::new(correct());
+    pair.act(UP, |room| room.join(USERS[UP], "Alice"));
+    pair.connected = false;
+    pair.act(DOWN, |room| room.join(USERS[DOWN], "Hamlet"));
+    let [upstream, downstream] = ROOMS;
+    let condition = "<remote-server-timeout xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/>";
+    let error = format!("<error type='wait' by='{upstream}'>{condition}</error>");
+    let response =
+        format!("<presence type='error' from='{upstream}/Hamlet' to='{downstream}/Hamlet'>{error}</presence>");
+    pair.act(DOWN, |room| room.stanza(&response));
+    pair.connected = true;
+    let busy = LinkActivity { busy_until: NOW.mono + Duration::from_hours(1), ..LinkActivity::default() };
+    pair.act(DOWN, |room| room.handle(Input::LinkActivity(vec![(upstream.parse().unwrap(), busy)])));
+    pair.advance(15);
+    pair.assert_healthy();
 }

@@ -45,8 +45,13 @@ impl Peering {
     /// When to join again, or to ask the peer to. The wait for the response to an earlier attempt follows the link.
     pub(super) fn retry_deadline(&self, timers: PeerTimers) -> Option<Duration> {
         let (at, since) = (self.reconnect.retry_at?, self.reconnect.retry_since);
-        let awaits_response = matches!(self.row.state, PeeringState::Joining | PeeringState::Down);
-        Some(if awaits_response { at + self.silent_since(since, timers).saturating_sub(since) } else { at })
+        let waits_from = match (self.row.state, self.row.direction) {
+            // The last join has failed, so no response can be stuck behind the traffic of other rooms.
+            (PeeringState::Down, Direction::Uplink) => self.link.blocked_until,
+            (PeeringState::Joining | PeeringState::Down, _) => self.silent_since(since, timers),
+            _ => since,
+        };
+        Some(at + waits_from.saturating_sub(since))
     }
 
     /// Records that a missed message has arrived from the peer.
