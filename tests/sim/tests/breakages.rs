@@ -4,6 +4,7 @@
 use std::io::Write as _;
 
 use warren_sim::plan::Plan;
+use warren_sim::swarm::{RoomKind, RoomPlan, Swarm};
 use warren_sim::{FaultInjection, run, run_plan};
 
 const MAX_SEEDS: u64 = 100;
@@ -132,29 +133,39 @@ fn detects_file_that_stays_incomplete() {
     assert!(seed.is_some_and(|seed| !is_incomplete(seed, None)), "{seed:?}");
 }
 
-/// Asserts that one of these swarm seeds violates `rule` with the bug `injection`, and passes without it.
-fn assert_detected_by_swarm(seeds: &[u64], injection: FaultInjection, rule: &str) {
-    let violations = |seed, injection| run_plan(Plan::swarm(seed), injection, false).violations;
-    let is_detected = |seed: &&u64| violations(**seed, Some(injection)).iter().any(|violation| violation.rule == rule);
-    let seed = seeds.iter().find(is_detected).unwrap_or_else(|| panic!("{} was not detected", injection.name()));
-    assert_eq!(violations(*seed, None), [], "seed {seed}");
+/// Asserts that a swarm seed violates `rule` with the bug `injection`, and passes without it. Runs only the seeds that
+/// draw a room for which `is_suitable` holds.
+fn assert_detected_by_swarm(injection: FaultInjection, rule: &str, is_suitable: impl Fn(&Swarm, &RoomPlan) -> bool) {
+    let has_suitable_room =
+        |plan: &Plan| plan.swarm.as_ref().is_some_and(|swarm| swarm.rooms.iter().any(|room| is_suitable(swarm, room)));
+    let is_detected = |plan: Plan| {
+        run_plan(plan.clone(), Some(injection), false).violations.iter().any(|violation| violation.rule == rule)
+            && run_plan(plan, None, false).violations.is_empty()
+    };
+    let mut plans = (0..10 * MAX_SEEDS).map(Plan::swarm).filter(has_suitable_room).take(40);
+    assert!(plans.any(is_detected), "{} was not detected", injection.name());
 }
 
-/// In these seeds, a site that relays a user's room loses its store.
 #[test]
 fn detects_deletion_without_a_decision() {
-    assert_detected_by_swarm(&[6314, 7115], FaultInjection::SilenceEndsCopy, "deleted without a decision");
+    assert_detected_by_swarm(FaultInjection::SilenceEndsCopy, "deleted without a decision", |swarm, room| {
+        let loses_source = swarm.store_losses.iter().any(|loss| loss.site == room.source && loss.backup_at.is_none());
+        matches!(room.kind, RoomKind::Invited { .. }) && loses_source
+    });
 }
 
-/// In these seeds, a ship is cut off from both its hub and its standby.
 #[test]
 fn detects_gap_after_a_failover() {
-    let seeds = [113, 3216, 7968];
-    assert_detected_by_swarm(&seeds, FaultInjection::FailoverSkipsBacklog, "gap neither filled nor reported");
+    assert_detected_by_swarm(FaultInjection::FailoverSkipsBacklog, "gap neither filled nor reported", |swarm, room| {
+        let is_cut = |sites| swarm.partitions.iter().any(|partition| partition.sites == sites);
+        let is_isolated = |[ship, standby]: [usize; 2]| is_cut([ship, room.source]) && is_cut([ship, standby]);
+        room.standby_link().is_some_and(is_isolated) && swarm.store_losses.is_empty()
+    });
 }
 
-/// In these seeds, an owner often removes members while offers are lost or delayed.
 #[test]
 fn detects_message_shown_after_the_end_of_access() {
-    assert_detected_by_swarm(&[4, 2, 36], FaultInjection::OfferNotRequired, "shown after the end of access");
+    assert_detected_by_swarm(FaultInjection::OfferNotRequired, "shown after the end of access", |swarm, room| {
+        room.kind == RoomKind::Followed && swarm.control.is_some()
+    });
 }
