@@ -82,6 +82,8 @@ pub struct WrongClock {
 }
 
 const MINUTE_MS: i64 = 60_000;
+/// While other rooms use a slow link, a room waits this much longer for the response to a stanza that was lost.
+const MAX_POSTPONED_RETRY: Micros = 600 * SEC;
 
 impl Plan {
     /// Derives a plan with all of its options from `seed`.
@@ -105,6 +107,11 @@ impl Plan {
         }
         let mut swarm = Swarm { rooms: rooms::draw(&plan, rng), ..Swarm::default() };
         swarm.control = rng.percent(50).then(|| ControlFaults::draw(rng));
+        if swarm.control.is_some()
+            && let Some(compact) = &mut plan.compact
+        {
+            compact.settle_time += MAX_POSTPONED_RETRY;
+        }
         if rng.percent(70) {
             swarm.draw_partitions(&plan, rng);
         }

@@ -114,6 +114,10 @@ fn check_sender_order(history: &History, site: usize, findings: &mut Findings) {
     for entry in history.sites[site].log.iter().filter(|entry| !entry.remote) {
         let (EntryKind::Message(token) | EntryKind::Subject(token)) = entry.kind else { continue };
         let Some(message) = history.sent.get(token) else { continue };
+        if history.sites[site].lost_tail.iter().any(|lost| entry.returned && lost.id == entry.id) {
+            // The site has recovered this message from a peer's archive, and its users may have written before that.
+            continue;
+        }
         if history.is_replica(site) && matches!(entry.kind, EntryKind::Subject(_)) {
             // A replica can receive a subject change out of order, because after an outage the primary sends the
             // subject after the missed messages.

@@ -158,6 +158,10 @@ impl World {
         self.view(site).shards.get(shard)?.0
     }
 
+    pub(super) fn is_quiescent(&mut self) -> bool {
+        self.plan.tree.sites().all(|site| self.check_quiescent(site).is_ok())
+    }
+
     fn check_quiescent(&mut self, site: usize) -> Result<(), String> {
         let owner = self.owner(site).map(|process| process.incarnation);
         let state = &self.sites[site];

@@ -66,6 +66,8 @@ use status::StatusProbe;
 pub(crate) const START_UNIX_MS: u64 = 1_795_176_000_000;
 /// A run with more events than this is considered not to terminate.
 const MAX_EVENTS: u64 = 2_000_000;
+/// How long a run may continue after its end, until the sites have finished their pending work.
+const MAX_OVERTIME: Micros = 5 * SEC;
 
 /// A stanza in transit.
 #[derive(Clone, Debug)]
@@ -180,7 +182,8 @@ impl World {
         self.set_up();
         let end = self.end_time();
         while let Some((at, event)) = self.queue.pop() {
-            if at > end {
+            // A timer may have caused a write just before the end.
+            if at > end && (at > end + MAX_OVERTIME || self.is_quiescent()) {
                 break;
             }
             self.now = self.now.max(at);
