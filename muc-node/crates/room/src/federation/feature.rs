@@ -164,7 +164,8 @@ impl Federation<'_> {
             }
             PeerEvent::Reachable(site) => self.resume_sharing_with(site),
             PeerEvent::Disconnected(peer) => self.recall_sequence_if_lost(peer),
-            PeerEvent::Resumed | PeerEvent::Removed(_) | PeerEvent::Interrupted(_) => {}
+            PeerEvent::Removed(peer) => self.renew_offer(peer),
+            PeerEvent::Resumed | PeerEvent::Interrupted(_) => {}
         }
         self.status().on_peer_event(event);
         self.files().on_peer_event(event);

@@ -161,3 +161,25 @@ fn relay_with_an_old_member_list_readmits_nobody() {
     fleet.say(ANN, "plans", "carry on");
     assert_has(&fleet.archive((2, "ann"), COPY), "carry on");
 }
+
+#[test]
+fn copy_that_missed_the_end_of_its_peering_joins_again() {
+    for is_suspension in [false, true] {
+        let mut fleet = fleet_with_shared_room();
+        fleet.wait(20);
+        fleet.lose = Some("<left");
+        fleet.delay = Some("<withdraw");
+        if is_suspension {
+            fleet.set_peer(1, HUB, |hub| hub.suspended = true);
+            fleet.wait(1);
+            fleet.set_peer(1, HUB, |_| {});
+        } else {
+            fleet.set_affiliation(ANN, "plans", "bob@s2.lit", "none");
+            fleet.invite(ANN, "plans", "bob@s2.lit");
+        }
+        assert_eq!(fleet.lose, None);
+        fleet.say(ANN, "plans", "still with us?");
+        fleet.wait(30);
+        assert_has(&fleet.read(BOB), "still with us?");
+    }
+}

@@ -203,7 +203,8 @@ impl Federation<'_> {
             self.pass_on_invitation(peer, invitation);
         }
         let state = self.room.federation.peering_state(peer);
-        if matches!(state, Some(PeeringState::Rejected | PeeringState::Idle | PeeringState::Down)) {
+        let is_one_sided = part.needs_join && state == Some(PeeringState::Up);
+        if is_one_sided || matches!(state, Some(PeeringState::Rejected | PeeringState::Idle | PeeringState::Down)) {
             self.drive_peering(peer, Event::RejoinRequested);
         }
     }

@@ -8,7 +8,7 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use warren_model::conversation::is_conversation;
-use warren_model::{Affiliation, AffiliationRow, Now, RoomConfig};
+use warren_model::{Affiliation, AffiliationRow, Now, PeeringState, RoomConfig};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, El, ErrorType, Stanza, StanzaError};
 
@@ -307,9 +307,14 @@ impl Federation<'_> {
                     class = PeerClass::Control;
                 }
                 let detached = self.room.info.shares().is_detached().then_some("true");
+                let is_joined = self.room.federation.peering_state(copy).is_some_and(|it| it != PeeringState::Idle);
+                let join = (!is_joined).then_some("true");
                 let items = terms.items(self.room.info.config());
                 let items = items.into_iter().chain(offer.invitations.iter().map(Invitation::to_element));
-                terms::split(|| header.add_to(element("offer")).attr_opt("detached", detached), items)
+                terms::split(
+                    || header.add_to(element("offer")).attr_opt("detached", detached).attr_opt("join", join),
+                    items,
+                )
             }
         };
         for part in parts {
@@ -373,6 +378,15 @@ impl Federation<'_> {
     pub(super) fn handle_missing_copy(&mut self, copy: &BareJid) {
         if self.room.federation.sharing.offers.get(copy).is_some_and(|offer| !offer.is_withdrawn) {
             self.handle_report(copy, Version::NONE);
+        }
+    }
+
+    /// Gives the offer a new version after the peering with `copy` was deleted. If the copy misses `<left/>`, only the
+    /// offer makes it join again.
+    pub(in crate::federation) fn renew_offer(&mut self, copy: &BareJid) {
+        if let Some(offer) = self.room.federation.sharing.offers.get_mut(copy).filter(|offer| !offer.is_withdrawn) {
+            offer.state.overtake(Version::NONE, self.now);
+            offer.store(copy, &mut self.room.outbox);
         }
     }
 

@@ -45,6 +45,7 @@ impl Signal {
                 index: child.attr("part").map_or(Ok(0), |index| index.parse()).ok()?,
                 is_last: !flag("more"),
                 is_detached: flag("detached"),
+                needs_join: flag("join"),
                 items: child.children(),
             })),
             "withdraw" if flag("members-only") => withdraw(Withdrawal::NoMember),
@@ -123,6 +124,8 @@ pub(in crate::federation) struct Part {
     pub(super) is_last: bool,
     /// The sender is a detached copy.
     pub(super) is_detached: bool,
+    /// The sender has no peering with the copy, which may have missed its end.
+    pub(super) needs_join: bool,
     pub(super) items: Content,
 }
 
