@@ -62,7 +62,8 @@ fn shared_occupants(room: &Room, peer: &BareJid) -> [u8; 32] {
     let mut sum = [0; 32];
     for occupant in room.occupants.iter() {
         let user = &occupant.sessions[0].jid;
-        if occupant.peer() == Some(peer) || !room.federation.withholds(peer, user) {
+        let is_withheld = room.federation.withholds(peer, user) || room.info.conceals(occupant);
+        if occupant.peer() == Some(peer) || !is_withheld {
             for (byte, other) in sum.iter_mut().zip(Sha256::digest(user.as_str())) {
                 *byte ^= other;
             }
