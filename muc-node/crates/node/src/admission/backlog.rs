@@ -40,18 +40,18 @@ impl Backlog {
     }
 
     /// Appends a stanza to the queue of its room. If the stanza starts a new resync, the waiting stanzas are dropped,
-    /// because the resync repeats them. Private messages are kept, because it does not.
+    /// because the resync repeats them. Private messages and offers are kept, because it does not.
     pub(super) fn push(&mut self, stanza: Stanza) {
         let room = bare(stanza.head.from.as_ref());
         let queue = self.rooms.entry(room.into()).or_default();
         if queue.is_empty() {
             self.turns.push_back(room.into());
         } else if starts_resync(&stanza) {
-            for repeated in queue.iter().filter(|old| !is_private(old)) {
+            for repeated in queue.iter().filter(|old| !outlives_resync(old)) {
                 self.bytes -= repeated.memory_size();
                 repeated.ack.acknowledge();
             }
-            queue.retain(is_private);
+            queue.retain(outlives_resync);
         }
         self.bytes += stanza.memory_size();
         queue.push_back(stanza);
@@ -78,8 +78,10 @@ pub(super) fn is_catch_up(stanza: &Stanza) -> bool {
         && stanza.content.has("fmuc", ns::FMUC)
 }
 
-fn is_private(stanza: &Stanza) -> bool {
-    stanza.head.kind() == Kind::Message && stanza.head.type_ != MessageType::Groupchat
+/// An offer that narrows access comes just before the response to a join, whose messages the copy refuses without it.
+fn outlives_resync(stanza: &Stanza) -> bool {
+    let is_private = stanza.head.kind() == Kind::Message && stanza.head.type_ != MessageType::Groupchat;
+    is_private || stanza.content.find("fmuc", ns::FMUC).is_some_and(|it| it.children().has("offer", ns::WARREN_FMUC))
 }
 
 /// Whether a stanza is a Warren room's join, or the start of the response to one.
@@ -87,4 +89,26 @@ fn starts_resync(stanza: &Stanza) -> bool {
     stanza.content.find("fmuc", ns::FMUC).is_some_and(|fmuc| {
         fmuc.children().iter().any(|child| child.ns == ns::WARREN_FMUC && matches!(child.name, "peering" | "resumed"))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn control(name: &str) -> Stanza {
+        let fmuc = format!("<fmuc xmlns='{}'><{name} xmlns='{}'/></fmuc>", ns::FMUC, ns::WARREN_FMUC);
+        let xml = format!("<presence from='ops@rooms.hq.lit' to='ops@rooms.ship.lit' id='{name}'>{fmuc}</presence>");
+        Stanza::parse(xml.as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn resync_keeps_the_offer_that_precedes_it() {
+        let mut backlog = Backlog::default();
+        for name in ["backlog", "offer", "resumed"] {
+            backlog.push(control(name));
+        }
+        let released: Vec<_> = std::iter::from_fn(|| backlog.pop()?.head.id).collect();
+        assert_eq!(released, ["offer", "resumed"].map(Box::from));
+        assert_eq!(backlog.bytes(), 0);
+    }
 }
