@@ -187,6 +187,11 @@ pub fn is_peering_join(stanza: &Stanza) -> bool {
     fmuc.is_some_and(|fmuc| fmuc.has("peering", ns::WARREN_FMUC))
 }
 
+/// Whether a peer sends a message only for the archive, as part of its whole log.
+pub fn is_archive_only(stanza: &Stanza) -> bool {
+    stanza.content.find("fmuc", ns::FMUC).is_some_and(|fmuc| fmuc.children().has("past", ns::WARREN_FMUC))
+}
+
 /// Parses the token in a text such as `m17`.
 pub fn parse_token(text: &str) -> Option<Token> {
     text.strip_prefix('m')?.parse().ok()

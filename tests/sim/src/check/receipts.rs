@@ -81,7 +81,10 @@ fn check_logged_messages_are_received(
     let seen: BTreeSet<(&str, Token)> = receipts.iter().map(|receipt| (&*receipt.id, receipt.token)).collect();
     for entry in log.iter().filter(|entry| entry.seq > joined) {
         let (EntryKind::Message(token) | EntryKind::Subject(token)) = entry.kind else { continue };
-        if seen.contains(&(&*entry.id, token)) || history.ignored.contains(&(session, token)) {
+        if seen.contains(&(&*entry.id, token))
+            || history.ignored.contains(&(session, token))
+            || history.archive_only.contains(&(client.site, token))
+        {
             continue;
         }
         if client.undetectable_losses.contains(&Some(token)) {

@@ -10,7 +10,7 @@ use super::{Envelope, World};
 use crate::fault::Step;
 use crate::history::Arrival;
 use crate::names::{Domain, Location, MS, Micros, SEC, bare};
-use crate::stanza::{is_path_ping, is_peering_join, parse_token};
+use crate::stanza::{is_archive_only, is_path_ping, is_peering_join, message_token, parse_token};
 
 /// The stream header that is fed to the decoder first, because the node's output consists only of stanzas.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:component:accept' \
@@ -344,6 +344,9 @@ impl World {
             self.record_ping_response(at, &stanza);
         } else if stanza.head.type_ == MessageType::Groupchat {
             self.record_arrival(at, &stanza);
+            if is_archive_only(&stanza) {
+                self.history.archive_only.extend(message_token(&stanza.content).map(|token| (at.site, token)));
+            }
         } else if stanza.content.has("x", ns::MUC)
             && let Some(client) = head.from.as_ref().and_then(|from| self.find_client(from))
         {
