@@ -63,24 +63,28 @@ test("unsent text outlasts an ended login, and no other account sees or sends it
 });
 
 test("the login page deletes cached messages, also if the client was closed when the login ended", async () => {
-  const user = await device("sam");
+  const user = await device("silas");
   await user.send(await user.create("Ledger", "private"), "Cached secret");
-  await until("the message is cached", async () => (await user.stored()).includes("Cached secret"));
+  // Until the room has confirmed the message, it is also in the outbox, which outlasts the login.
+  await until("the message is cached and confirmed", async () => {
+    const stored = await user.stored();
+    return stored.includes("Cached secret") && !stored.includes("outbox/");
+  });
   hq.web.cut();
   await user.write("queued");
   await user.waitFor(".pending", "Not sent yet");
   await user.page.goto("about:blank");
   hq.web.restore();
-  await hq.command("account", "disable", "sam");
+  await hq.command("account", "disable", "silas");
   await user.page.goto(hq.url);
   assert.doesNotMatch(await user.stored(), /Cached secret/);
-  await hq.command("account", "enable", "sam");
-  await user.logIn("sam");
+  await hq.command("account", "enable", "silas");
+  await user.logIn("silas");
   await user.waitForMessage("queued");
 });
 
 test("logging out on the account page clears the browser without Clear-Site-Data, which needs TLS", async () => {
-  const user = await device("tess");
+  const user = await device("thea");
   await user.send(await user.create("Memoirs", "private"), "Cached secret");
   await until("the message is cached", async () => (await user.stored()).includes("Cached secret"));
   await user.fill("textarea", "A secret draft");
