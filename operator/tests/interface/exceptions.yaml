@@ -114,6 +114,11 @@
   changes:
   - 'warren-operator.--image: default localhost/muc-node:0.1.0 -> localhost/muc-node:VERSION'
 
+- releases: [f0494a09]
+  reason: The default is still the node image of the operator's own version.
+  changes:
+  - 'warren-operator.--image: default localhost/muc-node:0.2.0 -> localhost/muc-node:VERSION'
+
 - releases: [e68484c4]
   reason: The new default accepts more. The old one refused large alert groups, which Alertmanager does not retry.
   changes:
