@@ -29,10 +29,8 @@ impl SiteClock {
 
     /// Reads the site's time, and starts the thread that keeps it current. Blocks.
     pub(crate) fn start(&self, url: &StoreUrl) -> anyhow::Result<Syncer> {
-        let stored = url
-            .accounts()?
-            .read(warren_store::accounts::Snapshot::site_time)
-            .context("cannot read the site's last trusted time")?;
+        #[expect(clippy::redundant_closure_for_method_calls, reason = "the path fixes one lifetime of the snapshot")]
+        let stored = url.accounts()?.read(|db| db.site_time()).context("cannot read the site's last trusted time")?;
         *self.lock() = Some(ClockGuard::new(stored, clock::now()));
         let (stop, stopped) = mpsc::channel();
         let is_remote = matches!(url, StoreUrl::Postgres(_));
