@@ -455,7 +455,7 @@ impl Node {
             }
             Frame::Deferred(numbers) => self.router.handle_deferrals(from, &numbers),
             Frame::Shards(entries) => ownership::handle_entries(self, &entries, now),
-            Frame::Sizes(sizes) => self.cluster.set_room_sizes(from, sizes),
+            Frame::Sizes(sizes) => ownership::handle_room_sizes(self, from, sizes),
             Frame::Latencies(domains) => {
                 for (remote, latency) in domains {
                     self.egress.learn_latency(remote, latency, now);

@@ -193,9 +193,9 @@ impl ClusterState {
         }
     }
 
-    /// Records the sizes of another node's large rooms.
-    pub(crate) fn set_room_sizes(&mut self, node: Incarnation, sizes: RoomSizes) {
-        self.remote_sizes.insert(node, sizes);
+    /// Stores the sizes of another node's rooms. Returns true for its first report in the current session.
+    fn set_room_sizes(&mut self, node: Incarnation, sizes: RoomSizes) -> bool {
+        self.remote_sizes.insert(node, sizes).is_none()
     }
 
     /// Records a new connection to another node, and repeats the broadcasts that this other node may have missed.
@@ -205,7 +205,8 @@ impl ClusterState {
         // Tell the newly connected node which nodes refuse connections. Two nodes must report a failed node before its
         // shards are reassigned early, ahead of its lease expiry. This node and the new one may be the only two left.
         requests.extend(self.not_listening.iter().map(|dead| Request::Frame(node, Frame::ConnectionRefused(*dead))));
-        if !self.local_sizes.is_empty() {
+        // The leader always sends this frame, because it also tells the node that no further change will be missed.
+        if !self.local_sizes.is_empty() || self.is_leader() {
             requests.push(Request::Frame(node, Frame::Sizes(self.local_sizes.clone())));
         }
     }

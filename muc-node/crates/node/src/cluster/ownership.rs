@@ -91,6 +91,14 @@ pub(crate) fn handle_connected(node: &mut Node, other: Incarnation, release: Rel
     node.calls(now).retry();
 }
 
+/// Handles the sizes of another node's rooms. The leader sends the first ones when it opens its end of the session. It
+/// has not broadcast the configuration changes before that, which may be later than this node's own refresh.
+pub(crate) fn handle_room_sizes(node: &mut Node, from: Incarnation, sizes: super::RoomSizes) {
+    if node.cluster.set_room_sizes(from, sizes) && node.cluster.leader() == Some(from) {
+        node.config.refresh(&mut node.requests);
+    }
+}
+
 /// Cleans up after the connection to another node was lost, along with any frames in flight.
 pub(crate) fn handle_disconnected(node: &mut Node, other: Incarnation, now: Now) {
     node.cluster.remove_session(other);

@@ -186,3 +186,13 @@ fn node_that_has_not_announced_a_gateway_gets_no_output() {
     assert!(site.frames.iter().all(|(to, _)| *to != 3));
     assert_eq!(offline(&site), ["carol@users.lit"]);
 }
+
+#[test]
+fn node_learns_of_a_room_that_is_declared_before_the_leader_has_opened_its_end_of_the_session() {
+    let mut site = Site::new(Transport::None);
+    site.partition(0, 1);
+    site.open_one_end(1, 0);
+    site.declare_room("late@rooms.lit");
+    site.open_one_end(0, 1);
+    assert!(site.node(1).registry().get("late@rooms.lit").is_some());
+}

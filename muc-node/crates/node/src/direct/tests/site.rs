@@ -157,6 +157,12 @@ impl Site {
         self.run([(a, Input::Connected(incarnation(b))), (b, Input::Connected(incarnation(a)))].into());
     }
 
+    /// Like [`Site::heal`], but only `a` learns that the session is open.
+    pub fn open_one_end(&mut self, a: usize, b: usize) {
+        self.partitions.retain(|pair| *pair != (a, b) && *pair != (b, a));
+        self.input(a, Input::Connected(incarnation(b)));
+    }
+
     /// Stops a node without a shutdown, and lets `heir` take over its shards.
     pub fn kill(&mut self, dead: usize, heir: usize) {
         self.take_over(dead, heir);
