@@ -19,6 +19,7 @@ use crate::feature::{Moderation, is_reserved_element, message, retract, webhook}
 use crate::ids::may_be_issued_by;
 use crate::io::Effect;
 use crate::payload::{Message, Payload};
+use crate::render::delay;
 use crate::state::{DecodedRow, Entry, Nick};
 
 /// A peer's message or subject.
@@ -181,12 +182,21 @@ impl Federation<'_> {
             let stamp = delay.attr("stamp").and_then(|stamp| stamp.parse().ok());
             !received.is_from_webhook && stamp.is_some_and(|stamp| is_plausible_timestamp(self.now, stamp))
         };
-        normalize_delay(&message::disambiguate(&received.stanza.content)).filter(|child| {
+        let content = normalize_delay(&message::disambiguate(&received.stanza.content)).filter(|child| {
             (received.moderation.is_some() || !is_reserved_element(child))
                 && !matches!(child.ns, ns::FMUC | ns::OCCUPANT_ID | ns::MUC | ns::MUC_USER | ns::ADDRESSES)
                 && !child.is("stanza-id", ns::SID)
                 && (child.ns != ns::DELAY || keeps_delay(child))
-        })
+        });
+        // Further sites take the author of a message without a delay for an occupant, and would never get a leave.
+        let is_absent = |user| self.room.occupants.by_peer_jid(received.peer, user).is_none();
+        if !received.is_from_webhook
+            && received.delay_stamp().is_some_and(|stamp| !is_plausible_timestamp(self.now, stamp))
+            && received.fmuc.from.as_ref().is_some_and(is_absent)
+        {
+            return content.with(delay(received.peer.as_str(), self.now.wall));
+        }
+        content
     }
 
     /// Returns whether the log already has the message. If it has an early copy, this logs the message's turn.

@@ -17,6 +17,7 @@ mod gaps;
 mod groups;
 mod harness;
 mod joins;
+mod late_authors;
 mod legacy_addresses;
 mod notify;
 mod openfire;
