@@ -11,7 +11,8 @@ use warren_store::accounts::{AccountRow, Snapshot};
 
 use super::{Error, address, name_of};
 
-/// Anybody may be able to create guests, and every node holds their lists in memory.
+/// A guest's blocklist is small, because a site may let anyone become a guest, and every node keeps all
+/// blocklists in memory.
 const MAX_GUEST_LIST_BYTES: usize = 1 << 10;
 
 /// Fails if the account `name` is a guest whose stored list is too long.
@@ -42,7 +43,7 @@ pub(super) fn blocks(db: &mut Snapshot<'_>, account: &BareJid, other: &Jid) -> R
 
 /// The blocklists that one poll has read.
 pub(super) struct Update {
-    /// Whether the accounts that are not in `lists` block nobody.
+    /// Whether `lists` replaces all blocklists, so that an account without an entry has an empty one.
     is_complete: bool,
     /// The entries of each account, by name.
     lists: BTreeMap<String, Vec<String>>,

@@ -23,8 +23,8 @@ pub(crate) fn forbids(list: &Blocklist, head: &Head, session: &FullJid, settings
     !is_own && !is_exempt && list.covers(to)
 }
 
-/// Whether a room's stanza must not reach the session. The subject passes whoever has set it, because it completes a
-/// join.
+/// Whether a room's stanza must not reach the session. The subject is delivered even if a blocked user has set
+/// it, because it completes a join.
 pub(crate) fn withholds(list: &Blocklist, stanza: &Outgoing) -> bool {
     stanza.sender().is_some_and(|from| list.covers(from)) && !stanza.is_subject()
 }

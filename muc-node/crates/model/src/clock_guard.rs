@@ -47,7 +47,7 @@ pub struct Pause {
 }
 
 impl Pause {
-    /// How long the pause lasts in all if nobody acts. `None` if it does not end by itself.
+    /// The total length of the pause without `confirm-clock`. `None` if it does not end by itself.
     pub fn length(&self) -> Option<Duration> {
         (self.jump <= MAX_UNCONFIRMED_JUMP).then(|| self.jump / JUMP_PER_PAUSE)
     }

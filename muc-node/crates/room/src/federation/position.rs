@@ -128,7 +128,7 @@ impl Positions<'_> {
     fn confirmed(self, h: &str) -> Option<Seq> {
         let Topology { info, state, .. } = self.topology;
         let (seq, floor) = match state.lineage.locate(info, self.log, h)? {
-            // A stranger may know an id from a reply to that message.
+            // A room that has never joined may know the id from a reply, so it gets no more than the join history.
             Located::At(seq) if !state.is_peer(self.peer) => (seq, self.before_history()),
             // A peer that holds a lost entry has everything before the cut.
             Located::At(seq) | Located::LostAfter(seq) => {
