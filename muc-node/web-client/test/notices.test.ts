@@ -7,6 +7,8 @@ import { t, translate } from "../src/text/catalogue";
 import { setLocale } from "../src/text/format";
 import german from "../src/text/languages/de";
 import english from "../src/text/languages/en";
+import spanish from "../src/text/languages/es";
+import french from "../src/text/languages/fr";
 import { wordNotice } from "../src/text/notices";
 import { arrange } from "../src/ui/rows";
 import { parseEntry } from "../src/xmpp/entry";
@@ -39,6 +41,32 @@ test("the node's text stands in for missing, unknown and incomplete facts", () =
   for (const fact of ["<fact type='future'/>", "<fact type='since' start='never'/>"])
     assert.deepEqual(word("unreachable", `<fact type='unreachable' sites='ship'/>${fact}`), expected);
   assert.deepEqual(word("future"), { headline: "English", details: [] });
+});
+
+test("a ban on another site names the people, and quotes the reason unchanged", () => {
+  const facts =
+    "<fact type='user-blocked' sites='ship' user='Bob'/><fact type='banned-by' user='Ann'/>" +
+    "<fact type='reason' text='{sites} $1'/>";
+  assert.deepEqual(word("blocked", facts), {
+    headline: "People at ship do not see messages from Bob",
+    details: ["Ann banned this person there.", "Reason: {sites} $1"],
+  });
+});
+
+test("refusals are worded in every language, and keep the node's text if they have no facts", (context) => {
+  context.after(() => translate(english));
+  const samples = { unheard: "held", blocked: "members-only", "file-not-kept": "file-link-only" };
+  for (const [type, fact] of Object.entries(samples)) {
+    const texts = [english, german, spanish, french].flatMap((language) => {
+      translate(language);
+      const { headline, details } = word(type, `<fact type='${fact}' sites='ship'/>`);
+      return [headline, ...details];
+    });
+    assert.equal(new Set(texts).size, 8, type);
+    assert.doesNotMatch(texts.join(), /English|\{/);
+    assert.deepEqual(word(type), { headline: "English", details: [] });
+    assert.deepEqual(word(type, `<fact type='${fact}' sites='ship'/><fact type='future'/>`).details, ["English"]);
+  }
 });
 
 test("the catalogue words every fact that the protocol's page lists", () => {

@@ -24,9 +24,12 @@ ophelia receives
     <item affiliation='none' role='participant'/></x></presence>
   <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
     <body>Hamlet is in this room, but rabbithole@rooms.wonderland.lit does not receive this user's messages (Banned from rabbithole@rooms.wonderland.lit: Mad).</body>
-    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'>
+      <fact type='user-blocked' sites='rooms.wonderland.lit' user='Hamlet'/>
+      <fact type='reason' text='Banned from rabbithole@rooms.wonderland.lit: Mad'/></notice></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/rooms.wonderland.lit'>
     <body>hamlet@denmark.lit remains in elsinore@talk.denmark.lit, but this room does not receive that user's messages.</body>
-    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'/></message>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'>
+      <fact type='ban-ignored' sites='talk.denmark.lit' user='hamlet@denmark.lit'/></notice></message>
 swallow

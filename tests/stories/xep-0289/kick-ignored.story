@@ -34,15 +34,22 @@ alice receives
     <status code='301'/></x></presence>
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/rooms.wonderland.lit'>
     <body>hamlet@denmark.lit remains in elsinore@talk.denmark.lit, but this room does not receive that user's messages.</body>
-    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'/></message>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'>
+      <fact type='ban-ignored' sites='talk.denmark.lit' user='hamlet@denmark.lit'/></notice></message>
 hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
     <body>Hamlet was banned from rabbithole@rooms.wonderland.lit by Alice (Mad) but remains here. That room does not receive this user's messages.</body>
-    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'>
+      <fact type='user-blocked' sites='rooms.wonderland.lit' user='Hamlet'/>
+      <fact type='banned-by' user='Alice'/>
+      <fact type='reason' text='Mad'/></notice></message>
 ophelia receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
     <body>Hamlet was banned from rabbithole@rooms.wonderland.lit by Alice (Mad) but remains here. That room does not receive this user's messages.</body>
-    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'>
+      <fact type='user-blocked' sites='rooms.wonderland.lit' user='Hamlet'/>
+      <fact type='banned-by' user='Alice'/>
+      <fact type='reason' text='Mad'/></notice></message>
 hamlet sends
   <message type='groupchat' to='elsinore@talk.denmark.lit' id='m1'><body>Mad?</body></message>
 hamlet receives

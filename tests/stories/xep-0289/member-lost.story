@@ -22,5 +22,6 @@ alice receives
 hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/talk.denmark.lit'>
     <body>Your messages are not delivered to rabbithole@rooms.wonderland.lit. That room is members-only.</body>
-    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'/></message>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='rabbithole@rooms.wonderland.lit'>
+      <fact type='members-only' sites='rooms.wonderland.lit'/></notice></message>
 ophelia receives nothing

@@ -32,7 +32,8 @@ alice receives
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{two}'/></message>
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/rooms.wonderland.lit'>
     <body>elsinore@talk.denmark.lit keeps messages that moderators remove from this room.</body>
-    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'/></message>
+    <notice xmlns='urn:warren:fmuc:0' type='blocked' peer='elsinore@talk.denmark.lit'>
+      <fact type='removal-ignored' sites='talk.denmark.lit'/></notice></message>
 hamlet receives nothing
 ophelia receives nothing
 hamlet sends

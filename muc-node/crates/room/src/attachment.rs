@@ -16,7 +16,7 @@ use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq};
 use warren_xmpp::{Content, El, ns};
 
 use crate::io::{ReadId, Site};
-use crate::notice::{self, NoticeKind};
+use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
 use crate::room::Room;
@@ -26,11 +26,18 @@ use crate::state::DecodedRow;
 pub(crate) const MAX_FILES: usize = 16;
 const MAX_LINKS: usize = 4 * MAX_FILES;
 
-const NOT_POSTED: &str = "The file was sent only as a link to this site. The link expires unless you also post the file \
-                          in an ordinary message, in a room or a private conversation, with at most 16 files.";
-const IN_OTHER_ROOM: &str = "You have already posted this file in another room. It will be deleted with that message, \
-                             and may not open on other sites. Upload it again to share it here.";
-const ENDED: &str = "The file in your message has expired or was deleted. Upload it again.";
+const NOT_POSTED: FixedWording = FixedWording {
+    fact: "file-link-only",
+    body: "The file was sent only as a link to this site. The link expires unless you also post the file \
+           in an ordinary message, in a room or a private conversation, with at most 16 files.",
+};
+const IN_OTHER_ROOM: FixedWording = FixedWording {
+    fact: "file-in-other-room",
+    body: "You have already posted this file in another room. It will be deleted with that message, \
+           and may not open on other sites. Upload it again to share it here.",
+};
+const ENDED: FixedWording =
+    FixedWording { fact: "file-gone", body: "The file in your message has expired or was deleted. Upload it again." };
 
 /// The reads that find out whether a posted upload now belongs to this room, each with its author and message.
 #[derive(Debug, Default)]
@@ -91,7 +98,7 @@ pub(crate) fn warn_if_unposted(room: &mut Room, author: &Jid, content: &Content)
     }
 }
 
-fn warn(room: &mut Room, author: &Jid, text: &str) {
+fn warn(room: &mut Room, author: &Jid, text: FixedWording) {
     room.outbox.send(author, notice::transient(&room.info, NoticeKind::FileNotKept, None, text).to(author));
 }
 

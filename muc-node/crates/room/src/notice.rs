@@ -20,7 +20,7 @@ use crate::payload::{Message, Payload};
 use crate::room::Room;
 use crate::state::{DecodedRow, Entry, Outbox, RoomInfo};
 
-pub(crate) use wording::{Fact, Wording};
+pub(crate) use wording::{Fact, FixedWording, Wording};
 
 /// The maximum number of sites that a list names. The others are only counted.
 const MAX_NAMED_SITES: usize = 5;
@@ -116,13 +116,18 @@ pub(crate) fn post_with(
 }
 
 /// Renders a notice that is not logged.
-pub(crate) fn transient(info: &RoomInfo, kind: NoticeKind, peer: Option<&BareJid>, text: &str) -> Template {
+pub(crate) fn transient(
+    info: &RoomInfo,
+    kind: NoticeKind,
+    peer: Option<&BareJid>,
+    text: impl Into<Wording>,
+) -> Template {
     let writer = StanzaWriter::new(MessageType::Groupchat).from_parts(info.jid().as_str(), Some(nick(info)));
     writer.raw(content(kind, peer, text.into()).bytes()).finish()
 }
 
 /// Sends a notice about the room `peer` to one client, without logging it.
-pub(crate) fn send(info: &RoomInfo, outbox: &mut Outbox, to: &Jid, kind: NoticeKind, peer: &BareJid, text: &str) {
+pub(crate) fn send(info: &RoomInfo, outbox: &mut Outbox, to: &Jid, kind: NoticeKind, peer: &BareJid, text: Wording) {
     outbox.send(to, transient(info, kind, Some(peer), text).to(to));
 }
 

@@ -4,13 +4,15 @@ import { t } from "./catalogue";
 import { formatPeriod, formatTimeOn } from "./format";
 
 /** Returns nothing if there is no template, or if the fact lacks one of its values. */
-function fill(template: string | undefined, { sites, more, messages, start, end }: Fact, at: number) {
+function fill(template: string | undefined, { sites, more, messages, start, end, user, text }: Fact, at: number) {
   const values = new Map([
     ["{sites}", sites.join(", ") + (more ? ` ${t.andMore(more)}` : "")],
     ["{messages}", messages ? t.messageCount(messages) : t.someMessages],
     ["{start}", start && formatTimeOn(start, at)],
     ["{end}", end && formatTimeOn(end, at)],
     ["{period}", start && end && formatPeriod(start, end, at)],
+    ["{user}", user],
+    ["{text}", text],
   ]);
   const parts = template?.split(/(\{\w+\})/).map((part) => (values.has(part) ? values.get(part) || undefined : part));
   return parts?.includes(undefined) ? undefined : parts?.join("");
@@ -22,6 +24,7 @@ export function wordNotice({ notice = "", peer, facts = [], text, at }: Entry) {
   const headlines = known.flatMap((fact) => fill(t.noticeHeadlines.get(fact.type), fact, at) ?? []);
   const details = facts.flatMap((fact) => fill(t.noticeDetails.get(fact.type), fact, at) ?? []);
   if (headlines.length === 0) return { headline: text, details: [] };
-  const isComplete = headlines.length + details.length === facts.length;
+  const isWorded = (fact: Fact) => fill(t.noticeHeadlines.get(fact.type) ?? t.noticeDetails.get(fact.type), fact, at);
+  const isComplete = facts.length > 0 && facts.every(isWorded);
   return { headline: headlines.join(" · "), details: isComplete ? details : [text] };
 }

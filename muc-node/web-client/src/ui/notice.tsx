@@ -6,14 +6,16 @@ import { wordNotice } from "../text/notices";
 import { Icon } from "./icon";
 import { StyledLine } from "./styled";
 
-const GOOD_NEWS = ["restored", "reattached", "late"];
+const GOOD_NEWS = ["restored", "reattached", "late", "published"];
+/** The notices whose first fact decides whether they are good news. */
+const MIXED_NEWS = ["sites", "unheard"];
 
 export function Notice({ message }: { message: Message }) {
   const { kind, nick, text, notice = "", writtenAt } = message;
   const at = writtenAt ?? message.at;
   const { headline, details } =
     kind === "topic" ? { headline: t.topicSet(nick, text), details: [] } : wordNotice(message);
-  const isGood = GOOD_NEWS.includes(notice === "sites" ? (message.facts?.[0]?.type ?? "") : notice);
+  const isGood = GOOD_NEWS.includes(MIXED_NEWS.includes(notice) ? (message.facts?.[0]?.type ?? "") : notice);
   const attributes = { class: notice && !isGood ? "notice warning" : "notice", "data-type": message.notice };
   const line = (
     <>

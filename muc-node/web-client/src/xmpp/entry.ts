@@ -17,6 +17,8 @@ export interface Fact {
   messages?: number;
   start?: number;
   end?: number;
+  user?: string;
+  text?: string;
 }
 
 export interface Entry {
@@ -134,6 +136,8 @@ function parseNotice(notice: Element | undefined) {
     messages: Number(attr(fact, "messages")) || undefined,
     start: Date.parse(attr(fact, "start")) || undefined,
     end: Date.parse(attr(fact, "end")) || undefined,
+    user: attr(fact, "user") || undefined,
+    text: attr(fact, "text") || undefined,
   }));
   return { notice: attr(notice, "type") || "announcement", peer: domain(attr(notice, "peer")), facts };
 }

@@ -23,16 +23,22 @@ use super::records::{self, Record};
 use super::wire::{self, Fmuc};
 use super::{Federation, FederationState};
 use crate::feature::affiliation;
-use crate::notice::{self, NoticeKind};
+use crate::notice::{self, FixedWording, NoticeKind};
 
 /// The indexes of [`CopyState::sides`].
 const DOWNSTREAM: usize = 0;
 const UPSTREAM: usize = 1;
 
-const REFUSED: &str = "Your latest messages were not delivered, because this user cannot receive them.";
-const ENDED: &str = "This conversation has ended, and your latest messages may not have been delivered. Either the \
-                     other user has no account, or a site on the route does not carry the conversation. Check the \
-                     address, and start a new conversation.";
+const REFUSED: FixedWording = FixedWording {
+    fact: "recipient-refused",
+    body: "Your latest messages were not delivered, because this user cannot receive them.",
+};
+const ENDED: FixedWording = FixedWording {
+    fact: "conversation-ended",
+    body: "This conversation has ended, and your latest messages may not have been delivered. Either the \
+           other user has no account, or a site on the route does not carry the conversation. Check the \
+           address, and start a new conversation.",
+};
 
 /// The part of the chain that leads to one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

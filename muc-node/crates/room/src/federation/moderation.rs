@@ -12,7 +12,7 @@ use super::remote_bans::BanSignal;
 use super::wire::{self, Fmuc, MucUser};
 use super::{Federation, Sender, nicks};
 use crate::feature::{MAX_REASON_CHARS, Moderation, affiliation, leave, moderation_notice};
-use crate::notice::{self, NoticeKind};
+use crate::notice::{self, Fact, NoticeKind, Wording};
 use crate::payload::{Cause, Leave};
 
 impl Federation<'_> {
@@ -93,15 +93,20 @@ impl Federation<'_> {
             self.sender().announce_occupant(peer, &nick, as_join);
         } else if self.sender().record_blocked_user(peer, user) {
             self.sender().send_removal_ignored(peer, wire::user_element(user));
+            let reason = reason.as_deref().filter(|reason| !reason.is_empty());
             let suffix = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
-            let text = match actor {
+            let text = match &actor {
                 Some(by) => format!(
                     "{nick} was banned from {peer} by {by}{suffix} but remains here. That room does not receive this user's messages."
                 ),
                 // The peer names no actor if the user was already banned there before joining this room.
                 None => format!("{nick} is in this room, but {peer} does not receive this user's messages{suffix}."),
             };
-            self.room.broadcast(None, notice::transient(&self.room.info, NoticeKind::Blocked, Some(peer), &text));
+            let fact = Fact::new("user-blocked").site(peer.domain().as_str()).user(&nick);
+            let wording = Wording::new(&text, fact)
+                .with(actor.map(|by| Fact::new("banned-by").user(&by)))
+                .with(reason.map(Fact::reason));
+            self.room.broadcast(None, notice::transient(&self.room.info, NoticeKind::Blocked, Some(peer), wording));
         }
         true
     }
@@ -128,15 +133,16 @@ impl Federation<'_> {
         {
             peering.health_mut().refused_by_peer().insert(&user, None);
         }
-        let reason = match error.condition {
-            Condition::RegistrationRequired => "That room is members-only",
-            _ => "That site does not allow you to join",
+        let (fact, reason) = match error.condition {
+            Condition::RegistrationRequired => ("members-only", "That room is members-only"),
+            _ => ("not-admitted", "That site does not allow you to join"),
         };
         if self.room.info.is_on_demand() {
             self.ban_from_on_demand_room(peer, &user, reason);
         } else if self.sender().record_blocked_user(peer, &user) {
             let text = format!("Your messages are not delivered to {peer}. {reason}.");
-            notice::send(&self.room.info, &mut self.room.outbox, &user, NoticeKind::Blocked, peer, &text);
+            let wording = Wording::new(&text, Fact::new(fact).site(peer.domain().as_str()));
+            notice::send(&self.room.info, &mut self.room.outbox, &user, NoticeKind::Blocked, peer, wording);
         }
         true
     }
@@ -159,17 +165,21 @@ impl Federation<'_> {
             return true;
         }
         let now = self.now.mono;
-        let text = if about.to_bare() == *self.room.info.jid() {
+        let site = peer.domain().as_str();
+        let wording = if about.to_bare() == *self.room.info.jid() {
             if !self.room.federation.peering_mut(peer).is_some_and(|peering| peering.allow_notice("kept", now)) {
                 return true;
             }
-            format!("{peer} keeps messages that moderators remove from this room.")
+            let text = format!("{peer} keeps messages that moderators remove from this room.");
+            Wording::new(&text, Fact::new("removal-ignored").site(site))
         } else if self.room.affiliation(&about.to_bare()) != Affiliation::Outcast {
             return true;
         } else {
-            format!("{} remains in {peer}, but this room does not receive that user's messages.", about.to_bare())
+            let user = about.to_bare();
+            let text = format!("{user} remains in {peer}, but this room does not receive that user's messages.");
+            Wording::new(&text, Fact::new("ban-ignored").site(site).user(user.as_str()))
         };
-        let text = notice::transient(&self.room.info, NoticeKind::Blocked, Some(peer), &text);
+        let text = notice::transient(&self.room.info, NoticeKind::Blocked, Some(peer), wording);
         self.room.broadcast(None, Variants { audience: Audience::Moderators, ..text.into() });
         true
     }

@@ -10,7 +10,7 @@ use jid::{BareJid, Jid};
 use warren_xmpp::{ChildRef, El, ns};
 
 use super::{Sender, wire};
-use crate::notice::{self, NoticeKind};
+use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The minimum time between two equal reports about one user.
 const REPORT_INTERVAL: Duration = Duration::from_mins(5);
@@ -63,9 +63,9 @@ impl Unheard {
         element.attr("jid", self.user.as_str()).attr("by", self.by.as_str())
     }
 
-    fn text(&self) -> String {
+    fn wording(&self) -> Wording {
         let site = self.by.domain();
-        match self.outcome {
+        let text = match self.outcome {
             Outcome::Held => format!(
                 "Users at {site} do not see your messages, because that site does not accept users of {} from here. \
                  It shows them if its administrator allows that within a week.",
@@ -73,7 +73,8 @@ impl Unheard {
             ),
             Outcome::Dropped => format!("Users at {site} do not see your messages, because that site refuses them."),
             Outcome::Published => format!("Users at {site} now see your messages, including those that were held."),
-        }
+        };
+        Wording::new(&text, Fact::new(self.outcome.as_str()).site(site.as_str()))
     }
 }
 
@@ -120,9 +121,10 @@ impl Sender<'_> {
         if let Some(occupant) = self.room.occupants.by_jid(&report.user) {
             // Limit the notices for each peer, because a peer can invent rooms.
             if self.room.federation.unheard.admit(&Unheard { by: peer.clone(), ..report.clone() }, self.now.mono) {
-                let (info, text) = (self.room.info, report.text());
+                let info = self.room.info;
                 for session in &occupant.sessions {
-                    notice::send(info, self.room.outbox, &session.jid, NoticeKind::Unheard, &report.by, &text);
+                    let wording = report.wording();
+                    notice::send(info, self.room.outbox, &session.jid, NoticeKind::Unheard, &report.by, wording);
                 }
             }
         } else if let Some((home, _)) = self.topology().route_via_other_peer(peer, &report.user) {

@@ -41,12 +41,35 @@ impl<T: AsRef<str> + ?Sized> From<&T> for Wording {
     }
 }
 
+/// A constant body, and the type of its only fact.
+#[derive(Clone, Copy)]
+pub(crate) struct FixedWording {
+    pub(crate) fact: &'static str,
+    pub(crate) body: &'static str,
+}
+
+impl From<FixedWording> for Wording {
+    fn from(fixed: FixedWording) -> Self {
+        Self::new(fixed.body, Fact::new(fixed.fact))
+    }
+}
+
 /// A `<fact/>` element.
 pub(crate) struct Fact(El);
 
 impl Fact {
     pub(crate) fn new(type_: &str) -> Self {
         Self(El::new("fact").attr("type", type_))
+    }
+
+    /// A cause in free text, which clients cannot translate.
+    pub(crate) fn reason(text: &str) -> Self {
+        Self(Self::new("reason").0.attr("text", text))
+    }
+
+    /// `name` is a nick, or the bare JID of a user who is not in the room.
+    pub(crate) fn user(self, name: &str) -> Self {
+        Self(self.0.attr("user", name))
     }
 
     pub(crate) fn site(self, domain: &str) -> Self {

@@ -15,13 +15,16 @@ use super::gate::{ACCOUNT_TIMEOUT, Verdict};
 use crate::feature::retract;
 use crate::federation::Federation;
 use crate::io::ReadId;
-use crate::notice::{self, NoticeKind};
+use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::Payload;
 use crate::reader::Reader;
 use crate::state::DecodedRow;
 
-const MOVED: &str = "This conversation had already ended on another site, so it continues as a new one. Your messages \
-                     from here were sent there.";
+const MOVED: FixedWording = FixedWording {
+    fact: "conversation-moved",
+    body: "This conversation had already ended on another site, so it continues as a new one. Your messages \
+           from here were sent there.",
+};
 
 /// The message that the copy of a conversation asks the account at `request.to` to send. `service` is the domain of
 /// this site's rooms.
@@ -122,7 +125,7 @@ impl Federation<'_> {
         }
     }
 
-    fn finish_resending(&mut self, text: &str) {
+    fn finish_resending(&mut self, text: FixedWording) {
         if let Some(conversation) = &mut self.room.federation.conversation {
             conversation.state.has_resent = true;
             conversation.resending = None;

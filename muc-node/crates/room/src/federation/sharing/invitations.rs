@@ -14,7 +14,7 @@ use super::{CopyKind, MAX_REASON_CHARS, copy, truncate};
 use crate::feature::{affiliation, config, invite};
 use crate::federation::{Federation, Topology};
 use crate::io::Site;
-use crate::notice::{self, NoticeKind};
+use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The peer through which `user` is reached.
 pub(super) fn next_site<'a>(site: &'a Site, user: &BareJid) -> Option<&'a PeerConfig> {
@@ -129,7 +129,8 @@ impl Federation<'_> {
         }
         let room = self.room.info.jid().clone();
         let text = format!("The invitation for {invitee} was not delivered: {reason}.");
-        notice::post(self.room, NoticeKind::Blocked, &room, &text);
+        let wording = Wording::new(&text, Fact::new("invitation-failed").user(invitee.as_str()));
+        notice::post(self.room, NoticeKind::Blocked, &room, wording.with(Fact::reason(&reason)));
     }
 
     pub(super) fn send_due_delivery_reports(&mut self) {
