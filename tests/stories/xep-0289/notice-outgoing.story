@@ -38,4 +38,5 @@ hamlet receives
         <fact type='sent-late' messages='2' start='{*}T12:01:00Z' end='{*}T12:01:45Z'/></notice></message>
     </forwarded></result></message>
   <iq type='result' id='q1' from='elsinore@talk.denmark.lit'>{*}</iq>
+time 2s
 hamlet is told 'This room is shared with {*}'

@@ -32,9 +32,13 @@ alice sends
   <iq type='set' id='q1' to='rabbithole@rooms.wonderland.lit'><query xmlns='urn:xmpp:mam:2'/></iq>
 alice receives
   <iq type='result' id='q1' from='rabbithole@rooms.wonderland.lit'>{*}</iq>
+# Dino would hide the page if the statement followed it at once.
+alice is told nothing
+time 3s
 alice is told 'This room is shared with talk.denmark.lit. Each site that takes part, directly or through another, receives your messages and learns your address (JID).'
 alice leaves rabbithole@rooms.wonderland.lit
 alice joins rabbithole@rooms.wonderland.lit as Alice
 alice sends
   <iq type='set' id='q2' to='rabbithole@rooms.wonderland.lit'><query xmlns='urn:xmpp:mam:2'/></iq>
+time 3s
 alice is told nothing

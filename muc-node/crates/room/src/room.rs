@@ -246,7 +246,7 @@ impl Room {
             self.federation().sender().review_reconnections(first_effect);
             self.federation().sender().update_health(first_effect);
             self.federation().announce_outages();
-            self.federation().announce_added_sites();
+            self.federation().send_due_disclosures();
             self.federation().sender().record_oldest_pending();
         }
         self.outbox.count_sent_since(first_effect, &self.occupants);

@@ -30,6 +30,11 @@ const SUFFIX: &str = ". Each site that takes part, directly or through another, 
 /// New sites are announced once none has been added for this long, because their FederationPeers arrive one by one.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
 const MAX_ANNOUNCEMENT_DELAY: Duration = Duration::from_mins(1);
+/// The pause between an archive page and the statement. Dino processes a page only when it is idle, and its open view
+/// ignores messages that are older than all those shown. A statement that overtook the page would therefore hide it.
+const PAUSE_AFTER_ARCHIVE: Duration = Duration::from_secs(2);
+/// The maximum number of clients that wait for the statement. Further ones receive it without the pause.
+const MAX_WAITING_CLIENTS: usize = 256;
 /// The maximum number of clients that are remembered as informed. The oldest one is forgotten, and informed again.
 const MAX_INFORMED_CLIENTS: usize = 1000;
 
@@ -39,6 +44,8 @@ pub(super) struct Disclosure {
     sites: BTreeSet<Box<str>>,
     informed: Informed,
     growth: Option<Growth>,
+    /// The clients that have read the archive, each with the monotonic time at which its statement is due, in order.
+    waiting: VecDeque<(Duration, Jid)>,
 }
 
 /// Additions of sites that have not been announced yet. The times are monotonic.
@@ -64,14 +71,22 @@ impl Record for Informed {
     const KIND: &str = "informed";
 }
 
+fn client_hash(client: &Jid) -> u32 {
+    let digest = Sha256::digest(client.as_str());
+    u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]])
+}
+
 impl Informed {
+    fn contains(&self, client: &Jid, sites: &BTreeSet<Box<str>>) -> bool {
+        sites.is_subset(&self.sites) && self.clients.contains(&client_hash(client))
+    }
+
     /// Records that `client` knows about `sites`. Returns false if it already did.
     fn insert(&mut self, client: &Jid, sites: &BTreeSet<Box<str>>) -> bool {
         if !sites.is_subset(&self.sites) {
             *self = Self { sites: sites.clone(), clients: VecDeque::new() };
         }
-        let digest = Sha256::digest(client.as_str());
-        let hash = u32::from_be_bytes([digest[0], digest[1], digest[2], digest[3]]);
+        let hash = client_hash(client);
         if self.clients.contains(&hash) {
             return false;
         }
@@ -93,8 +108,13 @@ impl Disclosure {
         statement(self.sites.iter().map(AsRef::as_ref))
     }
 
-    /// When the added sites must be announced.
+    /// When the next statement is due.
     pub(super) fn deadline(&self) -> Option<Duration> {
+        self.waiting.front().map(|(due, _)| *due).into_iter().chain(self.growth_deadline()).min()
+    }
+
+    /// When the added sites must be announced.
+    fn growth_deadline(&self) -> Option<Duration> {
         self.growth.as_ref().map(|growth| (growth.last_at + QUIET_PERIOD).min(growth.first_at + MAX_ANNOUNCEMENT_DELAY))
     }
 }
@@ -104,10 +124,20 @@ fn statement<'a>(sites: impl Iterator<Item = &'a str>) -> Option<String> {
 }
 
 impl Federation<'_> {
+    pub(crate) fn send_due_disclosures(&mut self) {
+        self.announce_added_sites();
+        let now = self.now.mono;
+        while self.room.federation.disclosure.waiting.front().is_some_and(|(due, _)| *due <= now)
+            && let Some((_, client)) = self.room.federation.disclosure.waiting.pop_front()
+        {
+            self.sender().disclose_to(&client);
+        }
+    }
+
     /// Sends the statement to all occupants if that is due. It names the added sites first.
-    pub(crate) fn announce_added_sites(&mut self) {
+    fn announce_added_sites(&mut self) {
         let disclosure = &mut self.room.federation.disclosure;
-        if disclosure.deadline().is_none_or(|due| due > self.now.mono) {
+        if disclosure.growth_deadline().is_none_or(|due| due > self.now.mono) {
             return;
         }
         let Some(Growth { known, .. }) = disclosure.growth.take() else { return };
@@ -130,6 +160,23 @@ impl Sender<'_> {
         if announce && has_grown && self.room.occupants.any_local() {
             let now = self.now.mono;
             disclosure.growth.get_or_insert(Growth { known, first_at: now, last_at: now }).last_at = now;
+        }
+    }
+
+    /// Schedules the statement for a client that has just received a page of the archive.
+    pub(crate) fn disclose_after_archive(&mut self, client: &Jid) {
+        let disclosure = &mut self.room.federation.disclosure;
+        if disclosure.sites.is_empty()
+            || self.room.occupants.nick_of(client).is_none()
+            || disclosure.informed.contains(client, &disclosure.sites)
+            || disclosure.waiting.iter().any(|(_, waiting)| waiting == client)
+        {
+            return;
+        }
+        if disclosure.waiting.len() < MAX_WAITING_CLIENTS {
+            disclosure.waiting.push_back((self.now.mono + PAUSE_AFTER_ARCHIVE, client.clone()));
+        } else {
+            self.disclose_to(client);
         }
     }
 
