@@ -7,6 +7,8 @@ import { ignoreFailure } from "../xmpp/link";
 
 const LOAD_DISTANCE_PX = 400;
 const BOTTOM_DISTANCE_PX = 30;
+/** `clientHeight` is rounded, and `scrollTop` is not. */
+const ROUNDING_PX = 1;
 const TARGET_MARGIN_PX = 100;
 const RETRY_DELAY_MS = 3000;
 
@@ -18,7 +20,7 @@ export function jumpToLatest({ history, state, occupancy, context }: Room) {
 
 const distanceToBottom = (box: HTMLElement) => box.scrollHeight - box.scrollTop - box.clientHeight;
 
-class Scroller {
+export class Scroller {
   /** The history is at the place where the view should start. */
   opened = false;
   /** The entry after which "New messages" appears. */
@@ -28,6 +30,7 @@ class Scroller {
   /** A visible message, which keeps its place on the screen when the content above it changes. */
   #anchor?: { element: HTMLElement; top: number };
   #scrollTop = 0;
+  #height = 0;
   #paused = false;
 
   constructor(private readonly room: Room) {}
@@ -60,8 +63,10 @@ class Scroller {
     // On a phone, the room's details hide the transcript.
     if (box.clientHeight === 0) return;
     const target = this.#target && box.querySelector<HTMLElement>(this.#target);
+    // The browser itself scrolls up when the box grows, as it does when sending shrinks the message box.
+    const growth = Math.max(0, box.clientHeight - this.#height);
     // The user can have scrolled up although the event has not arrived yet.
-    if (box.scrollTop < this.#scrollTop) this.#followIfAtBottom(box);
+    if (box.scrollTop < this.#scrollTop - growth - ROUNDING_PX) this.#followIfAtBottom(box);
     if (target) {
       box.scrollTop = target.offsetTop - TARGET_MARGIN_PX;
       this.#followIfAtBottom(box);
@@ -87,6 +92,7 @@ class Scroller {
     );
     this.#anchor = element && { element, top: element.offsetTop };
     this.#scrollTop = box.scrollTop;
+    this.#height = box.clientHeight;
     if (!this.opened || this.#target || state !== "ready") return;
 
     if (history.atEnd && distanceToBottom(box) < BOTTOM_DISTANCE_PX) history.following = true;
