@@ -9,57 +9,33 @@ mod flow;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{Affiliation, Now, RoomConfig, ServiceConfig, ServiceLimits, UnixMs};
-use warren_node::Input;
-use warren_testkit::memory::{MemorySite, service};
-use warren_xmpp::{IqType, Kind, Stanza, StanzaWriter};
+use warren_model::{Affiliation, RoomConfig, ServiceLimits};
+use warren_testkit::memory::Network;
+use warren_xmpp::Kind;
 
 const ROOM: &str = "tea@rooms.s.lit";
 const OCCUPANTS: usize = 40;
 
-struct World {
-    site: MemorySite,
-    now: Now,
-}
+struct World(Network);
 
 impl World {
     fn new(nodes: usize) -> Self {
-        let (mut site, now) =
-            (MemorySite::new("rooms.s.lit", nodes), Now { mono: Duration::ZERO, wall: UnixMs(1 << 40) });
-        site.start(now).unwrap();
         let limits =
             ServiceLimits { sent_bytes_per_second: 64 << 10, ..ServiceLimits::default().without_rate_limits() };
-        let service = ServiceConfig { limits, ..service("rooms.s.lit", "s.lit") };
         let affiliations = [(BareJid::new("boss@s.lit").unwrap(), Affiliation::Owner)].into();
         let config = RoomConfig { affiliations, ..RoomConfig::default() };
-        site.apply(service, Vec::new(), vec![(ROOM.parse().unwrap(), config)], now).unwrap();
-        Self { site, now }
+        Self(Network::single_site(nodes, &limits, &[ROOM], &config))
     }
 
     /// Sends a stanza to the site, and returns the number of presences and messages that users receive as a result.
     fn inject(&mut self, xml: &str) -> usize {
-        self.site.handle(Input::Stanza(Stanza::parse(xml.as_bytes()).expect(xml)), self.now).unwrap();
-        self.drain_output()
+        self.0.inject(0, xml);
+        self.0.route_output();
+        self.take_delivery_count()
     }
 
-    fn drain_output(&mut self) -> usize {
-        let mut delivered = 0;
-        loop {
-            let output = self.site.output(self.now).unwrap();
-            if output.is_empty() {
-                return delivered;
-            }
-            for Stanza { head, .. } in output {
-                let to = head.to.clone().unwrap();
-                if to.node().is_some() {
-                    delivered += usize::from(head.kind() != Kind::Iq);
-                } else {
-                    let response = StanzaWriter::new(IqType::Result).from(to.as_str());
-                    let response = response.id(head.id.as_deref()).finish().to(&head.from.unwrap());
-                    self.site.handle(Input::Stanza(Stanza::parse(&response).unwrap()), self.now).unwrap();
-                }
-            }
-        }
+    fn take_delivery_count(&mut self) -> usize {
+        self.0.to_users.drain(..).filter(|stanza| stanza.head.kind() != Kind::Iq).count()
     }
 
     /// Makes the room's owner assign `role` to all occupants in one request. Returns the number of resulting
@@ -82,9 +58,8 @@ fn bulk_role_change_throttles_only_its_sender() {
     assert_eq!(world.set_all_roles("participant"), 0, "the second change should be throttled");
     let joined = world.inject(&format!("<presence from='late@s.lit/r' to='{ROOM}/late'>{x}</presence>"));
     assert!(joined > 2 * OCCUPANTS, "{joined}");
-    world.now.mono += Duration::from_mins(1);
-    world.site.tick(world.now).unwrap();
-    assert!(world.drain_output() >= OCCUPANTS * OCCUPANTS);
+    world.0.advance(Duration::from_mins(1));
+    assert!(world.take_delivery_count() >= OCCUPANTS * OCCUPANTS);
 }
 
 /// With three nodes, the node that receives the stanzas does not own the room.
@@ -96,9 +71,8 @@ fn large_fanout_throttles_its_sender_whichever_node_owns_the_room() {
             let x = "<x xmlns='http://jabber.org/protocol/muc'/>";
             world.inject(&format!("<presence from='u{n}@s.lit/r' to='{ROOM}/u{n}'>{x}</presence>"));
         }
-        world.now.mono += Duration::from_secs(1);
-        world.site.tick(world.now).unwrap();
-        world.drain_output();
+        world.0.advance(Duration::from_secs(1));
+        world.take_delivery_count();
         let body = "x".repeat(10_000);
         let message_from =
             |user| format!("<message type='groupchat' from='{user}@s.lit/r' to='{ROOM}'><body>{body}</body></message>");

@@ -4,23 +4,18 @@
 #![allow(clippy::unwrap_used)] // Clippy exempts only `#[test]` functions, not their helpers.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
-use std::path::Path;
 use std::time::Duration;
 
-use minidom::Element;
 use proptest::prelude::*;
-use warren_testkit::memory::CoreHarness;
-use warren_testkit::peers::user::has_status;
-use warren_testkit::peers::{body_of, element, notice_type};
-use warren_testkit::story::{Harness, ObservationPoint, Scenario, Until};
+use warren_model::{Affiliation, FederationConfig, RoomConfig, ServiceConfig, ServiceLimits, Uplink};
+use warren_testkit::memory::{Links, Network};
+use warren_xmpp::{Content, Kind, PresenceType, Stanza, ns};
 
 const USER_COUNT: usize = 50;
 /// The room JID and user domain of each site. Even-numbered users belong to the first site, and odd-numbered users to
 /// the second. The first user of each site owns that site's room and never leaves.
 const SITES: [(&str, &str); 2] =
-    [("rabbithole@rooms.wonderland.lit", "wonderland.lit"), ("elsinore@talk.denmark.lit", "denmark.lit")];
-const MUC_USER: &str = "http://jabber.org/protocol/muc#user";
+    [("rabbithole@rooms.wonderland.lit", "wonderland.lit"), ("elsinore@rooms.denmark.lit", "denmark.lit")];
 /// The time between two actions, which is long enough to stay below all rate limits.
 const ACTION_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -60,46 +55,53 @@ struct ClientView {
     messages: Vec<String>,
 }
 
+/// The body of a message, unless it is a notice of the room.
+fn chat_text(message: &Content) -> Option<String> {
+    let body = message.find("body", ns::CLIENT)?;
+    (!message.has("notice", ns::WARREN_FMUC)).then(|| body.text())
+}
+
 impl ClientView {
-    fn receive(&mut self, stanza: &Element) {
-        if notice_type(stanza).is_some() {
+    fn receive(&mut self, Stanza { head, content, .. }: &Stanza) {
+        if head.type_.is_error() {
             return;
         }
-        if let Some(text) = body_of(stanza) {
-            return self.messages.push(text);
+        if head.kind() != Kind::Presence {
+            return self.messages.extend(chat_text(content));
         }
-        let Some((_, nick)) = stanza.attr("from").and_then(|from| from.split_once('/')) else { return };
-        let is_self = has_status(stanza, "110");
-        match (stanza.name(), stanza.attr("type")) {
-            ("presence", Some("unavailable")) => {
-                self.occupants.remove(nick);
-                if is_self && !has_status(stanza, "303") {
-                    self.nick = None;
-                    self.occupants.clear();
-                }
+        let Some(nick) = head.from.as_ref().and_then(|from| from.resource()) else { return };
+        let x = content.find("x", ns::MUC_USER).unwrap().children();
+        let has_status =
+            |code: &str| x.iter().any(|it| it.name == "status" && it.attr("code").as_deref() == Some(code));
+        if head.type_ == PresenceType::Unavailable {
+            self.occupants.remove(nick.as_str());
+            if has_status("110") && !has_status("303") {
+                self.nick = None;
+                self.occupants.clear();
             }
-            ("presence", None) => {
-                let item =
-                    stanza.get_child("x", MUC_USER).and_then(|x| x.get_child("item", MUC_USER)).expect("an item");
-                let attribute = |name| item.attr(name).unwrap_or_default().to_owned();
-                self.occupants.insert(nick.to_owned(), (attribute("role"), attribute("affiliation")));
-                if is_self {
-                    self.nick = Some(nick.to_owned());
-                }
+        } else {
+            let item = x.find("item", ns::MUC_USER).expect("an item");
+            let attribute = |name| item.attr(name).unwrap_or_default().into_owned();
+            self.occupants.insert(nick.to_string(), (attribute("role"), attribute("affiliation")));
+            if has_status("110") {
+                self.nick = Some(nick.to_string());
             }
-            _ => {}
         }
     }
 }
 
 struct World {
-    harness: CoreHarness,
+    network: Network,
     views: BTreeMap<String, ClientView>,
     messages_sent: usize,
 }
 
-fn name(user: usize) -> String {
-    format!("user{user}")
+fn account(user: usize) -> String {
+    format!("user{user}@{}", SITES[user % 2].1)
+}
+
+fn client(user: usize) -> String {
+    account(user) + "/client"
 }
 
 fn room(user: usize) -> &'static str {
@@ -108,41 +110,44 @@ fn room(user: usize) -> &'static str {
 
 impl World {
     fn new() -> Self {
-        let mut text = String::from(
-            "# XEP-0045 7: random histories\nsite wonderland rooms.wonderland.lit\n\
-             site denmark talk.denmark.lit uplink elsinore -> rabbithole@rooms.wonderland.lit\n\
-             room rabbithole@rooms.wonderland.lit owner=user0@wonderland.lit\n\
-             room elsinore@talk.denmark.lit owner=user1@denmark.lit uplink=rabbithole@rooms.wonderland.lit\n",
-        );
-        // The two extra users join only for the final check.
-        for user in 0..USER_COUNT + 2 {
-            let _ = writeln!(text, "user {0} {0}@{1}/client", name(user), SITES[user % 2].1);
+        let mut network = Network::new(Links::Instant);
+        for (_, home) in SITES {
+            network.add_site(home, 1);
         }
-        text += "time 1s\n"; // The parser requires at least one step.
-        let scenario = Scenario::parse(Path::new("xep-0045/histories.story"), &text).unwrap();
-        let mut world =
-            Self { harness: CoreHarness::new(&scenario).unwrap(), views: BTreeMap::new(), messages_sent: 0 };
+        for (site, uplink) in [(0, None), (1, Some(Uplink::to(room(0).parse().unwrap())))] {
+            let config = RoomConfig {
+                affiliations: [(account(site).parse().unwrap(), Affiliation::Owner)].into(),
+                federation: Some(FederationConfig { uplink, ..FederationConfig::default() }),
+                ..RoomConfig::default()
+            };
+            let service = ServiceConfig { limits: ServiceLimits::default(), ..network.service(site) };
+            network.apply(site, service, vec![network.peer(1 - site)], vec![(room(site).parse().unwrap(), config)]);
+        }
+        let mut world = Self { network, views: BTreeMap::new(), messages_sent: 0 };
         world.join(0, "Alice");
         world.join(1, "Hamlet");
         world
     }
 
-    fn send(&mut self, user: usize, stanza: &str) -> Vec<Element> {
-        self.harness.advance(ACTION_INTERVAL).unwrap();
-        self.harness.send(&name(user), &element(stanza).unwrap()).unwrap();
+    /// Adds `from` to a stanza and sends it. Returns what the user receives.
+    fn send(&mut self, user: usize, stanza: &str) -> Vec<Stanza> {
+        let sender = client(user);
+        self.network.advance(ACTION_INTERVAL);
+        self.network.inject(user % 2, &stanza.replacen(' ', &format!(" from='{sender}' "), 1));
+        self.network.route_output();
         let mut received = Vec::new();
-        for observation in self.harness.collect(Until::Quiet).unwrap() {
-            let ObservationPoint::User(recipient) = observation.point else { continue };
-            self.views.entry(recipient.clone()).or_default().receive(&observation.stanza);
-            if recipient == name(user) {
-                received.push(observation.stanza);
+        for stanza in self.network.to_users.drain(..) {
+            let recipient = stanza.head.to.as_ref().unwrap().as_str();
+            self.views.entry(recipient.to_owned()).or_default().receive(&stanza);
+            if recipient == sender {
+                received.push(stanza);
             }
         }
         received
     }
 
     fn nick(&self, user: usize) -> Option<String> {
-        self.views.get(&name(user))?.nick.clone()
+        self.views.get(&client(user))?.nick.clone()
     }
 
     /// Joins the room, or changes the nickname if the user is already an occupant.
@@ -161,7 +166,7 @@ impl World {
         match (step, nick) {
             (Step::Join { nick }, _) => self.join(user, &format!("nick{nick}")),
             (Step::Affiliation(affiliation), _) => {
-                change(format!("jid='{}@{}' affiliation='{affiliation}'", name(user), SITES[owner].1));
+                change(format!("jid='{}' affiliation='{affiliation}'", account(user)));
             }
             (_, None) => {}
             (Step::Leave, Some(nick)) => {
@@ -188,12 +193,11 @@ impl World {
             let query =
                 format!("<iq type='set' id='a' to='{}'><query xmlns='urn:xmpp:mam:2'>{set}</query></iq>", room(user));
             let page = self.send(user, &query);
-            let results = page.iter().filter_map(|stanza| stanza.get_child("result", "urn:xmpp:mam:2"));
+            let results = page.iter().filter_map(|stanza| stanza.content.find("result", "urn:xmpp:mam:2"));
             let mut last = None;
             for result in results {
-                let forwarded = result.get_child("forwarded", "urn:xmpp:forward:0").unwrap();
-                let message = forwarded.get_child("message", "jabber:client").unwrap();
-                texts.extend(body_of(message).filter(|_| notice_type(message).is_none()));
+                let forwarded = result.children().find("forwarded", "urn:xmpp:forward:0").unwrap().children();
+                texts.extend(chat_text(&forwarded.find("message", ns::CLIENT).unwrap().children()));
                 last = result.attr("id");
             }
             let Some(last) = last else { return texts };
@@ -203,27 +207,27 @@ impl World {
 
     fn check(&mut self) {
         for site in 0..SITES.len() {
-            let owner = self.views[&name(site)].clone();
+            let owner = self.views[&client(site)].clone();
             for user in (site..USER_COUNT).step_by(2) {
-                let Some(view) = self.views.get(&name(user)).filter(|view| view.nick.is_some()) else {
+                let Some(view) = self.views.get(&client(user)).filter(|view| view.nick.is_some()) else {
                     continue;
                 };
-                assert_eq!(view.occupants, owner.occupants, "{} and the owner of {}", name(user), room(site));
+                assert_eq!(view.occupants, owner.occupants, "{} and the owner of {}", client(user), room(site));
             }
             let newcomer = USER_COUNT + site;
             self.join(newcomer, "newcomer");
             assert_eq!(
-                self.views[&name(newcomer)].occupants,
-                self.views[&name(site)].occupants,
+                self.views[&client(newcomer)].occupants,
+                self.views[&client(site)].occupants,
                 "a new occupant's view of {}",
                 room(site)
             );
             self.send(newcomer, &format!("<presence type='unavailable' to='{}/newcomer'/>", room(site)));
             assert_eq!(self.archive(newcomer), owner.messages, "the archive of {}", room(site));
         }
-        let nicks = |site: usize| self.views[&name(site)].occupants.keys().collect::<Vec<_>>();
+        let nicks = |site: usize| self.views[&client(site)].occupants.keys().collect::<Vec<_>>();
         assert_eq!(nicks(0), nicks(1), "the occupants of both sites");
-        assert_eq!(self.views[&name(0)].messages, self.views[&name(1)].messages, "the messages of both sites");
+        assert_eq!(self.views[&client(0)].messages, self.views[&client(1)].messages, "the messages of both sites");
     }
 }
 

@@ -9,14 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{Affiliation, History, Now, RoomConfig, UnixMs};
-use warren_node::Input;
+use warren_model::{Affiliation, History, RoomConfig, ServiceLimits};
 use warren_testkit::figure;
-use warren_testkit::memory::{MemorySite, service};
+use warren_testkit::memory::{Network, to_xml};
 use warren_testkit::rng::Rng;
-use warren_xmpp::{IqType, Kind, PresenceType, Stanza, StanzaWriter, ns};
+use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
-const START_UNIX_MS: u64 = 1_795_176_000_000;
 const ROOM: &str = "tea@rooms.s.lit";
 const MUC: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 
@@ -81,79 +79,48 @@ fn visible_state(presence: &Stanza) -> String {
 }
 
 struct World {
-    now: Duration,
-    site: MemorySite,
+    network: Network,
     clients: BTreeMap<String, Client>,
     messages_sent: usize,
-    verbose: bool,
 }
 
 impl World {
     fn new(history_length: u32) -> Self {
-        let mut site = MemorySite::new("rooms.s.lit", 1);
-        let now = Now { mono: Duration::ZERO, wall: UnixMs(START_UNIX_MS) };
-        site.start(now).unwrap();
         let config = RoomConfig {
             affiliations: [(BareJid::new("boss@s.lit").unwrap(), Affiliation::Owner)].into(),
             history: History { max_messages: history_length, max_age: None },
             ..RoomConfig::default()
         };
-        site.apply(service("rooms.s.lit", "s.lit"), Vec::new(), vec![(ROOM.parse().unwrap(), config)], now).unwrap();
-        let verbose = std::env::var_os("SEED").is_some();
-        Self { now: Duration::ZERO, site, clients: BTreeMap::new(), messages_sent: 0, verbose }
-    }
-
-    fn now(&self) -> Now {
-        Now { mono: self.now, wall: UnixMs(START_UNIX_MS).plus(self.now) }
+        let network = Network::single_site(1, &ServiceLimits::default().without_rate_limits(), &[ROOM], &config);
+        Self { network, clients: BTreeMap::new(), messages_sent: 0 }
     }
 
     fn inject(&mut self, xml: &str) {
-        if self.verbose {
-            println!("{:?} {xml}", self.now);
-        }
-        let stanza = Stanza::parse(xml.as_bytes()).expect(xml);
-        self.site.handle(Input::Stanza(stanza), self.now()).unwrap();
-        self.settle();
+        self.network.inject(0, xml);
+        self.read_output();
     }
 
-    /// Delivers the site's output to the clients, and responds to pings as their server would.
-    fn settle(&mut self) {
-        loop {
-            let output = self.site.output(self.now()).unwrap();
-            if output.is_empty() {
-                return;
+    fn read_output(&mut self) {
+        self.network.route_output();
+        for stanza in &self.network.to_users {
+            let Some(client) = self.clients.get_mut(stanza.head.to.as_ref().unwrap().as_str()) else { continue };
+            if self.network.verbose && client.remaining_reads > 0 {
+                println!("    {}", to_xml(stanza));
             }
-            for stanza in output {
-                let to = stanza.head.to.clone().unwrap();
-                if let Some(client) = self.clients.get_mut(to.as_str()) {
-                    if self.verbose && client.remaining_reads > 0 {
-                        println!("    {}", String::from_utf8_lossy(&stanza.to_bytes()));
-                    }
-                    client.read(&stanza);
-                } else if to.node().is_none() && stanza.head.type_ == IqType::Get {
-                    let response = StanzaWriter::new(IqType::Result).from(to.as_str());
-                    let response = response.id(stanza.head.id.as_deref()).finish().to(&stanza.head.from.unwrap());
-                    self.site.handle(Input::Stanza(Stanza::parse(&response).unwrap()), self.now()).unwrap();
-                }
-            }
+            client.read(stanza);
         }
+        self.network.to_users.clear();
     }
 
     fn advance(&mut self, by: Duration) {
-        let end = self.now + by;
-        while let Some(at) = self.site.next_deadline().filter(|at| *at <= end) {
-            self.now = self.now.max(at);
-            self.site.tick(self.now()).unwrap();
-            self.settle();
-        }
-        self.now = end;
+        self.network.advance(by);
+        self.read_output();
     }
 
     fn restart(&mut self) {
         self.advance(Duration::from_secs(5));
-        self.site.crash();
-        self.site.start(self.now()).unwrap();
-        self.settle();
+        self.network.restart(0);
+        self.read_output();
     }
 
     fn join(&mut self, user: &str, nick: &str) {

@@ -11,14 +11,13 @@ use minidom::Element;
 use warren_model::files::{Blob, FileId, Manifest, Variant};
 use warren_model::{Now, Secret, ServiceConfig, UnixMs, Vouch};
 use warren_node::Input;
-use warren_xmpp::{Condition, ErrorType, IqType, Kind, MessageType, Stanza, StanzaWriter, error_reply, ns};
+use warren_xmpp::{Condition, ErrorType, IqType, Kind, MessageType, Stanza, error_reply, ns};
 
 use super::compact::{CompactLinks, CompactTraffic};
 use super::site::{MemorySite, declared_service};
+use super::{START_UNIX_MS, parse, ping_response};
 use crate::story::{Fault, Harness, Observation, ObservationPoint, Scenario, SiteDecl, Topology, Until};
 
-/// The wall-clock time at which every scenario starts: 2026-11-20T12:00:00Z.
-const START_UNIX_MS: u64 = 1_795_176_000_000;
 /// The maximum number of routing rounds in one step. Exceeding it indicates a loop.
 const MAX_ROUTING_ROUNDS: usize = 100_000;
 /// The time for which a site keeps running before an injected crash. During this time, the site pings the recipients'
@@ -170,9 +169,10 @@ impl CoreHarness {
     /// Routes a stanza from the site `from`, as its XMPP server would.
     fn route(&mut self, from: &str, stanza: Stanza) -> Result<()> {
         let Some(to) = stanza.head.to.clone() else { bail!("{from} wrote a stanza without an address") };
-        let Some(decl) = self.topology.sites.iter().find(|site| site.name == from).cloned() else {
-            bail!("there is no site {from}")
-        };
+        let decl = self.topology.sites.iter().find(|site| site.name == from);
+        let decl = decl.with_context(|| format!("there is no site {from}"))?;
+        let point = self.topology.observation_point(decl, &to);
+        let is_compact = self.is_compact_peer(decl, to.domain().as_str());
         let peer = self.topology.peers.iter().find(|peer| peer.jid.domain() == to.domain());
         // A peer is a remote room that the scenario scripts. A stanza to a peer is added to `observed` only if it
         // arrives, so check first whether a fault drops it. A stanza to another site is added even if it is then
@@ -182,13 +182,12 @@ impl CoreHarness {
         {
             return Ok(());
         }
-        let point = self.topology.observation_point(&decl, &to);
         if let (Some(point), false) = (point.clone(), is_housekeeping(&stanza)) {
             self.observed.push(Observation { point, stanza: to_element(&stanza)? });
         }
         match point {
             Some(ObservationPoint::Wire { from, to: site }) => {
-                let is_down = !self.sites[&site].is_up() && self.is_compact_peer(&decl, to.domain().as_str());
+                let is_down = !self.sites[&site].is_up() && is_compact;
                 let is_lost = self.drops(&from, &site, &stanza)? || is_down;
                 let arrived = match &mut self.compact {
                     Some(compact) => compact.transfer(&stanza, is_lost)?,
@@ -349,16 +348,6 @@ fn is_housekeeping(stanza: &Stanza) -> bool {
     let ping = head.kind() == Kind::Iq && to_domain && from_domain;
     let ghost_check = head.type_ == MessageType::Groupchat && stanza.content.is_empty();
     ping || ghost_check
-}
-
-fn ping_response(ping: &Stanza, by: &Jid) -> Result<Stanza> {
-    let to = ping.head.from.as_ref().context("a ping without `from`")?;
-    let bytes = StanzaWriter::new(IqType::Result).from(by.as_str()).id(ping.head.id.as_deref()).finish();
-    parse(&bytes.to(to))
-}
-
-fn parse(xml: &[u8]) -> Result<Stanza> {
-    Stanza::parse(xml).with_context(|| String::from_utf8_lossy(xml).into_owned())
 }
 
 /// Converts a stanza to an element in the `jabber:client` namespace.

@@ -76,7 +76,7 @@ impl MemorySite {
 
     /// The earliest timer deadline of any node.
     pub fn next_deadline(&self) -> Option<Duration> {
-        self.running.iter().flat_map(|running| &running.nodes).filter_map(|node| node.node.next_deadline()).min()
+        self.nodes().filter_map(Node::next_deadline).min()
     }
 
     /// The site's store.
@@ -369,7 +369,7 @@ impl MemorySite {
                 match decoder.next() {
                     // One write may yield several stanzas, such as the response to a join.
                     Ok(Some(Event::Stanza(stanza))) => return Ok(Some(stanza)),
-                    Ok(None) if node.write_to(remote, &mut bytes, 1, now) == 0 => break,
+                    Ok(None) if !node.ready() || node.write_to(remote, &mut bytes, 1, now) == 0 => break,
                     Ok(None) => decoder.feed(&std::mem::take(&mut bytes)),
                     other => bail!("{} wrote something other than a stanza: {other:?}", self.domain),
                 }
@@ -380,7 +380,12 @@ impl MemorySite {
 
     /// The running nodes.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> {
-        self.running.iter().flat_map(|running| &running.nodes).map(|member| &member.node)
+        self.running.as_ref().map_or(&[][..], |running| &running.nodes).iter().map(|member| &member.node)
+    }
+
+    /// Whether any node has output for the XMPP network or for direct users.
+    pub fn has_output(&self) -> bool {
+        self.nodes().any(|node| node.ready() || node.direct_ready())
     }
 
     /// Drains the output for the direct users of all nodes.
@@ -414,7 +419,8 @@ impl MemorySite {
         let mut stanzas = Vec::new();
         let mut bytes = Vec::new();
         for Member { node, decoder, .. } in &mut running.nodes {
-            while node.write(&mut bytes, 64 << 10, now) > 0 {
+            // Even an empty write checks all invariants of the egress, which is slow.
+            while node.ready() && node.write(&mut bytes, 64 << 10, now) > 0 {
                 decoder.feed(&bytes);
                 bytes.clear();
                 loop {

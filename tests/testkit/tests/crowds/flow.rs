@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use warren_model::{Now, RoomConfig, ServiceConfig, ServiceLimits, UnixMs};
+use warren_model::{RoomConfig, ServiceLimits};
 use warren_node::Input;
-use warren_testkit::memory::{MemorySite, service};
-use warren_xmpp::{IqType, Kind, PresenceType, Stanza, StanzaWriter, ns};
+use warren_testkit::memory::Network;
+use warren_xmpp::{IqType, Kind, PresenceType, Stanza, ns};
 
 const HALL: &str = "hall@rooms.s.lit";
 const OFFICE: &str = "office@rooms.s.lit";
@@ -17,28 +17,17 @@ const CROWD: usize = 45;
 /// An in-memory site with default limits, together with a mock of its users' XMPP server. If the site has three nodes,
 /// the node that receives the stanzas does not own the rooms.
 struct Harness {
-    site: MemorySite,
-    now: Now,
-    /// The stanzas that the site has written to users.
-    received: Vec<Stanza>,
-    /// A domain for which the mock server answers no pings. A node sends nothing else to a new domain until its first
-    /// ping is answered.
-    silent_domain: Option<&'static str>,
+    network: Network,
 }
 
 impl Harness {
     fn new(nodes: usize) -> Self {
-        let now = Now { mono: Duration::from_secs(1), wall: UnixMs(1 << 40) };
-        let mut site = MemorySite::new("rooms.s.lit", nodes);
-        site.start(now).unwrap();
-        let service = ServiceConfig { limits: ServiceLimits::default(), ..service("rooms.s.lit", "s.lit") };
-        let rooms = [HALL, OFFICE].map(|room| (room.parse().unwrap(), RoomConfig::default()));
-        site.apply(service, Vec::new(), rooms.into(), now).unwrap();
-        let mut harness = Self { site, now, received: Vec::new(), silent_domain: None };
+        let network = Network::single_site(nodes, &ServiceLimits::default(), &[HALL, OFFICE], &RoomConfig::default());
+        let mut harness = Self { network };
         harness.join(READER, HALL);
         harness.join(READER, OFFICE);
-        harness.run_for(Duration::ZERO);
-        harness.received.clear();
+        harness.network.advance(Duration::ZERO);
+        harness.network.to_users.clear();
         harness
     }
 
@@ -47,13 +36,13 @@ impl Harness {
     fn with_long_history(nodes: usize) -> Self {
         let mut harness = Self::new(nodes);
         harness.message(READER, HALL, &"x".repeat(200_000));
-        harness.run_for(Duration::ZERO);
-        harness.received.clear();
+        harness.network.advance(Duration::ZERO);
+        harness.network.to_users.clear();
         harness
     }
 
     fn send(&mut self, xml: &str) {
-        self.site.handle(Input::Stanza(Stanza::parse(xml.as_bytes()).unwrap()), self.now).unwrap();
+        self.network.inject(0, xml);
     }
 
     fn join(&mut self, client: &str, room: &str) {
@@ -77,37 +66,8 @@ impl Harness {
         clients
     }
 
-    /// Reads all queued output, answers pings, and returns the number of bytes.
-    fn read(&mut self) -> usize {
-        let mut bytes = 0;
-        for stanza in self.site.output(self.now).unwrap() {
-            bytes += stanza.memory_size();
-            let (head, to) = (&stanza.head, stanza.head.to.as_ref().unwrap());
-            if to.node().is_some() {
-                self.received.push(stanza);
-            } else if self.silent_domain != Some(to.as_str()) {
-                let pong = StanzaWriter::new(IqType::Result).from(to.as_str()).id(head.id.as_deref());
-                self.send(std::str::from_utf8(&pong.finish().to(head.from.as_ref().unwrap())).unwrap());
-            }
-        }
-        bytes
-    }
-
-    /// Fires timers and reads output for `time`. Returns the peak size of the queued output, in bytes.
-    fn run_for(&mut self, time: Duration) -> usize {
-        let (end, mut peak) = (self.now.mono + time, 0);
-        loop {
-            while let bytes @ 1.. = self.read() {
-                peak = peak.max(bytes);
-            }
-            let Some(due) = self.site.next_deadline().filter(|due| *due <= end) else { return peak };
-            self.now.mono = self.now.mono.max(due);
-            self.site.tick(self.now).unwrap();
-        }
-    }
-
     fn to<'a>(&'a self, client: &'a str) -> impl Iterator<Item = &'a Stanza> {
-        self.received.iter().filter(move |stanza| stanza.head.to.as_ref().unwrap().as_str() == client)
+        self.network.to_users.iter().filter(move |stanza| stanza.head.to.as_ref().unwrap().as_str() == client)
     }
 
     fn bodies(&self, client: &str) -> Vec<String> {
@@ -116,12 +76,12 @@ impl Harness {
 
     /// The clients whose joins were answered, in order. The subject ends each answer.
     fn joined(&self) -> Vec<String> {
-        let subjects = self.received.iter().filter(|stanza| stanza.content.has("subject", ns::CLIENT));
+        let subjects = self.network.to_users.iter().filter(|stanza| stanza.content.has("subject", ns::CLIENT));
         subjects.map(|stanza| stanza.head.to.as_ref().unwrap().to_string()).collect()
     }
 
     fn errors(&self) -> usize {
-        self.received.iter().filter(|stanza| stanza.head.type_.is_error()).count()
+        self.network.to_users.iter().filter(|stanza| stanza.head.type_.is_error()).count()
     }
 }
 
@@ -140,7 +100,7 @@ fn simultaneous_alerts_of_one_account_all_arrive() {
         for client in &clients {
             harness.leave(client, HALL);
         }
-        harness.run_for(Duration::from_secs(15));
+        harness.network.advance(Duration::from_secs(15));
         assert_eq!((harness.bodies(READER), harness.errors()), (alerts.clone(), 0), "{nodes} nodes");
         let leaves = harness.to(READER).filter(|stanza| stanza.head.type_ == PresenceType::Unavailable);
         assert_eq!(leaves.count(), clients.len(), "{nodes} nodes");
@@ -154,7 +114,7 @@ fn a_request_does_not_overtake_a_throttled_join() {
     harness.join("bot@s.lit/2", HALL);
     let ping = "<ping xmlns='urn:xmpp:ping'/>";
     harness.send(&format!("<iq type='get' id='p' from='bot@s.lit/2' to='{HALL}/bot-s.lit-2'>{ping}</iq>"));
-    harness.run_for(Duration::from_secs(1));
+    harness.network.advance(Duration::from_secs(1));
     assert_eq!(harness.to("bot@s.lit/2").last().unwrap().head.type_, IqType::Result);
 }
 
@@ -171,9 +131,9 @@ fn a_thousand_piped_lines_arrive_in_order_after_their_sender_has_disconnected() 
     // sender from the room. The node must therefore handle it only after the lines that the rate limit still delays.
     let error = "<error type='cancel'><service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
     harness.send(&format!("<message type='error' from='{bot}' to='{HALL}/bot-s.lit-pipe'>{error}</message>"));
-    harness.run_for(Duration::from_secs(1));
+    harness.network.advance(Duration::from_secs(1));
     assert!(harness.bodies(READER).len() < 330, "the rate limit still applies");
-    harness.run_for(Duration::from_secs(36));
+    harness.network.advance(Duration::from_secs(36));
     assert_eq!((harness.bodies(READER), harness.errors()), (lines, 0));
     assert_eq!(harness.to(READER).last().unwrap().head.type_, PresenceType::Unavailable);
 }
@@ -186,9 +146,10 @@ fn a_crowd_is_admitted_as_its_output_drains_and_messages_pass_it() {
         harness.message(READER, OFFICE, "other room");
         harness.message(READER, HALL, "same room");
         harness.message(&clients[CROWD - 1], HALL, "behind the last join");
-        let first = harness.read();
+        harness.network.route_queued();
         assert_eq!(harness.bodies(READER), ["other room", "same room"], "{nodes} nodes");
-        let peak = harness.run_for(Duration::ZERO).max(first);
+        harness.network.advance(Duration::ZERO);
+        let peak = harness.network.peak_output_bytes;
         assert!(peak < 5 << 20, "{nodes} nodes queued {peak} bytes");
         assert_eq!((harness.joined(), harness.errors()), (clients, 0), "{nodes} nodes");
         assert_eq!(harness.bodies(READER).last().unwrap(), "behind the last join");
@@ -199,13 +160,15 @@ fn a_crowd_is_admitted_as_its_output_drains_and_messages_pass_it() {
 fn a_crowd_from_an_unresponsive_domain_does_not_block_other_joins() {
     for nodes in [1, 3] {
         let mut harness = Harness::with_long_history(nodes);
-        harness.silent_domain = Some("slow.lit");
+        // A node sends nothing else to a new domain until its first ping is answered.
+        harness.network.silent_domain = Some("slow.lit");
         let clients = harness.crowd_joins("slow.lit");
         harness.join("late@s.lit/r", HALL);
-        harness.run_for(Duration::ZERO);
+        harness.network.advance(Duration::ZERO);
         assert_eq!(harness.joined(), ["late@s.lit/r"], "{nodes} nodes");
-        harness.silent_domain = None;
-        let peak = harness.run_for(Duration::from_secs(2));
+        harness.network.silent_domain = None;
+        harness.network.advance(Duration::from_secs(2));
+        let peak = harness.network.peak_output_bytes;
         assert!(peak < 5 << 20, "{nodes} nodes queued {peak} bytes");
         assert_eq!(harness.joined()[1..], clients, "{nodes} nodes");
     }
@@ -215,9 +178,9 @@ fn a_crowd_from_an_unresponsive_domain_does_not_block_other_joins() {
 fn joins_that_still_wait_at_shutdown_get_an_error() {
     let mut harness = Harness::with_long_history(1);
     harness.crowd_joins("s.lit");
-    harness.site.handle(Input::Flush, harness.now).unwrap();
-    harness.read();
+    harness.network.handle(0, Input::Flush);
+    harness.network.route_queued();
     let refused = |stanza: &&Stanza| stanza.head.kind() == Kind::Presence && stanza.head.type_.is_error();
-    let refused = harness.received.iter().filter(refused).count();
+    let refused = harness.network.to_users.iter().filter(refused).count();
     assert!(refused > 0 && refused + harness.joined().len() == CROWD, "{refused} were refused");
 }

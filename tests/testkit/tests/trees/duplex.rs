@@ -2,25 +2,18 @@
 
 use std::time::Duration;
 
-use warren_model::{PeerConfig, PeerTimers};
-use warren_node::Input;
+use warren_testkit::memory::Links;
 
-use crate::link::{DOMAINS, DOWNSTREAM, Shape, Sites, UPSTREAM};
-
-const HOUR: Duration = Duration::from_hours(1);
+use crate::link::{DOWNSTREAM, HOUR, Sites, UPSTREAM, slow_peer};
 
 /// Two sites on a link of 1,200 bit/s that has just returned. Each has a backlog of this many messages.
 fn after_outage(backlogs: [usize; 2]) -> Sites {
-    let peer = PeerConfig { slow: true, timers: PeerTimers::SLOW, ..PeerConfig::default() };
-    let shape = Shape { bits_per_second: 1200, round_trip: Duration::from_secs(2) };
-    let mut sites = Sites::new(&peer, Some(shape), &["tea".to_owned()]);
+    let links = Links::Compact { bits_per_second: 1200, round_trip: Duration::from_secs(2) };
+    let mut sites = Sites::new(&slow_peer(), links, &["tea".to_owned()]);
     sites.join(UPSTREAM, "tea", 0);
     sites.join(DOWNSTREAM, "tea", 0);
     sites.run(Duration::from_mins(2));
-    sites.disconnect();
-    for site in [UPSTREAM, DOWNSTREAM, UPSTREAM, DOWNSTREAM] {
-        sites.handle(site, Input::Unreachable(DOMAINS[1 - site].into()));
-    }
+    sites.disconnect(&[UPSTREAM, DOWNSTREAM]);
     for (site, backlog) in backlogs.into_iter().enumerate() {
         for n in 0..backlog {
             sites.send(site, "tea", &n.to_string());
@@ -62,7 +55,7 @@ fn interrupted_backlogs_arrive_once_and_in_order() {
     let mut sites = after_outage([200, 200]);
     for _ in 0..3 {
         sites.run(Duration::from_secs(25));
-        sites.disconnect();
+        sites.close_connection(UPSTREAM, DOWNSTREAM);
     }
     finish(&mut sites, [200, 200]);
 }

@@ -78,7 +78,7 @@ fn transfer_survives_restarts_after_everybody_has_left() {
     for site in [HUB, 1] {
         world.await_progress(HUB, &file);
         assert_eq!(world.states(&file)[HUB], Some(Waiting));
-        world.restart(site, MINUTE);
+        world.crash_for(site, MINUTE);
     }
     world.advance(15 * MINUTE);
     file.assert_stored(&mut world.sites[HUB]);
@@ -92,7 +92,7 @@ fn standby_hub_completes_a_transfer() {
     let mut world = fleet(TREES[1], None);
     let file = world.post(1, &[200_000]);
     world.await_progress(2, &file);
-    world.restart(HUB, 60 * MINUTE);
+    world.crash_for(HUB, 60 * MINUTE);
     world.send_message(2, 0);
     world.advance(5 * MINUTE);
     file.assert_stored(&mut world.sites[2]);
@@ -103,10 +103,11 @@ fn files_of_an_unreachable_site_do_not_block_later_ones() {
     let mut world = fleet(STAR, None);
     let stuck: Vec<_> = (0..20).flat_map(|_| world.post_many(1, 15, &[10])).collect();
     world.route_output();
+    let now = world.now;
     for (arrival, _) in world.wires.values_mut().flatten() {
-        *arrival = world.now;
+        *arrival = now;
     }
-    world.restart(1, 2 * MINUTE);
+    world.crash_for(1, 2 * MINUTE);
     world.advance(Duration::from_secs(5));
     let later = world.post(HUB, &[1000]);
     world.advance(MINUTE + MINUTE / 2);
@@ -138,16 +139,14 @@ fn file_in_a_private_conversation_crosses_the_hub() {
     let message =
         format!("<message type='groupchat' from='{author}' to='{room}'><body>{}</body></message>", file.url());
     let send_as_account = |world: &mut World, site: usize, xml: &[u8]| {
-        let now = world.now(site);
-        world.sites[site].handle(Input::Gateway(Event::Reply(Stanza::parse(xml).unwrap())), now).unwrap();
+        world.handle(site, Input::Gateway(Event::Reply(Stanza::parse(xml).unwrap())));
     };
     send_as_account(&mut world, 1, &creation_request(&author, &room, &reader.to_bare()).to_bytes());
     send_as_account(&mut world, 1, message.as_bytes());
     for _ in 0..60 {
         world.advance(Duration::from_secs(1));
-        let now = world.now(2);
-        for delivery in world.sites[2].deliveries(now).unwrap() {
-            if let Delivery::Offline { stanza, .. } = delivery
+        for delivery in std::mem::take(&mut world.deliveries) {
+            if let (2, Delivery::Offline { stanza, .. }) = delivery
                 && let Ok(request) = Stanza::parse(&stanza)
                 && Arrival::parse(&request).is_some()
             {

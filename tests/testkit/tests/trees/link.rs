@@ -1,12 +1,12 @@
 //! Two in-memory sites and a simulated link between them, with a limited rate, a delay and outages.
 
-use std::collections::VecDeque;
+use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use warren_model::{Affiliation, FederationConfig, Now, PeerConfig, PeerRooms, RoomConfig, UnixMs, Uplink, Vouch};
-use warren_node::{Input, LinkReport};
-use warren_testkit::memory::{MemorySite, service};
-use warren_xmpp::{IqType, Kind, Stanza, StanzaWriter, ns};
+use warren_model::{Affiliation, FederationConfig, PeerConfig, PeerTimers, RoomConfig, Uplink};
+use warren_node::Input;
+use warren_testkit::memory::{Links, Network};
+use warren_xmpp::{Stanza, ns};
 
 pub const UPSTREAM: usize = 0;
 pub const DOWNSTREAM: usize = 1;
@@ -14,39 +14,21 @@ pub const HOMES: [&str; 2] = ["verona.lit", "denmark.lit"];
 pub const DOMAINS: [&str; 2] = ["rooms.verona.lit", "rooms.denmark.lit"];
 /// The number of the user who owns the rooms of each site.
 pub const OWNER: usize = 9999;
-const STEP: Duration = Duration::from_millis(250);
-/// The compact encoding is about this many times smaller than XML.
-const COMPRESSION_RATIO: usize = 8;
+pub const SECOND: Duration = Duration::from_secs(1);
+pub const MINUTE: Duration = Duration::from_mins(1);
+pub const HOUR: Duration = Duration::from_hours(1);
+pub const JOIN: &str = "<peering";
 
-/// A compact link.
-#[derive(Clone, Copy)]
-pub struct Shape {
-    pub bits_per_second: usize,
-    pub round_trip: Duration,
+pub fn slow_peer() -> PeerConfig {
+    PeerConfig { slow: true, timers: PeerTimers::SLOW, ..PeerConfig::default() }
 }
 
-/// The stanzas that one site sends to the other.
-#[derive(Default)]
-struct Wire {
-    /// The stanza that is being transmitted, and its remaining bits.
-    sending: Option<(Stanza, usize)>,
-    propagating: VecDeque<(Duration, Stanza)>,
-    has_moved: bool,
+pub fn has_received(site: usize, body: &str) -> impl Fn(&Sites) -> bool {
+    move |sites| sites.received[site].iter().any(|received| received == body)
 }
 
-#[expect(clippy::struct_field_names, reason = "the two sites are the main content")]
 pub struct Sites {
-    pub sites: [MemorySite; 2],
-    pub now: Now,
-    /// `None` is an unlimited link between the sites' XMPP servers.
-    pub shape: Option<Shape>,
-    wires: [Wire; 2],
-    /// The link silently drops everything.
-    pub is_cut: bool,
-    /// The link silently drops the stanzas from this room.
-    pub muted_room: Option<String>,
-    /// The stanzas that each site has sent to the other.
-    pub sent: [Vec<Stanza>; 2],
+    network: Network,
     /// The bodies of the users' messages that each site's first user has received.
     pub received: [Vec<String>; 2],
     /// The stanza id of the last of those messages.
@@ -55,18 +37,36 @@ pub struct Sites {
     pub command_result: String,
 }
 
+impl Deref for Sites {
+    type Target = Network;
+
+    fn deref(&self) -> &Network {
+        &self.network
+    }
+}
+
+impl DerefMut for Sites {
+    fn deref_mut(&mut self) -> &mut Network {
+        &mut self.network
+    }
+}
+
 impl Sites {
     /// Creates the `rooms` on both sites. `peer` is the template for both FederationPeers.
-    pub fn new(peer: &PeerConfig, shape: Option<Shape>, rooms: &[String]) -> Self {
-        Self::with_nodes(peer, shape, rooms, [1, 1])
+    pub fn new(peer: &PeerConfig, links: Links, rooms: &[String]) -> Self {
+        Self::with_nodes(peer, links, rooms, [1, 1])
     }
 
     /// Like [`Self::new`], with this many nodes on each site.
-    pub fn with_nodes(peer: &PeerConfig, shape: Option<Shape>, rooms: &[String], nodes: [usize; 2]) -> Self {
-        let now = Now { mono: Duration::from_secs(1000), wall: UnixMs(1 << 40) };
-        let sites = [UPSTREAM, DOWNSTREAM].map(|site| {
-            let vouch = Vouch::Domains([HOMES[1 - site].into()].into());
-            let peer = PeerConfig { domain: DOMAINS[1 - site].into(), vouch, rooms: PeerRooms::All, ..peer.clone() };
+    pub fn with_nodes(peer: &PeerConfig, links: Links, rooms: &[String], nodes: [usize; 2]) -> Self {
+        let mut network = Network::new(links);
+        network.now = Duration::from_secs(1000);
+        for site in [UPSTREAM, DOWNSTREAM] {
+            network.add_site(HOMES[site], nodes[site]);
+        }
+        for site in [UPSTREAM, DOWNSTREAM] {
+            let other = network.peer(1 - site);
+            let peer = PeerConfig { domain: other.domain, vouch: other.vouch, rooms: other.rooms, ..peer.clone() };
             let declare = |name: &String| {
                 let uplink = Uplink::to(format!("{name}@{}", DOMAINS[UPSTREAM]).parse().unwrap());
                 let federation = FederationConfig { uplink: Some(uplink), ..FederationConfig::default() };
@@ -77,26 +77,9 @@ impl Sites {
                 };
                 (format!("{name}@{}", DOMAINS[site]).parse().unwrap(), config)
             };
-            let mut memory = MemorySite::new(DOMAINS[site], nodes[site]);
-            memory.start(now).unwrap();
-            memory
-                .apply(service(DOMAINS[site], HOMES[site]), vec![peer], rooms.iter().map(declare).collect(), now)
-                .unwrap();
-            memory
-        });
-        let (wires, sent, received) = Default::default();
-        Self {
-            sites,
-            now,
-            shape,
-            wires,
-            is_cut: false,
-            muted_room: None,
-            sent,
-            received,
-            last_id: String::new(),
-            command_result: String::new(),
+            network.apply(site, network.service(site), vec![peer], rooms.iter().map(declare).collect());
         }
+        Self { network, received: Default::default(), last_id: String::new(), command_result: String::new() }
     }
 
     pub fn join(&mut self, site: usize, room: &str, user: usize) {
@@ -113,25 +96,22 @@ impl Sites {
     }
 
     pub fn inject(&mut self, site: usize, xml: &str) {
-        self.handle(site, Input::Stanza(Stanza::parse(xml.as_bytes()).unwrap()));
-        self.deliver_to_users(site);
+        self.network.inject(site, xml);
+        self.route_to_users(site);
+        self.read_output();
     }
 
-    pub fn handle(&mut self, site: usize, input: Input) {
-        self.sites[site].handle(input, self.now).unwrap();
-    }
-
-    /// Reports the state of the link to all nodes of `site`.
-    pub fn report(&mut self, site: usize, input: impl Fn() -> Input) {
-        self.sites[site].handle_on_all(input, self.now).unwrap();
-    }
-
-    /// Closes the connection, which loses the stanzas in transit.
-    pub fn disconnect(&mut self) {
-        self.wires = Default::default();
-        for site in [UPSTREAM, DOWNSTREAM] {
-            self.report(site, || Input::StreamLost(DOMAINS[1 - site].into(), false));
+    /// Closes the connection. The sites in `dialling` then find the other one unreachable.
+    pub fn disconnect(&mut self, dialling: &[usize]) {
+        self.close_connection(UPSTREAM, DOWNSTREAM);
+        for site in dialling.repeat(2) {
+            self.fail_dial(site);
         }
+    }
+
+    /// Drops the site's queued stanzas, as each failed attempt to connect does.
+    pub fn fail_dial(&mut self, site: usize) {
+        self.report(site, || Input::Unreachable(DOMAINS[1 - site].into()));
     }
 
     /// How many of the stanzas that `site` has sent contain `text`.
@@ -140,74 +120,26 @@ impl Sites {
     }
 
     pub fn run(&mut self, time: Duration) {
-        let end = self.now.mono + time;
-        self.run_until(time, |sites| sites.now.mono >= end);
+        self.advance(time);
+        self.read_output();
     }
 
     /// Returns the time until `is_done`, which must be at most `limit`.
     pub fn run_until(&mut self, limit: Duration, is_done: impl Fn(&Self) -> bool) -> Duration {
-        let start = self.now.mono;
+        let start = self.now;
         while !is_done(self) {
-            assert!(self.now.mono < start + limit, "not done after {limit:?}");
-            self.now = Now { mono: self.now.mono + STEP, wall: self.now.wall.plus(STEP) };
-            for site in [UPSTREAM, DOWNSTREAM] {
-                self.report_link(site);
-                self.sites[site].tick(self.now).unwrap();
-                self.transmit(site);
-                self.deliver_to_users(site);
-            }
+            assert!(self.now < start + limit, "not done after {limit:?}");
+            self.run(Network::STEP);
         }
-        self.now.mono.saturating_sub(start)
+        self.now.saturating_sub(start)
     }
 
-    fn report_link(&mut self, site: usize) {
-        let Some(Shape { round_trip, .. }) = self.shape.filter(|_| !self.is_cut) else { return };
-        let report = LinkReport {
-            compact: true,
-            round_trip,
-            pending_bytes: self.wires[site].sending.as_ref().map_or(0, |(_, bits)| bits.div_ceil(8)),
-            receiving: self.wires[1 - site].sending.is_some(),
-            moved: self.wires.iter().any(|wire| wire.has_moved),
-        };
-        self.report(site, || Input::LinkReport(DOMAINS[1 - site].into(), report));
-    }
-
-    fn transmit(&mut self, site: usize) {
-        let mut budget = self.shape.map_or(usize::MAX, |shape| shape.bits_per_second.div_ceil(4));
-        let arrival = self.now.mono + self.shape.map_or(Duration::ZERO, |shape| shape.round_trip / 2);
-        self.wires[site].has_moved = false;
-        while budget > 0
-            && let Some((stanza, bits)) = self.wires[site].sending.take().or_else(|| self.take_output(site))
-        {
-            self.wires[site].has_moved = true;
-            let from = stanza.head.from.as_ref().map(|from| from.to_bare().to_string());
-            if bits > budget {
-                self.wires[site].sending = Some((stanza, bits - budget));
-            } else if !self.is_cut && from != self.muted_room {
-                self.wires[site].propagating.push_back((arrival, stanza));
-            }
-            budget = budget.saturating_sub(bits);
-        }
-        while let Some((_, stanza)) = self.wires[site].propagating.pop_front_if(|(at, _)| *at <= self.now.mono) {
-            self.handle(1 - site, Input::Stanza(stanza));
-        }
-    }
-
-    fn take_output(&mut self, site: usize) -> Option<(Stanza, usize)> {
-        let stanza = self.sites[site].next_output_to(DOMAINS[1 - site], self.now).unwrap()?;
-        let bits = 8 * stanza.content.bytes().len() / COMPRESSION_RATIO;
-        self.sent[site].push(stanza.clone());
-        Some((stanza, bits))
-    }
-
-    fn deliver_to_users(&mut self, site: usize) {
-        while let Some(Stanza { head, content, .. }) = self.sites[site].next_output_to(HOMES[site], self.now).unwrap() {
-            let to = head.to.clone().unwrap();
+    fn read_output(&mut self) {
+        for Stanza { head, content, .. } in self.network.to_users.drain(..) {
+            let to = head.to.unwrap();
+            let site = HOMES.iter().position(|home| *home == to.domain().as_str()).unwrap();
             if content.has("command", ns::COMMANDS) {
                 self.command_result = String::from_utf8_lossy(content.bytes()).into_owned();
-            } else if head.kind() == Kind::Iq {
-                let pong = StanzaWriter::new(IqType::Result).from(to.as_str()).id(head.id.as_deref());
-                self.handle(site, Input::Stanza(Stanza::parse(&pong.finish().to(&head.from.unwrap())).unwrap()));
             } else if to.as_str().starts_with("u0@") && !content.has("notice", ns::WARREN_FMUC) {
                 self.received[site].extend(content.find("body", ns::CLIENT).map(|body| body.text()));
                 if let Some(id) = content.find("stanza-id", ns::SID).and_then(|element| element.attr("id")) {

@@ -2,23 +2,18 @@
 
 use std::time::Duration;
 
-use warren_model::{PeerConfig, PeerLimits, PeerTimers};
-use warren_node::Input;
+use warren_model::{PeerConfig, PeerLimits};
+use warren_testkit::memory::Links;
 
-use crate::link::{DOMAINS, DOWNSTREAM, Shape, Sites, UPSTREAM};
+use crate::link::{DOMAINS, DOWNSTREAM, HOUR, JOIN, MINUTE, SECOND, Sites, UPSTREAM, has_received, slow_peer};
 
-const SECOND: Duration = Duration::from_secs(1);
-const MINUTE: Duration = Duration::from_mins(1);
-const HOUR: Duration = Duration::from_hours(1);
-const JOIN: &str = "<peering";
 const RESYNC: &str = "<resync";
 
 /// Uses the `Slow` timers, which are far too short for these links unless they follow the traffic.
 fn slow_sites(bits_per_second: usize, round_trip_seconds: u64, rooms: &[&str]) -> Sites {
-    let peer = PeerConfig { slow: true, timers: PeerTimers::SLOW, ..PeerConfig::default() };
-    let shape = Shape { bits_per_second, round_trip: Duration::from_secs(round_trip_seconds) };
+    let links = Links::Compact { bits_per_second, round_trip: Duration::from_secs(round_trip_seconds) };
     with_one_user_each(
-        Sites::new(&peer, Some(shape), &rooms.iter().map(ToString::to_string).collect::<Vec<_>>()),
+        Sites::new(&slow_peer(), links, &rooms.iter().map(ToString::to_string).collect::<Vec<_>>()),
         rooms,
     )
 }
@@ -34,10 +29,6 @@ fn with_one_user_each(mut sites: Sites, rooms: &[impl AsRef<str>]) -> Sites {
 fn settle(sites: &mut Sites, rooms: usize) {
     sites.run_until(HOUR, |sites| sites.count_sent(DOWNSTREAM, "<synced") >= rooms);
     sites.run(2 * MINUTE);
-}
-
-fn has_received(site: usize, body: &str) -> impl Fn(&Sites) -> bool {
-    move |sites| sites.received[site].iter().any(|received| received == body)
 }
 
 fn resyncs(sites: &Sites) -> (usize, usize) {
@@ -57,17 +48,17 @@ fn cold_join_at_75_bits_per_second_sends_nothing_twice_and_then_idles_silently()
         assert_eq!(sites.count_sent(site, "<ping"), 0);
         assert_eq!(sites.count_sent(site, &format!("from='u7@{}", crate::link::HOMES[site])), 1);
     }
-    let counts = sites.sent.each_ref().map(Vec::len);
+    let counts = [UPSTREAM, DOWNSTREAM].map(|site| sites.sent[site].len());
     assert!(counts.iter().all(|count| *count <= 23), "20 occupants and the control stanzas, but got {counts:?}");
     sites.run(HOUR);
-    assert_eq!(sites.sent.each_ref().map(Vec::len), counts);
+    assert_eq!([UPSTREAM, DOWNSTREAM].map(|site| sites.sent[site].len()), counts);
 }
 
 #[test]
 fn messages_carry_their_chat_state_and_share_acknowledgements() {
     let mut sites = slow_sites(2400, 4, &["tea"]);
     settle(&mut sites, 1);
-    sites.sent = Default::default();
+    sites.clear_traffic();
     for n in 0..60 {
         sites.send(UPSTREAM, "tea", &n.to_string());
         sites.run(SECOND);
@@ -124,11 +115,11 @@ fn silent_room_is_noticed_on_an_idle_and_on_a_busy_link() {
     for (is_busy, limit) in [(false, 2 * MINUTE), (true, 12 * MINUTE)] {
         let mut sites = slow_sites(300, 4, &["silent", "other"]);
         settle(&mut sites, 2);
-        sites.muted_room = Some(format!("silent@{}", DOMAINS[DOWNSTREAM]));
+        sites.muted = Some(format!("silent@{}", DOMAINS[DOWNSTREAM]));
         sites.send(UPSTREAM, "silent", "anyone?");
-        let end = sites.now.mono + limit;
+        let end = sites.now + limit;
         while sites.count_sent(UPSTREAM, RESYNC) == 0 {
-            assert!(sites.now.mono < end, "busy: {is_busy}");
+            assert!(sites.now < end, "busy: {is_busy}");
             if is_busy {
                 sites.send(UPSTREAM, "other", "chatter");
             }
@@ -141,13 +132,13 @@ fn silent_room_is_noticed_on_an_idle_and_on_a_busy_link() {
 fn closed_connection_causes_one_immediate_resync() {
     let mut sites = slow_sites(300, 4, &["tea"]);
     settle(&mut sites, 1);
-    sites.disconnect();
+    sites.close_connection(UPSTREAM, DOWNSTREAM);
     sites.run(10 * MINUTE);
     assert_eq!(resyncs(&sites), (1, 0), "nothing was in transit");
     sites.send(UPSTREAM, "tea", "down");
     sites.send(DOWNSTREAM, "tea", "up");
     sites.run(SECOND);
-    sites.disconnect();
+    sites.close_connection(UPSTREAM, DOWNSTREAM);
     sites.run_until(50 * SECOND, |sites| sites.received.iter().all(|bodies| bodies.len() == 2));
     sites.run(10 * MINUTE);
     assert_eq!(resyncs(&sites), (2, 1));
@@ -157,10 +148,7 @@ fn closed_connection_causes_one_immediate_resync() {
 fn catch_up_on_a_slow_link_reads_only_ahead_of_the_acknowledgements() {
     let mut sites = slow_sites(2400, 4, &["tea"]);
     settle(&mut sites, 1);
-    sites.disconnect();
-    for site in [UPSTREAM, DOWNSTREAM, UPSTREAM, DOWNSTREAM] {
-        sites.handle(site, Input::Unreachable(DOMAINS[1 - site].into()));
-    }
+    sites.disconnect(&[UPSTREAM, DOWNSTREAM]);
     for n in 0..1000 {
         sites.send(DOWNSTREAM, "tea", &n.to_string());
     }
@@ -174,17 +162,18 @@ fn catch_up_on_a_slow_link_reads_only_ahead_of_the_acknowledgements() {
 /// Cuts an ordinary link silently for `outage`, during which both sites send a message in each room.
 fn after_outage(peer: &PeerConfig, rooms: usize, messages: usize, outage: Duration) -> Sites {
     let rooms: Vec<_> = (0..rooms).map(|n| format!("room{n}")).collect();
-    let mut sites = with_one_user_each(Sites::new(peer, None, &rooms), &rooms);
+    let mut sites = with_one_user_each(Sites::new(peer, Links::Stepped, &rooms), &rooms);
     settle(&mut sites, rooms.len());
-    sites.is_cut = true;
+    sites.offline.insert(DOWNSTREAM);
     for site in [UPSTREAM, DOWNSTREAM] {
         for room in &rooms {
             (0..messages).for_each(|n| sites.send(site, room, &format!("{site}-{n}")));
         }
-        sites.sites[site].probe(DOMAINS[1 - site], sites.now);
+        sites.probe(site, 1 - site);
     }
     sites.run(outage);
-    (sites.is_cut, sites.sent) = (false, Default::default());
+    sites.offline.clear();
+    sites.clear_traffic();
     sites
 }
 
@@ -236,7 +225,7 @@ fn delivery_status_estimates_the_wait_behind_a_backlog_and_confirms_an_urgent_me
     let waiting = status_of_newest(&mut sites);
     let (_, seconds) = waiting.split_once("var='wait'><value>").expect(&waiting);
     let estimate = Duration::from_secs(seconds.split_once('<').unwrap().0.parse().expect(&waiting));
-    let estimated_at = sites.now.mono;
+    let estimated_at = sites.now;
 
     let header = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
     sites.inject(UPSTREAM, &format!("<message type='groupchat' {ADDRESSES}><body>fire</body>{header}</message>"));
@@ -245,6 +234,6 @@ fn delivery_status_estimates_the_wait_behind_a_backlog_and_confirms_an_urgent_me
     assert!(urgent.contains("Stored on 2 of 2") && !has_received(DOWNSTREAM, "100")(&sites), "{urgent}");
 
     sites.run_until(HOUR, has_received(DOWNSTREAM, "100"));
-    let actual = sites.now.mono.saturating_sub(estimated_at);
+    let actual = sites.now.saturating_sub(estimated_at);
     assert!(actual / 2 < estimate && estimate < actual * 2, "{estimate:?} instead of {actual:?}");
 }

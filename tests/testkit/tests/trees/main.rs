@@ -86,6 +86,7 @@ fn run_seed(seed: u64, replicas: Option<OutagePolicy>, always_join: bool) -> Res
         world.send_message(site, 0);
     }
     world.advance(Duration::from_mins(1));
+    let delivered = world.delivered();
     let mut order = None;
     let expected: BTreeSet<String> =
         (0..sites).map(|site| user(site, 0)).chain(second_user_joined.iter().map(|site| user(*site, 1))).collect();
@@ -111,7 +112,7 @@ fn run_seed(seed: u64, replicas: Option<OutagePolicy>, always_join: bool) -> Res
             let times = times.get(&id).copied().unwrap_or_default();
             // A replica depends on the primary room to order its messages, so it may refuse a message during an outage.
             // A refused message is missing from the log, and no user may have received it.
-            if times != 1 && !(times == 0 && replicas.is_some() && !world.delivered.contains(&id)) {
+            if times != 1 && !(times == 0 && replicas.is_some() && !delivered.contains(&id)) {
                 return Err(format!("seed {seed}: m{id} occurs {times} times at site {site}"));
             }
         }
@@ -162,7 +163,7 @@ fn empty_room_stays_joined_only_while_join_is_always() {
         world.advance(Duration::from_mins(1));
         world.send_message(0, 0);
         world.advance(Duration::from_mins(1));
-        world.log(1).0.iter().filter_map(message_number).collect::<Vec<_>>()
+        world.logged(1)
     };
     assert_eq!(ids_after_send(&mut world, true), [0]);
     assert_eq!(ids_after_send(&mut world, false), [0]);
@@ -174,11 +175,9 @@ fn replica_without_its_primary_catches_up_from_another_replica() {
     for when_cut in [OutagePolicy::Refuse, OutagePolicy::Continue] {
         let mut world = World::new(1, &[&[], &[0], &[0, 1]], Some(when_cut));
         let cut = |world: &mut World, site: usize| {
-            world.wires.retain(|pair, _| *pair != (0, site) && *pair != (site, 0));
-            world.outages.insert((0, site), (world.now + Duration::from_mins(10), false));
+            world.lose_in_flight(0, site);
+            world.cut(0, site, Duration::from_mins(10));
         };
-        let logged_ids =
-            |world: &mut World, site: usize| world.log(site).0.iter().filter_map(message_number).collect::<Vec<_>>();
         (0..3).for_each(|site| world.join(site, 0));
         world.advance(Duration::from_secs(5));
         (1..3).for_each(|site| world.send_message(site, 0));
@@ -186,7 +185,7 @@ fn replica_without_its_primary_catches_up_from_another_replica() {
         // A message from site 1 reaches site 0, the primary that orders all messages. The test then disconnects the two
         // sites, which loses the copy that site 0 sends back to site 1.
         world.send_message(1, 0);
-        while logged_ids(&mut world, 0).len() < 3 {
+        while world.logged(0).len() < 3 {
             world.advance(Duration::from_millis(10));
         }
         cut(&mut world, 1);
@@ -194,14 +193,13 @@ fn replica_without_its_primary_catches_up_from_another_replica() {
         world.join(2, 1);
         world.advance(Duration::from_secs(1));
         // Restart site 0. It then tells site 2 which of site 2's messages it has stored.
-        world.sites[0].crash();
-        world.down.insert(0, world.now + Duration::from_secs(1));
+        world.crash_for(0, Duration::from_secs(1));
         world.advance(Duration::from_secs(5));
         cut(&mut world, 2);
         // Site 2 must send something to notice that the primary is unreachable.
         world.leave(2, 1);
         world.advance(Duration::from_mins(3));
-        assert_eq!(logged_ids(&mut world, 1), [0, 1, 2, 3], "{when_cut:?}");
+        assert_eq!(world.logged(1), [0, 1, 2, 3], "{when_cut:?}");
     }
 }
 
@@ -293,10 +291,10 @@ fn check_resync_cost(crowded_site: usize, crowd_size: usize, min_ratio: usize) {
     world.advance(Duration::from_secs(5));
     world.join(1 - crowded_site, 0);
     world.advance(Duration::from_secs(30));
-    let full = std::mem::take(&mut world.bytes);
+    let full = world.take_bytes();
     assert_occupants(&mut world, crowd_size + 1);
 
-    world.outages.insert((0, 1), (world.now + Duration::from_secs(30), false));
+    world.cut(0, 1, Duration::from_secs(30));
     for n in 0..5 {
         world.advance(Duration::from_secs(3));
         world.leave(crowded_site, 10 + n);
@@ -304,7 +302,7 @@ fn check_resync_cost(crowded_site: usize, crowd_size: usize, min_ratio: usize) {
     }
     world.advance(Duration::from_mins(1));
     assert_occupants(&mut world, crowd_size + 1);
-    let resync = std::mem::take(&mut world.bytes);
+    let resync = world.take_bytes();
     warren_testkit::figure!(
         "Initial sync with {crowd_size} occupants on {}: {full} bytes. \
          Resync after a 30 s outage with 10 changes: {resync} bytes",
@@ -313,12 +311,12 @@ fn check_resync_cost(crowded_site: usize, crowd_size: usize, min_ratio: usize) {
     assert!(resync * min_ratio < full, "{resync} of {full}");
 
     // The resync must also be cheap after a restart, which shows that it does not depend on state in memory.
-    world.sites[1 - crowded_site].crash();
-    world.down.insert(1 - crowded_site, world.now + Duration::from_secs(10));
+    world.crash_for(1 - crowded_site, Duration::from_secs(10));
     world.leave(crowded_site, 20);
     world.advance(Duration::from_mins(1));
     assert_occupants(&mut world, crowd_size);
-    assert!(world.bytes * min_ratio / 2 < full, "{} of {full} after a restart", world.bytes);
+    let resync = world.take_bytes();
+    assert!(resync * min_ratio / 2 < full, "{resync} of {full} after a restart");
 }
 
 #[test]
@@ -332,7 +330,7 @@ fn resync_converges_after_every_occupant_has_changed() {
     let mut world = World::new(1, &[&[], &[0]], None);
     (0..40).for_each(|n| world.join(n % 2, n));
     world.advance(Duration::from_secs(30));
-    world.outages.insert((0, 1), (world.now + Duration::from_secs(30), false));
+    world.cut(0, 1, Duration::from_secs(30));
     for n in 0..40 {
         world.leave(n % 2, n);
         world.join(n % 2, 40 + n);
@@ -348,11 +346,11 @@ fn backlog_beyond_the_unacknowledged_limit_is_delivered_once() {
     let mut world = World::new(1, &[&[], &[0]], None);
     (0..2).for_each(|site| world.join(site, 0));
     world.advance(Duration::from_secs(5));
-    world.outages.insert((0, 1), (world.now + Duration::from_secs(5), false));
+    world.cut(0, 1, Duration::from_secs(5));
     // Exceed the limit of 4,096 messages that the other site has not acknowledged.
     (0..4200).for_each(|_| world.send_message(0, 0));
     world.advance(Duration::from_mins(1));
-    let ids: Vec<_> = world.log(1).0.iter().filter_map(message_number).collect();
+    let ids = world.logged(1);
     assert_eq!(ids, (0..4200).collect::<Vec<_>>());
 }
 

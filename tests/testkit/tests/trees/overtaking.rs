@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use warren_xmpp::ns;
 
-use crate::world::{TREES, World, message_number, room, user};
+use crate::world::{TREES, World, room, user};
 
 fn send_urgent(world: &mut World, site: usize) {
     let addresses = format!("from='{}' to='{}'", user(site, 0), room(site));
@@ -43,7 +43,7 @@ fn run_seed(seed: u64) -> usize {
     world.advance(Duration::from_mins(12));
     let mut overtakings = 0;
     for site in 0..tree.len() {
-        let mut logged: Vec<_> = world.log(site).0.iter().filter_map(message_number).collect();
+        let mut logged = world.logged(site);
         for (at, id) in logged.iter().enumerate() {
             if logged[at..].iter().any(|later| later < id && origins[*later] == origins[*id]) {
                 assert!(urgent.contains(id), "seed {seed}: m{id} overtook at site {site}");

@@ -2,24 +2,25 @@
 
 use std::time::Duration;
 
-use warren_model::{FlavourHint, PeerConfig, PeerTimers};
+use warren_model::{FlavourHint, PeerConfig};
+use warren_testkit::memory::Links;
 use warren_xmpp::ns;
 
-use crate::link::{DOMAINS, DOWNSTREAM, HOMES, OWNER, Shape, Sites, UPSTREAM};
+use crate::link::{DOMAINS, DOWNSTREAM, HOMES, OWNER, Sites, UPSTREAM, slow_peer};
 
 const BACKLOG: usize = 20;
 const URGENT: &str = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
 
 /// Two connected sites. The downstream one has queued a backlog.
 fn congested(flavour: FlavourHint) -> Sites {
-    let peer = PeerConfig { slow: true, timers: PeerTimers::SLOW, flavour, ..PeerConfig::default() };
-    let shape = Shape { bits_per_second: 300, round_trip: Duration::from_secs(2) };
-    let mut sites = Sites::new(&peer, Some(shape), &["tea".to_owned()]);
+    let peer = PeerConfig { flavour, ..slow_peer() };
+    let links = Links::Compact { bits_per_second: 300, round_trip: Duration::from_secs(2) };
+    let mut sites = Sites::new(&peer, links, &["tea".to_owned()]);
     for (site, user) in [(UPSTREAM, 0), (DOWNSTREAM, 0), (DOWNSTREAM, OWNER)] {
         sites.join(site, "tea", user);
     }
     sites.run(Duration::from_mins(2));
-    sites.sent = Default::default();
+    sites.clear_traffic();
     for _ in 0..BACKLOG {
         sites.send(DOWNSTREAM, "tea", "backlog");
     }

@@ -1,23 +1,14 @@
 //! Tests that a reconnection of a slow link costs what has changed, and that urgent messages go first.
 
-use std::time::Duration;
-
 use jid::BareJid;
 use warren_model::{PeerConfig, PeerTimers, PeeringStatus};
-use warren_node::{Input, Node};
+use warren_node::Node;
+use warren_testkit::memory::Links;
 use warren_xmpp::ns;
 
-use crate::link::{DOMAINS, DOWNSTREAM, HOMES, Shape, Sites, UPSTREAM};
+use crate::link::{DOMAINS, DOWNSTREAM, HOMES, HOUR, JOIN, MINUTE, SECOND, Sites, UPSTREAM, has_received, slow_peer};
 
-const SECOND: Duration = Duration::from_secs(1);
-const MINUTE: Duration = Duration::from_mins(1);
-const HOUR: Duration = Duration::from_hours(1);
 const BOTH: [usize; 2] = [UPSTREAM, DOWNSTREAM];
-const JOIN: &str = "<peering";
-
-fn slow_peer() -> PeerConfig {
-    PeerConfig { slow: true, timers: PeerTimers::SLOW, ..PeerConfig::default() }
-}
 
 fn names(rooms: usize) -> Vec<String> {
     (0..rooms).map(|number| format!("room{number}")).collect()
@@ -25,40 +16,31 @@ fn names(rooms: usize) -> Vec<String> {
 
 /// Connects the rooms, each with one user on each site, and waits until they are quiet.
 fn connect(mut sites: Sites, rooms: usize, bits_per_second: usize) -> Sites {
-    sites.shape = Some(Shape { bits_per_second: 1_000_000, round_trip: SECOND });
+    sites.links = Links::Compact { bits_per_second: 1_000_000, round_trip: SECOND };
     for room in names(rooms) {
         sites.join(UPSTREAM, &room, 0);
         sites.join(DOWNSTREAM, &room, 0);
     }
     sites.run(MINUTE);
     assert_eq!(BOTH.map(|site| count_peerings(&sites, site, PeeringStatus::Joined)), [rooms; 2]);
-    sites.shape = Some(Shape { bits_per_second, round_trip: SECOND });
-    sites.sent = Default::default();
+    sites.links = Links::Compact { bits_per_second, round_trip: SECOND };
+    sites.clear_traffic();
     sites
 }
 
 fn quiet_sites(rooms: usize) -> Sites {
-    connect(Sites::new(&slow_peer(), None, &names(rooms)), rooms, 2400)
+    connect(Sites::new(&slow_peer(), Links::Stepped, &names(rooms)), rooms, 2400)
 }
 
 /// Cuts the link. The sites in `dialling` find the other one unreachable.
 fn cut(sites: &mut Sites, dialling: &[usize]) {
-    sites.is_cut = true;
-    sites.disconnect();
-    for site in dialling {
-        fail_dial(sites, *site);
-        fail_dial(sites, *site);
-    }
-}
-
-/// Drops the site's queued stanzas, as each failed attempt to connect does.
-fn fail_dial(sites: &mut Sites, site: usize) {
-    sites.report(site, || Input::Unreachable(DOMAINS[1 - site].into()));
+    sites.offline.insert(DOWNSTREAM);
+    sites.disconnect(dialling);
 }
 
 fn restore(sites: &mut Sites) {
-    sites.is_cut = false;
-    sites.sent = Default::default();
+    sites.offline.clear();
+    sites.clear_traffic();
     sites.received = Default::default();
 }
 
@@ -83,10 +65,6 @@ fn leave(sites: &mut Sites, site: usize, room: &str) {
     sites.inject(site, &format!("<presence type='unavailable' {addresses}/>"));
 }
 
-fn has_received(site: usize, body: &str) -> impl Fn(&Sites) -> bool {
-    move |sites| sites.received[site].iter().any(|received| received == body)
-}
-
 fn assert_messages_cross(sites: &mut Sites, room: &str) {
     for site in BOTH {
         let body = format!("from {site} in {room}");
@@ -99,7 +77,8 @@ fn assert_messages_cross(sites: &mut Sites, room: &str) {
 fn stanzas_from_before_a_sync_do_not_delay_it() {
     for (busy, live_first) in [(UPSTREAM, true), (UPSTREAM, false), (DOWNSTREAM, true), (DOWNSTREAM, false)] {
         let idle = 1 - busy;
-        let mut sites = connect(Sites::new(&PeerConfig { live_first, ..slow_peer() }, None, &names(1)), 1, 1200);
+        let mut sites =
+            connect(Sites::new(&PeerConfig { live_first, ..slow_peer() }, Links::Stepped, &names(1)), 1, 1200);
         // Only the idle site needs a sync. The other one stays up, and queues its messages in the old sequence.
         sites.send(idle, "room0", "lost");
         cut(&mut sites, &[idle]);
@@ -119,7 +98,7 @@ fn stanzas_from_before_a_sync_do_not_delay_it() {
 #[test]
 fn quiet_rooms_reconnect_without_a_sync() {
     for (dialling, nodes) in [(&BOTH[..], [1, 1]), (&[UPSTREAM], [1, 1]), (&[DOWNSTREAM], [1, 1]), (&BOTH, [3, 2])] {
-        let mut sites = connect(Sites::with_nodes(&slow_peer(), None, &names(70), nodes), 70, 2400);
+        let mut sites = connect(Sites::with_nodes(&slow_peer(), Links::Stepped, &names(70), nodes), 70, 2400);
         cut(&mut sites, dialling);
         sites.run(3 * MINUTE);
         for site in dialling {
@@ -141,7 +120,7 @@ fn flapping_link_repeats_the_comparison_and_causes_no_sync() {
     for round in 0..6 {
         cut(&mut sites, if round % 2 == 0 { &BOTH } else { &[] });
         sites.run(2 * SECOND);
-        sites.is_cut = false;
+        sites.offline.clear();
         sites.run(2 * SECOND);
     }
     sites.run(5 * MINUTE);
@@ -172,8 +151,7 @@ fn room_syncs_if_the_other_site_has_lost_its_state() {
     for lost in BOTH {
         let mut sites = quiet_sites(3);
         cut(&mut sites, &BOTH);
-        let [upstream, downstream] = Sites::new(&slow_peer(), None, &names(3)).sites;
-        sites.sites[lost] = if lost == UPSTREAM { upstream } else { downstream };
+        sites.sites[lost] = Sites::new(&slow_peer(), Links::Stepped, &names(3)).sites.remove(lost);
         restore(&mut sites);
         // A downstream room without occupants ignores the request to join, so its old ones stay for the grace period.
         sites.run(if lost == UPSTREAM { 10 * SECOND } else { MINUTE + PeerTimers::SLOW.peering_grace });
@@ -191,7 +169,7 @@ fn occupants_who_were_removed_in_a_long_outage_return() {
     cut(&mut sites, &[DOWNSTREAM]);
     sites.run(PeerTimers::SLOW.peering_grace + MINUTE);
     assert_eq!(remote_occupants(&sites, DOWNSTREAM, "room0"), 0);
-    fail_dial(&mut sites, DOWNSTREAM);
+    sites.fail_dial(DOWNSTREAM);
     restore(&mut sites);
     sites.run_until(10 * SECOND, |sites| remote_occupants(sites, DOWNSTREAM, "room0") == 1);
 }
@@ -199,7 +177,7 @@ fn occupants_who_were_removed_in_a_long_outage_return() {
 #[test]
 fn rooms_sync_if_the_comparison_gets_no_response() {
     let mut sites = quiet_sites(2);
-    sites.muted_room = Some(DOMAINS[UPSTREAM].to_owned());
+    sites.muted = Some(DOMAINS[UPSTREAM].to_owned());
     cut(&mut sites, &BOTH);
     restore(&mut sites);
     sites.run_until(3 * MINUTE, |sites| sites.count_sent(DOWNSTREAM, "<synced") == 2);
@@ -221,8 +199,7 @@ fn after_a_restart_urgent_rooms_sync_first_and_quiet_rooms_last() {
     for (restarted, author) in BOTH.into_iter().flat_map(|restarted| BOTH.map(|author| (restarted, author))) {
         let mut sites = quiet_sites(70);
         cut(&mut sites, &[1 - restarted]);
-        sites.sites[restarted].crash();
-        sites.sites[restarted].start(sites.now).unwrap();
+        sites.restart(restarted);
         for number in 0..20 {
             sites.send(author, "room30", &number.to_string());
         }

@@ -80,7 +80,7 @@ fn private_message_introduces_its_author() {
 #[test]
 fn many_joins_cost_one_total_a_minute() {
     let mut world = start(STAR, &[0]);
-    world.between_rooms.clear();
+    world.clear_traffic();
     for n in 1..=20 {
         world.join(2, n);
         world.advance(Duration::from_secs(2));
@@ -102,7 +102,7 @@ fn response_to_a_join_names_no_other_site() {
         world.advance(MOMENT);
     }
     // A site that has messages before its first sync sends `<seen/>`, and gets the hub's in return.
-    world.outages.insert((0, 1), (world.now + TOTAL_INTERVAL, false));
+    world.cut(0, 1, TOTAL_INTERVAL);
     world.join(1, 0);
     world.send_message(1, 0);
     world.advance(TOTAL_INTERVAL * 3);

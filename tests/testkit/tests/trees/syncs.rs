@@ -26,7 +26,7 @@ fn returning_ship() -> World {
     world.route_output();
     world.wires.clear();
     world.send_message(HUB, 0);
-    world.between_rooms.clear();
+    world.clear_traffic();
     while joins(&world) == 0 {
         world.advance(STEP);
     }

@@ -6,13 +6,13 @@ use warren_room::erasure::{SiteState, stored_site_states};
 use warren_room::{HISTORY_WINDOW, Input, Site};
 use warren_xmpp::broadcast::PathState;
 
-use crate::harness::{Effects, NOW};
-use crate::three_sites::{Chain, HUB, SHIP, SHORE, address, site_config, user};
+use crate::harness::{Effects, NOW, Sites};
+use crate::three_sites::{HUB, SHIP, SHORE, address, site_config, three_sites, user};
 
 const HOUR: Duration = Duration::from_hours(1);
 
-fn chain() -> Chain {
-    Chain::new(None, site_config, NOW.wall)
+fn chain() -> Sites {
+    three_sites(None, site_config, NOW.wall)
 }
 
 fn drop_announcements(xml: String) -> Option<String> {
@@ -28,25 +28,24 @@ fn path(to: usize, state: PathState) -> Input {
     Input::Path { remote: address(to).domain().as_str().into(), state }
 }
 
-fn cut_hub_from_shore(chain: &mut Chain) {
+fn cut_hub_from_shore(chain: &mut Sites) {
     chain.filters.insert((HUB, SHORE), |_| None);
     chain.filters.insert((SHORE, HUB), |_| None);
     chain.act(HUB, |room| room.handle(path(SHORE, PathState::Down)));
 }
 
 /// Whether the ship shows the hub's users as away once it loses the hub.
-fn ship_expects_maintenance(chain: &mut Chain) -> bool {
+fn ship_expects_maintenance(chain: &mut Sites) -> bool {
     chain.filters.insert((SHIP, HUB), |_| None);
     chain.act(SHIP, |room| room.handle(path(HUB, PathState::Down)));
-    chain.shown[SHIP].contains("Maintenance until")
+    chain.shown(SHIP).contains("Maintenance until")
 }
 
 /// What the hub sends to its peers in the next minutes.
-fn sent_by_hub(chain: &mut Chain) -> String {
+fn sent_by_hub(chain: &mut Sites) -> String {
     let effects: Effects = (0..300)
         .map(|_| {
-            let effects = chain.rooms[HUB].advance(Duration::from_secs(1));
-            chain.collect(HUB, &effects);
+            let effects = chain.queue(HUB, |room| room.advance(Duration::from_secs(1)));
             chain.act(SHIP, |room| room.advance(Duration::from_secs(1)));
             effects
         })
@@ -91,7 +90,7 @@ fn lost_total_is_repeated() {
         site.peers.values_mut().for_each(|peer| peer.presence_summary = at == SHIP);
         site
     };
-    let mut chain = Chain::new(None, summarising, NOW.wall);
+    let mut chain = three_sites(None, summarising, NOW.wall);
     chain.filters.insert((HUB, SHIP), drop_announcements);
     chain.act(HUB, |room| room.join("second@s1.lit/r", "second"));
     chain.wait(70);
@@ -109,7 +108,7 @@ fn lost_path_and_outage_report_are_repeated() {
     chain.wait(60);
     chain.filters.remove(&(HUB, SHIP));
     assert_eq!(sent_by_hub(&mut chain).matches("<path").count(), 1);
-    assert!(chain.shown[SHIP].contains("type='unreachable'"), "{}", chain.shown[SHIP]);
+    assert!(chain.shown(SHIP).contains("type='unreachable'"), "{}", chain.shown(SHIP));
 }
 
 #[test]
@@ -117,12 +116,12 @@ fn acknowledged_outage_report_lasts_without_repetitions() {
     let mut chain = chain();
     cut_hub_from_shore(&mut chain);
     chain.wait(60);
-    let shown = chain.shown[SHIP].clone();
+    let shown = chain.shown(SHIP);
     assert!(shown.contains("type='unreachable'"), "{shown}");
     for _ in 0..12 {
         assert!(!sent_by_hub(&mut chain).contains("<unreachable"));
     }
-    assert_eq!(chain.shown[SHIP].matches("<notice").count(), shown.matches("<notice").count());
+    assert_eq!(chain.shown(SHIP).matches("<notice").count(), shown.matches("<notice").count());
 }
 
 #[test]

@@ -8,8 +8,8 @@ use warren_room::store_tools::digest;
 use warren_room::{Input, Site};
 use warren_xmpp::{Content, Stanza, ns};
 
-use crate::harness::{Effects, NOW, RoomHarness, peer};
-use crate::three_sites::{ALL, Chain, HUB, SHIP, SHORE, address, site_config, user};
+use crate::harness::{Effects, NOW, RoomHarness, Sites, peer};
+use crate::three_sites::{ALL, HUB, SHIP, SHORE, address, site_config, three_sites, user};
 
 const BASES: [&str; 3] = ["https://ship.lit", "https://chat.hub.example:8443", "http://s.lit"];
 
@@ -51,21 +51,21 @@ fn config_of(at: usize) -> Site {
     Site { files: Some(FilesConfig::new(BASES[at])), ..site_config(at) }
 }
 
-impl Chain {
+impl Sites {
     fn with_upload(replica: Option<OutagePolicy>) -> Self {
-        let mut chain = Self::new(replica, config_of, NOW.wall);
+        let mut chain = three_sites(replica, config_of, NOW.wall);
         let manifest = Manifest { original: Blob::of(b"data"), ..Manifest::default() };
         chain.rooms[SHIP].store.upload(id(0), &uploader(), manifest, &[(Variant::Original, b"data")]);
         chain
     }
 
     fn configure(&mut self, at: usize, site: Site) {
-        self.act(at, |room| room.handle(Input::Site(site.into())));
+        self.set_site(at, site);
         self.wait(20);
     }
 
     fn post(&mut self, children: &str) {
-        self.shown = Default::default();
+        self.to_users.fill(Vec::new());
         self.act(SHIP, |room| room.send_message(&user(SHIP), children));
     }
 
@@ -79,7 +79,7 @@ impl Chain {
     /// Checks the site's output since the last check.
     #[track_caller]
     fn expect(&mut self, at: usize, parts: &[&str]) -> String {
-        let shown = std::mem::take(&mut self.shown[at]);
+        let shown = std::mem::take(&mut self.to_users[at]).concat();
         assert!(parts.iter().all(|part| shown.contains(part)), "site {at}: expected {parts:#?} in {shown}");
         shown
     }
@@ -101,7 +101,7 @@ fn each_site_rewrites_links_and_offsets_on_output_only() {
     let sfs = |at| format!("<file-sharing xmlns='urn:xmpp:sfs:0'><url-data target='{}'/></file-sharing>", url(at));
     let forms: [fn(usize) -> String; 5] = [body, oob, only_oob, sfs, captioned];
     for form in forms {
-        let mut chain = Chain::with_upload(None);
+        let mut chain = Sites::with_upload(None);
         chain.post(&form(SHIP));
         chain.expect_everywhere(form);
         assert!(chain.rooms[SHORE].log_contains(&form(SHIP)) && !chain.rooms[SHORE].log_contains(BASES[SHORE]));
@@ -112,7 +112,7 @@ fn each_site_rewrites_links_and_offsets_on_output_only() {
 
 #[test]
 fn notification_history_archive_and_replay_link_to_the_local_copy() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     let mut config = chain.rooms[SHORE].room.config().clone();
     config.affiliations.insert("bob@s2.lit".parse().unwrap(), warren_model::Affiliation::Member);
     chain.act(SHORE, |room| room.declare(config));
@@ -134,7 +134,7 @@ fn notification_history_archive_and_replay_link_to_the_local_copy() {
 
 #[test]
 fn search_finds_the_name_and_the_caption_but_not_the_rest_of_the_link() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     chain.post(&captioned(SHIP));
     let finds = |text| chain.rooms[SHORE].log().iter().any(|row| SearchText::parse(text).unwrap().matches(row));
     assert_eq!(["chart", "koln.png", "bob", "files", "ship"].map(finds), [true, true, true, false, false]);
@@ -142,7 +142,7 @@ fn search_finds_the_name_and_the_caption_but_not_the_rest_of_the_link() {
 
 #[test]
 fn another_users_paste_and_forged_element_attach_nothing() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     chain.act(SHIP, |room| room.join("eve@s0.lit/r", "Eve"));
     chain.act(SHIP, |room| room.send_message("eve@s0.lit/r", &(body(SHIP) + &marker(SHIP))));
     for at in ALL {
@@ -153,13 +153,13 @@ fn another_users_paste_and_forged_element_attach_nothing() {
 
 #[test]
 fn repeat_and_correction_keep_the_file_and_a_retraction_ends_it() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     let original = format!("{}<origin-id xmlns='{}' id='o'/>", body(SHIP), ns::SID);
     chain.post(&original);
     let positions = ALL.map(|at| chain.file(at).unwrap().seq);
     chain.post(&original);
     chain.expect(SHIP, &[&marker(SHIP)]);
-    assert_eq!(chain.shown[HUB], "");
+    assert_eq!(chain.shown(HUB), "");
     chain.post(&format!("{}<replace xmlns='{}' id='1'/>", captioned(SHIP), ns::CORRECT));
     chain.expect_everywhere(captioned);
     assert_eq!(ALL.map(|at| chain.file(at).unwrap().seq), positions);
@@ -175,7 +175,7 @@ fn repeat_and_correction_keep_the_file_and_a_retraction_ends_it() {
 fn message_with_too_many_files_or_links_stays_plain_and_warns() {
     let files: Vec<_> = (0..17).map(|number| format!("{}/files/{}/a", BASES[SHIP], id(number))).collect();
     for links in [files, vec![url(SHIP); 65]] {
-        let mut chain = Chain::with_upload(None);
+        let mut chain = Sites::with_upload(None);
         chain.post(&format!("<body>{}</body>", links.join(" ")));
         chain.expect(SHIP, &["sent only as a link"]);
         chain.expect(HUB, &[&links.join(" ")]);
@@ -185,7 +185,7 @@ fn message_with_too_many_files_or_links_stays_plain_and_warns() {
 
 #[test]
 fn links_in_namespaces_and_bad_offsets_leave_the_stanza_well_formed() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     let prefixed = format!("<x xmlns='urn:x' xmlns:a='{}' xmlns:b='{}' a:k='1' b:k='2'/>", url(SHIP), url(SHORE));
     let reference = format!("<reference xmlns='{}' begin='-1' end='{}'/>", ns::REFERENCE, usize::MAX);
     chain.post(&[body(SHIP), prefixed, reference.clone()].concat());
@@ -194,11 +194,11 @@ fn links_in_namespaces_and_bad_offsets_leave_the_stanza_well_formed() {
 
 #[test]
 fn replicas_take_a_reflected_file_from_the_authors_side() {
-    let mut chain = Chain::with_upload(Some(OutagePolicy::Refuse));
+    let mut chain = Sites::with_upload(Some(OutagePolicy::Refuse));
     chain.post(&body(SHIP));
     chain.expect_everywhere(body);
 
-    let mut chain = Chain::with_upload(Some(OutagePolicy::Refuse));
+    let mut chain = Sites::with_upload(Some(OutagePolicy::Refuse));
     chain.configure(SHORE, Site { files: None, ..config_of(SHORE) });
     chain.post(&captioned(SHIP));
     for (at, copy) in [(SHIP, SHIP), (HUB, HUB), (SHORE, HUB)] {
@@ -209,7 +209,7 @@ fn replicas_take_a_reflected_file_from_the_authors_side() {
 
 #[test]
 fn replica_that_continues_in_an_outage_attaches_the_file() {
-    let mut chain = Chain::with_upload(Some(OutagePolicy::Continue));
+    let mut chain = Sites::with_upload(Some(OutagePolicy::Continue));
     chain.drops_ordered = true;
     chain.post(&body(SHIP));
     chain.wait(120);
@@ -221,7 +221,7 @@ fn replica_that_continues_in_an_outage_attaches_the_file() {
 
 #[test]
 fn early_copy_announces_its_file() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     chain.drops_ordered = true;
     for _ in 0..150 {
         chain.post("<body>routine</body>");
@@ -232,7 +232,7 @@ fn early_copy_announces_its_file() {
 
 #[test]
 fn held_message_announces_its_file_only_when_it_is_published() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     let mut strict = config_of(SHORE);
     strict.peers.insert("rooms.s1.lit".into(), peer("rooms.s1.lit", &["s1.lit"]));
     chain.configure(SHORE, strict);
@@ -244,7 +244,7 @@ fn held_message_announces_its_file_only_when_it_is_published() {
 
 #[test]
 fn site_with_an_older_node_gets_links_until_that_node_has_left() {
-    let mut chain = Chain::with_upload(None);
+    let mut chain = Sites::with_upload(None);
     chain.configure(HUB, Site { has_older_nodes: true, ..config_of(HUB) });
     chain.post(&body(SHIP));
     for at in [HUB, SHORE] {
@@ -258,9 +258,8 @@ fn site_with_an_older_node_gets_links_until_that_node_has_left() {
 
 #[test]
 fn offer_that_changes_during_a_join_is_negotiated_again() {
-    let mut chain = Chain::with_upload(None);
-    let join = chain.rooms[SHIP].handle(Input::Site(Site { has_older_nodes: true, ..config_of(SHIP) }.into()));
-    chain.collect(SHIP, &join);
+    let mut chain = Sites::with_upload(None);
+    chain.queue(SHIP, |room| room.handle(Input::Site(Site { has_older_nodes: true, ..config_of(SHIP) }.into())));
     chain.configure(SHIP, config_of(SHIP));
     chain.post(&body(SHIP));
     chain.expect_everywhere(body);
@@ -275,7 +274,7 @@ fn delivery_status_says_why_a_site_lacks_the_file() {
         (Some(FileState::Complete), ""),
         (None, " file='link'"),
     ] {
-        let mut chain = Chain::with_upload(None);
+        let mut chain = Sites::with_upload(None);
         chain.configure(SHORE, Site { files: state.and(config_of(SHORE).files), ..config_of(SHORE) });
         chain.post(&body(SHIP));
         chain.rooms[SHORE].commit(state.map(|state| Row::File(id(0), FileChange::State(state))).into_iter().collect());

@@ -1,19 +1,17 @@
 //! A conversation and an erasure on a chain of two ships and their hub, with lost stanzas and restarts.
 
-use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::files::{Blob, FileId, FileQuery, Manifest, Variant};
-use warren_model::{FilesConfig, PeerConfig, Query, QueryResult, RecordRow, RoomInstance, Secret, Vouch};
+use warren_model::{FilesConfig, PeerConfig, Query, QueryResult, RecordRow, Secret, Vouch};
 use warren_room::command::{EraseStep, Response};
 use warren_room::conversation::{self, Arrival, Verdict};
-use warren_room::{Effect, Input, NewRoom, Site, authorize_creation};
-use warren_xmpp::broadcast::Output;
+use warren_room::{Input, NewRoom, Site, authorize_creation};
 use warren_xmpp::{Stanza, ns, result_reply};
 
-use crate::harness::{Effects, NOW, RoomHarness, declared, peer, site};
+use crate::harness::{Effects, NOW, RoomHarness, Sites, declared, peer, site};
 
 const A: usize = 0;
 const B: usize = 1;
@@ -26,8 +24,11 @@ fn user(ship: usize) -> BareJid {
     format!("user@{}", DOMAINS[ship]).parse().unwrap()
 }
 
-fn address(at: usize) -> BareJid {
-    conversation::addresses([&user(A), &user(B)], &format!("rooms.{}", DOMAINS[at])).next().unwrap()
+fn address(at: usize) -> &'static BareJid {
+    static ADDRESSES: LazyLock<[BareJid; 4]> = LazyLock::new(|| {
+        DOMAINS.map(|domain| conversation::addresses([&user(A), &user(B)], &format!("rooms.{domain}")).next().unwrap())
+    });
+    &ADDRESSES[at]
 }
 
 fn config_of(at: usize) -> Site {
@@ -42,12 +43,12 @@ fn config_of(at: usize) -> Site {
     }
 }
 
+/// Adds the parts of a node that a conversation needs: the accounts, and the creation of a copy on demand.
 #[derive(Default)]
 struct Chain {
-    copies: [Option<RoomHarness>; 4],
-    created: u8,
+    /// The copies in the order of their creation, so [`A`], [`B`] and [`HUB`] are not their indices.
+    sites: Sites,
     elapsed: Duration,
-    in_transit: VecDeque<Stanza>,
     /// Every stanza that a room has sent to another room or to an account.
     sent: Vec<String>,
     /// The messages that the accounts were asked to send in a new conversation.
@@ -59,68 +60,75 @@ struct Chain {
 }
 
 impl Chain {
-    fn copy(&mut self, at: usize) -> &mut RoomHarness {
-        self.copies[at].as_mut().unwrap()
+    fn position(&self, at: usize) -> Option<usize> {
+        self.sites.position(address(at).as_str())
     }
 
-    fn collect(&mut self, effects: &Effects) {
-        for effect in effects.iter() {
-            if let Effect::Out(Output::Peer { bytes, .. } | Output::Send { bytes, .. }) = effect {
-                self.in_transit.push_back(Stanza::parse(bytes).unwrap());
-            }
-        }
+    fn copy(&mut self, at: usize) -> &mut RoomHarness {
+        let position = self.position(at).unwrap();
+        &mut self.sites.rooms[position]
+    }
+
+    fn queue(&mut self, at: usize, input: impl FnOnce(&mut RoomHarness) -> Effects) {
+        self.sites.queue(self.position(at).unwrap(), input);
     }
 
     fn deliver(&mut self, at: usize, stanza: Stanza) {
-        if self.copies[at].is_none() {
+        if self.position(at).is_none() {
             let site = config_of(at);
             let Ok(by) = authorize_creation(&stanza, &site) else {
-                let refusal = conversation::refusal_without_copy(&stanza, &site);
-                return self.in_transit.extend(refusal.map(|bytes| Stanza::parse(&bytes).unwrap()));
+                if let Some(refusal) = conversation::refusal_without_copy(&stanza, &site) {
+                    self.route(&refusal);
+                }
+                return;
             };
-            self.created += 1;
-            let room = declared(address(at).as_str(), conversation::initial_config(&address(at), by, &site, NOW));
-            let instance = RoomInstance(u128::from(self.created) << 100);
-            let room = NewRoom { uid: String::new(), instance, secret: Secret([self.created; 32]), ..room };
-            self.copies[at].insert(RoomHarness::create(room, site, NOW)).skip_to(NOW.mono + self.elapsed);
+            let room = declared(address(at).as_str(), conversation::initial_config(address(at), by, &site, NOW));
+            self.sites.create(NewRoom { uid: String::new(), ..room }, site, NOW);
+            let now = NOW.mono + self.elapsed;
+            self.copy(at).skip_to(now);
         }
-        let effects = self.copy(at).handle(Input::Stanza(Arc::new(stanza)));
-        self.collect(&effects);
+        self.queue(at, |room| room.handle(Input::Stanza(Arc::new(stanza))));
     }
 
-    /// Delivers stanzas and runs the timers for five minutes. The accounts accept everything.
+    /// Passes a stanza to a copy or an account. The accounts accept everything.
+    fn route(&mut self, xml: &[u8]) {
+        let mut stanza = Stanza::parse(xml).unwrap();
+        let is_lost = self.lost == Some(self.sent.len());
+        self.sent.push(String::from_utf8_lossy(&stanza.to_bytes()).into_owned());
+        let to = stanza.head.to.as_ref().unwrap();
+        let at = DOMAINS.iter().position(|domain| to.domain().trim_start_matches("rooms.") == *domain).unwrap();
+        let resent = conversation::message_to_resend(&stanza, address(at).domain().as_str());
+        assert_eq!(conversation::message_to_resend(&stanza, "rooms.elsewhere.lit"), None);
+        if Arrival::parse(&stanza).is_some() || resent.is_some() {
+            self.resent.extend(resent);
+            let reply = result_reply(&stanza.head, Some(Verdict::Accepted.to_element()));
+            stanza = Stanza::parse(&reply.unwrap()).unwrap();
+        }
+        if !is_lost {
+            self.deliver(at, stanza);
+        } else if self.restarts && self.position(at).is_some() {
+            self.copy(at).restart();
+        }
+    }
+
+    /// Delivers stanzas and runs the timers for five minutes.
     fn settle(&mut self) {
         const STEP: Duration = Duration::from_secs(2);
         for _ in 0..150 {
-            while let Some(mut stanza) = self.in_transit.pop_front() {
-                let is_lost = self.lost == Some(self.sent.len());
-                self.sent.push(String::from_utf8_lossy(&stanza.to_bytes()).into_owned());
-                let to = stanza.head.to.as_ref().unwrap();
-                let at = DOMAINS.iter().position(|domain| to.domain().trim_start_matches("rooms.") == *domain).unwrap();
-                let resent = conversation::message_to_resend(&stanza, address(at).domain().as_str());
-                assert_eq!(conversation::message_to_resend(&stanza, "rooms.elsewhere.lit"), None);
-                if Arrival::parse(&stanza).is_some() || resent.is_some() {
-                    self.resent.extend(resent);
-                    let reply = result_reply(&stanza.head, Some(Verdict::Accepted.to_element()));
-                    stanza = Stanza::parse(&reply.unwrap()).unwrap();
-                }
-                if !is_lost {
-                    self.deliver(at, stanza);
-                } else if self.restarts && self.copies[at].is_some() {
-                    self.copy(at).restart();
-                }
+            while let Some(stanza) = self.sites.in_transit.pop_front() {
+                self.route(stanza.xml.as_bytes());
             }
             self.elapsed += STEP;
-            let effects = self.copies.iter_mut().flatten().map(|copy| copy.advance(STEP)).collect();
-            self.collect(&effects);
+            for position in 0..self.sites.rooms.len() {
+                self.sites.queue(position, |room| room.advance(STEP));
+            }
         }
     }
 
     fn write(&mut self, ship: usize, body: &str) {
         let session = user(ship).with_resource_str("phone").unwrap();
-        self.deliver(ship, conversation::creation_request(&session, &address(ship), &user(1 - ship)));
-        let effects = self.copy(ship).send_message(session.as_str(), &format!("<body>{body}</body>"));
-        self.collect(&effects);
+        self.deliver(ship, conversation::creation_request(&session, address(ship), &user(1 - ship)));
+        self.queue(ship, |room| room.send_message(session.as_str(), &format!("<body>{body}</body>")));
     }
 
     fn erase(&mut self, ship: usize) {
@@ -198,7 +206,7 @@ fn first_connection_and_erasure_cover_more_than_the_join_history() {
 fn copy_that_is_created_again_gets_no_earlier_message_and_hands_back_its_own() {
     for ship in [A, B] {
         let mut chain = Chain::after_exchange();
-        chain.copies[ship] = None;
+        chain.sites.rooms.retain(|copy| copy.room.jid() != address(ship));
         chain.write(ship, "anew");
         chain.settle();
         assert_eq!(["question", "answer"].map(|body| chain.count(body)[ship]), [0, 0]);
@@ -218,8 +226,7 @@ fn conversation_pauses_while_a_link_does_not_share_user_rooms() {
         let mut closed = config_of(HUB);
         closed.peers.get_mut(address(ship).domain().as_str()).unwrap().shares_user_rooms = false;
         for (config, arrived) in [(closed, 0), (config_of(HUB), 2)] {
-            let effects = chain.copy(HUB).handle(Input::Site(config.into()));
-            chain.collect(&effects);
+            chain.queue(HUB, |room| room.handle(Input::Site(config.into())));
             chain.write(ship, "outward");
             chain.write(1 - ship, "inward");
             chain.settle();
@@ -282,8 +289,7 @@ fn erasure_reports_a_suspended_site_and_reaches_it_when_repeated() {
     for (config, report, kept) in
         [(suspended, "failed='rooms.b.lit'", 1), (config_of(HUB), "confirmed='rooms.b.lit", 0)]
     {
-        let effects = chain.copy(HUB).handle(Input::Site(config.into()));
-        chain.collect(&effects);
+        chain.queue(HUB, |room| room.handle(Input::Site(config.into())));
         chain.erase(A);
         chain.settle();
         assert!(chain.sent.concat().contains(report), "{:#?}", chain.sent);
@@ -299,8 +305,7 @@ fn repeated_erasure_covers_what_the_first_one_covered_although_the_clock_was_set
     let mut suspended = config_of(HUB);
     suspended.peers.get_mut("rooms.b.lit").unwrap().suspended = true;
     for (config, kept) in [(suspended, 1), (config_of(HUB), 0)] {
-        let effects = chain.copy(HUB).handle(Input::Site(config.into()));
-        chain.collect(&effects);
+        chain.queue(HUB, |room| room.handle(Input::Site(config.into())));
         chain.erase(A);
         chain.settle();
         assert_eq!(chain.count("before"), [0, kept, 0]);
@@ -314,8 +319,7 @@ fn file_of_a_member_who_has_not_joined_reaches_the_whole_route() {
     let mut chain = Chain::after_exchange();
     for at in [A, B, HUB] {
         let files = Some(FilesConfig::new(format!("https://{}", DOMAINS[at])));
-        let effects = chain.copy(at).handle(Input::Site(Site { files, ..config_of(at) }.into()));
-        chain.collect(&effects);
+        chain.queue(at, |room| room.handle(Input::Site(Site { files, ..config_of(at) }.into())));
     }
     chain.settle();
     for (ship, other) in [(A, B), (B, A)] {

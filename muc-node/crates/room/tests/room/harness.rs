@@ -1,6 +1,7 @@
-//! The fixture of all room tests: one room with a clock and an in-memory store.
+//! The fixture of all room tests: one room with a clock and an in-memory store. [`Sites`] connects several.
 
 mod effects;
+mod sites;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -17,6 +18,7 @@ use warren_store::{Incarnation, Model, Work};
 use warren_xmpp::Stanza;
 
 pub use self::effects::Effects;
+pub use self::sites::{Link, Sites, federated};
 
 /// The time at which a test starts.
 pub const NOW: Now = Now { mono: Duration::from_secs(1000), wall: UnixMs(1_700_000_000_000) };
@@ -29,6 +31,7 @@ pub struct RoomHarness {
     /// The time of the next input. Setting it runs no timers; [`RoomHarness::advance`] does.
     pub now: Now,
     site: Arc<Site>,
+    keys: Keys,
     pub store: Model,
     lane: Lane,
     epoch: Epoch,
@@ -48,12 +51,14 @@ impl RoomHarness {
         allow_jid_exposure(Arc::make_mut(&mut new_room.config), &site);
         let (site, mut store, mut effects) = (Arc::new(site), Model::default(), Vec::new());
         let ownership = store.take_over(Incarnation(1), now.wall);
+        let keys = Keys::new(&new_room.secret, &new_room.jid);
         let mut room = Room::create(new_room, ownership.epoch, site.clone(), now, &mut effects);
         room.enable_invariant_checks();
         let mut harness = Self {
             room,
             now,
             site,
+            keys,
             store,
             lane: ownership.lane,
             epoch: ownership.epoch,
@@ -251,8 +256,7 @@ impl RoomHarness {
     /// The ids of all messages and subjects in the room log, as occupants see them.
     pub fn logged_ids(&self) -> Vec<String> {
         let messages = self.log().into_iter().filter(|row| matches!(row.kind, LogKind::Message | LogKind::Subject));
-        let keys = Keys::new(&SECRET, self.room.jid());
-        messages.map(|row| row.id.unwrap_or_else(|| keys.encode(row.epoch, row.seq)).into()).collect()
+        messages.map(|row| row.id.unwrap_or_else(|| self.keys.encode(row.epoch, row.seq)).into()).collect()
     }
 
     /// Commits the store writes in `effects`, and queues the store reads.

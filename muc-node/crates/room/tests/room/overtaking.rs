@@ -1,20 +1,13 @@
 //! Early copies between a hub and two ships, over links that can hold back the ordered stream.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
-use std::time::Duration;
-
 use warren_model::query::MAX_FOREIGN_IDS;
-use warren_model::{
-    FederationConfig, FmucKeyRow, History, LogKind, OutagePolicy, PeerConfig, RoomConfig, RoomInstance, Row, Secret,
-    Uplink, Vouch,
-};
+use warren_model::{FmucKeyRow, History, LogKind, OutagePolicy, PeerConfig, RoomConfig, Row, Uplink, Vouch};
 use warren_room::payload::Payload;
-use warren_room::{Effect, Input, NewRoom, Site};
-use warren_xmpp::broadcast::{Output, PeerClass};
+use warren_room::{Input, Site};
+use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Content, ns};
 
-use crate::harness::{Effects, NOW, RoomHarness, declared, incoming, peer, site};
+use crate::harness::{Link, NOW, RoomHarness, Sites, federated, peer, site};
 
 const HUB: usize = 0;
 const A: usize = 1;
@@ -31,16 +24,6 @@ fn user(at: usize) -> String {
     format!("user@s{at}.lit/r")
 }
 
-#[derive(Clone, Copy, Default, PartialEq)]
-enum Link {
-    #[default]
-    Clear,
-    /// The ordered stream stops at its first message.
-    Congested,
-    /// The ordered stream passes the early copies.
-    OrderedOnly,
-}
-
 #[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 #[derive(Clone, Copy, Default)]
 struct Options {
@@ -54,96 +37,35 @@ struct Options {
     summarises_presence: bool,
 }
 
-#[derive(Default)]
-struct Fleet {
-    options: Options,
-    rooms: Vec<RoomHarness>,
-    queues: BTreeMap<(usize, usize), VecDeque<(PeerClass, String)>>,
-    /// The state of the link from ship A to the hub.
-    link: Link,
-    /// This site's stanzas are lost in both directions.
-    cut: Option<usize>,
-    /// The stanzas that each site has received.
-    received: [Vec<String>; 3],
+fn site_config(options: Options, at: usize, vouch: &Vouch) -> Site {
+    let peers = [HUB, A, B].into_iter().filter(|to| (*to == HUB) != (at == HUB)).map(|to| PeerConfig {
+        vouch: vouch.clone(),
+        slow: true,
+        presence_summary: options.summarises_presence,
+        live_first: at == HUB && options.live_first,
+        ..peer(&format!("rooms.s{to}.lit"), &[])
+    });
+    Site { home_domains: [format!("s{at}.lit").into()].into(), ..site(&format!("rooms.s{at}.lit"), peers) }
 }
 
-impl Fleet {
-    fn new(options: Options) -> Self {
-        let mut fleet = Self { options, ..Self::default() };
-        for (at, seed) in [(HUB, 1), (A, 2), (B, 3)] {
+impl Sites {
+    fn hub_and_ships(options: Options) -> Self {
+        let mut fleet = Self::default();
+        if options.is_b_old {
+            fleet.filters.insert((B, HUB), |xml| Some(xml.replace(" early='urgent'", "")));
+        }
+        for at in [HUB, A, B] {
             let replica = (at == B && options.is_b_replica).then_some(OutagePolicy::Refuse);
             let uplink = (at != HUB).then(|| Uplink { replica, ..Uplink::to(address(HUB).parse().unwrap()) });
-            let config = RoomConfig {
-                // Most messages must then be read from the store.
-                history: History { max_messages: 3, max_age: None },
-                federation: Some(FederationConfig { uplink, ..FederationConfig::default() }),
-                ..RoomConfig::default()
-            };
-            let instance = RoomInstance(u128::from(seed) << 100);
-            let room = NewRoom { instance, secret: Secret([seed; 32]), ..declared(&address(at), config) };
-            fleet.rooms.push(RoomHarness::create(room, fleet.site(at, &Vouch::Any), NOW));
+            // Most messages must then be read from the store.
+            let config = RoomConfig { history: History { max_messages: 3, max_age: None }, ..federated(uplink) };
+            fleet.add(&address(at), config, site_config(options, at, &Vouch::Any));
             if at != B || !options.is_b_empty {
                 fleet.act(at, |room| room.join(&user(at), &format!("user{at}")));
             }
         }
         fleet.wait(40);
         fleet
-    }
-
-    fn site(&self, at: usize, vouch: &Vouch) -> Site {
-        let peers = [HUB, A, B].into_iter().filter(|to| (*to == HUB) != (at == HUB)).map(|to| PeerConfig {
-            vouch: vouch.clone(),
-            slow: true,
-            presence_summary: self.options.summarises_presence,
-            live_first: at == HUB && self.options.live_first,
-            ..peer(&format!("rooms.s{to}.lit"), &[])
-        });
-        Site { home_domains: [format!("s{at}.lit").into()].into(), ..site(&format!("rooms.s{at}.lit"), peers) }
-    }
-
-    fn collect(&mut self, from: usize, effects: &Effects) {
-        for effect in effects.iter() {
-            let Effect::Out(Output::Peer { peer, class, bytes }) = effect else { continue };
-            let to = (0..3).find(|to| address(*to) == peer.as_str()).unwrap();
-            let mut xml = String::from_utf8_lossy(bytes).into_owned();
-            if from == B && self.options.is_b_old {
-                xml = xml.replace(" early='urgent'", "");
-            }
-            if self.cut != Some(from) && self.cut != Some(to) {
-                self.queues.entry((from, to)).or_default().push_back((*class, xml));
-            }
-        }
-    }
-
-    fn next_stanza(&mut self) -> Option<(usize, String)> {
-        self.queues.iter_mut().find_map(|(&(from, to), queue)| {
-            let link = if from == A { self.link } else { Link::Clear };
-            let at = match link {
-                Link::OrderedOnly => queue.iter().position(|(class, _)| *class == PeerClass::Ordered)?,
-                Link::Congested if queue.front()?.1.starts_with("<message") => {
-                    queue.iter().position(|(class, _)| *class != PeerClass::Ordered)?
-                }
-                _ => 0,
-            };
-            Some((to, queue.remove(at)?.1))
-        })
-    }
-
-    /// Passes an input to a room, and delivers everything that the links let through.
-    fn act(&mut self, at: usize, input: impl FnOnce(&mut RoomHarness) -> Effects) {
-        let effects = input(&mut self.rooms[at]);
-        self.collect(at, &effects);
-        while let Some((to, xml)) = self.next_stanza() {
-            let effects = self.rooms[to].handle(incoming(&xml));
-            self.received[to].push(xml);
-            self.collect(to, &effects);
-        }
-    }
-
-    fn wait(&mut self, seconds: usize) {
-        for at in [HUB, A, B].repeat(seconds) {
-            self.act(at, |room| room.advance(Duration::from_secs(1)));
-        }
     }
 
     /// Writes on ship A. The text is also the message's `id`.
@@ -154,7 +76,7 @@ impl Fleet {
     }
 
     fn write_backlog(&mut self, messages: usize) {
-        self.link = Link::Congested;
+        self.links[A] = Link::Congested;
         for n in 0..messages {
             self.write(&format!("old{n}"), "");
         }
@@ -170,15 +92,15 @@ impl Fleet {
 
     /// Restarts a site, and waits for its second attempt to connect, because the harness drops the first.
     fn restart(&mut self, at: usize) {
-        self.cut = None;
-        self.queues.retain(|(from, to), _| *from != at && *to != at);
+        self.offline.clear();
+        self.in_transit.retain(|it| it.from != at && it.to != Some(at));
         self.rooms[at].restart();
         self.act(at, RoomHarness::complete_reads);
         self.wait(12);
     }
 
     fn drain(&mut self) {
-        self.link = Link::Clear;
+        self.links[A] = Link::Clear;
         self.wait(120);
     }
 
@@ -205,9 +127,9 @@ impl Fleet {
 }
 
 /// Ship A writes a backlog during an outage, followed by `last`. It then restarts, and connects over a congested link.
-fn after_outage(options: Options, last: impl FnOnce(&mut Fleet)) -> Fleet {
-    let mut fleet = Fleet::new(options);
-    fleet.cut = Some(A);
+fn after_outage(options: Options, last: impl FnOnce(&mut Sites)) -> Sites {
+    let mut fleet = Sites::hub_and_ships(options);
+    fleet.offline.insert(A);
     fleet.write_backlog(BACKLOG);
     last(&mut fleet);
     fleet.restart(A);
@@ -235,7 +157,7 @@ fn urgent_message_of_an_outage_goes_first_on_both_links_and_its_text_travels_onc
 
 #[test]
 fn nothing_goes_early_on_an_idle_link() {
-    let mut fleet = Fleet::new(Options { live_first: true, ..Options::default() });
+    let mut fleet = Sites::hub_and_ships(Options { live_first: true, ..Options::default() });
     fleet.write("mayday", URGENT);
     for n in 0..BACKLOG {
         fleet.write(&format!("chat{n}"), "");
@@ -261,10 +183,9 @@ fn live_first_of_either_site_lets_new_messages_pass_a_backlog_that_is_marked_lat
 fn flood_of_live_messages_queues_only_a_window_of_early_copies() {
     let mut fleet = after_outage(Options { live_first: true, ..Options::default() }, |_| {});
     for n in 0..100 {
-        let effects = fleet.rooms[A].send_message(&user(A), &format!("<body>flood{n}</body>"));
-        fleet.collect(A, &effects);
+        fleet.queue(A, |room| room.send_message(&user(A), &format!("<body>flood{n}</body>")));
     }
-    assert_eq!(fleet.queues[&(A, HUB)].iter().filter(|(class, _)| *class == PeerClass::Live).count(), 4);
+    assert_eq!(fleet.in_transit.iter().filter(|it| it.from == A && it.class == PeerClass::Live).count(), 4);
     fleet.wait(1);
     assert_eq!(fleet.texts(HUB), ["flood0", "flood1", "flood2", "flood3", "flood99"]);
     fleet.drain();
@@ -282,7 +203,7 @@ fn peer_without_the_extension_gets_the_order_of_the_origin() {
         fleet.write("last", "");
         assert_eq!(fleet.texts(HUB), ["mayday"]);
         assert!(fleet.rooms[HUB].record_keys().iter().any(|key| key.starts_with("early ")));
-        fleet.cut = cut;
+        fleet.offline.extend(cut);
         fleet.drain();
         fleet.restart(HUB);
         fleet.drain();
@@ -304,7 +225,7 @@ fn replica_keeps_the_order_of_its_primary() {
 #[test]
 fn replica_that_joins_after_an_overtaking_gets_the_order_of_its_primary() {
     for joins_before_turn in [true, false] {
-        let mut fleet = Fleet::new(Options { is_b_replica: true, is_b_empty: true, ..Options::default() });
+        let mut fleet = Sites::hub_and_ships(Options { is_b_replica: true, is_b_empty: true, ..Options::default() });
         fleet.write_backlog(2);
         fleet.write("mayday", URGENT);
         if !joins_before_turn {
@@ -320,7 +241,7 @@ fn replica_that_joins_after_an_overtaking_gets_the_order_of_its_primary() {
 
 #[test]
 fn record_of_an_early_copy_outlives_restarts_retention_and_the_recent_ids() {
-    let mut fleet = Fleet::new(Options::default());
+    let mut fleet = Sites::hub_and_ships(Options::default());
     fleet.act(B, |room| room.leave(&user(B), "user2"));
     fleet.write_backlog(BACKLOG);
     fleet.write("mayday", URGENT);
@@ -369,10 +290,9 @@ fn early_copy_that_arrives_after_its_retraction_is_refused() {
     let mut fleet = after_outage(Options::default(), |_| {});
     let retract = format!("<retract xmlns='{}' id='1'/>", ns::RETRACT);
     for children in [format!("<body>mayday</body>{URGENT}"), retract] {
-        let effects = fleet.rooms[A].send_message(&user(A), &children);
-        fleet.collect(A, &effects);
+        fleet.queue(A, |room| room.send_message(&user(A), &children));
     }
-    fleet.link = Link::OrderedOnly;
+    fleet.links[A] = Link::OrderedOnly;
     fleet.wait(5);
     fleet.drain();
     assert_eq!(fleet.count_received(HUB, "<body>mayday"), 1);
@@ -380,11 +300,10 @@ fn early_copy_that_arrives_after_its_retraction_is_refused() {
 }
 
 /// A guest of ship A sends an urgent message behind a backlog. Its early copy is still on the link.
-fn with_urgent_guest(options: Options) -> Fleet {
+fn with_urgent_guest(options: Options) -> Sites {
     let mut fleet = after_outage(options, |_| {});
     fleet.act(A, |room| room.join("guest@s1.lit/r", "guest"));
-    let effects = fleet.rooms[A].send_message("guest@s1.lit/r", &format!("<body>mayday</body>{URGENT}"));
-    fleet.collect(A, &effects);
+    fleet.queue(A, |room| room.send_message("guest@s1.lit/r", &format!("<body>mayday</body>{URGENT}")));
     fleet
 }
 
@@ -392,9 +311,8 @@ fn with_urgent_guest(options: Options) -> Fleet {
 fn erasure_covers_an_early_copy_that_arrives_before_or_after_it() {
     for link in [Link::Congested, Link::OrderedOnly] {
         let mut fleet = with_urgent_guest(Options::default());
-        let effects = fleet.rooms[A].erase_user("guest@s1.lit");
-        fleet.collect(A, &effects);
-        fleet.link = link;
+        fleet.queue(A, |room| room.erase_user("guest@s1.lit"));
+        fleet.links[A] = link;
         fleet.wait(5);
         assert_eq!(fleet.texts(B) == ["mayday"], link == Link::Congested);
         fleet.drain();
@@ -446,8 +364,8 @@ fn early_copy_does_not_make_its_author_an_occupant() {
 
 #[test]
 fn summarised_presence_lists_the_author_of_an_early_copy_at_its_turn() {
-    let mut fleet = Fleet::new(Options { summarises_presence: true, ..Options::default() });
-    let is_listed = |fleet: &Fleet| fleet.rooms[B].room.roster().iter().any(|(nick, ..)| nick == "guest");
+    let mut fleet = Sites::hub_and_ships(Options { summarises_presence: true, ..Options::default() });
+    let is_listed = |fleet: &Sites| fleet.rooms[B].room.roster().iter().any(|(nick, ..)| nick == "guest");
     fleet.act(A, |room| room.join("guest@s1.lit/r", "guest"));
     fleet.write_backlog(1);
     fleet.act(A, |room| room.send_message("guest@s1.lit/r", &format!("<body>mayday</body>{URGENT}")));
@@ -459,11 +377,8 @@ fn summarised_presence_lists_the_author_of_an_early_copy_at_its_turn() {
 
 #[test]
 fn early_copy_of_an_unvouched_author_is_refused_and_held_at_its_turn() {
-    let mut fleet = Fleet::new(Options::default());
-    let vouch = |fleet: &mut Fleet, vouch: Vouch| {
-        let site = Arc::new(fleet.site(HUB, &vouch));
-        fleet.act(HUB, |room| room.handle(Input::Site(site)));
-    };
+    let mut fleet = Sites::hub_and_ships(Options::default());
+    let vouch = |fleet: &mut Sites, vouch: Vouch| fleet.set_site(HUB, site_config(Options::default(), HUB, &vouch));
     vouch(&mut fleet, Vouch::Domains(["s1.lit".into(), "s2.lit".into()].into()));
     fleet.act(A, |room| room.join("guest@other.lit/r", "guest"));
     fleet.write_backlog(5);
@@ -478,8 +393,8 @@ fn early_copy_of_an_unvouched_author_is_refused_and_held_at_its_turn() {
 #[test]
 fn site_with_an_older_node_receives_everything_in_order() {
     let mut fleet = after_outage(Options::default(), |fleet| {
-        let site = Site { has_older_nodes: true, ..fleet.site(HUB, &Vouch::Any) };
-        fleet.act(HUB, |room| room.handle(Input::Site(Arc::new(site))));
+        let site = Site { has_older_nodes: true, ..site_config(Options::default(), HUB, &Vouch::Any) };
+        fleet.set_site(HUB, site);
         fleet.write("mayday", URGENT);
     });
     assert!(fleet.count_received(HUB, "mayday") > 0);

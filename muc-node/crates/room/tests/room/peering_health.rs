@@ -1,16 +1,15 @@
 //! The state, cause, backlog and traffic that two federated rooms report for their peering.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use warren_model::PeeringStatus::{Connecting, Idle, Joined, Rejected, Unreachable};
-use warren_model::{FederationConfig, PeerConfig, PeerRooms, PeeringStatus, RoomConfig, RoomInstance, Secret, Uplink};
+use warren_model::{PeerConfig, PeerRooms, PeeringStatus, RoomConfig, Uplink};
 use warren_room::command::{EraseStep, Response};
-use warren_room::{Effect, Input, JoinRefusal, Loss, NewRoom, PeeringEvent, PeeringHealth, PeeringReason, Site};
+use warren_room::{Input, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, Site};
 use warren_xmpp::broadcast::{LinkActivity, PathState};
 
-use crate::harness::{Effects, NOW, RoomHarness, declared, peer, site};
+use crate::harness::{NOW, Sites, federated, peer, site};
 
 const UP: usize = 0;
 const DOWN: usize = 1;
@@ -28,71 +27,26 @@ fn site_with(side: usize, peer: PeerConfig) -> Site {
     Site { home_domains: [USER_DOMAINS[side].into()].into(), ..site(DOMAINS[side], [peer]) }
 }
 
-/// An upstream and a downstream room, and the network between them.
-struct Pair {
-    rooms: [RoomHarness; 2],
-    connected: bool,
-    events: [Vec<PeeringEvent>; 2],
-    /// For each room, the measured delay of each message that it received from the other room.
-    lags: [Vec<Duration>; 2],
-}
-
-impl Pair {
-    fn new(peers: [PeerConfig; 2]) -> Self {
-        let [upstream, downstream] = peers;
-        let federation =
-            FederationConfig { uplink: Some(Uplink::to(ROOMS[UP].parse().unwrap())), ..Default::default() };
-        let config = RoomConfig { federation: Some(federation), ..RoomConfig::default() };
-        let joining =
-            NewRoom { instance: RoomInstance(9 << 100), secret: Secret([9; 32]), ..declared(ROOMS[DOWN], config) };
-        let rooms = [
-            RoomHarness::new(ROOMS[UP], RoomConfig::default(), site_with(UP, upstream)),
-            RoomHarness::create(joining, site_with(DOWN, downstream), NOW),
-        ];
-        Self { rooms, connected: true, events: Default::default(), lags: Default::default() }
-    }
-
-    /// Two rooms with one user each, after their first exchange has been acknowledged.
-    fn occupied(peers: [PeerConfig; 2]) -> Self {
-        let mut pair = Self::new(peers);
-        pair.act(UP, |room| room.join(USERS[UP], "Alice"));
-        pair.act(DOWN, |room| room.join(USERS[DOWN], "Hamlet"));
-        pair.advance(3);
+impl Sites {
+    /// An upstream and a downstream room.
+    fn pair([upstream, downstream]: [PeerConfig; 2]) -> Self {
+        let mut pair = Self::default();
+        pair.add(ROOMS[UP], RoomConfig::default(), site_with(UP, upstream));
+        pair.add(ROOMS[DOWN], federated(Some(Uplink::to(ROOMS[UP].parse().unwrap()))), site_with(DOWN, downstream));
         pair
     }
 
-    /// Performs an action on one room, and delivers the stanzas between the rooms until none is left.
-    fn act(&mut self, side: usize, action: impl FnOnce(&mut RoomHarness) -> Effects) {
-        let mut queue = VecDeque::from([(side, action(&mut self.rooms[side]))]);
-        while let Some((side, effects)) = queue.pop_front() {
-            for effect in effects.iter() {
-                match effect {
-                    Effect::Peering(_, event) => self.events[side].push(event.clone()),
-                    Effect::PeerMessageLogged { sent_at } => {
-                        self.lags[side].push(self.rooms[side].now.wall.since(*sent_at));
-                    }
-                    _ => {}
-                }
-            }
-            let stanzas = [effects.sent_to_peers(), effects.sent_to(ROOMS[1 - side])].concat();
-            for stanza in stanzas.iter().filter(|_| self.connected) {
-                queue.push_back((1 - side, self.rooms[1 - side].stanza(stanza)));
-            }
-        }
+    /// Two rooms with one user each, after their first exchange has been acknowledged.
+    fn occupied_pair(peers: [PeerConfig; 2]) -> Self {
+        let mut pair = Self::pair(peers);
+        pair.act(UP, |room| room.join(USERS[UP], "Alice"));
+        pair.act(DOWN, |room| room.join(USERS[DOWN], "Hamlet"));
+        pair.wait(3);
+        pair
     }
 
-    fn advance(&mut self, seconds: u64) {
-        for _ in 0..seconds {
-            let next = self.rooms[UP].now.mono + Duration::from_secs(1);
-            self.rooms.iter_mut().for_each(|room| room.skip_to(next));
-            for side in [UP, DOWN] {
-                self.act(side, |room| room.advance(Duration::ZERO));
-            }
-        }
-    }
-
-    fn configure(&mut self, side: usize, peer: PeerConfig) {
-        self.act(side, |room| room.handle(Input::Site(Arc::new(site_with(side, peer)))));
+    fn set_peer(&mut self, side: usize, peer: PeerConfig) {
+        self.set_site(side, site_with(side, peer));
     }
 
     fn set_path(&mut self, side: usize, state: PathState) {
@@ -121,7 +75,7 @@ fn correct() -> [PeerConfig; 2] {
 
 #[test]
 fn each_change_of_a_working_peering_is_reported_once() {
-    let mut pair = Pair::occupied(correct());
+    let mut pair = Sites::occupied_pair(correct());
     pair.assert_healthy();
     pair.act(DOWN, |room| room.leave(USERS[DOWN], "Hamlet"));
     let expected = [
@@ -137,19 +91,19 @@ fn each_change_of_a_working_peering_is_reported_once() {
 #[test]
 fn typo_in_the_room_list_is_reported_by_both_rooms_until_it_is_corrected() {
     let typo = PeerConfig { rooms: PeerRooms::Only(["rabithole".into()].into()), ..peer_config(UP) };
-    let mut pair = Pair::occupied([typo, peer_config(DOWN)]);
+    let mut pair = Sites::occupied_pair([typo, peer_config(DOWN)]);
     assert_eq!(pair.events[UP], [PeeringEvent::JoinRefused(JoinRefusal::RoomNotShared)]);
     let (state, reason) = pair.state(DOWN);
     assert_eq!(state, Rejected);
     assert!(reason.to_string().contains("this room does not allow federation with yours"), "{reason}");
 
     let (since, reported) = (pair.health(DOWN).since, pair.events[DOWN].len());
-    pair.advance(200);
+    pair.wait(200);
     assert_eq!(pair.events[UP].len(), 3, "the downstream room has tried twice more");
     assert_eq!((pair.health(DOWN).since, pair.events[DOWN].len()), (since, reported));
 
-    pair.configure(UP, peer_config(UP));
-    pair.advance(80);
+    pair.set_peer(UP, peer_config(UP));
+    pair.wait(80);
     pair.assert_healthy();
 }
 
@@ -160,27 +114,27 @@ fn wrong_vouch_is_reported_by_both_rooms_until_it_is_corrected() {
         if from_the_start {
             peers[wrong] = typo.clone();
         }
-        let mut pair = Pair::occupied(peers);
-        pair.configure(wrong, typo);
+        let mut pair = Sites::occupied_pair(peers);
+        pair.set_peer(wrong, typo);
         let domain: Arc<str> = USER_DOMAINS[1 - wrong].into();
-        let reported = pair.events.each_ref().map(Vec::len);
+        let reported = [UP, DOWN].map(|side| pair.events[side].len());
         for second in 0..60 {
             let case = format!("side {wrong}, from the start: {from_the_start}, after {second} s");
             assert_eq!(pair.state(wrong), (Rejected, PeeringReason::NotVouchedHere(domain.clone())), "{case}");
             assert_eq!(pair.state(1 - wrong), (Rejected, PeeringReason::NotVouchedByPeer(domain.clone())), "{case}");
-            pair.advance(1);
+            pair.wait(1);
         }
-        assert_eq!(pair.events.each_ref().map(Vec::len), reported, "the repeated joins are not changes");
+        assert_eq!([UP, DOWN].map(|side| pair.events[side].len()), reported, "the repeated joins are not changes");
 
-        pair.configure(wrong, peer_config(wrong));
-        pair.advance(25);
+        pair.set_peer(wrong, peer_config(wrong));
+        pair.wait(25);
         pair.assert_healthy();
     }
 }
 
 #[test]
 fn one_unvouched_guest_leaves_the_peering_joined_and_is_forgotten_after_leaving() {
-    let mut pair = Pair::occupied(correct());
+    let mut pair = Sites::occupied_pair(correct());
     pair.act(DOWN, |room| room.join("iago@venice.lit/x", "Iago"));
     assert_eq!(pair.state(UP), (Joined, PeeringReason::NotVouchedHere("venice.lit".into())));
     assert_eq!(pair.state(DOWN), (Joined, PeeringReason::NotVouchedByPeer("venice.lit".into())));
@@ -190,13 +144,13 @@ fn one_unvouched_guest_leaves_the_peering_joined_and_is_forgotten_after_leaving(
 
 #[test]
 fn outage_reports_its_cause_the_backlog_and_the_lag() {
-    let mut pair = Pair::occupied(correct());
+    let mut pair = Sites::occupied_pair(correct());
     assert_eq!((pair.health(UP).backlog, pair.health(UP).waiting_since), (0, None));
-    pair.connected = false;
+    pair.offline.insert(DOWN);
     let start = pair.rooms[UP].now.mono;
     for _ in 0..3 {
         pair.act(UP, |room| room.send_message(USERS[UP], "<body>anybody?</body>"));
-        pair.advance(6);
+        pair.wait(6);
     }
     assert_eq!(pair.state(UP), (Unreachable, PeeringReason::Lost(Loss::Timeout)));
     assert_eq!((pair.health(UP).backlog, pair.health(UP).waiting_since), (3, Some(start)));
@@ -205,10 +159,10 @@ fn outage_reports_its_cause_the_backlog_and_the_lag() {
         assert_eq!(pair.state(side), (Unreachable, PeeringReason::Lost(Loss::DomainUnreachable)));
     }
 
-    pair.connected = true;
+    pair.offline.clear();
     pair.set_path(DOWN, PathState::Up);
     pair.set_path(UP, PathState::Up);
-    pair.advance(3);
+    pair.wait(3);
     pair.assert_healthy();
     assert_eq!((pair.health(UP).backlog, pair.health(UP).waiting_since), (0, None));
     assert_eq!(pair.lags[DOWN], [18, 12, 6].map(Duration::from_secs));
@@ -216,10 +170,10 @@ fn outage_reports_its_cause_the_backlog_and_the_lag() {
 
 #[test]
 fn history_at_the_first_join_does_not_count_as_lag() {
-    let mut pair = Pair::new(correct());
+    let mut pair = Sites::pair(correct());
     pair.act(UP, |room| room.join(USERS[UP], "Alice"));
     pair.act(UP, |room| room.send_message(USERS[UP], "<body>earlier</body>"));
-    pair.advance(30);
+    pair.wait(30);
     pair.act(DOWN, |room| room.join(USERS[DOWN], "Hamlet"));
     assert!(pair.rooms[DOWN].log_contains("earlier"));
     assert_eq!(pair.lags[DOWN], []);
@@ -227,18 +181,18 @@ fn history_at_the_first_join_does_not_count_as_lag() {
 
 #[test]
 fn peer_that_ignores_joins_is_unreachable() {
-    let mut pair = Pair::new(correct());
-    pair.connected = false;
+    let mut pair = Sites::pair(correct());
+    pair.offline.insert(DOWN);
     pair.act(DOWN, |room| room.join(USERS[DOWN], "Hamlet"));
     assert_eq!(pair.state(DOWN), (Connecting, PeeringReason::AwaitingResponse));
-    pair.advance(30);
+    pair.wait(30);
     assert_eq!(pair.state(DOWN), (Unreachable, PeeringReason::Lost(Loss::NoResponse)));
 }
 
 #[test]
 fn explanation_of_a_rejection_is_truncated() {
-    let mut pair = Pair::new(correct());
-    pair.connected = false;
+    let mut pair = Sites::pair(correct());
+    pair.offline.insert(DOWN);
     pair.act(DOWN, |room| room.join(USERS[DOWN], "Hamlet"));
     let fmuc = format!("<fmuc xmlns='http://isode.com/protocol/fmuc'><reject>{}</reject></fmuc>", "é".repeat(5000));
     pair.act(DOWN, |room| {
@@ -249,7 +203,7 @@ fn explanation_of_a_rejection_is_truncated() {
 
 #[test]
 fn both_rooms_count_about_the_same_bytes() {
-    let mut pair = Pair::occupied(correct());
+    let mut pair = Sites::occupied_pair(correct());
     pair.act(UP, |room| room.send_message(USERS[UP], &format!("<body>{}</body>", "x".repeat(5000))));
     for side in [UP, DOWN] {
         let (sent, received) = (pair.health(side).bytes_sent, pair.health(1 - side).bytes_received);
@@ -261,7 +215,7 @@ fn both_rooms_count_about_the_same_bytes() {
 #[test]
 fn held_message_outlives_a_jump_of_the_clock_only_while_expiry_is_paused() {
     for is_paused in [false, true] {
-        let mut pair = Pair::occupied(correct());
+        let mut pair = Sites::occupied_pair(correct());
         pair.act(DOWN, |room| room.join("iago@venice.lit/x", "Iago"));
         pair.act(DOWN, |room| room.send_message("iago@venice.lit/x", "<body>Iago speaks</body>"));
         let room = &mut pair.rooms[UP];
@@ -276,7 +230,7 @@ fn held_message_outlives_a_jump_of_the_clock_only_while_expiry_is_paused() {
 #[test]
 fn held_message_is_not_published_if_its_author_is_erased_during_the_read() {
     for steps_before_answer in 1..=3 {
-        let mut pair = Pair::occupied(correct());
+        let mut pair = Sites::occupied_pair(correct());
         for (user, nick) in [("iago@venice.lit/x", "Iago"), ("emilia@venice.lit/x", "Emilia")] {
             pair.act(DOWN, |room| room.join(user, nick));
             pair.act(DOWN, |room| room.send_message(user, &format!("<body>{nick} speaks</body>")));
@@ -306,7 +260,7 @@ fn held_message_is_not_published_if_its_author_is_erased_during_the_read() {
 #[test]
 fn held_message_is_not_published_if_the_room_is_reloaded_during_the_erasure_of_its_author() {
     for steps_before_reload in 1..=2 {
-        let mut pair = Pair::occupied(correct());
+        let mut pair = Sites::occupied_pair(correct());
         for (user, nick) in [("iago@venice.lit/x", "Iago"), ("emilia@venice.lit/x", "Emilia")] {
             pair.act(DOWN, |room| room.join(user, nick));
             pair.act(DOWN, |room| room.send_message(user, &format!("<body>{nick} speaks</body>")));
@@ -334,12 +288,12 @@ fn held_message_is_not_published_if_the_room_is_reloaded_during_the_erasure_of_i
 
 #[test]
 fn record_of_an_abandoned_erasure_is_deleted_while_later_messages_are_held() {
-    let mut pair = Pair::occupied(correct());
-    let speak = |pair: &mut Pair, user: &str, nick: &str| {
+    let mut pair = Sites::occupied_pair(correct());
+    let speak = |pair: &mut Sites, user: &str, nick: &str| {
         pair.act(DOWN, |room| room.join(user, nick));
         pair.act(DOWN, |room| room.send_message(user, &format!("<body>{nick} speaks</body>")));
     };
-    let is_recorded = |pair: &Pair| pair.rooms[UP].record_keys().iter().any(|key| key.contains("iago"));
+    let is_recorded = |pair: &Sites| pair.rooms[UP].record_keys().iter().any(|key| key.contains("iago"));
     speak(&mut pair, "iago@venice.lit/x", "Iago");
     pair.rooms[UP].erase(EraseStep::first("iago@venice.lit".parse().unwrap()));
     speak(&mut pair, "brutus@rome.lit/x", "Brutus");
@@ -354,9 +308,9 @@ fn record_of_an_abandoned_erasure_is_deleted_while_later_messages_are_held() {
 
 #[test]
 fn traffic_of_other_rooms_does_not_postpone_the_retry_of_a_join_that_has_failed() {
-    let mut pair = Pair::new(correct());
+    let mut pair = Sites::pair(correct());
     pair.act(UP, |room| room.join(USERS[UP], "Alice"));
-    pair.connected = false;
+    pair.offline.insert(DOWN);
     pair.act(DOWN, |room| room.join(USERS[DOWN], "Hamlet"));
     let [upstream, downstream] = ROOMS;
     let condition = "<remote-server-timeout xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/>";
@@ -364,9 +318,9 @@ fn traffic_of_other_rooms_does_not_postpone_the_retry_of_a_join_that_has_failed(
     let response =
         format!("<presence type='error' from='{upstream}/Hamlet' to='{downstream}/Hamlet'>{error}</presence>");
     pair.act(DOWN, |room| room.stanza(&response));
-    pair.connected = true;
+    pair.offline.clear();
     let busy = LinkActivity { busy_until: NOW.mono + Duration::from_hours(1), ..LinkActivity::default() };
     pair.act(DOWN, |room| room.handle(Input::LinkActivity(vec![(upstream.parse().unwrap(), busy)])));
-    pair.advance(15);
+    pair.wait(15);
     pair.assert_healthy();
 }

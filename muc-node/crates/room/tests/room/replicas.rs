@@ -5,19 +5,19 @@ use std::time::Duration;
 use warren_model::{LogKind, OutagePolicy, UnixMs};
 use warren_room::command::{Response, RoomCommand};
 
-use crate::harness::NOW;
-use crate::three_sites::{Chain, HUB, SHIP, SHORE, site_config, user};
+use crate::harness::{NOW, Sites};
+use crate::three_sites::{ALL, HUB, SHIP, SHORE, site_config, three_sites, user};
 
 const BODY: &str = "<body>position report</body>";
 
-fn replicas(policy: OutagePolicy, ship_clock: UnixMs) -> Chain {
-    let mut sites = Chain::new(Some(policy), site_config, ship_clock);
-    sites.shown = Default::default();
+fn replicas(policy: OutagePolicy, ship_clock: UnixMs) -> Sites {
+    let mut sites = three_sites(Some(policy), site_config, ship_clock);
+    sites.to_users.fill(Vec::new());
     sites
 }
 
 #[track_caller]
-fn assert_logged_with(sites: &Chain, time: UnixMs) {
+fn assert_logged_with(sites: &Sites, time: UnixMs) {
     for room in &sites.rooms {
         let messages = room.log().into_iter().filter(|row| row.kind == LogKind::Message && !row.nick.is_empty());
         assert_eq!(messages.map(|row| row.sent_at).collect::<Vec<_>>(), [time], "{}", room.room.jid());
@@ -71,7 +71,7 @@ fn assert_time_survives_lost_reflection(author: usize, cut_link: (usize, usize))
     let written_at = sites.rooms[author].now.wall;
     sites.filters.insert(cut_link, |_| None);
     sites.act(author, |room| room.send_message(&user(author), BODY));
-    assert!(sites.shown[SHORE].contains(BODY) && !sites.shown[author].contains(BODY));
+    assert!(sites.shown(SHORE).contains(BODY) && !sites.shown(author).contains(BODY));
     sites.wait(60);
     assert_logged_with(&sites, written_at);
     sites.filters.clear();
@@ -99,8 +99,9 @@ fn wrong_clock_of_a_replica_makes_no_message_look_delayed() {
     for offset_ms in [-600_000, 60_000, 600_000] {
         let mut sites = replicas(OutagePolicy::Refuse, UnixMs(NOW.wall.0.saturating_add_signed(offset_ms)));
         sites.act(SHIP, |room| room.send_message(&user(SHIP), BODY));
-        assert_eq!(sites.shown.each_ref().map(|shown| shown.matches(BODY).count()), [1; 3]);
-        assert!(!sites.shown.concat().contains("<delay"), "{offset_ms}: {:?}", sites.shown);
+        let shown = ALL.map(|at| sites.shown(at));
+        assert_eq!(shown.each_ref().map(|shown| shown.matches(BODY).count()), [1; 3]);
+        assert!(!shown.concat().contains("<delay"), "{offset_ms}: {shown:?}");
     }
 }
 

@@ -16,13 +16,13 @@ const BLOCK: &str = "variant='original' offset='0' length='1000' piece='1000'";
 
 /// Sends a request from site 1 to the hub, between the rooms called `name`. Returns the responses.
 fn request(world: &mut World, name: &str, file: &File, range: &str) -> String {
-    world.between_rooms.clear();
+    world.clear_traffic();
     let hash = FileHash::of(&file.variants[0]);
     let get = format!("<get xmlns='{}' n='00000001' id='{}' hash='{hash}' {range}/>", ns::WARREN_FILES, file.id);
     let addresses = format!("from='{name}@{}' to='{name}@{}'", domain(1), domain(HUB));
     world.inject(HUB, &format!("<presence {addresses}><fmuc xmlns='{}'>{get}</fmuc></presence>", ns::FMUC));
     world.advance(Duration::from_secs(5));
-    let stanzas = world.between_rooms.iter().map(|stanza| String::from_utf8_lossy(stanza.content.bytes()));
+    let stanzas = world.carried_to.iter().flatten().map(|stanza| String::from_utf8_lossy(stanza.content.bytes()));
     stanzas.filter(|xml| xml.contains(ns::WARREN_FILES)).collect()
 }
 
@@ -148,7 +148,7 @@ fn file_over_the_quota_waits_for_space_without_blocking_others() {
     assert_eq!(world.data_sent_to(HUB), small.variants[0]);
 
     world.configure(HUB, |_, peer| peer.files.quota_bytes = Some(21_000));
-    world.restart(HUB, Duration::from_secs(1));
+    world.crash_for(HUB, Duration::from_secs(1));
     world.advance(MINUTE);
     assert_eq!(world.states(&large)[HUB], Some(OverQuota));
     retract_last_message(&mut world, 1);
@@ -216,10 +216,10 @@ fn rebuilt_relay_fetches_from_the_origin_what_its_upstream_site_still_awaits() {
     while file.row(&mut world.sites[HUB]).is_none() {
         world.advance(Duration::from_millis(1));
     }
-    world.restart(1, Duration::from_secs(2));
+    world.crash_for(1, Duration::from_secs(2));
     world.sites[1].store().restore(Model::new());
     world.advance(Duration::from_secs(3));
-    world.outages.insert((1, 2), (world.now + MINUTE, false));
+    world.cut(1, 2, MINUTE);
     world.declare(1, CHAIN, None);
     world.configure(1, configure);
     world.advance(2 * MINUTE);

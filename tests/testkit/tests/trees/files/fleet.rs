@@ -5,16 +5,14 @@ use std::time::Duration;
 use data_encoding::BASE64;
 use jid::Jid;
 use warren_model::files::{Blob, FileId, FileQuery, FileRow, FileState, Manifest, Variant};
-use warren_model::{
-    FilesConfig, OutagePolicy, PeerConfig, PeerRooms, Query, QueryResult, Secret, ServiceConfig, Vouch,
-};
+use warren_model::{FilesConfig, OutagePolicy, PeerConfig, Query, QueryResult, Secret, ServiceConfig, Vouch};
 use warren_node::admin::{Command, RoomCommand};
 use warren_store::Reader;
-use warren_testkit::memory::{MemorySite, service};
+use warren_testkit::memory::MemorySite;
 use warren_testkit::rng::Rng;
 use warren_xmpp::{Stanza, ns};
 
-use crate::world::{Tree, World, domain, room, user};
+use crate::world::{Tree, World, room, user};
 
 pub const HUB: usize = 0;
 pub const PAIR: Tree = &[&[], &[HUB]];
@@ -105,16 +103,14 @@ impl World {
     /// Turns files on, and calls `change` for each of the site's peers.
     pub fn configure(&mut self, site: usize, change: impl Fn(&mut ServiceConfig, &mut PeerConfig)) {
         let files = Some(FilesConfig::new(BASE_URL));
-        let mut service = ServiceConfig { files, ..service(&domain(site), &format!("s{site}.lit")) };
+        let mut service = ServiceConfig { files, ..self.service(site) };
         let mut peers = Vec::new();
         for other in (0..self.sites.len()).filter(|other| *other != site) {
-            let domain = domain(other).into();
-            let mut peer = PeerConfig { domain, vouch: Vouch::Any, rooms: PeerRooms::All, ..PeerConfig::default() };
+            let mut peer = PeerConfig { vouch: Vouch::Any, ..self.peer(other) };
             change(&mut service, &mut peer);
             peers.push(peer);
         }
-        let now = self.now(site);
-        self.sites[site].apply(service, peers, Vec::new(), now).unwrap();
+        self.apply(site, service, peers, Vec::new());
     }
 
     pub fn post(&mut self, site: usize, sizes: &[usize]) -> File {
@@ -124,7 +120,10 @@ impl World {
     /// Posts `count` files in one message.
     pub fn post_many(&mut self, site: usize, count: usize, sizes: &[usize]) -> Vec<File> {
         let author = user(site, 0);
-        let upload = |_| File::upload(&mut self.sites[site], &author, self.rng.below(u64::MAX), sizes);
+        let upload = |_| {
+            let seed = self.rng.below(u64::MAX);
+            File::upload(&mut self.sites[site], &author, seed, sizes)
+        };
         let files: Vec<_> = (0..count).map(upload).collect();
         let urls: Vec<_> = files.iter().map(File::url).collect();
         self.write(site, &format!("<body>{}</body>", urls.join(" ")));
@@ -137,8 +136,7 @@ impl World {
     }
 
     pub fn fetch(&mut self, site: usize, file: &File) {
-        let now = self.now(site);
-        self.sites[site].admin(0, Command::Room(room(site), RoomCommand::FetchFile(file.id)), now).unwrap().unwrap();
+        self.admin(site, Command::Room(room(site), RoomCommand::FetchFile(file.id))).unwrap();
     }
 
     pub fn states(&mut self, file: &File) -> Vec<Option<FileState>> {
@@ -146,8 +144,7 @@ impl World {
     }
 
     pub fn data_sent_to(&self, site: usize) -> Vec<u8> {
-        let is_for_site = |stanza: &&Stanza| stanza.head.to.as_ref().and_then(Self::site_of) == Some(site);
-        self.between_rooms.iter().filter(is_for_site).filter_map(piece).collect::<Vec<_>>().concat()
+        self.carried_to[site].iter().filter_map(piece).collect::<Vec<_>>().concat()
     }
 
     /// Runs until `site` has stored more of the original.
@@ -158,11 +155,6 @@ impl World {
             assert!(self.now < deadline, "{:?}", file.row(&mut self.sites[site]));
             self.advance(Duration::from_millis(10));
         }
-    }
-
-    pub fn restart(&mut self, site: usize, after: Duration) {
-        self.sites[site].crash();
-        self.down.insert(site, self.now + after);
     }
 
     pub fn has_loaded_room(&self) -> bool {

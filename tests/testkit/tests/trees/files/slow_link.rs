@@ -2,22 +2,21 @@
 
 use std::time::Duration;
 
-use warren_model::{FilesConfig, PeerConfig, PeerTimers, ServiceConfig};
-use warren_testkit::memory::service;
+use warren_model::{FilesConfig, ServiceConfig};
+use warren_testkit::memory::Links;
 
 use super::fleet::{BASE_URL, File, MINUTE, piece};
-use crate::link::{DOMAINS, DOWNSTREAM, HOMES, Shape, Sites, UPSTREAM};
+use crate::link::{DOWNSTREAM, HOMES, Sites, UPSTREAM, slow_peer};
 
 const FILE_BYTES: usize = 200_000;
 
 /// Two sites in the middle of a transfer from the downstream one.
 fn transferring() -> (Sites, File) {
-    let peer = PeerConfig { slow: true, timers: PeerTimers::SLOW, ..PeerConfig::default() };
-    let shape = Shape { bits_per_second: 1200, round_trip: Duration::from_secs(1) };
-    let mut sites = Sites::new(&peer, Some(shape), &["tea".to_owned()]);
+    let links = Links::Compact { bits_per_second: 1200, round_trip: Duration::from_secs(1) };
+    let mut sites = Sites::new(&slow_peer(), links, &["tea".to_owned()]);
     for site in [UPSTREAM, DOWNSTREAM] {
-        let service = ServiceConfig { files: Some(FilesConfig::new(BASE_URL)), ..service(DOMAINS[site], HOMES[site]) };
-        sites.sites[site].apply(service, Vec::new(), Vec::new(), sites.now).unwrap();
+        let service = ServiceConfig { files: Some(FilesConfig::new(BASE_URL)), ..sites.service(site) };
+        sites.apply(site, service, Vec::new(), Vec::new());
         sites.join(site, "tea", 0);
     }
     sites.run(MINUTE);
@@ -49,7 +48,7 @@ fn chat_passes_a_file_and_the_delayed_data_is_not_requested_again() {
 fn closed_connection_costs_only_the_data_in_transit() {
     let (mut sites, file) = transferring();
     for _ in 0..10 {
-        sites.disconnect();
+        sites.close_connection(UPSTREAM, DOWNSTREAM);
         let before = data_bytes(&sites);
         sites.run(Duration::from_secs(15));
         assert!(data_bytes(&sites) > before, "the transfer must resume without a timeout");
@@ -62,9 +61,10 @@ fn closed_connection_costs_only_the_data_in_transit() {
 #[test]
 fn pieces_stay_short_when_a_fast_link_becomes_slow() {
     let (mut sites, file) = transferring();
-    let slow = sites.shape.replace(Shape { bits_per_second: 20_000, round_trip: Duration::ZERO });
+    let slow = sites.links;
+    sites.links = Links::Compact { bits_per_second: 20_000, round_trip: Duration::ZERO };
     sites.run_until(MINUTE, |sites| data_bytes(sites) > FILE_BYTES / 2);
-    sites.shape = slow;
+    sites.links = slow;
     for count in 2..6 {
         sites.send(DOWNSTREAM, "tea", "chat");
         sites.run_until(Duration::from_secs(3), |sites| sites.received[UPSTREAM].len() == count);

@@ -15,7 +15,7 @@ const DETACHED: &str = "is detached";
 fn destroy_copy(fleet: &mut Fleet, site: usize) {
     let room = format!("{COPY}@rooms.s{site}.lit").parse().unwrap();
     let command = Command::Room(room, RoomCommand::Destroy { reason: None });
-    fleet.sites[site].admin(0, command, fleet.now).unwrap().unwrap();
+    fleet.admin(site, command).unwrap();
     fleet.wait(100);
     assert!(fleet.stored(site, COPY).is_none());
 }
@@ -216,7 +216,7 @@ fn withdrawal_from_another_room_than_the_source_deletes_nothing() {
     let withdrawal = format!("<fmuc xmlns='{}'><withdraw xmlns='{}'/></fmuc>", ns::FMUC, ns::WARREN_FMUC);
     let head = format!("from='{COPY}@rooms.s2.lit' to='{COPY}@rooms.s0.lit' id='v{}'", u64::MAX);
     fleet.inject(HUB, &format!("<presence {head}>{withdrawal}</presence>"));
-    assert_has(&fleet.arrived[2], &format!("id='v{}'", u64::MAX));
+    assert_has(&fleet.arrived(2), &format!("id='v{}'", u64::MAX));
     fleet.say(BOB, COPY, "anyone?");
     fleet.wait(30);
     assert_has(&fleet.archive(ANN, "plans"), "anyone?");

@@ -1,46 +1,50 @@
 //! A hub and three ships in memory. Each site has the direct users `ann` and `bob`, and the administrator `root`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use warren_model::{
-    ClientsConfig, LoadLimits, Now, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, Seq, UnixMs, Vouch,
-};
+use warren_model::{ClientsConfig, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, Vouch};
 use warren_node::Input;
 use warren_store::Model;
-use warren_testkit::memory::{MemorySite, service};
+use warren_testkit::memory::{Links, Network, to_xml};
 use warren_xmpp::direct::{ConnectionId, Delivery, Event, resource};
 use warren_xmpp::{Stanza, ns};
 
-use crate::world::{START_UNIX_MS, World, domain};
+use crate::world::domain;
 
 pub const HUB: usize = 0;
 const SITES: usize = 4;
 const NAMES: [&str; 3] = ["ann", "bob", "root"];
-const STEP: Duration = Duration::from_millis(500);
 
 /// A site and a name.
 pub type User = (usize, &'static str);
 
 pub struct Fleet {
-    pub sites: Vec<MemorySite>,
-    pub now: Now,
-    /// The sites whose links drop everything.
-    pub offline: BTreeSet<usize>,
-    /// The next stanza between sites that contains this text is lost.
-    pub lose: Option<&'static str>,
-    /// The stanzas between sites that contain this text wait for [`Self::release`].
-    pub delay: Option<&'static str>,
-    delayed: Vec<(usize, String)>,
-    /// This text is removed from the stanzas between sites.
-    pub strip: Option<&'static str>,
-    /// The stanzas that each site has received from other sites.
-    pub arrived: [String; SITES],
+    network: Network,
     inboxes: BTreeMap<(usize, ConnectionId), String>,
+}
+
+impl Deref for Fleet {
+    type Target = Network;
+
+    fn deref(&self) -> &Network {
+        &self.network
+    }
+}
+
+impl DerefMut for Fleet {
+    fn deref_mut(&mut self) -> &mut Network {
+        &mut self.network
+    }
 }
 
 fn connection(name: &str) -> ConnectionId {
     ConnectionId(NAMES.iter().position(|known| *known == name).unwrap() as u64)
+}
+
+fn address(site: usize, room: &str) -> jid::BareJid {
+    format!("{room}@{}", domain(site)).parse().unwrap()
 }
 
 #[track_caller]
@@ -51,26 +55,22 @@ pub fn assert_has(text: &str, part: &str) {
 impl Fleet {
     /// Starts the sites with `nodes` nodes each.
     pub fn new(nodes: usize) -> Self {
-        let mut fleet = Self {
-            sites: (0..SITES).map(|site| MemorySite::new(&domain(site), nodes)).collect(),
-            now: Now { mono: Duration::ZERO, wall: UnixMs(START_UNIX_MS) },
-            offline: BTreeSet::new(),
-            lose: None,
-            delay: None,
-            delayed: Vec::new(),
-            strip: None,
-            arrived: Default::default(),
-            inboxes: BTreeMap::new(),
-        };
-        (0..SITES).for_each(|site| fleet.reinstall(site));
+        let mut fleet = Self { network: Network::new(Links::Instant), inboxes: BTreeMap::new() };
+        for site in 0..SITES {
+            fleet.add_site(&format!("s{site}.lit"), nodes);
+            fleet.install(site);
+        }
         fleet
     }
 
     /// Starts a site with an empty store.
     pub fn reinstall(&mut self, site: usize) {
-        self.sites[site].crash();
         self.sites[site].store().restore(Model::default());
-        self.sites[site].start(self.now).unwrap();
+        self.network.restart(site);
+        self.install(site);
+    }
+
+    fn install(&mut self, site: usize) {
         for other in (0..SITES).filter(|other| (*other == HUB) != (site == HUB)) {
             self.set_peer(site, other, |_| {});
         }
@@ -78,13 +78,8 @@ impl Fleet {
     }
 
     pub fn restart(&mut self, site: usize) {
-        self.sites[site].crash();
-        self.sites[site].start(self.now).unwrap();
+        self.network.restart(site);
         self.log_in(site);
-    }
-
-    pub fn back_up(&mut self, site: usize) -> Model {
-        self.sites[site].store().snapshot()
     }
 
     pub fn restore(&mut self, site: usize, backup: Model) {
@@ -98,7 +93,7 @@ impl Fleet {
             let connection = connection(name);
             let jid = format!("{name}@s{site}.lit/{}", resource("", gateway, connection)).parse().unwrap();
             for event in [Event::Opened { connection, jid }, Event::Available { connection, available: true }] {
-                self.sites[site].handle(Input::Gateway(event), self.now).unwrap();
+                self.handle(site, Input::Gateway(event));
             }
         }
     }
@@ -114,32 +109,36 @@ impl Fleet {
         };
         change(&mut peer);
         let home = format!("s{site}.lit");
-        let mut service = service(&domain(site), &home);
+        let mut service = self.service(site);
         service.room_creation = RoomCreation::HomeUsers;
         service.staff.admins.insert(format!("root@{home}").parse().unwrap());
         service.clients = Some(ClientsConfig::new(home.as_str()));
-        self.sites[site].apply(service, vec![peer], Vec::new(), self.now).unwrap();
+        self.apply(site, service, vec![peer], Vec::new());
     }
 
     /// Applies or deletes a FederatedRoom, and waits three seconds.
     pub fn declare(&mut self, site: usize, room: &str, config: impl Into<Option<RoomConfig>>) {
-        self.sites[site]
-            .declare(&format!("{room}@{}", domain(site)).parse().unwrap(), config.into(), self.now)
-            .unwrap();
+        let jid = address(site, room);
+        self.on(site, |site, now| site.declare(&jid, config.into(), now));
         self.wait(3);
     }
 
     pub fn stored(&mut self, site: usize, room: &str) -> Option<RoomRows> {
-        let jid = format!("{room}@{}", domain(site)).parse().unwrap();
-        let limits = LoadLimits { messages: 50, bytes: 1 << 20, keys: 1 };
-        warren_store::Reader::load_room(self.sites[site].store(), &jid, limits).unwrap()
+        self.room_rows(site, &address(site, room))
+    }
+
+    /// The stanzas that a site has received from other sites.
+    pub fn arrived(&self, site: usize) -> String {
+        self.carried_to[site].iter().map(to_xml).collect()
+    }
+
+    pub fn arrived_anywhere(&self) -> String {
+        (0..SITES).map(|site| self.arrived(site)).collect()
     }
 
     /// The payloads of the whole room log.
     pub fn log(&mut self, site: usize, room: &str) -> String {
-        let id = self.stored(site, room).unwrap().room.id;
-        let rows = self.back_up(site).page(id, Seq(0), usize::MAX);
-        rows.iter().map(|row| String::from_utf8_lossy(&row.payload)).collect()
+        self.room_log(site, &address(site, room)).iter().map(|row| String::from_utf8_lossy(&row.payload)).collect()
     }
 
     /// What `status` would say about a site's peerings.
@@ -150,23 +149,14 @@ impl Fleet {
     }
 
     pub fn wait(&mut self, seconds: u32) {
-        for _ in 0..seconds * 2 {
-            self.settle();
-            self.now = Now { mono: self.now.mono + STEP, wall: self.now.wall.plus(STEP) };
-            self.sites.iter_mut().for_each(|site| site.tick(self.now).unwrap());
+        self.advance(Duration::from_secs(seconds.into()));
+        assert!(self.to_users.is_empty(), "no link carries {:?}", self.to_users);
+        for ship in 1..SITES {
+            for stanza in std::mem::take(&mut self.sent[ship]) {
+                assert_eq!(self.recipient_site(&stanza), Some(HUB), "no link carries {}", to_xml(&stanza));
+            }
         }
-        self.settle();
-    }
-
-    fn settle(&mut self) {
-        while (0..SITES).map(|site| self.route_output(site)).sum::<usize>() > 0 {}
-    }
-
-    fn route_output(&mut self, site: usize) -> usize {
-        let deliveries = self.sites[site].deliveries(self.now).unwrap();
-        let stanzas = self.sites[site].output(self.now).unwrap();
-        let count = deliveries.len() + stanzas.len();
-        for delivery in deliveries {
+        for (site, delivery) in self.network.deliveries.drain(..) {
             let (recipients, bytes) = match delivery {
                 Delivery::Multicast { template, recipients } => (recipients, template.bytes.clone()),
                 Delivery::Unicast { connection, stanzas } => (vec![connection], stanzas),
@@ -177,25 +167,11 @@ impl Fleet {
                 self.inboxes.entry((site, recipient)).or_default().push_str(&String::from_utf8_lossy(&bytes));
             }
         }
-        for stanza in stanzas {
-            let xml = String::from_utf8_lossy(&stanza.to_bytes()).into_owned();
-            let to = World::site_of(stanza.head.to.as_ref().unwrap()).filter(|to| site == HUB || *to == HUB);
-            let to = to.unwrap_or_else(|| panic!("no link carries {xml}"));
-            let is_cut = self.offline.contains(&site) || self.offline.contains(&to);
-            if !is_cut && self.delay.is_some_and(|part| xml.contains(part)) {
-                self.delayed.push((to, xml));
-            } else if !is_cut && self.lose.take_if(|part| xml.contains(*part)).is_none() {
-                self.arrived[to].push_str(&xml);
-                let stanza = self.strip.map_or(stanza, |part| Stanza::parse(xml.replace(part, "").as_bytes()).unwrap());
-                self.sites[to].handle(Input::Stanza(stanza), self.now).unwrap();
-            }
-        }
-        count
     }
 
     /// Passes a stanza to `site` as if it had arrived on a link.
     pub fn inject(&mut self, site: usize, xml: &str) {
-        self.sites[site].handle(Input::Stanza(Stanza::parse(xml.as_bytes()).unwrap()), self.now).unwrap();
+        self.network.inject(site, xml);
         self.wait(1);
     }
 
@@ -210,8 +186,8 @@ impl Fleet {
     /// Lets both ends of the link to the hub notice an outage, and then its end.
     pub fn reconnect(&mut self, ship: usize) {
         self.offline.insert(ship);
-        self.sites[ship].probe(&domain(HUB), self.now);
-        self.sites[HUB].probe(&domain(ship), self.now);
+        self.probe(ship, HUB);
+        self.probe(HUB, ship);
         self.wait(10);
         self.offline.remove(&ship);
         self.wait(20);
@@ -219,7 +195,8 @@ impl Fleet {
 
     /// Delivers the last offer to `site` again, as a node does that was cut off from the room's owner for a while.
     pub fn replay_offer(&mut self, site: usize) {
-        let offer = self.arrived[site].split_inclusive("</presence>").filter(|xml| xml.contains("<offer")).last();
+        let arrived = self.arrived(site);
+        let offer = arrived.split_inclusive("</presence>").filter(|xml| xml.contains("<offer")).last();
         let (_, offer) = offer.unwrap().rsplit_once("<presence ").unwrap();
         self.inject(site, &format!("<presence {offer}"));
     }
@@ -233,7 +210,7 @@ impl Fleet {
     pub fn send(&mut self, user: User, xml: &str) -> String {
         self.read(user);
         let event = Event::Stanza { connection: connection(user.1), stanza: Stanza::parse(xml.as_bytes()).unwrap() };
-        self.sites[user.0].handle(Input::Gateway(event), self.now).unwrap();
+        self.handle(user.0, Input::Gateway(event));
         self.wait(1);
         self.read(user)
     }
@@ -294,9 +271,9 @@ impl Fleet {
     pub fn join_as_site(&mut self, from: usize, room: &str) -> String {
         let peering = format!("<peering xmlns='{}' mode='primary' always='true'/>", ns::WARREN_FMUC);
         let children = format!("<fmuc xmlns='{}'>{peering}</fmuc><x xmlns='{}'/>", ns::FMUC, ns::MUC);
-        let before = self.arrived[from].len();
+        let before = self.arrived(from).len();
         let addresses = format!("from='{room}@{}' to='{room}@{}'", domain(from), domain(HUB));
         self.inject(HUB, &format!("<presence {addresses}>{children}</presence>"));
-        self.arrived[from][before..].to_owned()
+        self.arrived(from)[before..].to_owned()
     }
 }

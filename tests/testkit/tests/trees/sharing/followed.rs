@@ -24,9 +24,9 @@ fn unused_room_appears_on_every_site_and_stays_joined_without_polling() {
         fleet.declare(HUB, "ops", open());
         assert_has(&fleet.room_list((1, "ann")), "jid='ops@rooms.s1.lit' name='Operations'");
         fleet.wait(10);
-        fleet.arrived = Default::default();
+        fleet.clear_traffic();
         fleet.wait(400);
-        let idle = fleet.arrived.concat();
+        let idle = fleet.arrived_anywhere();
         assert!(!idle.contains(ns::WARREN_FMUC), "{idle}");
 
         fleet.restart(HUB);
@@ -58,7 +58,7 @@ fn site_that_subscribes_late_or_loses_its_store_gets_the_rooms_within_seconds() 
 fn copy_enforces_members_and_bans_during_an_outage_and_learns_changes_afterwards() {
     let mut fleet = Fleet::new(1);
     fleet.declare(HUB, "ops", members_only(&[("ann@s1.lit", Owner), ("bob@s1.lit", Outcast), ("ann@s2.lit", Member)]));
-    assert!(!fleet.arrived[1].contains("ann@s2.lit"));
+    assert!(!fleet.arrived(1).contains("ann@s2.lit"));
     fleet.offline.extend([1, 2]);
     fleet.restart(1);
     assert_has(&fleet.join((1, "ann"), "ops"), "affiliation='member'");
@@ -108,7 +108,7 @@ fn site_cannot_read_a_room_that_was_not_shared_with_it() {
         assert_has(&fleet.join_as_site(2, room), "<reject");
     }
     for secret in ["classified", "Operations", "ann@s1.lit", "vault"] {
-        assert!(!fleet.arrived[2].contains(secret), "{secret}");
+        assert!(!fleet.arrived(2).contains(secret), "{secret}");
     }
     assert!(!fleet.room_list((2, "ann")).contains("<item"));
 }
@@ -126,7 +126,7 @@ fn name_in_use_is_reported_on_both_sites_and_never_merged() {
     fleet.wait(20);
     assert_has(&fleet.room_list((1, "ann")), "Operations");
     assert_eq!(fleet.problems(HUB) + &fleet.problems(1), "");
-    assert!(!fleet.arrived[HUB].contains("local talk"));
+    assert!(!fleet.arrived(HUB).contains("local talk"));
 }
 
 #[test]
@@ -142,7 +142,7 @@ fn withdrawn_room_keeps_its_archive_and_can_return() {
     let archive = fleet.query((1, "ann"), "ops", ns::MAM, "");
     assert_has(&archive, "first words");
     assert_has(&archive, "no longer shares this room");
-    assert!(!fleet.arrived[1].contains("second words"));
+    assert!(!fleet.arrived(1).contains("second words"));
     assert_eq!(fleet.problems(1), "");
 
     fleet.join((1, "ann"), "ops");
@@ -152,7 +152,7 @@ fn withdrawn_room_keeps_its_archive_and_can_return() {
     fleet.wait(3);
     let history = fleet.join((1, "ann"), "ops");
     assert_eq!(["first words", "second words"].map(|text| history.matches(text).count()), [1, 1]);
-    assert!(!fleet.arrived[HUB].contains("among ourselves"));
+    assert!(!fleet.arrived(HUB).contains("among ourselves"));
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn ban_does_not_drop_the_messages_that_the_hub_accepted_before_it() {
     fleet.offline.clear();
     fleet.wait(30);
     assert_has(&fleet.join((1, "ann"), "ops"), "last words");
-    let arrived = &fleet.arrived[1];
+    let arrived = &fleet.arrived(1);
     assert!(arrived.find("<outcast").unwrap() < arrived.find("last words").unwrap(), "the ban must arrive first");
 }
 
@@ -284,7 +284,7 @@ fn delayed_gone_does_not_end_a_later_sync() {
     fleet.delay = None;
     fleet.release();
     fleet.wait(10);
-    assert_has(&fleet.arrived[HUB], "<gone");
+    assert_has(&fleet.arrived(HUB), "<gone");
     fleet.say((HUB, "root"), "ops", "welcome back");
     fleet.wait(10);
     assert_has(&fleet.read((1, "ann")), "welcome back");

@@ -52,7 +52,7 @@ fn room_that_withdraws_its_jid_exposure_is_no_longer_shared() {
     fleet.join((HUB, "bob"), "ops");
     fleet.say((HUB, "bob"), "ops", "at dawn");
     assert_has(&fleet.join_as_site(1, "ops"), "<reject");
-    assert!(!fleet.arrived[1].contains("bob@s0.lit"));
+    assert!(!fleet.arrived(1).contains("bob@s0.lit"));
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn announcement_reaches_a_conversation_without_counting_it() {
 fn destroying_a_conversation_says_that_the_other_sites_keep_it() {
     let (mut fleet, name) = fleet_with_conversation();
     let command = Command::Room(format!("{name}@rooms.s1.lit").parse().unwrap(), RoomCommand::Destroy { reason: None });
-    let Ok(Response::Done(impact)) = fleet.sites[1].admin(0, command, fleet.now).unwrap() else { panic!("refused") };
+    let Ok(Response::Done(impact)) = fleet.admin(1, command) else { panic!("refused") };
     assert_has(&impact.notes.concat(), "keep its messages and files");
 }
 
@@ -155,7 +155,7 @@ fn guest_link_of_a_copy_grants_no_membership() {
     fleet.declare(HUB, "ops", RoomConfig::default());
     let mut groups = Groups::default();
     groups.insert(Group::GuestsOf(fleet.stored(1, "ops").unwrap().room.id), "bob@s1.lit".parse().unwrap());
-    fleet.sites[1].handle(Input::Groups(groups.into()), fleet.now).unwrap();
+    fleet.handle(1, Input::Groups(groups.into()));
     assert_has(&fleet.join(GUEST, "ops"), "code='110'");
 
     let closed = RoomConfig { members_only: true, ..RoomConfig::default() };

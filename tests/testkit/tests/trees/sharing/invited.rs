@@ -63,7 +63,7 @@ fn only_invitees_gain_access() {
     assert_has(&fleet.invite(BOB, COPY, "ann@s2.lit"), "type='error'");
     fleet.set_peer(HUB, 3, |ship| ship.rooms = PeerRooms::Only([COPY.into()].into()));
     assert_has(&fleet.join_as_site(3, COPY), "<reject");
-    assert!(!fleet.arrived[3].contains("at dawn"));
+    assert!(!fleet.arrived(3).contains("at dawn"));
     assert_has(&fleet.join(BOB, "plans@rooms.s1.lit"), "xmpp:plans%25rooms.s1.lit@rooms.s2.lit?join");
 }
 
@@ -95,7 +95,8 @@ fn inviter_learns_which_site_refuses() {
         let mut received = fleet.invite(ANN, "plans", invitee);
         fleet.wait(15);
         received += &fleet.read(ANN);
-        assert_eq!(received.matches(reason).count(), 1, "{reason}: {received}");
+        let text: String = received.split('<').filter_map(|tag| Some(tag.split_once('>')?.1)).collect();
+        assert_eq!(text.matches(reason).count(), 1, "{reason}: {received}");
         assert!(fleet.stored(HUB, COPY).is_none() && fleet.stored(2, COPY).is_none(), "{reason}");
     }
 }
@@ -108,7 +109,7 @@ fn only_admins_share_a_room_and_never_a_declared_one() {
     fleet.declare(1, "crew", RoomConfig::default());
     fleet.join((1, "root"), "crew");
     assert_has(&fleet.invite((1, "root"), "crew", "bob@s2.lit"), "administrators decide");
-    assert!(!fleet.arrived[HUB].contains("<offer"));
+    assert!(!fleet.arrived(HUB).contains("<offer"));
 }
 
 #[test]
@@ -179,7 +180,7 @@ fn copies_end_after_an_outage_during_which_the_room_was_destroyed() {
     fleet.offline.insert(1);
     fleet.query(ANN, "plans", ns::MUC_OWNER, "<destroy/>");
     fleet.restart(1);
-    fleet.sites[HUB].probe("rooms.s1.lit", fleet.now);
+    fleet.probe(HUB, 1);
     fleet.wait(10);
     fleet.offline.clear();
     fleet.wait(20);
@@ -214,7 +215,7 @@ fn erasure_of_the_invitee_deletes_the_waiting_invitation() {
     let mut step = Box::new(EraseStep::first("ann@s2.lit".parse().unwrap()));
     loop {
         let command = Command::Room("plans@rooms.s1.lit".parse().unwrap(), RoomCommand::Erase(step));
-        match fleet.sites[1].admin(0, command, fleet.now).unwrap().unwrap() {
+        match fleet.admin(1, command).unwrap() {
             Response::Erasing(next) => step = next,
             _ => break,
         }
@@ -228,7 +229,7 @@ fn offline_erasure_makes_the_room_ask_its_peers() {
     let mut rows = fleet.stored(1, "plans").unwrap();
     let erasure = Erasure::new("ann@s1.lit".parse().unwrap());
     assert!(stored_site_states(&rows, erasure.user()).is_empty());
-    for row in request_rows(&rows, &erasure, true, fleet.now.wall) {
+    for row in request_rows(&rows, &erasure, true, fleet.now(1).wall) {
         if let Row::Record(record) = row {
             rows.records.push(record);
         }

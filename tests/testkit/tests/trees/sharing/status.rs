@@ -59,9 +59,9 @@ fn status_follows_an_outage_behind_the_hub_and_survives_restarts() {
     fleet.offline.insert(2);
     let id = say(&mut fleet);
     fleet.wait(15);
-    assert!(!fleet.arrived.concat().contains("<locate"), "nobody has asked");
+    assert!(!fleet.arrived_anywhere().contains("<locate"), "nobody has asked");
     assert_eq!(status(&mut fleet, ANN, &id), "s0 stored, s2 waiting unreachable, s3 stored");
-    assert!(!fleet.arrived[3].contains("<locate"), "the acknowledgement suffices");
+    assert!(!fleet.arrived(3).contains("<locate"), "the acknowledgement suffices");
 
     fleet.restart(HUB);
     fleet.offline.clear();
@@ -122,7 +122,7 @@ fn replacement_of_an_oversized_message_does_not_count_as_stored() {
     let mut fleet = start(|_| {});
     let id = post(&mut fleet, ANN, &replaced[replaced.find("<body").unwrap()..replaced.find("<fmuc").unwrap()]);
     assert_eq!(status(&mut fleet, ANN, &id), "");
-    assert_has(&fleet.arrived[1], "refused='1'");
+    assert_has(&fleet.arrived(1), "refused='1'");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn site_without_the_extension_is_unknown_and_is_not_asked() {
     fleet.wait(10);
     let id = say(&mut fleet);
     assert_eq!(status(&mut fleet, ANN, &id), "s0 stored, s2 unknown, s3 stored");
-    assert!(!fleet.arrived[2].contains("<locate"));
+    assert!(!fleet.arrived(2).contains("<locate"));
 }
 
 #[test]
