@@ -1,12 +1,11 @@
 //! Tests the accounts of direct users from end to end: the commands, groups, account data and offline messages.
 
-use std::process::Stdio;
-
 use anyhow::{Result, ensure};
 use minidom::Element;
-use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, PASSWORD, ROOM};
+
+use crate::common::output_of;
 
 const OPS: &str = "ops@rooms.wonderland.lit";
 const OPS_MANIFEST: &str = "\
@@ -29,12 +28,9 @@ fn config() -> DirectConfig {
 pub async fn run(store: &str, line: &str) -> Result<String> {
     let mut command = Command::new(env!("CARGO_BIN_EXE_muc-node"));
     command.args(line.split(' ')).args(["--store", store]);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
-    // A command that needs no password may already have exited.
-    drop(child.stdin.take().unwrap().write_all(format!("{PASSWORD}\n").as_bytes()).await);
-    let output = child.wait_with_output().await?;
-    ensure!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8(output.stdout)?)
+    let output = output_of(&mut command, &format!("{PASSWORD}\n")).await;
+    ensure!(output.code == 0, "{line}: {}", output.err);
+    Ok(output.out)
 }
 
 pub fn store_of(node: &DirectNode) -> String {

@@ -15,11 +15,11 @@ use warren_testkit::pki;
 use warren_tls::{ClientSide, Files};
 
 use self::client::{audit_line, call, connect, error, jid, log, next, socket_path, status};
-use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT};
+use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT};
 
 /// A node on SQLite, with Alice as an occupant of [`ROOM`].
 struct Running {
-    site: Site,
+    site: ComponentSite,
     node: Node,
     link: Link,
     api: Client,
@@ -33,9 +33,9 @@ impl Running {
 
     /// Calls `prepare` before the node starts. It may change the site's files, and returns additional arguments for the
     /// node.
-    async fn start_with(prepare: impl FnOnce(&Site) -> Vec<String>) -> Self {
+    async fn start_with(prepare: impl FnOnce(&ComponentSite) -> Vec<String>) -> Self {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         let socket = site.dir.path().join("admin.sock");
         let args = [site.args(), vec![format!("--socket={}", socket.display())], prepare(&site)].concat();
         let node = Node::start(&args);
@@ -48,7 +48,7 @@ impl Running {
 #[tokio::test]
 async fn default_socket_is_private_and_shutdown_leaves_no_files_behind() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut node = site.serve();
     let link = acceptor.accept(TIMEOUT).await.unwrap();
     let socket = socket_path(&node).await;
@@ -65,7 +65,7 @@ async fn default_socket_is_private_and_shutdown_leaves_no_files_behind() {
 #[tokio::test]
 async fn socket_can_be_disabled() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = Node::start(&[site.args(), vec!["--socket=off".to_owned()]].concat());
     node.wait_for_log("the store is open").await;
     assert!(!node.log().contains("administration socket"), "{}", node.log());

@@ -5,20 +5,11 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use warren_testkit::direct::{Connector, DOMAIN, DirectClient, DirectConfig, DirectNode, PASSWORD, ROOM};
 use warren_testkit::peers::Ca;
 
-/// Polls `condition` until it holds. The limit is generous because of busy machines.
-pub async fn eventually(description: &str, mut condition: impl AsyncFnMut() -> bool) -> Result<()> {
-    for _ in 0..1200 {
-        if condition().await {
-            return Ok(());
-        }
-        sleep(Duration::from_millis(50)).await;
-    }
-    anyhow::bail!("timed out waiting until {description}")
-}
+use crate::common::eventually;
 
 pub async fn join(node: &DirectNode, name: &str) -> Result<DirectClient> {
     let mut client = node.login(name).await?;
@@ -109,12 +100,14 @@ async fn connection_limits_refuse_with_a_stream_error() -> Result<()> {
     let refusal = node.connector()?.login("hatter", PASSWORD).await.err().unwrap();
     ensure!(refusal.to_string().contains("resource-constraint"), "{refusal}");
     alice.close().await?;
-    eventually("the connection is released", async || node.login("hatter").await.is_ok()).await?;
+    eventually("the connection is released", async || node.login("hatter").await.is_ok()).await;
 
-    let (older, _newer) = (TcpStream::connect(node.addr()).await?, TcpStream::connect(node.addr()).await?);
+    let (older, newer) = (TcpStream::connect(node.addr()).await?, TcpStream::connect(node.addr()).await?);
     let series = "warren_client_refused_total{limit=\"maxUnauthenticatedPerAddress\"}";
-    eventually("one is closed", async || node.metric(series).await.is_ok_and(|count| count > 0)).await?;
-    ensure!(read_to_end(older).await?.contains("<stream:error>"));
+    eventually("one is closed", async || node.metric(series).await.is_ok_and(|count| count > 0)).await;
+    // The timers of both connections expire together, so the node may close either one.
+    let closed = tokio::select! { text = read_to_end(older) => text?, text = read_to_end(newer) => text? };
+    ensure!(closed.contains("<stream:error>"));
     Ok(())
 }
 
@@ -129,7 +122,7 @@ async fn reload_enables_the_proxy_protocol_and_shortens_the_login_timeout() -> R
         anyhow::Ok(socket)
     };
     let is_accepted = async || DirectClient::open(Box::new(connect().await.unwrap()), DOMAIN).await.is_ok();
-    eventually("the header is accepted", is_accepted).await?;
+    eventually("the header is accepted", is_accepted).await;
     ensure!(node.connector()?.connect().await.is_err(), "a trusted proxy has connected without a header");
     ensure!(read_to_end(connect().await?).await?.contains("<connection-timeout"));
     Ok(())
@@ -142,7 +135,7 @@ async fn renewed_certificate_is_served_without_ending_sessions() -> Result<()> {
     let renewed = Ca::new(node.ca().dir())?;
     renewed.issue_server_only(&[DOMAIN])?;
     let connector = Connector::starttls(node.addr(), DOMAIN, renewed.pem())?;
-    eventually("the new certificate is served", async || connector.connect().await.is_ok()).await?;
+    eventually("the new certificate is served", async || connector.connect().await.is_ok()).await;
     alice.send_groupchat(ROOM, "still here").await?;
     alice.expect_body("still here").await?;
     node.metric("warren_certificate_expiry_timestamp_seconds{purpose=\"clients\"}").await.map(drop)

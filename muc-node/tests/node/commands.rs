@@ -8,13 +8,12 @@ pub mod restore;
 
 use std::fmt::Write as _;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use clap::CommandFactory;
 use warren_muc_node::cmd::Cli;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ROOM, SECRET, Site, TIMEOUT, groupchat, run};
+use crate::common::{ALICE, ComponentSite, ROOM, SECRET, TIMEOUT, eventually, groupchat, run};
 
 fn assert_golden(name: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/node/golden").join(name);
@@ -90,7 +89,7 @@ async fn check_accepts_the_examples() {
 #[tokio::test]
 async fn log_reports_its_first_entry_after_retention() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let yaml = std::fs::read_to_string(site.manifests().join("site.yaml")).unwrap();
     site.write_manifest("site.yaml", &yaml.replace("  affiliations:", "  archive: {maxMessages: 5}\n  affiliations:"));
     let node = site.serve();
@@ -100,26 +99,21 @@ async fn log_reports_its_first_entry_after_retention() {
         link.send(groupchat(ALICE, ROOM, &format!("m{n}"), "tea")).await.unwrap();
     }
     link.expect("the last reflection", TIMEOUT, |s| s.attr("id") == Some("m19")).await.unwrap();
-    // Poll, because retention deletes a message only after the XMPP server has confirmed its delivery. The server does
-    // that by responding to the node's next ping.
-    let deadline = Instant::now() + 2 * TIMEOUT;
-    loop {
-        tokio::time::sleep(Duration::from_millis(300)).await;
-        let output = run(&["log", ROOM, "--store", &site.store_url()], crate_dir()).await;
-        if !output.err.is_empty() {
-            assert!(output.err.contains(&format!("the log of {ROOM} begins at 17")), "{}", output.err);
-            assert_eq!(output.out.matches(": tea").count(), 5, "{}", output.out);
-            break;
-        }
-        assert!(Instant::now() < deadline, "retention deleted nothing:\n{}", output.out);
-    }
+    // Retention deletes a message only after the XMPP server has confirmed its delivery. The server does that by
+    // responding to the node's next ping.
+    node.wait_for_log("retention deleted").await;
+    let log = async || run(&["log", ROOM, "--store", &site.store_url()], crate_dir()).await;
+    eventually("the deletion is committed", async || !log().await.err.is_empty()).await;
+    let output = log().await;
+    assert!(output.err.contains(&format!("the log of {ROOM} begins at 17")), "{}", output.err);
+    assert_eq!(output.out.matches(": tea").count(), 5, "{}", output.out);
     node.kill().await;
 }
 
 #[tokio::test]
 async fn log_and_rooms_print_the_stored_data() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();

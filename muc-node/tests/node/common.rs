@@ -1,13 +1,15 @@
-//! Shared fixtures: a temporary directory with manifests and a store, and node processes that run on it.
+//! Node processes, commands and polling, and the manifests of a node in component mode.
 
+use std::ffi::OsString;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
+use anyhow::{Result, ensure};
 use tempfile::TempDir;
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio::time::{sleep, timeout};
@@ -22,13 +24,39 @@ pub const ALICE: &str = "alice@wonderland.lit/phone";
 pub const BOB: &str = "bob@wonderland.lit/laptop";
 /// Long enough for a machine that is busy with other tests.
 pub const TIMEOUT: Duration = Duration::from_secs(20);
+/// For events that wait for a node's timers, such as a reconnection or a pass of retention, on a busy machine.
+pub const LONG_TIMEOUT: Duration = Duration::from_mins(2);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A temporary directory that holds a node's manifests and SQLite store.
-pub struct Site {
+/// Repeats `attempt` until it succeeds, and panics with its last error after [`LONG_TIMEOUT`]. The pauses grow, because
+/// many attempts start a process.
+pub async fn retry<T>(mut attempt: impl AsyncFnMut() -> Result<T>) -> T {
+    let start = Instant::now();
+    loop {
+        match attempt().await {
+            Ok(value) => return value,
+            Err(error) => assert!(start.elapsed() < LONG_TIMEOUT, "{error:#}"),
+        }
+        sleep((start.elapsed() / 2).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)).await;
+    }
+}
+
+/// Polls `condition` until it holds.
+pub async fn eventually(description: &str, mut condition: impl AsyncFnMut() -> bool) {
+    retry(async || {
+        ensure!(condition().await, "waited in vain: {description}");
+        Ok(())
+    })
+    .await;
+}
+
+/// A temporary directory that holds the manifests and the SQLite store of a node in component mode.
+pub struct ComponentSite {
     pub dir: TempDir,
 }
 
-impl Site {
+impl ComponentSite {
     /// Creates a site with one declared room, whose XMPP server listens at `server`.
     pub fn new(server: SocketAddr) -> Self {
         let site = Self { dir: tempfile::tempdir().unwrap() };
@@ -128,18 +156,35 @@ impl Node {
         Self::start_with(binary().unwrap(), args)
     }
 
-    /// Starts the node with further environment variables.
-    pub fn start_in(env: &[(&'static str, &str)], args: &[String]) -> Self {
+    /// Starts a specific `muc-node`, such as that of an earlier release.
+    pub fn start_with(binary: &'static str, args: &[String]) -> Self {
+        Self::start_in(binary, &[], args)
+    }
+
+    /// Like [`Self::start_with`], with further environment variables.
+    pub fn start_in(binary: &'static str, env: &[(&'static str, OsString)], args: &[String]) -> Self {
         let mut program = program("muc-node", args).unwrap();
-        program.env.extend(env.iter().map(|(name, value)| (*name, value.into())));
+        program.name = binary;
+        program.env.extend_from_slice(env);
         Self { child: Child::start(program).unwrap() }
     }
 
-    /// Starts a specific `muc-node`, such as that of an earlier release.
-    pub fn start_with(binary: &'static str, args: &[String]) -> Self {
-        let mut program = program("muc-node", args).unwrap();
-        program.name = binary;
-        Self { child: Child::start(program).unwrap() }
+    pub async fn wait_until_ready(&mut self, admin: SocketAddr) {
+        retry(async || {
+            if !self.child.is_alive() {
+                let status = self.wait_for_exit().await;
+                panic!("the node ended with {status}:\n{}", self.log());
+            }
+            let response = warren_testkit::node::get(admin, "/ready").await;
+            ensure!(matches!(response, Ok((200, _))), "the node is not ready: {response:?}\n{}", self.report());
+            Ok(())
+        })
+        .await;
+    }
+
+    /// The end of the log.
+    pub fn report(&self) -> String {
+        self.child.report()
     }
 
     pub fn log(&self) -> String {
@@ -152,7 +197,7 @@ impl Node {
 
     /// Waits for a log line that contains `text`, and returns it.
     pub async fn wait_for_log(&self, text: &str) -> String {
-        let deadline = Instant::now() + TIMEOUT;
+        let deadline = Instant::now() + LONG_TIMEOUT;
         loop {
             if let Some(line) = self.child.line_with(text) {
                 return line;
@@ -212,9 +257,28 @@ pub struct CommandOutput {
 }
 
 pub async fn run(args: &[&str], dir: &Path) -> CommandOutput {
-    let mut command = Command::new(binary().unwrap());
-    let output = command.args(args).env_clear().current_dir(dir).stdin(Stdio::null()).output();
-    let output = timeout(TIMEOUT, output).await.expect("the command exits in time").unwrap();
+    output_of(Command::new(binary().unwrap()).args(args).env_clear().current_dir(dir), "").await
+}
+
+/// Runs a command on a SQLite store, in the store's directory.
+pub async fn run_on(store: &Path, line: &str) -> CommandOutput {
+    let url = format!("sqlite:{}", store.display());
+    run(&line.split(' ').chain(["--store", &url]).collect::<Vec<_>>(), store.parent().unwrap()).await
+}
+
+/// Like [`run_on`], for a command that must succeed. Returns its output.
+pub async fn ok_on(store: &Path, line: &str) -> String {
+    let output = run_on(store, line).await;
+    assert_eq!(output.code, 0, "{line}: {}", output.err);
+    output.out
+}
+
+pub async fn output_of(command: &mut Command, input: &str) -> CommandOutput {
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    let mut child = command.spawn().unwrap();
+    // A command that needs no input can exit before this write.
+    drop(child.stdin.take().unwrap().write_all(input.as_bytes()).await);
+    let output = timeout(LONG_TIMEOUT, child.wait_with_output()).await.expect("the command exits in time").unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     CommandOutput { code: output.status.code().unwrap_or(-1), out: text(output.stdout), err: text(output.stderr) }
 }

@@ -14,7 +14,7 @@ use warren_model::{
 };
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, run};
+use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT, run};
 
 const DOMAIN: &str = "rooms.wonderland.lit";
 
@@ -53,7 +53,7 @@ pub fn room(address: &str, generation: i64, title: &str) -> Object {
     object(ObjectKind::FederatedRoom, address.split('@').next().unwrap(), generation, body)
 }
 
-fn args(site: &Site) -> Vec<String> {
+fn args(site: &ComponentSite) -> Vec<String> {
     ["serve", "--store", &site.store_url(), "--admin", "off", "--control", "127.0.0.1:0", "--control-plaintext"]
         .map(str::to_owned)
         .to_vec()
@@ -76,7 +76,7 @@ fn refusal_reason(answer: Result<ApplyOutcome, CallError>) -> String {
 async fn applied_objects_take_effect_and_survive_a_restart() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let server = acceptor.addr().unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut node = Node::start(&args(&site));
     let control = client(&node).await;
     // The node cannot accept a room before it has a MucService.
@@ -138,7 +138,7 @@ async fn applied_objects_take_effect_and_survive_a_restart() {
 #[tokio::test]
 async fn insecure_or_conflicting_control_flags_are_rejected() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let store = site.store_url();
     let serve = ["serve", "--store", &store, "--admin", "off", "--control"];
     for (flags, expected) in [

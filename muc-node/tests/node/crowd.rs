@@ -16,7 +16,7 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_testkit::node::binary;
 
-use crate::common::{ALICE, BOB, Node, SECRET, Site, TIMEOUT, get, groupchat, run};
+use crate::common::{ALICE, BOB, ComponentSite, Node, SECRET, TIMEOUT, get, groupchat, run};
 
 /// The lease duration. If a node sends no heartbeat for this long, another node takes over its rooms.
 pub const TTL: Duration = Duration::from_secs(1);
@@ -102,7 +102,7 @@ pub enum Pace {
 
 /// A PostgreSQL store for several nodes, and the mock XMPP server that they connect to.
 pub struct Crowd {
-    site: Site,
+    site: ComponentSite,
     url: String,
     observations: Arc<Mutex<Observations>>,
     pace: Arc<Mutex<Pace>>,
@@ -129,7 +129,7 @@ impl Crowd {
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap();
         let postgres = postgres.unwrap_or_else(|error| panic!("{error:#}"));
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         site.declare_rooms(rooms, "");
         let url = postgres.database_url().unwrap();
         let first = serve(binary, &site, &url, first);
@@ -272,7 +272,7 @@ async fn owned_shards(node: &Node) -> usize {
     line.expect("warren_shards_owned").trim().parse().unwrap()
 }
 
-fn serve(binary: &'static str, site: &Site, url: &str, name: &str) -> Node {
+fn serve(binary: &'static str, site: &ComponentSite, url: &str, name: &str) -> Node {
     let mut args = site.args();
     let store = args.iter().position(|arg| arg == "--store").unwrap();
     url.clone_into(&mut args[store + 1]);

@@ -1,25 +1,13 @@
 //! What the administration commands and the end of a message do to files.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use rusqlite::Connection;
 use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, ROOM, files};
 use warren_testkit::peers::Port;
 
-use crate::common::{CommandOutput, TIMEOUT, run};
-
-async fn try_command(store: &Path, line: &str) -> CommandOutput {
-    let url = format!("sqlite:{}", store.display());
-    run(&line.split(' ').chain(["--store", &url]).collect::<Vec<_>>(), store.parent().unwrap()).await
-}
-
-async fn command(store: &Path, line: &str) -> String {
-    let output = try_command(store, line).await;
-    assert_eq!(output.code, 0, "{line}: {}", output.err);
-    output.out
-}
+use crate::common::{TIMEOUT, eventually, ok_on, run_on};
 
 async fn join(node: &DirectNode, name: &str, room: &str) -> Result<DirectClient> {
     let mut client = node.login(name).await?;
@@ -50,23 +38,23 @@ async fn erase_deletes_the_posted_and_unposted_files_of_one_user() -> Result<()>
     let unposted = hatter.upload("treacle.txt", b"butter").await?;
     let (kept, _) = post(&mut join(&node, "alice", ROOM).await?, ROOM, b"a tart").await?;
 
-    let export = command(&store, "export hatter@wonderland.lit").await;
+    let export = ok_on(&store, "export hatter@wonderland.lit").await;
     let copies = |text: &str| export.matches(&data_encoding::BASE64.encode(text.as_bytes())).count();
     assert_eq!(["treacle", "butter", "a tart"].map(copies), [1, 1, 0], "{export}");
-    let report = command(&store, "erase hatter@wonderland.lit").await;
+    let report = ok_on(&store, "erase hatter@wonderland.lit").await;
     assert!(report.contains("Uploaded files: 2, which would be deleted"), "{report}");
 
     // No node runs on the backup, so this covers both kinds of erasure.
-    command(&store, "backup earlier.db").await;
+    ok_on(&store, "backup earlier.db").await;
     for store in [&store, &store.with_file_name("earlier.db")] {
         assert_eq!(stored_bytes(store), 19);
-        command(store, "erase hatter@wonderland.lit --yes").await;
+        ok_on(store, "erase hatter@wonderland.lit --yes").await;
         assert_eq!(stored_bytes(store), 6);
     }
     for (url, status) in [(posted, 404), (unposted, 404), (kept, 200)] {
         assert_eq!(files::get(&url).await?.status, status);
     }
-    command(&store, "backup later.db").await;
+    ok_on(&store, "backup later.db").await;
     assert!(!String::from_utf8_lossy(&std::fs::read(store.with_file_name("later.db"))?).contains("treacle"));
     Ok(())
 }
@@ -78,8 +66,8 @@ async fn restored_backup_and_restored_export_serve_their_files() -> Result<()> {
     let store = node.store();
     let data = vec![0; 300_000];
     let (url, _) = post(&mut join(&node, "alice", ROOM).await?, ROOM, &data).await?;
-    let export = command(&store, "export rabbithole").await;
-    command(&store, "backup backup.db").await;
+    let export = ok_on(&store, "export rabbithole").await;
+    ok_on(&store, "backup backup.db").await;
 
     node.stop().await?;
     assert!(!store.with_extension("sqlite-wal").exists());
@@ -91,13 +79,13 @@ async fn restored_backup_and_restored_export_serve_their_files() -> Result<()> {
     std::fs::remove_file(&store)?;
     let restore = format!("restore {ROOM} room.json");
     std::fs::write(store.with_file_name("room.json"), export.replace("\"base64\":\"A", "\"base64\":\"B"))?;
-    let refused = try_command(&store, &restore).await;
+    let refused = run_on(&store, &restore).await;
     assert!(refused.err.contains("does not match its hash") && !store.exists(), "{}", refused.err);
     std::fs::write(store.with_file_name("room.json"), export.repeat(2))?;
-    assert!(command(&store, &restore).await.contains("includes 1 file"));
+    assert!(ok_on(&store, &restore).await.contains("includes 1 file"));
     node.start_again().await?;
     assert!(files::download(&url, TIMEOUT).await? == data);
-    command(&store, "erase alice@wonderland.lit --yes").await;
+    ok_on(&store, "erase alice@wonderland.lit --yes").await;
     assert_eq!(stored_bytes(&store), 0);
     Ok(())
 }
@@ -125,12 +113,8 @@ async fn retraction_moderation_and_destroy_end_files() -> Result<()> {
     assert_eq!(files::get(&url).await?.status, 404);
 
     assert_eq!(files::get(&last).await?.status, 200);
-    command(&node.store(), "destroy tea --yes").await;
+    ok_on(&node.store(), "destroy tea --yes").await;
     assert_eq!(files::get(&last).await?.status, 404);
-    let deadline = Instant::now() + TIMEOUT;
-    while stored_bytes(&node.store()) > 0 {
-        assert!(Instant::now() < deadline, "the data was not deleted");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    eventually("the data is deleted", async || stored_bytes(&node.store()) == 0).await;
     Ok(())
 }

@@ -1,17 +1,15 @@
 //! The problems that a single node on SQLite reports.
 
-use std::time::{Duration, Instant};
-
-use tokio::time::sleep;
+use anyhow::{Context, ensure};
 use warren_admin::{Problem, Severity, Status};
 use warren_testkit::acceptor::Acceptor;
 use warren_testkit::direct::{DirectConfig, files};
 use warren_testkit::peers::Port;
 
-use crate::common::{Node, SECRET, Site, TIMEOUT, get, manifest, run};
+use crate::common::{ComponentSite, Node, SECRET, TIMEOUT, get, manifest, retry, run};
 
 /// Starts a node whose socket is `admin.sock` in the site's directory. `options` is appended to the store's URL.
-fn serve(site: &Site, options: &str) -> Node {
+fn serve(site: &ComponentSite, options: &str) -> Node {
     let with_options = |arg: String| if arg == site.store_url() { arg + options } else { arg };
     let socket = ["--socket".to_owned(), site.dir.path().join("admin.sock").display().to_string()];
     Node::start(&site.args().into_iter().map(with_options).chain(socket).collect::<Vec<_>>())
@@ -19,28 +17,26 @@ fn serve(site: &Site, options: &str) -> Node {
 
 /// Waits until the problems that `muc-node status` reports have exactly the reasons `expected`, and returns those
 /// problems.
-async fn await_problems(site: &Site, expected: &[&str]) -> Vec<Problem> {
-    let deadline = Instant::now() + TIMEOUT * 5;
-    loop {
+async fn await_problems(site: &ComponentSite, expected: &[&str]) -> Vec<Problem> {
+    retry(async || {
         let output = run(&["status", "--socket", "admin.sock", "--output", "json"], site.dir.path()).await;
         // Ignore the warning about a nearly full disk, because it depends on the machine that runs the test.
         let status = serde_json::from_str(&output.out).ok().map(|mut status: Status| {
             status.problems.retain(|problem| !problem.message.contains("disk is almost full"));
             status
         });
-        if let Some(status) = status.filter(|it| it.problems.iter().map(|problem| &problem.reason).eq(expected)) {
-            assert_eq!(output.code, i32::from(status.users_affected()));
-            return status.problems;
-        }
-        assert!(Instant::now() < deadline, "expected {expected:?}: {}{}", output.out, output.err);
-        sleep(Duration::from_millis(250)).await;
-    }
+        let status = status.filter(|it| it.problems.iter().map(|problem| &problem.reason).eq(expected));
+        let status = status.with_context(|| format!("expected {expected:?}: {}{}", output.out, output.err))?;
+        assert_eq!(output.code, i32::from(status.users_affected()));
+        Ok(status.problems)
+    })
+    .await
 }
 
 #[tokio::test]
 async fn locked_store_is_reported_and_logged_while_the_node_stays_ready() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = serve(&site, "");
     let _link = acceptor.accept(TIMEOUT).await.unwrap();
     await_problems(&site, &[]).await;
@@ -62,7 +58,7 @@ async fn locked_store_is_reported_and_logged_while_the_node_stays_ready() {
 #[tokio::test]
 async fn store_at_its_size_limit_is_reported_before_a_write_fails() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut node = serve(&site, "");
     drop(acceptor.accept(TIMEOUT).await.unwrap());
     node.signal("TERM");
@@ -80,7 +76,7 @@ async fn store_at_its_size_limit_is_reported_before_a_write_fails() {
 #[tokio::test]
 async fn refused_component_secret_is_reported_with_its_cause() {
     let acceptor = Acceptor::bind("another secret").await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let _node = serve(&site, "");
     let refuse_all = async {
         loop {
@@ -112,15 +108,12 @@ async fn nearly_full_file_quota_is_a_warning_in_the_status_and_the_metrics() {
     let mut alice = node.login("alice").await.unwrap();
     alice.upload("survey.bin", &files::noise(95 << 10, 1)).await.unwrap();
 
-    let deadline = Instant::now() + TIMEOUT * 5;
-    let output = loop {
+    let output = retry(async || {
         let output = run(&["status", "--socket", "admin.sock"], dir.path()).await;
-        if output.out.contains("! 95.0 KiB of 100.0 KiB used by 1 file\n") {
-            break output;
-        }
-        assert!(Instant::now() < deadline, "{}{}", output.out, output.err);
-        sleep(Duration::from_millis(250)).await;
-    };
+        ensure!(output.out.contains("! 95.0 KiB of 100.0 KiB used by 1 file\n"), "{}{}", output.out, output.err);
+        Ok(output)
+    })
+    .await;
     assert!(output.code == 0 && output.out.contains("FileQuotaAlmostFull (files)"), "{}", output.out);
     let (_, metrics) = get(node.admin(), "/metrics").await;
     for expected in [

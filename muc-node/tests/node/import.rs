@@ -11,11 +11,11 @@ use serde_json::Value;
 use warren_testkit::acceptor::Acceptor;
 use warren_testkit::peers::body_of;
 
-use crate::common::{ALICE, CommandOutput, Node, SECRET, Site, TIMEOUT, run};
+use crate::common::{ALICE, CommandOutput, ComponentSite, Node, SECRET, TIMEOUT, run};
 
 const DOMAIN: &str = "rooms.wonderland.lit";
 
-async fn import(site: &Site, from: &Path, flags: &[&str]) -> CommandOutput {
+async fn import(site: &ComponentSite, from: &Path, flags: &[&str]) -> CommandOutput {
     let store = site.store_url();
     let args = [&["import", from.to_str().unwrap(), "--store", &store][..], flags].concat();
     run(&args, site.dir.path()).await
@@ -82,7 +82,7 @@ async fn serve_once(acceptor: &Acceptor, args: &[String]) {
 }
 
 /// The test body shared by SQLite and PostgreSQL.
-async fn import_export_and_erase(site: &Site, store: &str, serve: &[String], acceptor: &Acceptor) {
+async fn import_export_and_erase(site: &ComponentSite, store: &str, serve: &[String], acceptor: &Acceptor) {
     let dir = site.dir.path();
     serve_once(acceptor, serve).await;
     let from = write_prosody_data(dir);
@@ -135,7 +135,7 @@ async fn import_export_and_erase(site: &Site, store: &str, serve: &[String], acc
 #[tokio::test]
 async fn rooms_are_imported_exported_and_erased_on_sqlite() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     import_export_and_erase(&site, &site.store_url(), &site.args(), &acceptor).await;
 
     // The room still works, and its archive has tombstones in place of the erased messages.

@@ -1,5 +1,5 @@
-//! Tests of the `muc-node` process: startup, shutdown, recovery and command output. Most use a mock XMPP server
-//! (`Acceptor`) that accepts the node's component connection.
+//! Tests of the `muc-node` process: startup, shutdown, recovery and command output. The module `site` has the
+//! fixture for sites and fleets. Tests of component mode use a mock XMPP server (`Acceptor`) and `common::ComponentSite`.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
@@ -19,13 +19,13 @@ mod file_lifecycle;
 mod file_relay;
 mod health;
 mod import;
-mod init_site;
 mod pairing;
 mod releases;
 mod reload;
 mod reordered_offers;
 mod restart;
 mod search;
+mod site;
 mod standby;
 mod start;
 mod stop;

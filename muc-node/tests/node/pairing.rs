@@ -1,60 +1,90 @@
 //! Tests of `muc-node peer`, with a process for each site.
 
 mod guards;
-mod site;
 mod survival;
 
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};
 
-use warren_testkit::peers::{Dns, Port};
+use warren_testkit::direct::Connector;
+use warren_testkit::peers::Port;
 
-use self::site::{HEADER, Site};
+use crate::site::{Fleet, SERVICE_FILE, Site, manifest};
 
 const USED: &str = "its pairing code has already been used";
 
-async fn two_sites() -> (Dns, Site, Site) {
-    let dns = Dns::start().await.unwrap();
-    let (hub, ship) = tokio::join!(Site::start("hq.lit", &dns), Site::start("ship.lit", &dns));
-    (dns, hub, ship)
+/// Starts a hub and a ship that are not paired yet.
+async fn two_sites() -> [Site; 2] {
+    let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
+    fleet.start().await;
+    fleet.sites
+}
+
+/// The single steps of a pairing.
+impl Site {
+    /// The command line that invites a site to the room `ops`.
+    fn invitation(&self, args: &str) -> String {
+        format!("peer invite {args} --rooms ops --address {}", self.ports.s2s.addr())
+    }
+
+    async fn invite(&self, args: &str) -> String {
+        self.ok(&self.invitation(args)).await
+    }
+
+    /// Joins the hub, and waits until the room is shared.
+    async fn join(&self, args: &str) {
+        self.ok(&format!("peer join {args}")).await;
+        self.wait_until_shared().await;
+    }
+
+    /// Rotates the site key, and returns the new pin.
+    async fn rotate_key(&self) -> String {
+        self.ok("peer rotate-key").await.split([' ', '.']).find(|word| word.len() == 64).unwrap().to_owned()
+    }
+
+    fn file_count(&self) -> usize {
+        std::fs::read_dir(self.path("manifests")).unwrap().count()
+    }
 }
 
 /// Declares a peer that is not paired. `more` holds further fields of its spec.
 async fn declare_peer(site: &Site, name: &str, more: &str) {
-    let spec = format!("{{domain: rooms.{name}, vouch: {{domains: [{name}]}}, {more}}}");
-    site.write("plain.yaml", &format!("{{{HEADER}, kind: FederationPeer, metadata: {{name: plain}}, spec: {spec}}}"));
+    let spec = format!("domain: rooms.{name}, vouch: {{domains: [{name}]}}, {more}");
+    site.write("plain.yaml", &manifest("FederationPeer", "plain", &spec));
     site.ok("reload").await;
 }
 
 #[tokio::test]
 async fn a_code_pairs_exactly_one_site() {
-    let (dns, mut hub, ship) = two_sites().await;
+    let [mut hub, ship] = two_sites().await;
     let code = hub.invite("ship.lit").await;
     hub.assert_fails("peer check ship.lit", "\"connection\"").await;
     hub.kill().await;
     assert!(ship.ok(&format!("peer join {code}")).await.contains("trusts rooms.hq.lit to relay"));
-    assert_eq!(ship.path("peer-hub.yaml").metadata().unwrap().permissions().mode() & 0o007, 0);
-    hub.restart().await;
+    assert_eq!(ship.path("manifests/peer-hub.yaml").metadata().unwrap().permissions().mode() & 0o007, 0);
+    hub.start().await;
     ship.wait_until_shared().await;
     assert!(ship.ok(&format!("peer join {code}")).await.contains("Nothing has changed"));
 
-    let second = Site::start("ship.lit", &dns).await;
+    let mut second = Site::new("ship.lit").await;
+    second.start().await;
     second.ok(&format!("peer join {code}")).await;
-    tokio::join!(second.wait_for("status", USED), hub.wait_for("status", USED));
+    tokio::join!(second.wait_for_finding("status", USED), hub.wait_for_finding("status", USED));
     second.assert_fails("peer check hub", "\"authentication\"").await;
 
     let mut ashore = hub.say("anyone there?").await;
     let _aboard = ship.say("ahoy").await;
     ashore.expect_body("ahoy").await.unwrap();
     assert_eq!(hub.ok("peer check ship.lit").await.matches('✓').count(), 5);
-    hub.wait_for("peers", "paired").await;
+    hub.wait_for_finding("peers", "paired").await;
     assert!(!ship.ok("rooms").await.contains("board"));
 }
 
 #[tokio::test]
 async fn lists_and_codes_are_understood_as_people_type_and_paste_them() {
-    let (_dns, hub, ship) = two_sites().await;
-    let lists = ["--rooms", "ops, board", "--users", "ship.lit, crew.lit", "--address", &hub.s2s.addr().to_string()];
+    let [hub, ship] = two_sites().await;
+    let lists =
+        ["--rooms", "ops, board", "--users", "ship.lit, crew.lit", "--address", &hub.ports.s2s.addr().to_string()];
     let invited = hub.run_args(&[&["peer", "invite", "ship.lit"][..], &lists].concat()).await;
     assert_eq!(invited.code, 0, "{}", invited.err);
     let code = invited.out.trim();
@@ -73,12 +103,12 @@ async fn lists_and_codes_are_understood_as_people_type_and_paste_them() {
     }
     let both = format!("{code} {}", hub.invite("tug.lit").await);
     assert!(ship.run_args(&["peer", "join", &both]).await.err.contains("several pairing codes"));
-    ship.wait_for("peer check hub", "rooms: 2 joined").await;
+    ship.wait_for_finding("peer check hub", "rooms: 2 joined").await;
 }
 
 #[tokio::test]
 async fn invalid_codes_and_invitations_change_nothing() {
-    let (_dns, hub, ship) = two_sites().await;
+    let [hub, ship] = two_sites().await;
     let expired = hub.invite("ship.lit --expires 1s").await;
     let foreign = hub.invite("tug.fleet.lit").await;
     let files = [hub.file_count(), ship.file_count()];
@@ -93,7 +123,7 @@ async fn invalid_codes_and_invitations_change_nothing() {
     ] {
         hub.assert_fails(&hub.invitation(args), error).await;
     }
-    assert!(!hub.wait_for("status", "its pairing code has expired").await.contains("ferry"));
+    assert!(!hub.wait_for_finding("status", "its pairing code has expired").await.contains("ferry"));
     for (code, error) in [
         ("hello", "not a pairing code"),
         (&foreign[..100], "incomplete"),
@@ -103,13 +133,13 @@ async fn invalid_codes_and_invitations_change_nothing() {
         ship.assert_fails(&format!("peer join {code}"), error).await;
     }
     assert_eq!([hub.file_count(), ship.file_count()], files);
-    hub.write("peer-tug.fleet.lit.yaml", &hub.read("peer-tug.fleet.lit.yaml").replace("- tug.fleet.lit", "- ship.lit"));
+    hub.edit("peer-tug.fleet.lit.yaml", "- tug.fleet.lit", "- ship.lit");
     hub.assert_fails("reload", "overlaps with the users of FederationPeer").await;
 }
 
 #[tokio::test]
 async fn printed_manifests_pair_sites_and_the_hub_enforces_the_expiry() {
-    let (_dns, hub, ship) = two_sites().await;
+    let [hub, ship] = two_sites().await;
     let files = [hub.file_count(), ship.file_count()];
     let invitation = hub.run(&hub.invitation("ship.lit --profile slow --print")).await;
     let join = format!("peer join --print {}", invitation.err.lines().last().unwrap());
@@ -122,7 +152,7 @@ async fn printed_manifests_pair_sites_and_the_hub_enforces_the_expiry() {
     hub.write("git.yaml", &expired);
     ship.write("git.yaml", &manifests);
     tokio::join!(hub.ok("reload"), ship.ok("reload"));
-    ship.wait_for("peer check hub", "its pairing code has expired").await;
+    ship.wait_for_finding("peer check hub", "its pairing code has expired").await;
     // The expiry does not end a pairing.
     for manifest in [&invitation.out, &expired] {
         hub.write("git.yaml", manifest);
@@ -131,94 +161,100 @@ async fn printed_manifests_pair_sites_and_the_hub_enforces_the_expiry() {
     }
     hub.assert_fails("peer revoke ship.lit --yes", "delete the FederationPeer from your manifests").await;
     // The operator stores a re-created object over the old one, with a new uid. Manifest files have no uids.
-    let store = rusqlite::Connection::open(hub.path("../rooms.db")).unwrap();
+    let store = rusqlite::Connection::open(hub.path("rooms.db")).unwrap();
     store.execute("UPDATE object SET uid = 'another' WHERE name = 'ship.lit'", []).unwrap();
-    ship.wait_for("peer check hub", "its pairing was revoked").await;
+    ship.wait_for_finding("peer check hub", "its pairing was revoked").await;
 }
 
 #[tokio::test]
 async fn both_sites_rotate_their_keys_and_the_old_ones_stop_working() {
-    let (dns, mut hub, mut ship) = two_sites().await;
+    let [mut hub, mut ship] = two_sites().await;
     ship.join(&hub.invite("ship.lit").await).await;
-    let mut old_ship = Site::new("ship.lit", &dns, &[]);
-    let mut old_hub = Site::new("hq.lit", &dns, &[]);
+    let mut old_ship = Site::new("ship.lit").await;
+    let mut old_hub = Site::hub("hq.lit").await;
     for (site, copy, file) in [(&ship, &old_ship, "peer-hub.yaml"), (&hub, &old_hub, "peer-ship.lit.yaml")] {
-        site.ok(&format!("backup {}", copy.path("../rooms.db").display())).await;
+        site.ok(&format!("backup {}", copy.path("rooms.db").display())).await;
         copy.write(file, &site.read(file));
     }
-    hub.wait_for_log(&ship.rotate_key().await).await;
-    ship.wait_for_log(&hub.rotate_key().await).await;
+    hub.node().wait_for_log(&ship.rotate_key().await).await;
+    ship.node().wait_for_log(&hub.rotate_key().await).await;
 
     ship.kill().await;
     hub.rotate_key().await;
     let newest = hub.rotate_key().await;
-    tokio::join!(ship.restart(), old_ship.restart());
-    ship.wait_for_log(&newest).await;
+    tokio::join!(ship.start(), old_ship.start());
+    ship.node().wait_for_log(&newest).await;
     ship.wait_until_shared().await;
-    old_ship.wait_for("peer check hub", USED).await;
+    old_ship.wait_for_finding("peer check hub", USED).await;
 
     hub.kill().await;
-    std::mem::swap(&mut hub.s2s, &mut old_hub.s2s);
-    old_hub.restart().await;
-    ship.wait_for("peer check hub", "does not have the hub's key").await;
+    std::mem::swap(&mut hub.ports.s2s, &mut old_hub.ports.s2s);
+    old_hub.start().await;
+    ship.wait_for_finding("peer check hub", "does not have the hub's key").await;
 }
 
 #[tokio::test]
 async fn a_revoked_site_returns_only_with_a_new_code() {
-    let (_dns, mut hub, mut ship) = two_sites().await;
+    let [hub, ship] = two_sites().await;
     ship.join(&hub.invite("ship.lit").await).await;
     let manifest = hub.read("peer-ship.lit.yaml");
     hub.assert_fails("peer revoke ship.lit", "--yes").await;
     hub.ok("peer revoke ship.lit --yes").await;
     let revoked = Instant::now();
-    ship.wait_for_log("compact link ended").await;
+    ship.node().wait_for_log("compact link ended").await;
     assert!(revoked.elapsed() < Duration::from_secs(10));
     // The hub still has output for the ship, and must not look for it in the DNS.
-    hub.wait_for_log("its FederationPeer was deleted").await;
-    ship.wait_for("peer check hub", "the hub has no pairing with this site").await;
+    hub.node().wait_for_log("its FederationPeer was deleted").await;
+    ship.wait_for_finding("peer check hub", "the hub has no pairing with this site").await;
 
     hub.write("peer-ship.lit.yaml", &manifest);
     hub.ok("reload").await;
-    ship.wait_for("peer check hub", "its pairing was revoked").await;
+    ship.wait_for_finding("peer check hub", "its pairing was revoked").await;
     let code = hub.invite("ship.lit --replace").await;
-    ship.wait_for("peer check hub", "neither the paired key nor the current pairing code").await;
+    ship.wait_for_finding("peer check hub", "neither the paired key nor the current pairing code").await;
     ship.join(&format!("{code} --replace")).await;
 }
 
 #[tokio::test]
 async fn check_names_the_failing_step_and_a_paired_peer_gets_no_dialback() {
-    let (dns, hub, ship) = two_sites().await;
+    let [hub, ship] = two_sites().await;
     declare_peer(&ship, "hq.lit", "profile: Normal").await;
-    ship.wait_for("peers", "Untested").await;
+    ship.wait_for_finding("peers", "Untested").await;
     ship.assert_fails("peer check plain", "\"address\"").await;
     let closed = Port::reserve().unwrap();
     let endpoint = |port: &Port| format!("endpoints: [{{host: 127.0.0.1, port: {}}}]", port.number());
     declare_peer(&ship, "hq.lit", &endpoint(&closed)).await;
-    ship.wait_for("peer check plain", "× connection").await;
-    dns.srv("xmpp-server", "rooms.ship.lit", ship.s2s.number()).await.unwrap();
-    declare_peer(&ship, "hq.lit", &endpoint(&hub.s2s)).await;
-    ship.wait_for("peer check plain", "✓ authentication: dialback").await;
+    ship.wait_for_finding("peer check plain", "× connection").await;
+    hub.dns.srv("xmpp-server", "rooms.ship.lit", ship.ports.s2s.number()).await.unwrap();
+    declare_peer(&ship, "hq.lit", &endpoint(&hub.ports.s2s)).await;
+    ship.wait_for_finding("peer check plain", "✓ authentication: dialback").await;
 
     hub.invite("ship.lit").await;
     for profile in ["Normal", "Slow"] {
-        declare_peer(&ship, "hq.lit", &format!("profile: {profile}, {}", endpoint(&hub.s2s))).await;
-        ship.wait_for("peer check plain", "× authentication").await;
+        declare_peer(&ship, "hq.lit", &format!("profile: {profile}, {}", endpoint(&hub.ports.s2s))).await;
+        ship.wait_for_finding("peer check plain", "× authentication").await;
     }
 }
 
 #[tokio::test]
 async fn a_paired_site_speaks_only_for_its_own_users() {
-    let (_dns, hub, mut ship) = two_sites().await;
+    let [hub, mut ship] = two_sites().await;
     hub.invite("tug.lit").await;
     ship.join(&hub.invite("ship.lit").await).await;
     let mut ashore = hub.say("listening").await;
+    let service = ship.read(SERVICE_FILE);
     for users in ["hq.lit", "tug.lit", "ship.lit"] {
-        ship.set_users(users);
-        ship.restart().await;
+        ship.write(SERVICE_FILE, &service.replace("\"ship.lit\"", users));
+        ship.kill().await;
+        ship.start().await;
         ship.wait_until_shared().await;
-        let mut aboard = ship.say(&format!("speaking for {users}")).await;
+        let mut aboard = Connector::plain(ship.ports.c2s.addr(), users).login("alice", &ship.password).await.unwrap();
+        let body = format!("speaking for {users}");
+        aboard.join(&ship.room("ops"), &format!("alice of {users} at ship.lit")).await.unwrap();
+        aboard.send_groupchat(&ship.room("ops"), &body).await.unwrap();
+        aboard.expect_body(&body).await.unwrap();
         if users != "ship.lit" {
-            ship.wait_for("peers", &format!("refuses the users of {users}")).await;
+            ship.wait_for_finding("peers", &format!("refuses the users of {users}")).await;
         }
         let leave = format!("<presence to='ops@rooms.ship.lit/alice of {users} at ship.lit' type='unavailable'/>");
         aboard.send(&leave).await.unwrap();
@@ -241,22 +277,21 @@ mod system {
     #[tokio::test]
     async fn the_nodes_of_a_hub_share_its_key_and_its_pairings() {
         let url = tokio::task::spawn_blocking(|| Server::shared().database_url()).await.unwrap().unwrap();
-        let dns = Dns::start().await.unwrap();
-        let [mut first, mut second] = ["a", "b"].map(|name| {
-            Site::new("hq.lit", &dns, &["--store", &url, "--name", name, "--mesh=127.0.0.1:0", "--mesh-plaintext"])
-        });
-        first.restart().await;
-        let ((), mut ship) = tokio::join!(second.restart(), Site::start("ship.lit", &dns));
+        let mut hub = Site::hub("hq.lit").await;
+        let mut ship = Site::new("ship.lit").await;
+        hub.store = url;
+        tokio::join!(hub.start(), ship.start());
+        let second = hub.add_node(hub.binary).await;
         // The commands run on one node, and the ship connects to the other.
-        ship.join(&first.ok(&second.invitation("ship.lit")).await).await;
-        first.ok("peer check ship.lit").await;
-        ship.wait_for_log(&first.rotate_key().await).await;
+        ship.join(&hub.ok(&format!("peer invite ship.lit --rooms ops --address {second}")).await).await;
+        hub.ok("peer check ship.lit").await;
+        ship.node().wait_for_log(&hub.rotate_key().await).await;
         ship.wait_until_shared().await;
-        let manifest = first.read("peer-ship.lit.yaml");
-        first.ok("peer revoke ship.lit --yes").await;
-        ship.wait_for("status", "the hub has no pairing with this site").await;
-        first.write("peer-ship.lit.yaml", &manifest);
-        first.ok("reload").await;
-        ship.wait_for("peer check hub", "its pairing was revoked").await;
+        let manifest = hub.read("peer-ship.lit.yaml");
+        hub.ok("peer revoke ship.lit --yes").await;
+        ship.wait_for_finding("status", "the hub has no pairing with this site").await;
+        hub.write("peer-ship.lit.yaml", &manifest);
+        hub.ok("reload").await;
+        ship.wait_for_finding("peer check hub", "its pairing was revoked").await;
     }
 }

@@ -22,9 +22,32 @@ use self::paired::PairedFixture;
 use self::upgraded::{TEA, restore};
 use crate::common::{Node, TIMEOUT};
 
+/// Checks the SQLite fixtures of the selected releases. Several tests share this work, so that it runs in parallel.
+async fn check_releases(is_selected: impl Fn(&str) -> bool) {
+    let mut fixtures = Fixture::all("sqlite");
+    fixtures.retain(|fixture| fixture.name.split_once('/').is_some_and(|(release, _)| is_selected(release)));
+    assert!(!fixtures.is_empty());
+    upgraded::check_all(fixtures).await;
+}
+
 #[tokio::test]
-async fn released_stores_keep_their_data_ids_and_access_rules() {
-    upgraded::check_all("sqlite").await;
+async fn stores_of_83d0614_keep_their_data_ids_and_access_rules() {
+    check_releases(|release| release == "83d0614").await;
+}
+
+#[tokio::test]
+async fn stores_of_18bf57b_keep_their_data_ids_and_access_rules() {
+    check_releases(|release| release == "18bf57b").await;
+}
+
+#[tokio::test]
+async fn stores_of_e68484c4_keep_their_data_ids_and_access_rules() {
+    check_releases(|release| release == "e68484c4").await;
+}
+
+#[tokio::test]
+async fn stores_of_later_releases_keep_their_data_ids_and_access_rules() {
+    check_releases(|release| !["83d0614", "18bf57b", "e68484c4"].contains(&release)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

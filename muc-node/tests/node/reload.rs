@@ -8,7 +8,9 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, Node, ROOM, SECRET, Site, TIMEOUT, groupchat, manifest, read_to_stream_close};
+use crate::common::{
+    ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, manifest, read_to_stream_close,
+};
 
 const GARDEN: &str = "garden@rooms.wonderland.lit";
 
@@ -40,7 +42,7 @@ impl Traffic {
 #[tokio::test]
 async fn reload_adds_changes_and_removes_rooms_without_disturbing_others() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
@@ -99,7 +101,7 @@ async fn reload_adds_changes_and_removes_rooms_without_disturbing_others() {
 #[tokio::test]
 async fn reload_reconnects_with_a_new_server_and_secret() {
     let (old, new) = (Acceptor::bind(SECRET).await.unwrap(), Acceptor::bind("cake").await.unwrap());
-    let site = Site::for_acceptor(&old);
+    let site = ComponentSite::for_acceptor(&old);
     let node = site.serve();
     let mut link = old.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
@@ -115,7 +117,7 @@ async fn reload_reconnects_with_a_new_server_and_secret() {
 #[tokio::test]
 async fn stanzas_on_the_old_connection_survive_a_reconnect() {
     let (old, new) = (Acceptor::bind(SECRET).await.unwrap(), Acceptor::bind("cake").await.unwrap());
-    let site = Site::for_acceptor(&old);
+    let site = ComponentSite::for_acceptor(&old);
     let node = site.serve();
     let (mut socket, _) = old.accept_socket(TIMEOUT).await.unwrap();
     node.wait_for_log("the link is up").await;
@@ -133,7 +135,7 @@ async fn stanzas_on_the_old_connection_survive_a_reconnect() {
 #[tokio::test]
 async fn node_reconnects_after_a_secret_change_is_reverted() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let (mut socket, _) = acceptor.accept_socket(TIMEOUT).await.unwrap();
     node.wait_for_log("the link is up").await;
@@ -152,7 +154,7 @@ async fn node_reconnects_after_a_secret_change_is_reverted() {
 #[tokio::test]
 async fn sighup_without_manifests_is_ignored() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut first = site.serve();
     drop(acceptor.accept(TIMEOUT).await.unwrap());
     first.signal("TERM");

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_xmpp::ns;
 
-use crate::common::{Node, SECRET, Site, TIMEOUT, groupchat};
+use crate::common::{ComponentSite, Node, SECRET, TIMEOUT, groupchat};
 
 const OWNER: &str = "alice@a.lit/phone";
 const INVITEE: &str = "bob@b.lit/laptop";
@@ -20,7 +20,7 @@ struct Network {
     withheld: Vec<String>,
     /// The stanzas that have been delivered to users and rooms since the last expectation.
     delivered: Vec<String>,
-    _nodes: Vec<(Node, Site)>,
+    _nodes: Vec<(Node, ComponentSite)>,
 }
 
 impl Network {
@@ -30,7 +30,7 @@ impl Network {
         let mut links = Vec::new();
         let mut nodes = Vec::new();
         for (own, other) in [("a.lit", "b.lit"), ("b.lit", "a.lit")] {
-            let site = Site::for_acceptor(&acceptor);
+            let site = ComponentSite::for_acceptor(&acceptor);
             let service = std::fs::read_to_string(site.manifests().join("site.yaml")).unwrap();
             site.write_manifest("site.yaml", &service.replace("wonderland.lit", own));
             let spec = format!("{{domain: rooms.{other}, vouch: {{domains: [{other}]}}, sharesUserRooms: true}}");

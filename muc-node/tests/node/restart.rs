@@ -5,7 +5,7 @@ use std::time::Duration;
 use minidom::Element;
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, ROOM, SECRET, Site, TIMEOUT, groupchat, run};
+use crate::common::{ALICE, BOB, ComponentSite, ROOM, SECRET, TIMEOUT, groupchat, run};
 
 fn message<'a>(to: &'a str, id: &'a str) -> impl Fn(&Element) -> bool + 'a {
     move |s| s.name() == "message" && s.attr("to") == Some(to) && s.attr("id") == Some(id)
@@ -23,7 +23,7 @@ async fn assert_joined(link: &mut Link, user: &str, nick: &str) {
 #[tokio::test]
 async fn restart_after_sigkill_keeps_occupants_roles_and_history() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
@@ -88,7 +88,7 @@ async fn restart_after_sigkill_keeps_occupants_roles_and_history() {
 #[tokio::test]
 async fn reflected_messages_survive_sigkill() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut reflected = Vec::new();
     for round in 0..5 {
         let node = site.serve();

@@ -1,14 +1,14 @@
 //! Search through a running node, with its index.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use rusqlite::Connection;
 use warren_model::search::Term;
 use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, ROOM};
 
-use crate::common::{TIMEOUT, run};
+use crate::common::{eventually, ok_on};
 
 pub fn config() -> DirectConfig {
     DirectConfig::default().service("limits: {messagesPerSecond: 1000, stanzasPerSecond: 1000}")
@@ -59,11 +59,7 @@ async fn page(client: &mut DirectClient, room: &str, text: &str, with: &str, set
 }
 
 pub async fn wait_for_index(is_ready: impl Fn() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !is_ready() {
-        assert!(Instant::now() < deadline, "the room was not indexed");
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    eventually("the room is indexed", async || is_ready()).await;
 }
 
 /// Whether the raw postings in a store have a word.
@@ -73,13 +69,6 @@ fn is_indexed(store: &Path, word: &str) -> bool {
     let postings: Vec<u8> =
         select.query_map([], |row| row.get::<_, Vec<u8>>(0)).unwrap().flat_map(Result::unwrap).collect();
     postings.as_chunks().0.iter().any(|posting| u32::from_le_bytes(*posting) & !63 == Term::of(&[word]).0 << 6)
-}
-
-async fn command(store: &Path, line: &str) -> String {
-    let url = format!("sqlite:{}", store.display());
-    let output = run(&line.split(' ').chain(["--store", &url]).collect::<Vec<_>>(), store.parent().unwrap()).await;
-    assert_eq!(output.code, 0, "{line}: {}", output.err);
-    output.out
 }
 
 #[tokio::test]
@@ -92,28 +81,28 @@ async fn search_finds_new_and_restored_messages_and_forgets_an_erased_user() -> 
     assert_eq!(search(&mut alice, "TEA", "").await?, ["treacle tea", "green tea"]);
     assert_eq!(search(&mut alice, "tea", &format!("{ROOM}/Hatter")).await?, ["treacle tea"]);
     assert_eq!(search(&mut alice, "tea", "alice@wonderland.lit").await?, ["green tea"]);
-    let found = command(&store, "log rabbithole --search Treacle").await;
+    let found = ok_on(&store, "log rabbithole --search Treacle").await;
     assert!(found.lines().count() == 1 && found.contains("Hatter: treacle tea"), "{found}");
 
     let earlier = store.with_file_name("earlier.db");
-    command(&store, "backup earlier.db").await;
+    ok_on(&store, "backup earlier.db").await;
     assert!(is_indexed(&earlier, "treacle"));
-    assert_eq!(command(&earlier, "log rabbithole --search Treacle").await, found);
+    assert_eq!(ok_on(&earlier, "log rabbithole --search Treacle").await, found);
     // No node runs on the backup, so this covers both kinds of erasure.
     for store in [&store, &earlier] {
-        command(store, "erase hatter@wonderland.lit --yes").await;
+        ok_on(store, "erase hatter@wonderland.lit --yes").await;
         for word in ["treacle", "nick:Hatter", "user:hatter@wonderland.lit"] {
             assert!(!is_indexed(store, word), "{word}");
         }
     }
     assert_eq!(search(&mut alice, "tea", "").await?, ["green tea"]);
-    command(&store, "backup later.db").await;
+    ok_on(&store, "backup later.db").await;
     assert!(!String::from_utf8_lossy(&std::fs::read(store.with_file_name("later.db"))?).contains("treacle"));
 
-    std::fs::write(store.with_file_name("room.json"), command(&store, "export rabbithole").await)?;
+    std::fs::write(store.with_file_name("room.json"), ok_on(&store, "export rabbithole").await)?;
     node.stop().await?;
     std::fs::remove_file(&store)?;
-    command(&store, "restore rabbithole@rooms.wonderland.lit room.json").await;
+    ok_on(&store, "restore rabbithole@rooms.wonderland.lit room.json").await;
     node.start_again().await?;
     wait_for_index(|| is_indexed(&store, "green")).await;
     assert_eq!(search(&mut node.login("alice").await?, "tea", "").await?, ["green tea"]);

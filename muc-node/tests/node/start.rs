@@ -9,12 +9,12 @@ use tokio::net::TcpListener;
 use tokio::time::sleep;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, get, groupchat, run};
+use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT, eventually, get, groupchat, run};
 
 /// Creates a site whose store holds one message, so that tests can detect data loss.
-async fn site_with_message() -> (Acceptor, Site) {
+async fn site_with_message() -> (Acceptor, ComponentSite) {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
@@ -26,7 +26,7 @@ async fn site_with_message() -> (Acceptor, Site) {
     (acceptor, site)
 }
 
-async fn assert_message_is_stored(site: &Site) {
+async fn assert_message_is_stored(site: &ComponentSite) {
     let log = run(&["log", ROOM, "--store", &site.store_url()], site.dir.path()).await;
     assert!(log.code == 0 && log.out.contains("precious"), "{}{}", log.out, log.err);
 }
@@ -116,7 +116,7 @@ async fn full_store_fails_the_start_and_keeps_its_data() {
 #[tokio::test]
 async fn file_that_is_not_a_store_is_rejected_unchanged() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     std::fs::write(site.store_path(), "this is a diary, and long enough to be looked at as a database by anybody")
         .unwrap();
     assert_start_fails(site.serve(), &["is not a Warren store"]).await;
@@ -126,7 +126,7 @@ async fn file_that_is_not_a_store_is_rejected_unchanged() {
 #[tokio::test]
 async fn missing_store_directory_is_reported() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut args = site.args();
     args[4] = format!("sqlite:{}/none/rooms.db", site.dir.path().display());
     assert_start_fails(Node::start(&args), &["cannot be opened", "check that its directory exists"]).await;
@@ -208,7 +208,7 @@ async fn sigterm_during_startup_exits_cleanly() {
 #[tokio::test]
 async fn readiness_follows_the_link() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let admin = node.admin().await;
     assert_eq!(get(admin, "/live").await.0, 200);
@@ -221,14 +221,13 @@ async fn readiness_follows_the_link() {
     node.wait_for_log("the link is down").await;
     assert_eq!(get(admin, "/ready").await.0, 503);
     let _again = acceptor.accept(TIMEOUT).await.unwrap();
-    sleep(Duration::from_millis(1500)).await;
-    let (status, metrics) = get(admin, "/metrics").await;
-    assert_eq!(status, 200);
     for line in
         ["warren_link_connects_total 2", "warren_link_online 1", "warren_rooms_loaded ", "warren_deliveries_total "]
     {
-        assert!(metrics.contains(line), "no {line:?} in\n{metrics}");
+        eventually(line, async || get(admin, "/metrics").await.1.contains(line)).await;
     }
+    let (status, metrics) = get(admin, "/metrics").await;
+    assert_eq!(status, 200);
     assert!(!metrics.contains("lobby"), "the metrics contain a room name");
     assert_eq!(get(admin, "/").await.0, 404);
 }
@@ -236,7 +235,7 @@ async fn readiness_follows_the_link() {
 #[tokio::test]
 async fn wrong_secret_is_logged_and_retried() {
     let acceptor = Acceptor::bind("another").await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     assert!(acceptor.accept(TIMEOUT).await.is_err());
     node.wait_for_log("the secret of component rooms.wonderland.lit was refused by the server").await;

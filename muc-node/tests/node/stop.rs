@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, BOB, ROOM, SECRET, Site, TIMEOUT, groupchat, read_to_stream_close, run};
+use crate::common::{ALICE, BOB, ComponentSite, ROOM, SECRET, TIMEOUT, groupchat, read_to_stream_close, run};
 
 #[tokio::test]
 async fn sigterm_under_load_loses_no_message() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
@@ -45,7 +45,7 @@ async fn sigterm_under_load_loses_no_message() {
 #[tokio::test]
 async fn node_keeps_reading_after_closing_its_stream() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut node = site.serve();
     let (mut socket, _) = acceptor.accept_socket(TIMEOUT).await.unwrap();
     node.wait_for_log("the link is up").await;
@@ -68,7 +68,7 @@ mod system {
     #[tokio::test]
     async fn sigterm_without_a_server_exits_promptly() {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         drop(acceptor);
         let mut node = site.serve();
         node.wait_for_log("cannot connect to the server").await;

@@ -45,6 +45,14 @@ async fn call(addr: SocketAddr, side: &ClientSide) -> io::Result<u8> {
     if &byte == b"x" { Ok(byte[0]) } else { Err(io::Error::other("the echo does not match")) }
 }
 
+/// Advances the clock until both sides read their files again. The clock then runs again, because a paused one would
+/// jump to the timeout of a handshake.
+async fn skip_reload_interval() {
+    tokio::time::pause();
+    tokio::time::advance(Duration::from_millis(5500)).await;
+    tokio::time::resume();
+}
+
 #[tokio::test]
 async fn plaintext_is_allowed_only_on_loopback() {
     for (addr, ok) in [("127.0.0.1:1", true), ("[::1]:1", true), ("10.0.0.1:1", false), ("0.0.0.0:1", false)] {
@@ -84,12 +92,12 @@ async fn mutual_tls_authenticates_both_sides_and_reloads_certificates() {
     // Both sides load new files without a restart. Invalid files leave the previous certificates in use.
     let long_lived = mutual(&caller, HOST);
     std::fs::write(&node.cert, "broken").unwrap();
-    tokio::time::sleep(Duration::from_millis(5500)).await;
+    skip_reload_interval().await;
     assert!(call(addr, &long_lived).await.is_ok());
     other_ca.write(dirs[0].path(), HOST);
     other_ca.write(dirs[1].path(), "caller");
     untrusted = other_ca.write(dirs[2].path(), "caller");
-    tokio::time::sleep(Duration::from_millis(5500)).await;
+    skip_reload_interval().await;
     assert!(call(addr, &mutual(&untrusted, HOST)).await.is_ok());
     assert!(call(addr, &long_lived).await.is_ok(), "the existing client loads the new files");
     assert!(call(addr, &ClientSide::from_pem(&pem[0], &pem[1], &pem[2], HOST).unwrap()).await.is_err());

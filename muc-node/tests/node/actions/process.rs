@@ -10,11 +10,11 @@ use warren_testkit::acceptor::{Acceptor, Link};
 use super::world::{assert_contains, bare};
 use crate::api::client::{call, connect, error, records, send};
 use crate::commands::erase::{LEFTOVER_ROOMS, populate};
-use crate::common::{ALICE, BOB, Node, ROOM, SECRET, Site, TIMEOUT, groupchat, run};
+use crate::common::{ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, run};
 
 const ATTIC: &str = "attic@rooms.wonderland.lit";
 
-async fn start(site: &Site, acceptor: &Acceptor) -> (Node, Link, Client) {
+async fn start(site: &ComponentSite, acceptor: &Acceptor) -> (Node, Link, Client) {
     let node = site.serve();
     let link = acceptor.accept(TIMEOUT).await.unwrap();
     let api = connect(&node).await;
@@ -109,7 +109,7 @@ async fn check_every_request(api: &Client, link: &mut Link) {
 #[tokio::test]
 async fn every_request_works_on_sqlite() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let (_node, mut link, api) = start(&site, &acceptor).await;
     check_every_request(&api, &mut link).await;
 }
@@ -131,7 +131,7 @@ fn stored_log(path: &std::path::Path) -> Vec<(LogRow, Payload)> {
 #[tokio::test]
 async fn online_erasure_equals_offline_erasure() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let (mut node, mut link, _) = start(&site, &acceptor).await;
     join(&mut link, ALICE, ROOM).await.unwrap();
     join(&mut link, BOB, ROOM).await.unwrap();
@@ -169,7 +169,7 @@ async fn online_erasure_equals_offline_erasure() {
 #[tokio::test]
 async fn online_erasure_returns_after_destroyed_and_staged_rooms_are_deleted() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     populate(Sqlite::open(site.store_path(), Options::default()).unwrap());
     let (_node, _link, api) = start(&site, &acceptor).await;
     assert_contains(&erase_bob(&api, false).await.1.message, &["partly imported rooms"]);
@@ -190,7 +190,7 @@ mod system {
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap().unwrap();
         let url = postgres.database_url().unwrap();
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         let serve = |name: &str| {
             let mut args = site.args();
             let store = args.iter().position(|arg| arg == "--store").unwrap();

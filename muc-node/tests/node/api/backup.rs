@@ -5,7 +5,7 @@ use warren_admin::{ErrorKind, Reply, Request, Service};
 
 use super::Running;
 use super::client::{audit_line, connect, error, log, next, records, send};
-use crate::common::{ALICE, ROOM, Site, TIMEOUT, groupchat};
+use crate::common::{ALICE, ComponentSite, ROOM, TIMEOUT, groupchat};
 
 #[tokio::test]
 async fn backup_is_a_snapshot_that_does_not_block_commits_and_restores() {
@@ -41,7 +41,7 @@ async fn backup_is_a_snapshot_that_does_not_block_commits_and_restores() {
     audit_line(&running.node, "backup", "succeeded").await;
     running.node.kill().await;
 
-    let restored = Site::for_acceptor(&running.acceptor);
+    let restored = ComponentSite::for_acceptor(&running.acceptor);
     std::fs::write(restored.store_path(), file).unwrap();
     let node = restored.serve();
     let mut link = running.acceptor.accept(TIMEOUT).await.unwrap();

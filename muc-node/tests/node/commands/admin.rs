@@ -9,13 +9,13 @@ use tokio::time::timeout;
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_testkit::node::binary;
 
-use crate::common::{ALICE, BOB, CommandOutput, Node, ROOM, SECRET, Site, TIMEOUT, groupchat, run};
+use crate::common::{ALICE, BOB, CommandOutput, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, run};
 
 const BOB_BARE: &str = "bob@wonderland.lit";
 
 /// A running node in whose room Bob has sent one message.
 struct Service {
-    site: Site,
+    site: ComponentSite,
     node: Node,
     link: Link,
     socket: String,
@@ -24,7 +24,7 @@ struct Service {
 impl Service {
     async fn start() -> Self {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         let socket = site.dir.path().join("admin.sock").display().to_string();
         let node = Node::start(&[site.args(), vec!["--socket".to_owned(), socket.clone()]].concat());
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();

@@ -1,17 +1,13 @@
 //! Tests what the commands say about a site whose users connect directly.
 
-use std::time::{Duration, Instant};
-
-use anyhow::Result;
-use tokio::time::sleep;
+use anyhow::{Result, ensure};
 use warren_testkit::direct::{DirectConfig, DirectNode, ROOM};
 use warren_testkit::peers::Port;
 
-use crate::common::{CommandOutput, TIMEOUT, run};
+use crate::common::{CommandOutput, retry, run_on};
 
 async fn command(node: &DirectNode, line: &str) -> CommandOutput {
-    let store = format!("sqlite:{}", node.store().display());
-    run(&line.split(' ').chain(["--store", &store]).collect::<Vec<_>>(), node.ca().dir()).await
+    run_on(&node.store(), line).await
 }
 
 #[tokio::test]
@@ -64,15 +60,12 @@ async fn export_refuses_a_name_that_a_room_and_a_user_share() -> Result<()> {
 
 /// Waits until the status contains `text`.
 async fn await_status(node: &DirectNode, text: &str) -> CommandOutput {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
+    retry(async || {
         let status = command(node, "status -o json").await;
-        if status.out.contains(text) {
-            return status;
-        }
-        assert!(Instant::now() < deadline, "no {text:?} in {}{}", status.out, status.err);
-        sleep(Duration::from_millis(200)).await;
-    }
+        ensure!(status.out.contains(text), "no {text:?} in {}{}", status.out, status.err);
+        Ok(status)
+    })
+    .await
 }
 
 #[tokio::test]

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{BOB, CommandOutput, ROOM, SECRET, Site, TIMEOUT, get, run};
+use crate::common::{BOB, CommandOutput, ComponentSite, ROOM, SECRET, TIMEOUT, get, run};
 
 const ROOM_EXPORT: &str = include_str!("exports/room.json");
 /// Alice's export, which includes a message in another, private room.
@@ -121,7 +121,7 @@ async fn restore_is_idempotent_and_completes_an_incomplete_restore() {
 #[tokio::test]
 async fn retention_is_announced_before_writing_and_logged_and_counted_afterwards() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let dir = site.dir.path();
     let manifest = fs::read_to_string(site.manifests().join("site.yaml")).unwrap();
     site.write_manifest(
@@ -174,7 +174,7 @@ async fn restore_of_a_backup_points_to_the_steps_for_that() {
 
 #[tokio::test]
 async fn restore_accepts_a_local_name() {
-    let site = Site::new(([127, 0, 0, 1], 1).into());
+    let site = ComponentSite::new(([127, 0, 0, 1], 1).into());
     let manifests = site.manifests().display().to_string();
     let output = restore("restored", STORE, site.dir.path(), ROOM_EXPORT, &["--manifests", &manifests]).await;
     assert!(output.out.ends_with(&format!("Restored {TARGET}.\n")), "{}{}", output.out, output.err);

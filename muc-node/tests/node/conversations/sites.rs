@@ -2,67 +2,29 @@
 
 mod invitations;
 
-use std::time::Duration;
-
-use anyhow::{Result, ensure};
-use futures::future::try_join_all;
-use tokio::time::{Instant, sleep};
-use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode};
-use warren_testkit::peers::{Ca, Port, RunDir};
+use anyhow::Result;
+use warren_testkit::direct::DirectClient;
 
 use super::{assert_excluded, bookmarks, condition, count_messages, next_error};
-use crate::accounts::{expect_text, run, store_of};
+use crate::accounts::expect_text;
+use crate::site::{Fleet, HUB};
 
 /// The user domains of the hub and the ships. Every site has the same account names.
 const DOMAINS: [&str; 4] = ["hub.lit", "a.lit", "b.lit", "c.lit"];
-const TIMEOUT: Duration = Duration::from_mins(1);
 
-struct Fleet<const SITES: usize> {
-    nodes: [DirectNode; SITES],
-    _ports: Vec<Port>,
-    _dir: RunDir,
-}
-
-fn manifest(kind: &str, name: &str, spec: &str) -> String {
-    format!("---\napiVersion: warren.chat/v1alpha1\nkind: {kind}\nmetadata: {{name: {name}}}\nspec: {{{spec}}}\n")
-}
-
-impl<const SITES: usize> Fleet<SITES> {
-    async fn start() -> Result<Self> {
-        let dir = RunDir::new()?;
-        let ca = Ca::new(&dir.path().join("ca"))?;
-        let ports = (0..SITES).map(|_| Port::reserve()).collect::<Result<Vec<_>>>()?;
-        let peer = |site: usize, vouch: &str| {
-            let spec = format!(
-                "domain: rooms.{}, endpoints: [{{host: 127.0.0.1, port: {}}}], vouch: {{{vouch}}}, \
-                 rooms: {{localparts: [ops]}}, sharesUserRooms: true, timers: {{retry: 1s}}",
-                DOMAINS[site],
-                ports[site].number(),
-            );
-            manifest("FederationPeer", &format!("site{site}"), &spec)
-        };
-        let room = |uplink: &str| {
-            let spec = format!("serviceRef: {{name: rooms}}, federation: {{jidExposure: Real{uplink}}}");
-            manifest("FederatedRoom", "ops", &spec)
-        };
-        let mut starting = Vec::new();
-        for (domain, port) in DOMAINS.into_iter().zip(&ports) {
-            let manifests = if domain == DOMAINS[0] {
-                (1..SITES).map(|ship| peer(ship, &format!("domains: [{}]", DOMAINS[ship]))).chain([room("")]).collect()
-            } else {
-                peer(0, "any: true") + &room(", uplink: {candidates: [{peer: site0, room: ops}]}")
-            };
-            ca.issue(&[&format!("rooms.{domain}")])?;
-            let file = |extension| ca.dir().join(format!("rooms.{domain}.{extension}"));
-            let mut args = vec!["--s2s".into(), port.addr().to_string().into()];
-            for (flag, path) in [("--s2s-cert", file("crt")), ("--s2s-key", file("key")), ("--s2s-ca", ca.path())] {
-                args.extend([flag.into(), path.into_os_string()]);
-            }
-            let config = DirectConfig { domain, manifests, args, ..DirectConfig::default() };
-            starting.push(config.service("transport: {s2s: {}}").start());
+async fn start_fleet<const SITES: usize>() -> Fleet<SITES> {
+    let mut fleet = Fleet::with_certificates(std::array::from_fn(|site| DOMAINS[site])).await;
+    let sharing = "sharesUserRooms: true, timers: {retry: 1s}";
+    for (index, site) in fleet.sites.iter().enumerate() {
+        site.declare_accounts(&["alice", "hatter", "hare"]);
+        if index != HUB {
+            fleet.declare_peer(HUB, index, &format!("vouch: {{domains: [{}]}}, {sharing}", site.domain));
+            fleet.declare_peer(index, HUB, &format!("vouch: {{any: true}}, {sharing}"));
+            site.declare_room("ops", "federation: {jidExposure: Real, uplink: {candidates: [{peer: hub.lit}]}}");
         }
-        Ok(Self { nodes: try_join_all(starting).await?.try_into().unwrap(), _ports: ports, _dir: dir })
     }
+    fleet.start().await;
+    fleet
 }
 
 /// Returns the address of the conversation, or the condition of the error.
@@ -84,61 +46,49 @@ fn copy_at(room: &str, domain: &str) -> String {
     format!("{}@rooms.{domain}", room.split('@').next().unwrap())
 }
 
-/// Repeats a command until its output contains `text`, and returns that output.
-async fn await_output(node: &DirectNode, command: &str, text: &str) -> Result<String> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        match run(&store_of(node), command).await {
-            Ok(output) if output.contains(text) => return Ok(output),
-            other => ensure!(Instant::now() < deadline, "{command} lacks {text:?}: {other:?}\n{}", node.report()),
-        }
-        sleep(Duration::from_millis(200)).await;
-    }
-}
-
 #[tokio::test]
 async fn messages_between_offline_ships_arrive_once_and_only_for_the_two_users() -> Result<()> {
-    let mut fleet = Fleet::start().await?;
-    let [hub, a, b, c] = &mut fleet.nodes;
-    hub.kill9().await?;
+    let mut fleet = start_fleet().await;
+    let [hub, a, b, c] = &mut fleet.sites;
+    hub.kill().await;
     let mutual = write(&mut a.login("alice").await?, "hatter@b.lit", "Tea?").await?;
     assert_eq!(write(&mut b.login("hatter").await?, "alice@a.lit", "Cake?").await?, copy_at(&mutual, "b.lit"));
     let one_way = write(&mut a.login("hatter").await?, "hare@b.lit", "Butter?").await?;
-    a.kill9().await?;
-    b.kill9().await?;
+    a.kill().await;
+    b.kill().await;
 
     // The ships are never online together, and no user is connected.
-    hub.start_again().await?;
-    a.start_again().await?;
-    await_output(hub, &format!("log {}", copy_at(&mutual, "hub.lit")), "Tea?").await?;
-    await_output(hub, &format!("log {}", copy_at(&one_way, "hub.lit")), "Butter?").await?;
-    a.kill9().await?;
-    hub.kill9().await?;
-    b.start_again().await?;
-    hub.start_again().await?;
-    let log = await_output(b, &format!("log {}", copy_at(&one_way, "b.lit")), "Butter?").await?;
+    hub.start().await;
+    a.start().await;
+    hub.wait_for(&format!("log {}", copy_at(&mutual, "hub.lit")), "Tea?").await;
+    hub.wait_for(&format!("log {}", copy_at(&one_way, "hub.lit")), "Butter?").await;
+    a.kill().await;
+    hub.kill().await;
+    b.start().await;
+    hub.start().await;
+    let log = b.wait_for(&format!("log {}", copy_at(&one_way, "b.lit")), "Butter?").await;
     assert_eq!(log.matches("Butter?").count(), 1, "{log}");
     let list = bookmarks(&mut b.login("hare").await?).await?;
     assert!(list.contains(&copy_at(&one_way, "b.lit")) && list.contains("hatter@a.lit"), "{list}");
 
-    a.start_again().await?;
-    await_output(a, &format!("log {mutual}"), "Cake?").await?;
+    a.start().await;
+    a.wait_for(&format!("log {mutual}"), "Cake?").await;
     write(&mut a.login("alice").await?, "hatter@b.lit", "Both!").await?;
     for (node, domain) in [(&*a, "a.lit"), (&*b, "b.lit")] {
-        let log = await_output(node, &format!("log {}", copy_at(&mutual, domain)), "Both!").await?;
+        let log = node.wait_for(&format!("log {}", copy_at(&mutual, domain)), "Both!").await;
         assert_eq!(["Tea?", "Cake?"].map(|body| log.matches(body).count()), [1, 1], "{log}");
     }
     for (node, domain) in [(&*hub, "hub.lit"), (&*b, "b.lit"), (&*c, "c.lit")] {
         assert_excluded(&mut node.login("alice").await?, &copy_at(&mutual, domain)).await?;
     }
-    assert!(!run(&store_of(c), "rooms").await?.contains("dm~"));
+    assert!(!c.ok("rooms").await.contains("dm~"));
     Ok(())
 }
 
 #[tokio::test]
 async fn blocked_conversation_passes_only_retractions_between_the_sites() -> Result<()> {
-    let fleet = Fleet::start().await?;
-    let [_, a, b] = &fleet.nodes;
+    let fleet = start_fleet().await;
+    let [_, a, b] = &fleet.sites;
     // One blocker is at the upstream end of the chain, and one at the downstream end.
     for (name, own_site, other_site) in [("alice", a, b), ("hatter", b, a)] {
         let mut blocker = own_site.login(name).await?;
@@ -152,9 +102,9 @@ async fn blocked_conversation_passes_only_retractions_between_the_sites() -> Res
 
 #[tokio::test]
 async fn sender_learns_of_a_block_a_replaced_account_and_a_wrong_address() -> Result<()> {
-    let fleet = Fleet::start().await?;
-    let [hub, a, b] = &fleet.nodes;
-    run(&store_of(b), "account add dodo").await?;
+    let fleet = start_fleet().await;
+    let [hub, a, b] = &fleet.sites;
+    b.ok("account add dodo").await;
     let mut alice = a.login("alice").await?;
     let mut dodo = b.login("dodo").await?;
     dodo.iq("set", None, "<block xmlns='urn:xmpp:blocking'><item jid='alice@a.lit'/></block>").await?;
@@ -165,10 +115,10 @@ async fn sender_learns_of_a_block_a_replaced_account_and_a_wrong_address() -> Re
     assert!(!bookmarks(&mut dodo).await?.contains("dm~"));
     dodo.iq("set", None, "<unblock xmlns='urn:xmpp:blocking'/>").await?;
     alice.send_groupchat(&old, "A secret").await?;
-    assert!(!await_output(b, &format!("log {}", copy_at(&old, "b.lit")), "A secret").await?.contains("Unwanted"));
+    assert!(!b.wait_for(&format!("log {}", copy_at(&old, "b.lit")), "A secret").await.contains("Unwanted"));
 
-    run(&store_of(b), "account delete dodo --yes").await?;
-    run(&store_of(b), "account add dodo").await?;
+    b.ok("account delete dodo --yes").await;
+    b.ok("account add dodo").await;
     alice.send_groupchat(&old, "Another secret").await?;
     expect_text(&mut alice, "has ended").await?;
     alice.send_groupchat(&old, "Hello?").await?;
@@ -177,21 +127,21 @@ async fn sender_learns_of_a_block_a_replaced_account_and_a_wrong_address() -> Re
     assert_excluded(&mut dodo, &copy_at(&old, "b.lit")).await?;
     let new = copy_at(&write(&mut alice, "dodo@b.lit", "Welcome").await?, "b.lit");
     assert_eq!(start(&mut dodo, "alice@a.lit").await?, new);
-    assert!(!await_output(b, &format!("log {new}"), "Welcome").await?.contains("secret"));
+    assert!(!b.wait_for(&format!("log {new}"), "Welcome").await.contains("secret"));
 
     assert_eq!(start(&mut hub.login("alice").await?, "dodo@nowhere.lit").await?, "not-allowed");
     for address in ["nobody@b.lit", "dodo@nowhere.lit"] {
         let room = start(&mut alice, address).await?;
         alice.send_groupchat(&room, "Anybody?").await?;
-        await_output(a, &format!("log {room}"), "has ended").await?;
+        a.wait_for(&format!("log {room}"), "has ended").await;
     }
     Ok(())
 }
 
 #[tokio::test]
 async fn erasure_passes_the_hub_and_is_confirmed_by_an_offline_ship_when_it_returns() -> Result<()> {
-    let mut fleet = Fleet::start().await?;
-    let [hub, a, b] = &mut fleet.nodes;
+    let mut fleet = start_fleet().await;
+    let [hub, a, b] = &mut fleet.sites;
     let mut hatter = b.login("hatter").await?;
     hatter.join("ops@rooms.b.lit", "Hatter").await?;
     hatter.send_groupchat("ops@rooms.b.lit", "A riddle").await?;
@@ -201,23 +151,23 @@ async fn erasure_passes_the_hub_and_is_confirmed_by_an_offline_ship_when_it_retu
     alice.send_groupchat("ops@rooms.a.lit", "An open secret").await?;
     hatter.expect_body("An open secret").await?;
     let private = write(&mut alice, "hatter@b.lit", "A secret").await?;
-    await_output(b, &format!("log {}", copy_at(&private, "b.lit")), "A secret").await?;
-    b.kill9().await?;
+    b.wait_for(&format!("log {}", copy_at(&private, "b.lit")), "A secret").await;
+    b.kill().await;
 
-    let first = run(&store_of(a), "erase alice@a.lit --yes").await?;
+    let first = a.ok("erase alice@a.lit --yes").await;
     assert!(first.contains("Not confirmed yet: "), "{first}");
-    let partial = await_output(a, "erase alice@a.lit", "Confirmed by: rooms.hub.lit\n").await?;
+    let partial = a.wait_for("erase alice@a.lit", "Confirmed by: rooms.hub.lit\n").await;
     assert!(partial.contains("Not confirmed yet: rooms.b.lit."), "{partial}");
-    let foreign = run(&store_of(a), "erase hatter@b.lit --yes").await?;
+    let foreign = a.ok("erase hatter@b.lit --yes").await;
     assert!(foreign.contains("contact the operators of ops@rooms.hub.lit"), "{foreign}");
-    hub.kill9().await?;
-    b.start_again().await?;
-    hub.start_again().await?;
-    await_output(a, "erase alice@a.lit", "Confirmed by: rooms.b.lit, rooms.hub.lit\n").await?;
+    hub.kill().await;
+    b.start().await;
+    hub.start().await;
+    a.wait_for("erase alice@a.lit", "Confirmed by: rooms.b.lit, rooms.hub.lit\n").await;
 
     for (node, domain) in [(&*hub, "hub.lit"), (&*b, "b.lit")] {
-        let logs = await_output(node, &format!("log ops@rooms.{domain}"), "A riddle").await?
-            + &run(&store_of(node), &format!("log {}", copy_at(&private, domain))).await?;
+        let logs = node.wait_for(&format!("log ops@rooms.{domain}"), "A riddle").await
+            + &node.ok(&format!("log {}", copy_at(&private, domain))).await;
         assert!(!logs.contains("secret") && !logs.to_lowercase().contains("alice"), "{logs}");
     }
     let list = bookmarks(&mut b.login("hatter").await?).await?;

@@ -8,7 +8,7 @@ use minidom::Element;
 use warren_testkit::acceptor::Acceptor;
 
 use super::{DOMAIN, import, rows, serve_once};
-use crate::common::{ALICE, BOB, SECRET, Site, TIMEOUT, run};
+use crate::common::{ALICE, BOB, ComponentSite, SECRET, TIMEOUT, run};
 
 const TEA: &str = "tea@rooms.wonderland.lit";
 const SALT: &str = "occupant_id_salt = 'salt'";
@@ -21,7 +21,7 @@ const BOB_ID: &str = "rRPFUszHugGqGo24cDeheCuVqXtgidSikBVc+cYkPOw=";
 struct Host(PathBuf);
 
 impl Host {
-    fn new(site: &Site) -> Self {
+    fn new(site: &ComponentSite) -> Self {
         let dir = site.dir.path().join("prosody/rooms%2ewonderland%2elit");
         fs::create_dir_all(dir.join("config")).unwrap();
         Self(dir)
@@ -69,14 +69,14 @@ fn retract(id: &str) -> String {
     element("retract", "urn:xmpp:message-retract:1", &format!("id = '{id}'"), "")
 }
 
-fn site_without_server() -> Site {
-    Site::new("127.0.0.1:1".parse().unwrap())
+fn site_without_server() -> ComponentSite {
+    ComponentSite::new("127.0.0.1:1".parse().unwrap())
 }
 
 #[tokio::test]
 async fn stanza_ids_and_occupant_ids_stay_valid_and_a_missing_archive_stays_off() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let host = Host::new(&site);
     host.room("tea", &format!("{SALT}, archiving = true"));
     host.room("quiet", "");
@@ -208,7 +208,7 @@ async fn the_report_names_everything_that_is_left_behind() {
 #[tokio::test]
 async fn the_report_names_every_nickname_that_cannot_be_kept() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     serve_once(&acceptor, &site.args()).await;
     let host = Host::new(&site);
     let room = "return { _data = { persistent = true }, _history = {},

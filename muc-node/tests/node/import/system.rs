@@ -10,7 +10,7 @@ use warren_testkit::acceptor::Acceptor;
 use warren_testkit::peers::{Dns, Prosody, RunDir, User, body_of};
 
 use super::{DOMAIN, import, import_export_and_erase};
-use crate::common::{CommandOutput, Node, SECRET, Site, TIMEOUT, run};
+use crate::common::{CommandOutput, ComponentSite, Node, SECRET, TIMEOUT, run};
 
 const PARTY: &str = "tea.party@rooms.wonderland.lit";
 const PASSWORD: &str = "secret";
@@ -138,7 +138,7 @@ async fn rooms_of_a_real_prosody_keep_their_settings_and_ids() {
     let (before, _) = text.split_once(&format!("Component {DOMAIN:?}")).unwrap();
     fs::write(&file, format!("{before}Component {DOMAIN:?}\n\tcomponent_secret = {SECRET:?}\n")).unwrap();
     prosody.start_again().await.unwrap();
-    let site = Site::new(prosody.component());
+    let site = ComponentSite::new(prosody.component());
     let data = dir.path().join("prosody");
 
     let dry = import(&site, &data, &["--dry-run"]).await;
@@ -216,7 +216,7 @@ async fn rooms_of_a_real_prosody_keep_their_settings_and_ids() {
 async fn rooms_are_imported_exported_and_erased_on_postgresql() {
     let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap().unwrap();
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let url = postgres.database_url().unwrap();
     let mut args = site.args();
     let store = args.iter().position(|arg| arg == "--store").unwrap();

@@ -9,7 +9,7 @@ use warren_test_postgres::Server;
 use warren_testkit::acceptor::Acceptor;
 
 use super::listeners::Listeners;
-use crate::common::{CommandOutput, Node, Site, run};
+use crate::common::{CommandOutput, ComponentSite, Node, run};
 
 /// The component secret in all recorded manifests.
 const SECRET: &str = "s3cret-component";
@@ -74,7 +74,7 @@ impl Fixture {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let port = acceptor.addr().unwrap().port();
         let read = |extension| fs::read_to_string(root().join(&self.name).join(site_name).with_extension(extension));
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         let mut manifests = with_port(&read("yaml").unwrap(), " port: ", port);
         let mut dump = with_port(&read("sql").unwrap(), "\"port\":", port);
         let mut listeners = None;
@@ -123,7 +123,7 @@ fn with_port(text: &str, key: &str, port: u16) -> String {
 /// One site's store and manifests, and the listener that its node connects to.
 pub struct Restored {
     pub acceptor: Acceptor,
-    pub site: Site,
+    pub site: ComponentSite,
     pub manifests: String,
     pub url: String,
     /// `None` if the site serves no direct clients.

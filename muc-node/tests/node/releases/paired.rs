@@ -11,19 +11,20 @@ use sha2::{Digest, Sha256};
 use warren_test_postgres::Server;
 use warren_testkit::direct::files;
 use warren_testkit::node::binary;
-use warren_testkit::peers::{Mode, Proxy};
 
 use super::fixture::{load_dump, root};
 use super::upgraded::text;
 use crate::accounts::expect_text;
-use crate::init_site::{InitSite, TIMEOUT};
+use crate::common::LONG_TIMEOUT;
 use crate::search::search_in;
+use crate::site::{Fleet, HUB, Site};
+
+const SHIP: usize = 1;
 
 /// The recorded hub, its ship, and the link between them.
 pub struct PairedFixture {
     expected: Value,
-    sites: [InitSite; 2],
-    link: Proxy,
+    fleet: Fleet<2>,
 }
 
 fn object(value: &Value) -> &Map<String, Value> {
@@ -51,62 +52,54 @@ impl PairedFixture {
 
     /// Checks one fixture, with the given programs as the hub and the ship.
     pub async fn check(name: &str, binaries: [&'static str; 2]) -> Result<()> {
-        let mut fixture = Self::restore(name, binaries).await?;
-        let result = fixture.run_checks().await;
-        result.with_context(|| {
-            format!("{name} on {binaries:?}{}", fixture.sites.each_ref().map(InitSite::report).concat())
-        })
+        println!("{name} on {binaries:?}");
+        Self::restore(name, binaries).await?.run_checks().await
     }
 
     async fn restore(name: &str, binaries: [&'static str; 2]) -> Result<Self> {
         let read = |file: &str| fs::read_to_string(root().join(name).join(file));
         let expected: Value = serde_json::from_str(&read("paired.json")?)?;
-        let mut sites = [InitSite::new("hq", binaries[0]).await?, InitSite::new("ship", binaries[1]).await?];
-        let link = Proxy::start(sites[0].ports.s2s.addr())?;
-        link.set(Mode::Refuse);
-        for (site, recorded_url) in sites.iter_mut().zip(["http://127.0.0.1:5280", "http://127.0.0.1:5281"]) {
-            let manifests = read(&format!("{}.yaml", site.name))?.replace(recorded_url, &site.url(""));
-            fs::write(
-                site.path("manifests/site.yaml"),
-                manifests.replace("port: 5269", &format!("port: {}", link.port())),
-            )?;
-            let dump =
-                read(&format!("{}.sql", site.name))?.replace("\"port\":5269", &format!("\"port\":{}", link.port()));
+        let mut fleet = Fleet::of([Site::empty("hq.fleet.example").await, Site::empty("ship.fleet.example").await]);
+        [fleet.sites[HUB].binary, fleet.sites[SHIP].binary] = binaries;
+        fleet.cut(HUB, SHIP);
+        let port = fleet.links[&(SHIP, HUB)].port();
+        for (site, recorded_url) in fleet.sites.iter_mut().zip(["http://127.0.0.1:5280", "http://127.0.0.1:5281"]) {
+            let manifests = read(&format!("{}.yaml", site.name()))?.replace(recorded_url, &site.url(""));
+            site.write("site.yaml", &manifests.replace("port: 5269", &format!("port: {port}")));
+            let dump = read(&format!("{}.sql", site.name()))?.replace("\"port\":5269", &format!("\"port\":{port}"));
             site.store = load_dump(name, &dump, &site.path("rooms.db"));
             text(&expected["password"]).clone_into(&mut site.password);
         }
-        Ok(Self { expected, sites, link })
+        Ok(Self { expected, fleet })
     }
 
     async fn run_checks(&mut self) -> Result<()> {
         self.check_logs().await.context("before the migration")?;
         self.check_index()?;
-        for site in &mut self.sites {
-            site.start().await?;
-        }
+        self.fleet.start().await;
         self.check_users().await?;
         self.check_block().await?;
         self.check_search().await?;
         self.check_files_during_the_outage().await?;
 
-        self.link.heal();
+        self.fleet.heal(HUB, SHIP);
         self.check_owed_messages().await?;
         self.check_invitation().await?;
-        for site in &self.sites {
+        for site in &self.fleet.sites {
             for file in object(&self.expected["files"]).values() {
                 check_versions(site, file).await?;
             }
             let status = files::get(&site.url(text(&self.expected["retracted file"]))).await?.status;
-            ensure!(status == 404, "{}: the retracted file has the status {status}", site.name);
+            ensure!(status == 404, "{}: the retracted file has the status {status}", site.name());
         }
         self.check_logs().await.context("after the outage")?;
         self.check_index()
     }
 
     async fn check_logs(&self) -> Result<()> {
-        for site in &self.sites {
-            for (room, recorded) in object(&self.expected["log"][site.name]) {
-                let log = site.log(room).await?;
+        for site in &self.fleet.sites {
+            for (room, recorded) in object(&self.expected["log"][site.name()]) {
+                let log = site.log(room).await;
                 for (index, entry) in recorded.as_array().unwrap().iter().enumerate() {
                     let found = log.get(index).unwrap_or(&Value::Null);
                     let is_intact = object(entry).iter().all(|(field, value)| found[field] == *value);
@@ -119,26 +112,26 @@ impl PairedFixture {
 
     fn check_index(&self) -> Result<()> {
         const COUNT: &str = "SELECT count(postings) FROM search_block";
-        for site in &self.sites {
+        for site in &self.fleet.sites {
             let blocks: u32 = if let Some(path) = site.store.strip_prefix("sqlite:") {
                 rusqlite::Connection::open(path)?.query_row(COUNT, [], |row| row.get(0))?
             } else {
                 Server::shared().sql(&url::Url::parse(&site.store)?.path()[1..], COUNT)?.trim().parse()?
             };
             // The owed messages can complete further blocks.
-            let recorded = self.expected["indexed blocks"][site.name].as_u64().unwrap();
-            ensure!(u64::from(blocks) >= recorded, "{} has {blocks} of {recorded} indexed blocks", site.name);
+            let recorded = self.expected["indexed blocks"][site.name()].as_u64().unwrap();
+            ensure!(u64::from(blocks) >= recorded, "{} has {blocks} of {recorded} indexed blocks", site.name());
         }
         Ok(())
     }
 
-    fn users<'a>(&'a self, site: &InitSite) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
-        let suffix = format!("@{}", site.domain());
+    fn users<'a>(&'a self, site: &Site) -> impl Iterator<Item = (&'a str, &'a Value)> + use<'a> {
+        let suffix = format!("@{}", site.domain);
         object(&self.expected["users"]).iter().filter_map(move |(user, data)| Some((user.strip_suffix(&suffix)?, data)))
     }
 
     async fn check_users(&self) -> Result<()> {
-        for site in &self.sites {
+        for site in &self.fleet.sites {
             for (name, recorded) in self.users(site) {
                 let client = &mut site.login(name).await?;
                 assert_eq!(user::bookmarks(client).await?, texts(&recorded["bookmarks"]), "{name}");
@@ -160,33 +153,33 @@ impl PairedFixture {
     }
 
     async fn check_block(&self) -> Result<()> {
-        let hub = &self.sites[0];
+        let hub = &self.fleet.sites[0];
         let blocked = &self.expected["blocked"];
         let list = user::blocklist(&mut hub.login(text(&blocked["by"])).await?).await?;
-        assert_eq!(list, [format!("{}@{}", text(&blocked["user"]), hub.domain())]);
+        assert_eq!(list, [format!("{}@{}", text(&blocked["user"]), hub.domain)]);
         Ok(())
     }
 
     async fn check_search(&self) -> Result<()> {
-        for site in &self.sites {
+        for site in &self.fleet.sites {
             let (name, _) = self.users(site).next().context("the site has no user")?;
             let mut client = site.login(name).await?;
             for (words, results) in object(&self.expected["search"]) {
                 // The recorded results are those of whole words, and only the last word of a search can be a prefix.
                 let found = search_in(&mut client, &site.room("logbook"), &format!("{words} {words}"), "").await?;
-                assert_eq!(found, texts(results), "{words} on {}", site.name);
+                assert_eq!(found, texts(results), "{words} on {}", site.name());
             }
         }
         Ok(())
     }
 
     async fn check_files_during_the_outage(&self) -> Result<()> {
-        for site in &self.sites {
+        for site in &self.fleet.sites {
             for (name, file) in object(&self.expected["files"]) {
                 let response = files::get(&site.url(&format!("{}?status", text(&file["path"])))).await?;
                 let state =
                     if response.status == 200 { response.json()?["state"].clone() } else { json!(response.status) };
-                assert_eq!(state, file["state"][site.name], "{name} on {}", site.name);
+                assert_eq!(state, file["state"][site.name()], "{name} on {}", site.name());
                 if state == "complete" {
                     check_versions(site, file).await?;
                 }
@@ -196,20 +189,20 @@ impl PairedFixture {
     }
 
     async fn check_owed_messages(&self) -> Result<()> {
-        for site in &self.sites {
-            for (room, bodies) in object(&self.expected["owed"][site.name]) {
-                site.expect_once(room, &texts(bodies)).await?;
+        for site in &self.fleet.sites {
+            for (room, bodies) in object(&self.expected["owed"][site.name()]) {
+                site.expect_once(room, &texts(bodies)).await;
             }
         }
         // This message follows the regular turn of the urgent ones, in which they could be stored again.
-        let hub = &self.sites[0];
+        let hub = &self.fleet.sites[0];
         let (name, _) = self.users(hub).next().context("the hub has no user")?;
         let mut client = hub.login(name).await?;
         client.join(&hub.room("ops"), name).await?;
         client.send_groupchat(&hub.room("ops"), "after the upgrade").await?;
         let bodies = [texts(&self.expected["overtook"]), vec!["after the upgrade"]].concat();
-        for site in &self.sites {
-            site.expect_once("ops", &bodies).await?;
+        for site in &self.fleet.sites {
+            site.expect_once("ops", &bodies).await;
         }
         Ok(())
     }
@@ -217,7 +210,7 @@ impl PairedFixture {
     async fn check_invitation(&self) -> Result<()> {
         let invitation = &self.expected["owed invitation"];
         let room = text(&invitation["room"]);
-        let mut invitee = self.sites[0].login(text(&invitation["to"])).await?;
+        let mut invitee = self.fleet.sites[0].login(text(&invitation["to"])).await?;
         invitee.send_initial_presence().await?;
         expect_text(&mut invitee, &format!("invites you to the room {room}")).await?;
         invitee.join(room, "Invitee").await.map(drop)
@@ -225,12 +218,12 @@ impl PairedFixture {
 }
 
 /// Waits until the site serves each version of a file, and compares its hash.
-async fn check_versions(site: &InitSite, file: &Value) -> Result<()> {
+async fn check_versions(site: &Site, file: &Value) -> Result<()> {
     for (version, hash) in object(&file["versions"]) {
         let query = if version == "original" { String::new() } else { format!("?variant={version}") };
         let url = site.url(&format!("{}{query}", text(&file["path"])));
-        let content = files::download(&url, TIMEOUT).await?;
-        ensure!(HEXLOWER.encode(&Sha256::digest(content)) == text(hash), "{} serves other data at {url}", site.name);
+        let content = files::download(&url, LONG_TIMEOUT).await?;
+        ensure!(HEXLOWER.encode(&Sha256::digest(content)) == text(hash), "{} serves other data at {url}", site.name());
     }
     Ok(())
 }

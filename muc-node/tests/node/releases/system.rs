@@ -27,7 +27,7 @@ const CONFIRMATION_DELAY: Duration = Duration::from_secs(4);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn released_postgres_stores_keep_their_data_ids_and_access_rules() {
-    check_all("postgres").await;
+    check_all(Fixture::all("postgres")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

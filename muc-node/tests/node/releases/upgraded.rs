@@ -25,9 +25,8 @@ pub async fn restore(fixture: &Fixture) -> [Restored; 2] {
     [fixture.restore("wonderland").await, fixture.restore("denmark").await]
 }
 
-/// Checks the fixtures of all releases for `database`, which is `sqlite` or `postgres`.
-pub async fn check_all(database: &str) {
-    stream::iter(Fixture::all(database)).for_each_concurrent(CONCURRENT_FIXTURES, check).await;
+pub async fn check_all(fixtures: Vec<Fixture>) {
+    stream::iter(fixtures).for_each_concurrent(CONCURRENT_FIXTURES, check).await;
 }
 
 /// Upgrades both sites and checks that their data, ids and access rules are preserved.

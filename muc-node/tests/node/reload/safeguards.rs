@@ -7,7 +7,7 @@ use warren_model::{Body, Incarnation, UnixMs, Unset, WriteId};
 use warren_store::{Backend, Options, Sqlite, Work};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, CommandOutput, Node, SECRET, Site, TIMEOUT, run};
+use crate::common::{ALICE, BOB, CommandOutput, ComponentSite, Node, SECRET, TIMEOUT, run};
 
 const TEA: &str = "tea@rooms.wonderland.lit";
 
@@ -18,7 +18,7 @@ fn room(name: &str, spec: &str) -> String {
     )
 }
 
-async fn check(site: &Site, flags: &[&str]) -> CommandOutput {
+async fn check(site: &ComponentSite, flags: &[&str]) -> CommandOutput {
     let store = site.store_url();
     run(&[&["check", "manifests", "--store", &store], flags].concat(), site.dir.path()).await
 }
@@ -29,9 +29,9 @@ async fn reload(node: &Node, expected: &str) -> String {
 }
 
 /// A running node on which Bob is in a room with `deletionPolicy: Destroy`.
-async fn destroyable_room() -> (Acceptor, Site, Node, Link) {
+async fn destroyable_room() -> (Acceptor, ComponentSite, Node, Link) {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     site.write_manifest("tea.yaml", &room("tea", "deletionPolicy: Destroy"));
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
@@ -129,7 +129,7 @@ fn names_both_fields(text: &str) -> bool {
 #[tokio::test]
 async fn manifest_opens_an_existing_room_only_if_it_states_the_fields() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     create_private_room(&mut link).await;
@@ -163,7 +163,7 @@ async fn manifest_opens_an_existing_room_only_if_it_states_the_fields() {
 #[tokio::test]
 async fn deleting_a_line_neither_opens_a_declared_room_nor_shortens_its_archive() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let strict = "config: {moderated: true, history: {maxMessages: 0}}, archive: {enabled: false, maxMessages: 0}";
     site.write_manifest("tea.yaml", &room("tea", strict));
     let _node = site.serve();
@@ -178,7 +178,7 @@ async fn deleting_a_line_neither_opens_a_declared_room_nor_shortens_its_archive(
 #[tokio::test]
 async fn control_api_refuses_to_open_a_room_that_is_not_loaded() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     create_private_room(&mut link).await;
@@ -206,7 +206,7 @@ async fn control_api_refuses_to_open_a_room_that_is_not_loaded() {
 #[tokio::test]
 async fn declaration_stored_by_an_earlier_release_does_not_open_its_room() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     create_private_room(&mut acceptor.accept(TIMEOUT).await.unwrap()).await;
     node.kill().await;

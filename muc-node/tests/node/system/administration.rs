@@ -20,7 +20,7 @@ use warren_testkit::pki;
 use warren_tls::{ClientSide, Files, ServerSide};
 
 use crate::api::client::{audit_line, call, connect, error, jid, log, next_body, records, rooms, send, status};
-use crate::common::{ALICE, BOB, Node, ROOM, SECRET, Site, TIMEOUT};
+use crate::common::{ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT};
 use crate::docs::markdown::Page;
 
 /// Long enough that a frozen node or database stays in the cluster while a test asks for the status.
@@ -30,7 +30,7 @@ const LONG_TTL: &str = "60s";
 struct SharedSite {
     postgres: Server,
     acceptor: Acceptor,
-    site: Site,
+    site: ComponentSite,
     url: String,
     tls: Files,
 }
@@ -39,7 +39,7 @@ impl SharedSite {
     async fn new() -> Self {
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap().unwrap();
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         let [cert, key, ca] = pki::ensure_files(site.dir.path()).unwrap();
         Self { url: postgres.database_url().unwrap(), postgres, acceptor, site, tls: Files { cert, key, ca } }
     }

@@ -10,7 +10,8 @@ use tokio::net::TcpStream;
 use warren_testkit::direct::{DirectClient, DirectConfig, ROOM};
 use warren_testkit::figure;
 
-use crate::c2s::{eventually, join};
+use crate::c2s::join;
+use crate::common::eventually;
 
 const NO_RATE_LIMITS: &str = "limits: {messagesPerSecond: 100000, stanzasPerSecond: 100000, bytesPerSecond: 100000000, \
                               sentBytesPerSecond: 100000000}";
@@ -61,7 +62,7 @@ async fn client_that_stops_reading_is_disconnected_while_others_receive_everythi
     }
     exchange(&mut hatter, &mut alice, "still here").await?;
     eventually("its queue is freed", async || node.metric("warren_client_queue_bytes").await.is_ok_and(|it| it == 0))
-        .await?;
+        .await;
     figure!("median latency of 30 kB: {:?} beside a stalled client, {before:?} without it", median(times));
     Ok(())
 }

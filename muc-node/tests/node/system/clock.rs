@@ -12,15 +12,8 @@ use warren_test_postgres::Server;
 use warren_testkit::direct::files;
 use warren_testkit::node::binary;
 
-use crate::init_site::InitSite;
+use crate::site::Site;
 
-/// A room that keeps one message. Retention visits it after all other rooms.
-const CANARY: &str = "---
-apiVersion: warren.chat/v1alpha1
-kind: FederatedRoom
-metadata: {name: zz}
-spec: {serviceRef: {name: chat}, archive: {maxMessages: 1}}
-";
 const PROBLEM: &str = "ClockJumped";
 
 /// The offset of a node's clock, which the node reads from a file once a second.
@@ -28,7 +21,7 @@ struct Clock(PathBuf);
 
 impl Clock {
     /// Applies to the nodes that the site starts from now on.
-    async fn attach(site: &mut InitSite, days: i64) -> Result<Self> {
+    async fn attach(site: &mut Site, days: i64) -> Result<Self> {
         let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
         ensure!(Path::new(&library).is_file(), "{library} is missing: run `make deps`");
         let clock = Self(site.path("clock"));
@@ -52,14 +45,15 @@ impl Clock {
 }
 
 /// Prepares a site with the `maxAge` of `init`, which is a year.
-async fn site_with(rooms: &str) -> Result<InitSite> {
-    let site = InitSite::new("hq", binary()?).await?;
-    site.init(&format!("--rooms {rooms}")).await?;
-    fs::write(site.path("manifests/canary.yaml"), CANARY)?;
-    Ok(site)
+async fn site_with(rooms: &str) -> Site {
+    let site = Site::empty("hq.fleet.example").await;
+    site.init(&format!("--rooms {rooms}")).await;
+    // Retention visits this room after all others.
+    site.declare_room("zz", "archive: {maxMessages: 1}");
+    site
 }
 
-async fn post(site: &InitSite, room: &str, bodies: &[&str]) -> Result<()> {
+async fn post(site: &Site, room: &str, bodies: &[&str]) -> Result<()> {
     let mut hanna = site.login("hanna").await?;
     hanna.join(&site.room(room), "Hanna").await?;
     for body in bodies {
@@ -70,28 +64,29 @@ async fn post(site: &InitSite, room: &str, bodies: &[&str]) -> Result<()> {
 }
 
 /// Waits until retention has visited each room again. The limit on the count applies whatever the clock shows.
-async fn wait_for_retention(site: &InitSite) -> Result<()> {
+async fn wait_for_retention(site: &Site) -> Result<()> {
     post(site, "zz", &["surplus", "kept"]).await?;
-    site.wait_until("log zz", |log| !log.contains("surplus")).await
+    site.wait_until("log zz", |log| !log.contains("surplus")).await;
+    Ok(())
 }
 
-async fn wait_for_trusted_clock(site: &InitSite) -> Result<()> {
-    site.wait_until("status", |status| !status.contains(PROBLEM)).await
+async fn wait_for_trusted_clock(site: &Site) {
+    site.wait_until("status", |status| !status.contains(PROBLEM)).await;
 }
 
-async fn assert_logged(site: &InitSite, room: &str, body: &str) -> Result<()> {
-    let log = site.run(&format!("log {room}")).await?;
-    ensure!(log.contains(body), "{body:?} was deleted from {room}: {log}{}", site.report());
+async fn assert_logged(site: &Site, room: &str, body: &str) -> Result<()> {
+    let log = site.ok(&format!("log {room}")).await;
+    ensure!(log.contains(body), "{body:?} was deleted from {room}: {log}");
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clock_that_is_two_years_ahead_deletes_nothing_even_after_a_restart() -> Result<()> {
-    let mut site = site_with("ops").await?;
+    let mut site = site_with("ops").await;
     let clock = Clock::attach(&mut site, 0).await?;
-    site.start().await?;
+    site.start().await;
     for name in ["hanna", "hugo"] {
-        site.run(&format!("account add {name}")).await?;
+        site.ok(&format!("account add {name}")).await;
     }
     post(&site, "ops", &["written today"]).await?;
     let mut hanna = site.login("hanna").await?;
@@ -99,7 +94,7 @@ async fn clock_that_is_two_years_ahead_deletes_nothing_even_after_a_restart() ->
     let unposted = hanna.upload("draft.txt", b"a draft").await?;
     hanna.join(&site.room("ops"), "Hanna").await?;
     hanna.post_file(&site.room("ops"), &posted).await?;
-    let invitation = format!("<invite to='hugo@{}'><reason>come along</reason></invite>", site.domain());
+    let invitation = format!("<invite to='hugo@{}'><reason>come along</reason></invite>", site.domain);
     let invitation = format!("<x xmlns='http://jabber.org/protocol/muc#user'>{invitation}</x>");
     hanna.send(&format!("<message to='{}'>{invitation}</message>", site.room("ops"))).await?;
     hanna.expect_body(&posted).await?;
@@ -108,11 +103,11 @@ async fn clock_that_is_two_years_ahead_deletes_nothing_even_after_a_restart() ->
     clock.shift(730).await?;
     for is_restarted in [false, true] {
         if is_restarted {
-            site.start().await?;
+            site.start().await;
         }
         wait_for_retention(&site).await?;
         assert_logged(&site, "ops", "written today").await?;
-        let status = site.run("status").await?;
+        let status = site.ok("status").await;
         ensure!([PROBLEM, "730 days ahead", "confirm-clock"].iter().all(|text| status.contains(text)), "{status}");
     }
     let mut hugo = site.login("hugo").await?;
@@ -120,7 +115,7 @@ async fn clock_that_is_two_years_ahead_deletes_nothing_even_after_a_restart() ->
     crate::accounts::expect_text(&mut hugo, "come along").await?;
 
     clock.shift(0).await?;
-    wait_for_trusted_clock(&site).await?;
+    wait_for_trusted_clock(&site).await;
     for url in [posted, unposted] {
         ensure!(files::get(&url).await?.status == 200, "{url} was deleted");
     }
@@ -129,10 +124,10 @@ async fn clock_that_is_two_years_ahead_deletes_nothing_even_after_a_restart() ->
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_written_under_a_wrong_clock_expire_at_their_real_age() -> Result<()> {
-    let mut site = site_with("ahead,behind").await?;
+    let mut site = site_with("ahead,behind").await;
     let clock = Clock::attach(&mut site, 0).await?;
-    site.start().await?;
-    site.run("account add hanna").await?;
+    site.start().await;
+    site.ok("account add hanna").await;
     for (room, days) in [("behind", -730), ("ahead", 730), ("ahead", 0)] {
         clock.shift(days).await?;
         post(&site, room, &[&format!("written at {days}")]).await?;
@@ -141,18 +136,16 @@ async fn messages_written_under_a_wrong_clock_expire_at_their_real_age() -> Resu
     assert_logged(&site, "behind", "written at -730").await?;
 
     // The site is switched off for more than a year.
-    site.stop().await?;
+    site.stop().await;
     clock.shift(400).await?;
-    site.start().await?;
-    site.wait_for("status", PROBLEM).await?;
-    let refusal =
-        site.run(&format!("confirm-clock {}", Timestamp::now())).await.err().context("a wrong time passed")?;
-    ensure!(refusal.to_string().contains("correct that clock"), "{refusal}");
-    site.run(&format!("confirm-clock {}", Timestamp::now() + SignedDuration::from_hours(400 * 24))).await?;
-    site.start().await?;
-    wait_for_trusted_clock(&site).await?;
+    site.start().await;
+    site.wait_for("status", PROBLEM).await;
+    site.assert_fails(&format!("confirm-clock {}", Timestamp::now()), "correct that clock").await;
+    site.ok(&format!("confirm-clock {}", Timestamp::now() + SignedDuration::from_hours(400 * 24))).await;
+    site.start().await;
+    wait_for_trusted_clock(&site).await;
     for room in ["ahead", "behind"] {
-        site.wait_until(&format!("log {room}"), |log| !log.contains("written at")).await?;
+        site.wait_until(&format!("log {room}"), |log| !log.contains("written at")).await;
     }
     Ok(())
 }
@@ -161,24 +154,25 @@ async fn messages_written_under_a_wrong_clock_expire_at_their_real_age() -> Resu
 async fn node_that_joins_with_a_wrong_clock_pauses_alone() -> Result<()> {
     // Each node hosts some of these rooms.
     let rooms = ["r0", "r1", "r2", "r3", "r4", "r5", "r6", "r7"];
-    let mut site = site_with(&rooms.join(",")).await?;
+    let mut site = site_with(&rooms.join(",")).await;
     site.store = Server::shared().database_url()?;
-    site.start().await?;
-    site.run("account add hanna").await?;
+    site.start().await;
+    site.ok("account add hanna").await;
     for room in rooms {
         post(&site, room, &["written today"]).await?;
     }
     let clock = Clock::attach(&mut site, 730).await?;
-    site.add_node(binary()?).await?;
+    site.add_node(binary()?).await;
     // Both nodes run retention twice, and store the site's time.
     sleep(Duration::from_secs(35)).await;
     for room in rooms {
         assert_logged(&site, room, "written today").await?;
     }
-    let status: Value = serde_json::from_str(&site.run("status --output json").await?)?;
+    let status: Value = serde_json::from_str(&site.ok("status --output json").await)?;
     let problems = status["problems"].as_array().context("no problems")?;
     let nodes: Vec<_> = problems.iter().filter(|it| it["reason"] == PROBLEM).map(|it| &it["nodes"]).collect();
     assert_eq!(nodes, [&json!(["second"])], "{status}");
     clock.shift(0).await?;
-    wait_for_trusted_clock(&site).await
+    wait_for_trusted_clock(&site).await;
+    Ok(())
 }

@@ -6,7 +6,7 @@ use tokio::task::spawn_blocking;
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, get, groupchat};
+use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT, get, groupchat};
 
 fn serve(store: &str, more: &[&str]) -> Node {
     let args = ["serve", "--store", store, "--admin", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--mesh-plaintext"];
@@ -26,7 +26,7 @@ async fn node_waits_for_its_database_but_exits_if_it_is_rejected() {
     };
     let (postgres, url) = spawn_blocking(start_and_stop).await.unwrap();
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let manifests = site.manifests().display().to_string();
     let patient = serve(&url, &["--manifests", &manifests, "--wait-for-store"]);
     let mut impatient = serve(&url, &["--manifests", &manifests]);
@@ -62,7 +62,7 @@ async fn node_without_its_database_stops_within_the_grace_period_of_a_pod() {
     };
     let (postgres, url) = spawn_blocking(start).await.unwrap();
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let mut node = serve(&url, &["--manifests", &site.manifests().display().to_string()]);
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();

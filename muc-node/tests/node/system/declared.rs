@@ -10,7 +10,7 @@ use warren_control::grpc::Client;
 use warren_control::{Applied, ApplyOutcome};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, Node, SECRET, Site, TIMEOUT, get};
+use crate::common::{ALICE, BOB, ComponentSite, Node, SECRET, TIMEOUT, get};
 use crate::control::{client, room};
 
 fn address(n: usize) -> String {
@@ -52,7 +52,7 @@ async fn send_to_each_room(link: &mut Link, rooms: usize, stanza: impl Fn(&str, 
 }
 
 /// Starts a node and returns the time that it took to become ready.
-async fn start_until_ready(site: &Site, acceptor: &Acceptor) -> (Node, Link, Duration) {
+async fn start_until_ready(site: &ComponentSite, acceptor: &Acceptor) -> (Node, Link, Duration) {
     let store = site.store_url();
     let args =
         ["serve", "--store", &store, "--admin", "127.0.0.1:0", "--control", "127.0.0.1:0", "--control-plaintext"];
@@ -72,7 +72,7 @@ async fn unused_declared_rooms_use_little_memory() {
     let rooms = full.unwrap_or(3000);
     let (used, new) = (rooms / 100, rooms / 10);
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     drop(acceptor.accept(TIMEOUT).await.unwrap());
     let (baseline, baseline_heap) = (node.resident_bytes(), heap_bytes(&node));

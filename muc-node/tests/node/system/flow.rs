@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ROOM, SECRET, Site, TIMEOUT, groupchat};
+use crate::common::{ALICE, ComponentSite, ROOM, SECRET, TIMEOUT, groupchat};
 
 #[tokio::test]
 async fn burst_to_a_large_room_is_delivered_completely_and_promptly() {
     const USERS: usize = 150;
     const MESSAGES: usize = 60;
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let user = |n: usize| format!("u{n}@wonderland.lit/r");
@@ -48,7 +48,7 @@ async fn burst_to_a_large_room_is_delivered_completely_and_promptly() {
 async fn burst_of_short_messages_causes_back_pressure_not_errors() {
     const MESSAGES: usize = 20_000;
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, Node, ROOM, SECRET, Site, TIMEOUT, get, manifest};
+use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT, get, manifest};
 
 const MAX_TRIES: u32 = 1000;
 const MAX_GROWTH_BYTES: u64 = 8 << 20;
@@ -41,9 +41,9 @@ fn attributes() -> String {
     element + "/>"
 }
 
-async fn start() -> (Acceptor, Site, Node) {
+async fn start() -> (Acceptor, ComponentSite, Node) {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     // The raw socket in these tests does not respond to liveness pings.
     let yaml = manifest(acceptor.addr().unwrap()).replacen("spec:\n", "spec:\n  timers: {liveness: 10m}\n", 1);
     site.write_manifest("site.yaml", &yaml);

@@ -3,11 +3,11 @@
 use warren_testkit::peers::world::Site as At;
 use warren_testkit::peers::{User, World, body_of};
 
-use crate::common::{Node, SECRET, Site, TIMEOUT, manifest, run};
+use crate::common::{ComponentSite, Node, SECRET, TIMEOUT, manifest, run};
 
 /// A node connected to one of the two servers.
 struct Deployment {
-    site: Site,
+    site: ComponentSite,
     room: String,
     node: Node,
 }
@@ -15,7 +15,7 @@ struct Deployment {
 impl Deployment {
     async fn start(world: &World, at: At) -> Self {
         let access = world.access(at, at.rooms()).unwrap();
-        let site = Site::new(access.addr);
+        let site = ComponentSite::new(access.addr);
         let yaml = manifest(access.addr)
             .replace("rooms.wonderland.lit", at.rooms())
             .replace("[wonderland.lit]", &format!("[{}]", at.domain()))

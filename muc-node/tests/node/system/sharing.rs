@@ -15,7 +15,7 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_tls::{ClientSide, ServerSide};
 
-use crate::common::{ALICE, BOB, Node, ROOM, SECRET, Site, TIMEOUT, groupchat, manifest, run};
+use crate::common::{ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, manifest, run};
 
 const TTL: Duration = Duration::from_secs(1);
 
@@ -27,14 +27,14 @@ async fn postgres() -> Server {
 /// The store and the mock XMPP server that a test's nodes share.
 struct SharedSite {
     acceptor: Acceptor,
-    site: Site,
+    site: ComponentSite,
     url: String,
 }
 
 impl SharedSite {
     async fn new(postgres: &Server) -> Self {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
-        let site = Site::for_acceptor(&acceptor);
+        let site = ComponentSite::for_acceptor(&acceptor);
         let url = postgres.database_url().unwrap();
         Self { acceptor, site, url }
     }
@@ -121,7 +121,7 @@ async fn node_of_another_service_exits_without_changing_the_store() {
         link.join(user, &format!("{ROOM}/{nick}"), TIMEOUT).await.unwrap();
     }
     let other_server = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&other_server);
+    let site = ComponentSite::for_acceptor(&other_server);
     site.write_manifest(
         "site.yaml",
         &manifest(other_server.addr().unwrap()).replace("rooms.wonderland", "other.wonderland"),
@@ -315,7 +315,7 @@ async fn database_outage_delays_messages_without_a_takeover() {
 #[tokio::test]
 async fn shared_store_requires_name_and_mesh_flags() {
     let server: SocketAddr = "127.0.0.1:9".parse().unwrap();
-    let site = Site::new(server);
+    let site = ComponentSite::new(server);
     let manifests = site.manifests().display().to_string();
     let args =
         ["serve", "--manifests", &manifests, "--store", "postgres://warren:carrot@127.0.0.1:9/x", "--admin", "off"];

@@ -11,16 +11,13 @@ mod system {
     mod keycloak;
 }
 
-use std::time::{Duration, Instant};
-
 use serde_json::json;
-use tokio::time::sleep;
 use url::Url;
 
 use self::mock::{CLIENT_SECRET, Fields, Mock};
 use super::client::{Response, Xmpp, http, submit};
 use super::site::WebSite;
-use crate::common::{TIMEOUT, run};
+use crate::common::eventually;
 
 /// The settings of a site, as entries of maps in YAML's flow style.
 #[derive(Clone, Copy, Default)]
@@ -87,7 +84,7 @@ async fn follow_login(site: &WebSite, authorize: impl AsyncFn(&Attempt) -> Strin
         }
         attempt = Attempt::of(&response);
     }
-    panic!("the login never ends:\n{}", site.node.log());
+    panic!("the login never ends:\n{}", site.node().log());
 }
 
 /// A user who has logged in with a browser, and created an app password.
@@ -99,7 +96,7 @@ struct Member {
 
 impl Member {
     async fn of(site: &WebSite, login: &Response) -> Self {
-        assert_eq!(login.status, 303, "{login:?}\n{}", site.node.log());
+        assert_eq!(login.status, 303, "{login:?}\n{}", site.node().log());
         let cookie = login.cookie().to_owned();
         let session = http(site.addr, "GET /session", &[("Cookie", &cookie)], "").await.json();
         let page = submit(site.addr, "/account", &cookie, "label=laptop").await.body;
@@ -113,7 +110,7 @@ impl Member {
     }
 
     async fn await_access(&self, site: &WebSite) {
-        eventually(site, "the return of access", async || self.connect(site).await.is_some()).await;
+        eventually("the return of access", async || self.connect(site).await.is_some()).await;
     }
 
     async fn account_page(&self, site: &WebSite) -> String {
@@ -121,7 +118,7 @@ impl Member {
     }
 
     async fn await_group(&self, site: &WebSite, group: &str) {
-        eventually(site, group, async || self.account_page(site).await.contains(group)).await;
+        eventually(group, async || self.account_page(site).await.contains(group)).await;
     }
 }
 
@@ -139,32 +136,23 @@ impl Mock {
     }
 
     /// Waits until a refresh that starts after this call has been stored.
-    async fn await_refresh(&self, site: &WebSite) {
+    async fn await_refresh(&self) {
         let before = self.state().refreshes;
-        eventually(site, "a refresh", async || self.state().refreshes >= before + 2).await;
+        eventually("a refresh", async || self.state().refreshes >= before + 2).await;
     }
 }
 
 /// Runs an administration command, and returns all its output.
 async fn command(site: &WebSite, args: &[&str]) -> String {
-    let output = run(&[args, &["--socket", "admin.sock"]].concat(), site.dir.path()).await;
+    let output = site.run_args(args).await;
     output.out + &output.err
 }
 
 /// Waits until the status lists the problem `reason`, and returns the status.
 async fn await_problem(site: &WebSite, reason: &str) -> String {
-    eventually(site, reason, async || command(site, &["status"]).await.contains(reason)).await;
-    command(site, &["status"]).await
+    site.wait_for_finding("status", reason).await
 }
 
 async fn await_recovery(site: &WebSite, reason: &str) {
-    eventually(site, "the end of the problem", async || !command(site, &["status"]).await.contains(reason)).await;
-}
-
-async fn eventually(site: &WebSite, what: &str, condition: impl AsyncFn() -> bool) {
-    let deadline = Instant::now() + TIMEOUT * 2;
-    while !condition().await {
-        assert!(Instant::now() < deadline, "waited in vain for {what}:\n{}", site.node.log());
-        sleep(Duration::from_millis(250)).await;
-    }
+    eventually("the end of the problem", async || !command(site, &["status"]).await.contains(reason)).await;
 }

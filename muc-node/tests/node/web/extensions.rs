@@ -139,7 +139,6 @@ mod system {
     #[tokio::test]
     async fn search_for_people_works_on_postgres() {
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap().unwrap();
-        let flags = ["--mesh=127.0.0.1:0", "--mesh-plaintext", "--name=only"];
-        check_search(&WebSite::on_store(Some(postgres.database_url().unwrap()), LISTING, &flags).await).await;
+        check_search(&WebSite::on_postgres(postgres.database_url().unwrap(), LISTING).await).await;
     }
 }

@@ -1,17 +1,11 @@
 //! A guest link opens only the room for which it was created.
 
-use tokio::process::Command;
-
 use super::client::{Xmpp, http, submit};
 use super::site::{ROOM, WebSite};
 
 /// Returns the path of a new link.
 async fn create_link(site: &WebSite, room: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_muc-node"));
-    command.args(["guest-link", "create", room, "--max-uses=9", "--socket"]).arg(site.dir.path().join("admin.sock"));
-    let output = command.output().await.unwrap();
-    assert!(output.status.success(), "{output:?}");
-    let url = String::from_utf8(output.stdout).unwrap();
+    let url = site.ok(&format!("guest-link create {room} --max-uses=9")).await;
     url.trim()[url.find("/invite/").unwrap()..].to_owned()
 }
 

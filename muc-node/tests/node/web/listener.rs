@@ -28,7 +28,7 @@ async fn session_starts_with_the_right_password_and_ends_at_logout() {
     assert_eq!(submit(site.addr, "/logout", &cookie, "").await.status, 303);
     xmpp.expect("not-authorized").await;
     assert_eq!(http(site.addr, "GET /session", &[("Cookie", &cookie)], "").await.status, 401);
-    assert!(!site.node.log().contains(cookie.split_once('=').unwrap().1));
+    assert!(!site.node().log().contains(cookie.split_once('=').unwrap().1));
 }
 
 #[tokio::test]
@@ -112,7 +112,7 @@ async fn web_client_is_compressed_and_only_its_hashed_files_are_immutable() {
         assert!(script.header("cache-control").ends_with("immutable"));
     }
     assert_eq!(site.get("/client/assets/b.js", "").await.header("cache-control"), "no-store");
-    assert!(!site.node.log().contains("deprecated"));
+    assert!(!site.node().log().contains("deprecated"));
 }
 
 #[tokio::test]
@@ -124,7 +124,7 @@ async fn converse_directory_is_served_with_a_deprecation_warning() {
     let flag = format!("--web-client={}", client.path().display());
     let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &[&flag]).await;
     assert!(site.get("/chat", &site.log_in().await).await.body.contains("/client/converse.min.js"));
-    site.node.wait_for_log("Converse.js as the web client is deprecated").await;
+    site.node().wait_for_log("Converse.js as the web client is deprecated").await;
 }
 
 #[tokio::test]
@@ -147,7 +147,7 @@ async fn node_without_the_web_client_says_how_to_get_it() {
     let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &["--web-client=/nonexistent"]).await;
     let page = http(site.addr, "GET /chat", &[("Cookie", &site.log_in().await)], "").await;
     assert!(page.status == 503 && page.body.contains("make web-client"), "{page:?}");
-    site.node.wait_for_log("the web client is not installed").await;
+    site.node().wait_for_log("the web client is not installed").await;
 }
 
 #[tokio::test]
@@ -256,7 +256,7 @@ async fn load_balancer_that_checks_the_root_by_ip_address_gets_the_readiness() {
 #[tokio::test]
 async fn readiness_check_may_start_with_a_proxy_header() {
     let site = WebSite::on_loopback("").await;
-    let admin = site.node.admin().await;
+    let admin = site.node().admin().await;
     for header in [&b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0"[..], b"PROXY TCP4 192.0.2.7 10.0.0.2 50000 9180\r\n", b""] {
         let mut socket = TcpStream::connect(admin).await.unwrap();
         socket.write_all(header).await.unwrap();
@@ -270,6 +270,6 @@ async fn trace_log_omits_the_content_of_websocket_messages() {
     let clients = "publicUrl: 'http://localhost:PORT', requireTls: false";
     let site = WebSite::start(clients, &["--log=info,tungstenite=trace"]).await;
     site.occupant().await;
-    let log = site.node.log();
+    let log = site.node().log();
     assert!(!log.contains("Received message") && !log.contains("received frame"), "{log}");
 }

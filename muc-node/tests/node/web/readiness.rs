@@ -22,7 +22,14 @@ async fn node_accepts_http_connections_as_soon_as_it_is_ready() -> Result<()> {
     for restart in 1..=RESTARTS {
         node.kill9().await?;
         let connect_when_ready = async {
-            while !matches!(get(admin, "/ready").await, Ok((200, _))) {}
+            loop {
+                match get(admin, "/ready").await {
+                    Ok((200, _)) => break,
+                    // The admin listener is up, so the node is about to become ready.
+                    Ok(_) => {}
+                    Err(_) => sleep(Duration::from_millis(1)).await,
+                }
+            }
             TcpStream::connect(port.addr())
         };
         let (started, connected) = tokio::join!(node.start_again(), timeout(TIMEOUT, connect_when_ready));

@@ -1,40 +1,41 @@
-//! A node with direct client access on free ports.
+//! A site as a browser sees it.
 
 use std::net::SocketAddr;
-use std::process::Stdio;
-use std::time::{Duration, Instant};
+use std::ops::Deref;
 
-use tempfile::TempDir;
-use tokio::io::AsyncWriteExt;
+use anyhow::ensure;
 use tokio::net::TcpStream;
-use tokio::process::Command;
-use tokio::time::sleep;
-use warren_testkit::node::binary;
-use warren_testkit::peers::Port;
 
 use super::client::{Response, Xmpp, http, submit};
-use crate::common::{Node, TIMEOUT};
+use crate::common::{Node, retry};
+use crate::site::{SERVICE_FILE, Site};
 
 pub const ROOM: &str = "ops@rooms.example.test";
 pub const TOKEN: &str = "the/webhook+token==";
 
 /// A site of one node, with the local account `ann`, and the webhook `alerts` in [`ROOM`].
 pub struct WebSite {
-    pub node: Node,
+    site: Site,
     pub addr: SocketAddr,
-    pub dir: TempDir,
-    _port: Port,
+}
+
+impl Deref for WebSite {
+    type Target = Site;
+
+    fn deref(&self) -> &Site {
+        &self.site
+    }
 }
 
 impl WebSite {
     /// `clients` has further entries for the map `spec.clients`, in YAML's flow style. `PORT` stands for the HTTP port.
     pub async fn start(clients: &str, flags: &[&str]) -> Self {
-        Self::on_store(None, clients, flags).await
+        Self::start_with(None, clients, flags, "", &[]).await
     }
 
-    /// Without a `store`, the node uses SQLite.
-    pub async fn on_store(store: Option<String>, clients: &str, flags: &[&str]) -> Self {
-        Self::start_with(store, clients, flags, "", &[]).await
+    /// The node has the default lease duration.
+    pub async fn on_postgres(url: String, clients: &str) -> Self {
+        Self::start_with(Some(url), clients, &["--ttl=6s"], "", &[]).await
     }
 
     /// `object` is a further manifest, and `env` has the node's environment variables.
@@ -45,8 +46,9 @@ impl WebSite {
         object: &str,
         env: &[(&'static str, &str)],
     ) -> Self {
-        let (dir, port) = (tempfile::tempdir().unwrap(), Port::reserve().unwrap());
-        let clients = clients.replace("PORT", &port.number().to_string());
+        let mut site = Site::empty("example.test").await;
+        let addr = site.ports.http.addr();
+        let clients = clients.replace("PORT", &addr.port().to_string());
         let manifests = format!(
             "apiVersion: warren.chat/v1alpha1
 kind: MucService
@@ -73,15 +75,16 @@ stringData: {{accounts: 'ann:correct-horse', token: '{TOKEN}'}}
 {object}
 "
         );
-        std::fs::write(dir.path().join("warren.yaml"), manifests).unwrap();
-        let path = dir.path().display();
-        let store = store.unwrap_or_else(|| format!("sqlite:{path}/rooms.db"));
-        let mut args = serve_args(&format!("{path}/warren.yaml"), &store, port.addr());
-        args.push(format!("--socket={path}/admin.sock"));
-        args.extend(flags.iter().map(|flag| (*flag).to_owned()));
-        let node = Node::start_in(env, &args);
-        await_ready(&node, port.addr()).await;
-        Self { node, addr: port.addr(), dir, _port: port }
+        site.write(SERVICE_FILE, &manifests);
+        if let Some(store) = store {
+            site.store = store;
+        }
+        "correct-horse".clone_into(&mut site.password);
+        site.flags = flags.iter().copied().chain(["--c2s=off"]).map(str::to_owned).collect();
+        site.env = env.iter().map(|(name, value)| (*name, value.into())).collect();
+        site.start().await;
+        await_ready(site.node(), addr).await;
+        Self { site, addr }
     }
 
     /// A site whose public URL is its HTTP listener.
@@ -96,11 +99,7 @@ stringData: {{accounts: 'ann:correct-horse', token: '{TOKEN}'}}
 
     /// Adds a local account with Ann's password, and returns a session cookie.
     pub async fn add_account(&self, name: &str) -> String {
-        let mut command = Command::new(binary().unwrap());
-        command.args(["account", "add", name, "--socket=admin.sock"]).current_dir(self.dir.path());
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(b"correct-horse\n").await.unwrap();
-        assert!(child.wait().await.unwrap().success());
+        self.ok(&format!("account add {name}")).await;
         submit(self.addr, "/login", "", &format!("username={name}&password=correct-horse")).await.cookie().to_owned()
     }
 
@@ -126,9 +125,11 @@ pub fn serve_args(manifests: &str, store: &str, http: SocketAddr) -> Vec<String>
 }
 
 pub async fn await_ready(node: &Node, addr: SocketAddr) {
-    let deadline = Instant::now() + TIMEOUT;
-    while TcpStream::connect(addr).await.is_err() || http(addr, "GET /healthz", &[], "").await.status != 200 {
-        assert!(Instant::now() < deadline, "the node is not ready:\n{}", node.log());
-        sleep(Duration::from_millis(20)).await;
-    }
+    retry(async || {
+        let is_ready =
+            TcpStream::connect(addr).await.is_ok() && http(addr, "GET /healthz", &[], "").await.status == 200;
+        ensure!(is_ready, "the node is not ready:\n{}", node.log());
+        Ok(())
+    })
+    .await;
 }

@@ -19,7 +19,7 @@ async fn post_with_the_token_is_stored_and_delivered() {
     let slack = r#"{"text": "from Slack's format", "username": "Ann"}"#;
     assert_eq!(http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &[], slack).await.status, 200);
     assert!(ann.expect("from Slack").await.contains("/Alertmanager"));
-    assert!(!site.node.log().contains(TOKEN));
+    assert!(!site.node().log().contains(TOKEN));
 }
 
 #[tokio::test]
@@ -59,9 +59,9 @@ async fn refusal_is_logged_and_counted_and_alertmanager_is_told_to_retry() {
     let limited = http(site.addr, &valid, &[("User-Agent", "Alertmanager/0.28.1")], "hi").await;
     assert!(limited.status == 503 && limited.header("retry-after").parse::<u32>().is_ok(), "{limited:?}");
 
-    let line = site.node.wait_for_log("messages a minute").await;
+    let line = site.node().wait_for_log("messages a minute").await;
     assert!(line.contains(ROOM) && line.contains("\"webhook\":\"alerts\""), "{line}");
-    let metrics = get(site.node.admin().await, "/metrics").await.1;
+    let metrics = get(site.node().admin().await, "/metrics").await.1;
     for (code, count) in [(400, 1), (413, 0), (429, 1)] {
         assert!(
             metrics.contains(&format!("\nwarren_webhook_refusals_total{{code=\"{code}\"}} {count}\n")),

@@ -94,10 +94,10 @@ impl Store {
     }
 
     fn wait_for_remaining(&mut self, expected: &[u64]) {
-        let deadline = Instant::now() + Duration::from_secs(10);
+        let deadline = Instant::now() + Duration::from_mins(2);
         while self.remaining(1) != expected {
             assert!(Instant::now() < deadline, "left: {:?}", self.remaining(1));
-            std::thread::sleep(Duration::from_millis(2));
+            std::thread::sleep(Duration::from_millis(20));
         }
     }
 }

@@ -2,21 +2,21 @@
 
 use anyhow::{Result, ensure};
 
-use super::{Fleet, await_output};
-use crate::accounts::{expect_text, run, store_of};
+use super::start_fleet;
+use crate::accounts::expect_text;
 
 #[tokio::test]
 async fn invitation_waits_for_an_absent_user_of_another_ship() -> Result<()> {
     const ROOM: &str = "plans@rooms.a.lit";
     const COPY: &str = "plans%rooms.a.lit@rooms.b.lit";
-    let fleet = Fleet::start().await?;
-    let [hub, a, b] = &fleet.nodes;
+    let fleet = start_fleet().await;
+    let [hub, a, b] = &fleet.sites;
     let mut alice = a.login("alice").await?;
     alice.join(ROOM, "Alice").await?;
     alice.send(&format!("<message to='hatter@b.lit'><x xmlns='jabber:x:conference' jid='{ROOM}'/></message>")).await?;
     alice.send_groupchat(ROOM, "Tea?").await?;
-    await_output(b, &format!("log {COPY}"), "Tea?").await?;
-    await_output(b, "rooms --output json", "\"Copy\"").await?;
+    b.wait_for(&format!("log {COPY}"), "Tea?").await;
+    b.wait_for("rooms --output json", "\"Copy\"").await;
 
     let mut hatter = b.login("hatter").await?;
     hatter.send_initial_presence().await?;
@@ -33,8 +33,8 @@ async fn invitation_waits_for_an_absent_user_of_another_ship() -> Result<()> {
 #[tokio::test]
 async fn confirmed_erasure_ends_the_invitations_that_wait_on_that_site() -> Result<()> {
     const ROOM: &str = "plans@rooms.a.lit";
-    let fleet = Fleet::start().await?;
-    let [hub, a] = &fleet.nodes;
+    let fleet = start_fleet().await;
+    let [hub, a] = &fleet.sites;
     let mut inviters = Vec::new();
     for (name, room) in [("alice", ROOM), ("hare", "tea@rooms.a.lit")] {
         let mut client = a.login(name).await?;
@@ -42,11 +42,11 @@ async fn confirmed_erasure_ends_the_invitations_that_wait_on_that_site() -> Resu
         let invitation = format!("<x xmlns='jabber:x:conference' jid='{room}'/>");
         client.send(&format!("<message to='hatter@hub.lit'>{invitation}</message>")).await?;
         client.send_groupchat(room, "Tea?").await?;
-        await_output(hub, &format!("log {}@rooms.hub.lit", room.replace('@', "%")), "Tea?").await?;
+        hub.wait_for(&format!("log {}@rooms.hub.lit", room.replace('@', "%")), "Tea?").await;
         inviters.push(client);
     }
-    run(&store_of(a), "erase alice@a.lit --yes").await?;
-    await_output(a, "erase alice@a.lit", "Confirmed by: rooms.hub.lit").await?;
+    a.ok("erase alice@a.lit --yes").await;
+    a.wait_for("erase alice@a.lit", "Confirmed by: rooms.hub.lit").await;
 
     // Waiting messages are delivered oldest first.
     let mut hatter = hub.login("hatter").await?;

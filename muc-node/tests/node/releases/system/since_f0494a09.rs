@@ -4,13 +4,14 @@ use anyhow::{Context, Result, ensure};
 use warren_test_postgres::Server;
 use warren_testkit::direct::{DirectClient, files};
 use warren_testkit::node::binary;
-use warren_testkit::peers::{Mode, Proxy};
 
 use super::super::fixture::Fixture;
 use super::super::paired::{PairedFixture, user};
 use super::{check_mixed_federation, previous_binary};
-use crate::init_site::{InitSite, TIMEOUT};
+use crate::common::LONG_TIMEOUT;
+use crate::site::{Fleet, HUB, Site};
 
+const SHIP: usize = 1;
 const SHIP_MANIFEST: &str = "peer-ship.fleet.example.yaml";
 const FILE_BYTES: usize = 200_000;
 
@@ -25,28 +26,27 @@ async fn recorded_outages_end_while_the_peer_runs_the_previous_release() -> Resu
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
 async fn ship_federates_with_a_hub_on_the_previous_release() -> Result<()> {
-    Fleet::start(&[previous_binary()], binary()?).await?.check().await
+    Upgrade::start(&[previous_binary()], binary()?).await?.check().await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
 async fn hub_federates_with_a_ship_on_the_previous_release() -> Result<()> {
-    Fleet::start(&[binary()?], previous_binary()).await?.check().await
+    Upgrade::start(&[binary()?], previous_binary()).await?.check().await
 }
 
 /// Both nodes host rooms, and the link ends at the first. Each release therefore relays for the other.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
 async fn ship_federates_with_a_hub_whose_nodes_run_both_releases() -> Result<()> {
-    Fleet::start(&[previous_binary(), binary()?], binary()?).await?.check().await?;
-    Fleet::start(&[binary()?, previous_binary()], binary()?).await?.check().await
+    Upgrade::start(&[previous_binary(), binary()?], binary()?).await?.check().await?;
+    Upgrade::start(&[binary()?, previous_binary()], binary()?).await?.check().await
 }
 
 /// A hub and a ship that `init` and `peer` have set up. The hub has the rooms `ops`, `news` and `logbook`, and offers
 /// the first two.
-struct Fleet {
-    sites: [InitSite; 2],
-    link: Proxy,
+struct Upgrade {
+    fleet: Fleet<2>,
 }
 
 /// A user of each site. The tests do everything from both sides, so `[0]` is on the hub, and `[1]` on the ship.
@@ -55,56 +55,50 @@ const NAMES: [&str; 2] = ["hanna", "sam"];
 /// Each site, followed by the other one.
 const DIRECTIONS: [(usize, usize); 2] = [(0, 1), (1, 0)];
 
-impl Fleet {
+impl Upgrade {
     async fn start(hub_nodes: &[&'static str], ship_binary: &'static str) -> Result<Self> {
-        let mut hub = InitSite::new("hq", hub_nodes[0]).await?;
-        let mut ship = InitSite::new("ship", ship_binary).await?;
+        let mut hub = Site::empty("hq.fleet.example").await;
+        hub.binary = hub_nodes[0];
+        let mut ship = Site::empty("ship.fleet.example").await;
+        ship.binary = ship_binary;
         if hub_nodes.len() > 1 {
             hub.store = Server::shared().database_url()?;
         }
-        hub.init("--rooms ops,news,logbook").await?;
-        ship.init("").await?;
-        tokio::try_join!(hub.start(), ship.start())?;
+        hub.init("--rooms ops,news,logbook").await;
+        ship.init("").await;
+        tokio::join!(hub.start(), ship.start());
         for binary in &hub_nodes[1..] {
-            hub.add_node(binary).await?;
+            hub.add_node(binary).await;
         }
         for (site, name) in [(&hub, "hanna"), (&hub, "hugo"), (&ship, "sam")] {
-            site.run(&format!("account add {name}")).await?;
+            site.ok(&format!("account add {name}")).await;
         }
-        let link = Proxy::start(hub.ports.s2s.addr())?;
-        let code =
-            hub.run(&format!("peer invite {} --rooms ops,news --address {}", ship.domain(), link.addr())).await?;
-        ship.run(&format!("peer join {code}")).await?;
-        Ok(Self { sites: [hub, ship], link })
+        let fleet = Fleet::of([hub, ship]);
+        fleet.pair(HUB, SHIP, "--rooms ops,news").await;
+        Ok(Self { fleet })
     }
 
     async fn check(mut self) -> Result<()> {
-        let result = self.run_checks().await;
-        result.with_context(|| self.sites.each_ref().map(InitSite::report).concat())
-    }
-
-    async fn run_checks(&mut self) -> Result<()> {
         for room in ["ops", "news"] {
-            self.sites[1].wait_for("rooms", &self.sites[1].room(room)).await?;
+            self.fleet.sites[1].wait_for("rooms", &self.fleet.sites[1].room(room)).await;
         }
         let mut users = self.log_in().await?;
         self.share_own_rooms(&mut users).await?;
         let before = self.write(&mut users, "before").await?;
         self.check_arrival(&mut users, &["before"], &before).await?;
 
-        self.link.set(Mode::Refuse);
-        self.link.reset_all();
+        self.fleet.cut(HUB, SHIP);
         let during = self.write(&mut users, "during").await?;
         self.change_offers(&mut users).await?;
-        self.link.heal();
+        self.fleet.heal(HUB, SHIP);
         self.check_arrival(&mut users, &["before", "during"], &during).await?;
         self.check_offers(&mut users).await?;
 
         // The upgrade continues from what the previous release has stored about a newer peer.
-        for site in &mut self.sites {
+        for site in &mut self.fleet.sites {
             if site.binary == previous_binary() {
                 site.binary = binary()?;
-                site.start().await?;
+                site.start().await;
             }
         }
         drop(users);
@@ -115,32 +109,32 @@ impl Fleet {
     }
 
     async fn log_in(&self) -> Result<Users> {
-        let mut users = [self.sites[0].login(NAMES[0]).await?, self.sites[1].login(NAMES[1]).await?];
+        let mut users = [self.fleet.sites[0].login(NAMES[0]).await?, self.fleet.sites[1].login(NAMES[1]).await?];
         for (site, user) in users.iter_mut().enumerate() {
-            user.join(&self.sites[site].room("ops"), NAMES[site]).await?;
+            user.join(&self.fleet.sites[site].room("ops"), NAMES[site]).await?;
         }
         Ok(users)
     }
 
     /// The local part of the copy of the room `plans` that the user of `source` has created.
     fn copy_of(&self, source: usize) -> String {
-        format!("plans%rooms.{}", self.sites[source].domain())
+        format!("plans%rooms.{}", self.fleet.sites[source].domain)
     }
 
     /// Each user creates a room, and the other one follows an invitation to it.
     async fn share_own_rooms(&self, users: &mut Users) -> Result<()> {
         for (here, there) in DIRECTIONS {
-            let room = self.sites[here].room("plans");
+            let room = self.fleet.sites[here].room("plans");
             let invitation = format!("<x xmlns='jabber:x:conference' jid='{room}'/>");
             let invitee = users[there].bare().to_owned();
             users[here].join(&room, NAMES[here]).await?;
             users[here].send(&format!("<message to='{invitee}'>{invitation}</message>")).await?;
             users[here].send_groupchat(&room, "a plan").await?;
-            self.sites[there].expect_once(&self.copy_of(here), &["a plan"]).await?;
-            let copy = self.sites[there].room(&self.copy_of(here));
+            self.fleet.sites[there].expect_once(&self.copy_of(here), &["a plan"]).await;
+            let copy = self.fleet.sites[there].room(&self.copy_of(here));
             users[there].join(&copy, NAMES[there]).await?;
             users[there].send_groupchat(&copy, "a better plan").await?;
-            self.sites[here].expect_once("plans", &["a plan", "a better plan"]).await?;
+            self.fleet.sites[here].expect_once("plans", &["a plan", "a better plan"]).await;
         }
         Ok(())
     }
@@ -149,7 +143,7 @@ impl Fleet {
     async fn write(&self, users: &mut Users, phase: &str) -> Result<Vec<(String, Vec<u8>)>> {
         let mut posted = Vec::new();
         for (here, there) in DIRECTIONS {
-            let room = self.sites[here].room("ops");
+            let room = self.fleet.sites[here].room("ops");
             let body = format!("{} writes {phase}", NAMES[here]);
             let content = [body.as_bytes(), &files::noise(FILE_BYTES, 1)].concat();
             let other = users[there].bare().to_owned();
@@ -158,7 +152,7 @@ impl Fleet {
             user.post_file(&room, &url).await?;
             user.send(&format!("<message type='chat' to='{other}'><body>{body}</body></message>")).await?;
             user.send_groupchat(&room, &body).await?;
-            self.sites[here].expect_once("ops", &[&body]).await?;
+            self.fleet.sites[here].expect_once("ops", &[&body]).await;
             posted.push((url[url.find("/files/").context("not a file's URL")?..].to_owned(), content));
         }
         Ok(posted)
@@ -173,10 +167,13 @@ impl Fleet {
             let address = response.children().find_map(|child| child.attr("room")?.split_once('@'));
             let (conversation, _) = address.with_context(|| String::from(&response))?;
             for room in ["ops", conversation] {
-                self.sites[here].expect_once(room, &bodies).await?;
+                self.fleet.sites[here].expect_once(room, &bodies).await;
             }
             for (path, content) in posted {
-                ensure!(files::download(&self.sites[here].url(path), TIMEOUT).await? == *content, "{path} differs");
+                ensure!(
+                    files::download(&self.fleet.sites[here].url(path), LONG_TIMEOUT).await? == *content,
+                    "{path} differs"
+                );
             }
         }
         Ok(())
@@ -184,26 +181,26 @@ impl Fleet {
 
     /// Offers `logbook` in place of `news`, removes the member of each user's room, and starts a conversation.
     async fn change_offers(&self, users: &mut Users) -> Result<()> {
-        let hub = &self.sites[0];
+        let hub = &self.fleet.sites[0];
         users[0].join(&hub.room("logbook"), NAMES[0]).await?;
         users[0].send_groupchat(&hub.room("logbook"), "a first entry").await?;
-        hub.edit(SHIP_MANIFEST, "- news", "- logbook")?;
-        hub.run("reload").await?;
+        hub.edit(SHIP_MANIFEST, "- news", "- logbook");
+        hub.ok("reload").await;
         for (here, there) in DIRECTIONS {
             let item = format!("<item affiliation='none' jid='{}'/>", users[there].bare());
             let query = format!("<query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query>");
-            let response = users[here].iq("set", Some(&self.sites[here].room("plans")), &query).await?;
+            let response = users[here].iq("set", Some(&self.fleet.sites[here].room("plans")), &query).await?;
             ensure!(response.attr("type") == Some("result"), "{}", String::from(&response));
         }
-        users[1].send(&format!("<message type='chat' to='hugo@{}'><body>hello</body></message>", hub.domain())).await
+        users[1].send(&format!("<message type='chat' to='hugo@{}'><body>hello</body></message>", hub.domain)).await
     }
 
     async fn check_offers(&self, users: &mut Users) -> Result<()> {
-        let [hub, ship] = &self.sites;
-        ship.expect_once("logbook", &["a first entry"]).await?;
-        ship.wait_for("log news", "no longer shares").await?;
+        let [hub, ship] = &self.fleet.sites;
+        ship.expect_once("logbook", &["a first entry"]).await;
+        ship.wait_for("log news", "no longer shares").await;
         for (here, there) in DIRECTIONS {
-            let occupant = format!("{}/{}", self.sites[here].room(&self.copy_of(there)), NAMES[here]);
+            let occupant = format!("{}/{}", self.fleet.sites[here].room(&self.copy_of(there)), NAMES[here]);
             let is_removal = |stanza: &minidom::Element| {
                 stanza.attr("from") == Some(&occupant) && stanza.attr("type") == Some("unavailable")
             };
@@ -215,8 +212,9 @@ impl Fleet {
         let conversations: Vec<_> = bookmarks.iter().filter_map(|room| room.split_once('@')).collect();
         ensure!(conversations.len() == 2, "{bookmarks:?}");
         for (conversation, _) in conversations {
-            if ship.log(conversation).await?.iter().any(|entry| entry["body"] == "hello") {
-                return hub.expect_once(conversation, &["hello"]).await;
+            if ship.log(conversation).await.iter().any(|entry| entry["body"] == "hello") {
+                hub.expect_once(conversation, &["hello"]).await;
+                return Ok(());
             }
         }
         anyhow::bail!("the ship has not logged the message to Hugo")
@@ -224,7 +222,7 @@ impl Fleet {
 
     async fn check_members_stay_removed(&self, users: &mut Users) -> Result<()> {
         for (here, there) in DIRECTIONS {
-            let copy = self.sites[here].room(&self.copy_of(there));
+            let copy = self.fleet.sites[here].room(&self.copy_of(there));
             ensure!(users[here].join(&copy, NAMES[here]).await.is_err(), "a removed member has entered {copy}");
         }
         Ok(())

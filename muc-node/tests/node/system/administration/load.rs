@@ -9,7 +9,7 @@ use tokio::time::{interval, sleep};
 use warren_testkit::acceptor::{Acceptor, Link};
 
 use crate::api::client::{audit_line, send};
-use crate::common::{ALICE, BOB, ROOM, SECRET, Site, TIMEOUT, groupchat, run};
+use crate::common::{ALICE, BOB, ComponentSite, ROOM, SECRET, TIMEOUT, groupchat, run};
 
 const MESSAGE_INTERVAL: Duration = Duration::from_millis(10);
 /// The time for which messages flow before, between and after the commands.
@@ -20,14 +20,14 @@ const BANNED: &str = "mallory@wonderland.lit";
 const ERASED_MESSAGES: usize = 1500;
 
 /// Runs a command on the site's node, and returns its output.
-async fn command(site: &Site, args: &[&str]) -> String {
+async fn command(site: &ComponentSite, args: &[&str]) -> String {
     let output = run(&[args, &["--store", &site.store_url()]].concat(), site.dir.path()).await;
     assert_eq!(output.code, 0, "{args:?}: {}", output.err);
     output.out
 }
 
 /// The client ids of the load messages in the room log, in order.
-async fn logged_load(site: &Site) -> Vec<String> {
+async fn logged_load(site: &ComponentSite) -> Vec<String> {
     let log = command(site, &["log", ROOM, "--format", "json"]).await;
     assert!(!log.contains("secret") && !log.contains(ERASED), "the erased user is still in the log");
     let ids = log
@@ -48,7 +48,7 @@ async fn assert_banned(link: &mut Link) {
 #[tokio::test]
 async fn erase_ban_and_backup_under_load_lose_nothing_and_disconnect_nobody_else() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
-    let site = Site::for_acceptor(&acceptor);
+    let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let carol = format!("{ERASED}/phone");
@@ -111,7 +111,7 @@ async fn erase_ban_and_backup_under_load_lose_nothing_and_disconnect_nobody_else
     }
     node.kill().await;
 
-    let (backup, restored) = (site.dir.path().join("backup.db"), Site::for_acceptor(&acceptor));
+    let (backup, restored) = (site.dir.path().join("backup.db"), ComponentSite::for_acceptor(&acceptor));
     assert_eq!(backup.metadata().unwrap().mode() & 0o777, 0o600);
     std::fs::copy(backup, restored.store_path()).unwrap();
     let _node = restored.serve();

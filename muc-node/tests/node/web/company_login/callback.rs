@@ -37,7 +37,7 @@ async fn provider_that_states_another_issuer_is_refused() {
     let mock = Mock::start(GITLAB).await;
     let site = start_site(&format!("{}/other", mock.issuer), &mock.certificate, Settings::default()).await;
     assert_eq!(http(site.addr, "GET /oidc/login", &[], "").await.status, 502);
-    site.node.wait_for_log("issuer is https://localhost").await;
+    site.node().wait_for_log("issuer is https://localhost").await;
 }
 
 #[tokio::test]
@@ -54,7 +54,7 @@ async fn account_page_escapes_its_text_and_no_secret_is_stored_or_logged() {
 
     let stored = ["rooms.db", "rooms.db-wal"].map(|name| std::fs::read(site.dir.path().join(name)).unwrap()).concat();
     let stored = String::from_utf8_lossy(&stored);
-    let log = site.node.log();
+    let log = site.node().log();
     assert!(stored.contains(SUBJECT));
     for secret in [TOKEN_PREFIX, &app_password, cookie.split_once('=').unwrap().1] {
         assert!(!stored.contains(secret) && !log.contains(secret), "{secret}");

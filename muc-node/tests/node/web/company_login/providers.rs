@@ -14,7 +14,7 @@ async fn follow_a_user(profile: Profile) {
     assert_eq!(bea.jid, "bea@example.test");
     assert_eq!(mock.state().consents, 1, "only the first login asks for consent");
     let mut client = bea.connect(&site).await.unwrap();
-    mock.await_refresh(&site).await;
+    mock.await_refresh().await;
 
     if profile.claims.iter().any(|(claim, ..)| *claim == "groups") {
         assert!(bea.account_page(&site).await.contains("incident-team"));
@@ -109,7 +109,7 @@ async fn recreated_user_takes_over_the_account_only_after_it_is_unlinked() {
     let old = mock.member(&site, "old").await;
     let refusal = mock.log_in(&site, "new").await;
     assert!(refusal.status == 409 && refusal.body.contains("account unlink"), "{refusal:?}");
-    site.node.wait_for_log("belongs to another account").await;
+    site.node().wait_for_log("belongs to another account").await;
 
     let output = command(&site, &["account", "unlink", "bea"]).await;
     assert!(output.contains("next login"), "{output}");

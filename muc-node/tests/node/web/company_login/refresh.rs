@@ -40,7 +40,7 @@ async fn server_error_ends_no_login_and_retry_after_pauses_the_refreshes() {
     let site = mock.start_site(Settings::default()).await;
     let bea = mock.member(&site, "1").await;
     mock.state().refresh_failure = Some(failure(500, "invalid_grant"));
-    mock.await_refresh(&site).await;
+    mock.await_refresh().await;
     assert!(bea.connect(&site).await.is_some());
 
     mock.state().refresh_failure = Some(Failure { retry_after: Some("600"), ..failure(429, "rate_limited") });
@@ -60,7 +60,7 @@ async fn token_of_an_account_without_credentials_is_not_used_and_then_revoked() 
     assert_eq!(mock.state().count_refresh_tokens(), 1);
     submit(site.addr, "/logout", login.cookie(), "").await;
     let refreshes = mock.state().refreshes;
-    eventually(&site, "the revocation", async || mock.state().count_refresh_tokens() == 0).await;
+    eventually("the revocation", async || mock.state().count_refresh_tokens() == 0).await;
     assert!(mock.state().refreshes <= refreshes + 1, "only a refresh that was in progress may follow the logout");
 }
 
@@ -74,7 +74,7 @@ async fn second_login_revokes_the_first_token_and_keeps_a_working_one() {
         mock.member(&site, "1").await;
         let bea = mock.member(&site, "1").await;
         assert_eq!(mock.state().count_refresh_tokens(), 1);
-        mock.await_refresh(&site).await;
+        mock.await_refresh().await;
         assert!(bea.connect(&site).await.is_some());
     }
 }

@@ -15,8 +15,7 @@ const DOCUMENTED_WAIT: Duration = Duration::from_secs(30);
 #[tokio::test]
 async fn post_is_refused_within_the_documented_time() {
     let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap().unwrap();
-    let flags = ["--mesh=127.0.0.1:0", "--mesh-plaintext", "--name=only"];
-    let site = WebSite::on_store(Some(postgres.database_url().unwrap()), "requireTls: false", &flags).await;
+    let site = WebSite::on_postgres(postgres.database_url().unwrap(), "requireTls: false").await;
     postgres.kill().unwrap();
 
     let mut socket = TcpStream::connect(site.addr).await.unwrap();
