@@ -63,7 +63,7 @@ pub const DIALECT: &Dialect = &Dialect {
     with_any: "SELECT room, block FROM search_block WHERE terms && string_to_array(?5, ' OR ')::int4[]",
     without_postings: "search_block",
     outdated: "search_block",
-    terms: "string_to_array(?4, ' ')::int4[]",
+    terms: ("string_to_array(", ", ' ')::int4[]"),
     positions: "SELECT json_array_elements_text(?2::text::json)::int8",
     is_in: ("= ANY (ARRAY(", "))"),
 };

@@ -16,7 +16,7 @@ use crate::{DESTROYED_DOMAIN, Options, PostgresOptions, StoreError};
 
 /// A group commit may have to wait for one transaction. It therefore ends after this many blocks or postings.
 const MAX_BLOCKS_PER_TRANSACTION: usize = 8;
-const MAX_POSTINGS_PER_TRANSACTION: usize = 8192;
+const MAX_POSTINGS_PER_TRANSACTION: usize = 16_384;
 /// A block beyond either limit gets no postings, so lookups return all of its messages.
 const MAX_BLOCK_BYTES: u64 = 1 << 20;
 const MAX_BLOCK_POSTINGS: usize = 16_384;
@@ -24,6 +24,14 @@ const ROOMS_PER_PAGE: usize = 1000;
 
 /// Returns the terms by which a message is found. The store cannot read payloads itself.
 pub type TermsOf = fn(&LogRow) -> Vec<Term>;
+
+/// A row of `search_block` that is not written yet.
+struct NewBlock {
+    number: u64,
+    postings: Value<'static>,
+    keys: Value<'static>,
+    extracted_terms: usize,
+}
 
 /// A connection that maintains the search index of an existing store. It needs no lane, because the index derives from
 /// committed rows. Any number of nodes may use one at the same time. All methods block.
@@ -118,28 +126,33 @@ impl SearchIndex {
             let delete = "DELETE FROM search_block WHERE room = ?1 AND block = ?2";
             self.connection.run(Statement::new(delete, [id(), stale.into()]))?;
             if low <= block::last(stale) {
-                self.insert(room, stale, low)?;
+                let block = self.extract(room, stale, low)?;
+                self.insert(room, vec![block])?;
             }
             return Ok(true);
         }
         let head = self.number("SELECT max(seq) FROM log WHERE room = ?1", [id()])?.unwrap_or(0);
         let mut indexed = self.number("SELECT max(block) FROM search_block WHERE room = ?1", [id()])?;
+        let mut blocks = Vec::new();
         let mut postings = 0;
-        for _ in 0..MAX_BLOCKS_PER_TRANSACTION {
+        let mut has_more = true;
+        while blocks.len() < MAX_BLOCKS_PER_TRANSACTION && postings < MAX_POSTINGS_PER_TRANSACTION {
             let from = low.max(indexed.map_or(0, block::last) + 1);
             let next = self.number("SELECT min(seq) FROM log WHERE room = ?1 AND seq >= ?2", [id(), from.into()])?;
-            let Some(next) = next.map(block::of).filter(|next| block::last(*next) <= head) else { return Ok(false) };
-            postings += self.insert(room, next, low)?;
-            indexed = Some(next);
-            if postings >= MAX_POSTINGS_PER_TRANSACTION {
+            let Some(next) = next.map(block::of).filter(|next| block::last(*next) <= head) else {
+                has_more = false;
                 break;
-            }
+            };
+            let block = self.extract(room, next, low)?;
+            postings += block.extracted_terms;
+            blocks.push(block);
+            indexed = Some(next);
         }
-        Ok(true)
+        self.insert(room, blocks)?;
+        Ok(has_more)
     }
 
-    /// Indexes one block, and returns the number of terms that it has extracted.
-    fn insert(&mut self, room: RoomId, block: u64, low: u64) -> Result<usize, StoreError> {
+    fn extract(&mut self, room: RoomId, block: u64, low: u64) -> Result<NewBlock, StoreError> {
         let range = || [room.value(), block::first(block).into(), block::last(block).into()];
         let size = "SELECT sum(length(payload)) FROM log WHERE room = ?1 AND seq BETWEEN ?2 AND ?3 AND kind = 1";
         // Retention will soon invalidate a block again once it has begun to delete it.
@@ -160,12 +173,25 @@ impl SearchIndex {
         } else {
             [Value::Null, Value::Null]
         };
-        let sql = format!(
-            "INSERT INTO search_block (room, block, stale, outdated, postings, terms) \
-             VALUES (?1, ?2, false, false, ?3, {})",
-            self.dialect.terms
-        );
-        self.connection.run(Statement::new(sql, [room.value(), block.into(), postings, keys]))?;
-        Ok(terms.len())
+        Ok(NewBlock { number: block, postings, keys, extracted_terms: terms.len() })
+    }
+
+    /// Uses one statement for all blocks, because FTS5 writes a segment for each statement and later has to merge them.
+    fn insert(&mut self, room: RoomId, blocks: Vec<NewBlock>) -> Result<(), StoreError> {
+        if blocks.is_empty() {
+            return Ok(());
+        }
+        let (open, close) = self.dialect.terms;
+        let mut params = vec![room.value()];
+        let mut rows = Vec::new();
+        for block in blocks {
+            let [number, postings, keys] = [1, 2, 3].map(|offset| params.len() + offset);
+            rows.push(format!("(?1, ?{number}, false, false, ?{postings}, {open}?{keys}{close})"));
+            params.extend([block.number.into(), block.postings, block.keys]);
+        }
+        let rows = rows.join(", ");
+        let sql = format!("INSERT INTO search_block (room, block, stale, outdated, postings, terms) VALUES {rows}");
+        self.connection.run(Statement { sql: sql.into(), params })?;
+        Ok(())
     }
 }

@@ -31,8 +31,8 @@ pub(crate) struct Dialect {
     pub without_postings: &'static str,
     /// Names `search_block` in a query for the outdated rows.
     pub outdated: &'static str,
-    /// Converts the keys in `?4` to the type of the column `terms`.
-    pub terms: &'static str,
+    /// Encloses a parameter with keys, to convert it to the type of the column `terms`.
+    pub terms: (&'static str, &'static str),
     /// Selects the numbers in the JSON array `?2`.
     pub positions: &'static str,
     /// Encloses a subquery whose results are looked up in an index, whatever the planner's statistics say.

@@ -44,10 +44,13 @@ CREATE TRIGGER IF NOT EXISTS log_deleted AFTER DELETE ON log BEGIN
 END;
 ";
 
-/// The migration step. The default marks the existing blocks.
+/// The migration step. The default marks the existing blocks. Merging segments is FTS5's largest cost, and merging 16 at
+/// a time instead of 4 halves it. `crisismerge` must stay well above that, because such a merge is not incremental.
 pub const OUTDATED: &str = "
 ALTER TABLE search_block ADD COLUMN outdated INTEGER NOT NULL DEFAULT 1;
 CREATE INDEX search_block_outdated ON search_block (room, block, outdated) WHERE outdated;
+INSERT INTO search_term (search_term, rank) VALUES ('automerge', 16);
+INSERT INTO search_term (search_term, rank) VALUES ('crisismerge', 64);
 ";
 
 // The covering index avoids reading one page of `search_block` for each hit.
@@ -60,7 +63,7 @@ pub const DIALECT: &Dialect = &Dialect {
     with_any: MATCHING,
     without_postings: "search_block INDEXED BY search_block_unindexed",
     outdated: "search_block INDEXED BY search_block_outdated",
-    terms: "?4",
+    terms: ("", ""),
     positions: "SELECT value FROM json_each(?2)",
     is_in: ("IN (", ")"),
 };
