@@ -1,6 +1,7 @@
 //! A room offers itself to another site, which then keeps a *copy* that stays joined (docs/protocol-fleets.md).
 //!
 //! - `offers`: what a room offers to each site, repeated until that site has stored it
+//! - `checks`: whether a site still has its copy
 //! - `copy`: the creation of a copy, and how it follows its *source*
 //! - `access`: the order of a loss of access and the later messages
 //! - `ending`: withdrawn and detached copies
@@ -9,6 +10,7 @@
 //! - `terms`, `signal`: the content of an offer, and the XML forms
 
 mod access;
+mod checks;
 pub mod copy;
 mod ending;
 mod invitations;
