@@ -1,5 +1,6 @@
 # Each target installs what it needs, or names what is missing. `make help` lists the targets.
-# PROFILE=dev builds fastest. The default, ci, is optimised enough for tests that measure time.
+# The profile quick builds fastest, and ci is optimised enough for tests that measure time. PROFILE overrides the choice.
+run: PROFILE ?= quick
 PROFILE ?= ci
 CARGO   ?= cargo
 SEEDS   ?= 1000
@@ -12,9 +13,9 @@ BACKLOG ?= 100000
 MESSAGES ?= 100000
 RELEASE ?= f0494a09
 IP_FAMILY ?= ipv4
-FLAGS   := --profile $(PROFILE) --locked
+FLAGS    = --profile $(PROFILE) --locked
 TARGET  := $(or $(CARGO_TARGET_DIR),target)
-OUT     := $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
+OUT      = $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
 # Tests and demos select the whole workspace: a subset would rebuild dependencies with different features.
 BUILD   := $(CARGO) build $(FLAGS) --workspace --bins
 TEST    := $(CARGO) test $(FLAGS) --workspace
@@ -31,7 +32,7 @@ help:            ## List the targets
 # `exec` passes Ctrl-C to the node, and lets make wait for its clean exit.
 run: web-client  ## Run two federated sites with a web client on this machine, until Ctrl-C (HTTP_PORT=5280, XMPP_PORT=5222)
 	@command -v $(CARGO) >/dev/null || { echo "error: cargo is missing: install Rust from https://rustup.rs" >&2; exit 1; }
-	$(CARGO) build $(FLAGS) --workspace --bin muc-node --no-default-features
+	$(CARGO) build $(FLAGS) -p warren-muc-node --no-default-features
 	@exec $(OUT)/muc-node dev --two-sites $(if $(HTTP_PORT),--http-port $(HTTP_PORT)) $(if $(XMPP_PORT),--xmpp-port $(XMPP_PORT))
 
 web-client:      ## Build the web client into target/web-client, where a built muc-node finds it (needs npm)
@@ -63,10 +64,8 @@ test-build:
 	$(TEST) --no-run
 	$(BUILD)
 
-# Many tests wait for a process or a timer, so two run on each core.
-test: export RUST_TEST_THREADS ?= $(shell expr 2 \* "$$(getconf _NPROCESSORS_ONLN)")
 test: test-build ## Run the tests that need only Rust, make and a C compiler
-	$(TEST) --no-fail-fast -- --skip system::
+	@./tests/default-suite $(TEST)
 
 test-web-client: ## Run the web client's unit tests (needs npm)
 	@./tests/browser/install muc-node/web-client
@@ -183,5 +182,5 @@ fuzz: export PATH := $(PATH):$(abspath $(TARGET))/cargo-fuzz/bin
 fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs a C++ compiler; installs cargo-fuzz into target)
 	@command -v cargo-fuzz >/dev/null || $(CARGO) install cargo-fuzz --version 0.13.2 --locked --root $(TARGET)/cargo-fuzz
 	for target in codec wire incoming outgoing compact web client account; do \
-	  RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run --fuzz-dir tests/fuzz $$target -s none -- -max_total_time=$(SECONDS) -rss_limit_mb=1024 -timeout=10 || exit 1; \
+	  RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run $(if $(filter dev,$(PROFILE)),--dev) --fuzz-dir tests/fuzz $$target -s none -- -max_total_time=$(SECONDS) -rss_limit_mb=1024 -timeout=10 || exit 1; \
 	done

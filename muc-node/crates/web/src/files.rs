@@ -5,7 +5,6 @@
 
 mod arrival;
 mod download;
-mod picture;
 mod progress;
 mod upload;
 

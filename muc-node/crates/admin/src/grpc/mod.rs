@@ -18,7 +18,7 @@ pub use self::tasks::{TaskClient, TaskHandler, task_routes};
 
 #[allow(clippy::pedantic, clippy::unwrap_used, unused_qualifications)]
 mod proto {
-    tonic::include_proto!("warren.admin.v1");
+    include!("../../proto/warren.admin.v1.rs");
 }
 
 /// The maximum size of a client's request, or of the input of a task (work that one node sends to another).

@@ -12,7 +12,7 @@ pub use warren_tls as tls;
 /// The generated types.
 #[allow(clippy::pedantic, clippy::unwrap_used, unused_qualifications)]
 pub mod proto {
-    tonic::include_proto!("warren.control.v1");
+    include!("../../proto/warren.control.v1.rs");
 }
 
 /// The maximum size of a request. Even a room with 500 affiliations, each with a JID of maximum length, needs at most

@@ -28,7 +28,7 @@ pub use peers::{PeerOptions, Peers};
 /// The generated types.
 #[allow(clippy::pedantic, clippy::unwrap_used, unused_qualifications)]
 pub mod proto {
-    tonic::include_proto!("warren.mesh.v1");
+    include!("../../proto/warren.mesh.v1.rs");
 }
 
 /// The maximum size of one [`proto::Frame`]. A larger frame ends the session.

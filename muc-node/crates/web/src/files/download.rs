@@ -9,8 +9,8 @@ use axum::response::{IntoResponse, Response};
 use futures::{Stream, stream};
 use warren_accounts::{Accounts, Error, encode_file_name, safe_file_name};
 use warren_model::files::{Blob, FileId, Manifest, Variant};
+use warren_picture as picture;
 
-use super::picture;
 use crate::headers;
 use crate::listener::Transfer;
 use crate::response::Refusal;

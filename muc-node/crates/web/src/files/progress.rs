@@ -15,8 +15,9 @@ use warren_admin::ByteSize;
 use warren_model::files::{FileId, FileRow, FileState, Variant};
 use warren_model::gcra::Rate;
 use warren_os::clock;
+use warren_picture as picture;
 
-use super::{load, picture};
+use super::load;
 use crate::response::{Frame, Refusal, render};
 use crate::site::Website;
 

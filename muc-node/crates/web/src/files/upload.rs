@@ -19,9 +19,9 @@ use tokio::time::{Instant, timeout};
 use warren_accounts::{Accounts, BANNED};
 use warren_model::files::{Blob, FileHash, FileId, MAX_CHUNK_BYTES, Manifest, Variant};
 use warren_os::clock;
+use warren_picture::{self as picture, Picture};
 
 use super::download::{self, UNKNOWN_TYPE};
-use super::picture::{self, Picture};
 use super::{Address, Parameters};
 use crate::headers;
 use crate::listener::{Peer, Transfer};

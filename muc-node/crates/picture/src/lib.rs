@@ -1,4 +1,7 @@
 //! Makes the preview and the reduced version of a raster image. Both are JPEG files that hold nothing but pixels.
+//!
+//! The decoders are generic, so their code is compiled as part of their caller. This is a separate crate so that the
+//! profile `quick` can optimise it.
 
 mod jpeg;
 
@@ -13,10 +16,10 @@ use warren_model::files::Manifest;
 
 const FORMATS: [ImageFormat; 4] = [ImageFormat::Jpeg, ImageFormat::Png, ImageFormat::Gif, ImageFormat::WebP];
 /// The length of the prefix that identifies each of the formats.
-pub(super) const SIGNATURE_BYTES: u64 = 16;
+pub const SIGNATURE_BYTES: u64 = 16;
 
 /// An image above this limit or the next is an ordinary attachment.
-pub(super) const MAX_FILE_BYTES: u64 = 32 << 20;
+pub const MAX_FILE_BYTES: u64 = 32 << 20;
 const MAX_EDGE: u32 = 32_768;
 /// A larger image is shown only if it has a reduced version.
 const MAX_INLINE_PIXELS: u64 = 25_000_000;
@@ -36,7 +39,7 @@ const REDUCED_EDGE: u32 = 1280;
 const REDUCED_QUALITY: u8 = 70;
 
 /// An image that may be shown inline. It has only the variants that are at most half as large as the original.
-pub(super) struct Picture {
+pub struct Picture {
     pub media_type: &'static str,
     /// The width and the height as displayed, after the EXIF orientation.
     pub dimensions: (u32, u32),
@@ -50,7 +53,7 @@ pub(super) struct Picture {
     "the image has {0} by {1} pixels, which exceeds the limit of {MAX_MEGAPIXELS} megapixels: scale it down, or send \
      it in a ZIP archive"
 )]
-pub(super) struct Enormous(u32, u32);
+pub struct Enormous(u32, u32);
 
 /// What a decoder has read.
 struct Decoded {
@@ -62,7 +65,7 @@ struct Decoded {
 }
 
 /// Whether a browser may display the original.
-pub(super) fn is_inline(manifest: &Manifest) -> bool {
+pub fn is_inline(manifest: &Manifest) -> bool {
     manifest.dimensions.is_some_and(|dimensions| is_displayable(dimensions, manifest.reduced.is_some()))
         && manifest.original.size <= MAX_FILE_BYTES
         && FORMATS.iter().any(|format| format.to_mime_type() == manifest.media_type)
@@ -78,12 +81,12 @@ fn area((width, height): (u32, u32)) -> u64 {
 }
 
 /// The format that the first bytes of a file indicate.
-pub(super) fn format(signature: &[u8]) -> Option<ImageFormat> {
+pub fn format(signature: &[u8]) -> Option<ImageFormat> {
     image::guess_format(signature).ok().filter(|format| FORMATS.contains(format))
 }
 
 /// Returns `None` for an image that is damaged, too large or too unusual to show. Blocks.
-pub(super) fn render(data: &[u8], format: ImageFormat) -> Result<Option<Picture>, Enormous> {
+pub fn render(data: &[u8], format: ImageFormat) -> Result<Option<Picture>, Enormous> {
     use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
     let decoded = if format == ImageFormat::Jpeg { jpeg::decode(data) } else { decode(data, format).ok() };
     let Some(Decoded { dimensions: (width, height), orientation, pixels }) = decoded else { return Ok(None) };
