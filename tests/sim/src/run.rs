@@ -1,5 +1,6 @@
 //! Runs one seed and checks its history.
 
+use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 
@@ -65,12 +66,11 @@ pub fn run_with_link(seed: u64, link: LinkProfile, injection: Option<FaultInject
 
 /// Like [`run`], for a plan that the caller has extended.
 pub fn run_plan(plan: Plan, injection: Option<FaultInjection>, verbose: bool) -> Outcome {
-    silence_panics();
     let seed = plan.seed;
     let trace = if verbose { Trace::verbose() } else { Trace::silent() };
     let mut world = World::new(plan, injection, trace);
     // The product panics when one of its internal invariants fails. Report that as a violation of this seed.
-    let violations = match catch_unwind(AssertUnwindSafe(|| world.run())) {
+    let violations = match catch_silently(|| world.run()) {
         Ok(()) => None,
         Err(panic) => Some(vec![Violation { rule: "panic", details: panic_message(&*panic) }]),
     };
@@ -100,8 +100,21 @@ fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("panic without a message").to_owned()
 }
 
-/// Silences the panic hook, because a panic is reported as a violation together with its seed.
-fn silence_panics() {
+/// Catches a panic without printing it, because it is reported as a violation together with its seed. Any other panic,
+/// such as a test's failed assertion, is still printed.
+fn catch_silently(run: impl FnOnce()) -> std::thread::Result<()> {
+    thread_local!(static IS_SILENT: Cell<bool> = const { Cell::new(false) });
     static ONCE: Once = Once::new();
-    ONCE.call_once(|| std::panic::set_hook(Box::new(|_| {})));
+    ONCE.call_once(|| {
+        let print = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| {
+            if !IS_SILENT.get() {
+                print(panic);
+            }
+        }));
+    });
+    IS_SILENT.set(true);
+    let result = catch_unwind(AssertUnwindSafe(run));
+    IS_SILENT.set(false);
+    result
 }
