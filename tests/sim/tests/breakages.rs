@@ -10,12 +10,17 @@ use warren_sim::{FaultInjection, run, run_plan};
 const MAX_SEEDS: u64 = 100;
 
 fn assert_detected(injection: FaultInjection) {
-    assert_detected_within(MAX_SEEDS, injection);
+    assert_detected_within(0..MAX_SEEDS, injection);
 }
 
-/// Asserts that one of the first `seeds` seeds fails with the bug `injection` and passes without it.
-fn assert_detected_within(seeds: u64, injection: FaultInjection) {
-    for seed in 0..seeds {
+/// For a bug that few seeds detect. The search starts at one of them, and tries the others if that one no longer does.
+fn assert_detected_from(first_seed: u64, injection: FaultInjection) {
+    assert_detected_within((first_seed..MAX_SEEDS).chain(0..first_seed), injection);
+}
+
+/// Asserts that one of `seeds` fails with the bug `injection` and passes without it.
+fn assert_detected_within(seeds: impl Iterator<Item = u64>, injection: FaultInjection) {
+    for seed in seeds {
         let outcome = run(seed, Some(injection), false);
         if let Some(violation) = outcome.violations.first()
             && run(seed, None, false).violations.is_empty()
@@ -25,7 +30,7 @@ fn assert_detected_within(seeds: u64, injection: FaultInjection) {
             return;
         }
     }
-    panic!("{} was not detected within {seeds} seeds", injection.name());
+    panic!("{} was not detected", injection.name());
 }
 
 #[test]
@@ -40,12 +45,12 @@ fn detects_inputs_dropped_after_failed_write() {
 
 #[test]
 fn detects_watermark_advanced_on_write() {
-    assert_detected(FaultInjection::WatermarkMovedOnWrite);
+    assert_detected_from(35, FaultInjection::WatermarkMovedOnWrite);
 }
 
 #[test]
 fn detects_peer_output_before_commit() {
-    assert_detected(FaultInjection::PeerOutputBeforeCommit);
+    assert_detected_from(58, FaultInjection::PeerOutputBeforeCommit);
 }
 
 #[test]
@@ -55,7 +60,7 @@ fn detects_disabled_deduplication() {
 
 #[test]
 fn detects_reused_epoch() {
-    assert_detected(FaultInjection::EpochNotRaised);
+    assert_detected_from(53, FaultInjection::EpochNotRaised);
 }
 
 #[test]
@@ -67,7 +72,7 @@ fn detects_joins_missing_from_replay() {
 fn detects_ignored_ping_chain() {
     // This bug needs more seeds than the others, because three things must coincide: a ping and a stanza are lost, a
     // later ping succeeds, and nothing else causes the stanza to be resent.
-    assert_detected_within(4 * MAX_SEEDS, FaultInjection::ChainIgnored);
+    assert_detected_within(0..4 * MAX_SEEDS, FaultInjection::ChainIgnored);
 }
 
 #[test]
@@ -82,7 +87,7 @@ fn detects_disabled_lane_fence() {
 
 #[test]
 fn detects_disabled_epoch_check() {
-    assert_detected(FaultInjection::EpochCheckOff);
+    assert_detected_from(56, FaultInjection::EpochCheckOff);
 }
 
 #[test]

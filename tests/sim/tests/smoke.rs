@@ -34,12 +34,16 @@ fn assert_seeds_pass(seeds: Range<u64>) {
 #[test]
 fn seeds_pass_with_direct_users() {
     let mut counts = DirectCounts::default();
-    for seed in 0..25 {
+    // Few seeds cut off a node that has clients, and any change of timing selects others.
+    for seed in 0..100 {
         let outcome = run_plan(Plan::new(seed).with_direct_users(), None, false);
         assert!(outcome.violations.is_empty(), "seed {seed} with --direct: {:?}", outcome.violations);
         counts.add(outcome.direct);
+        if seed >= 24 && counts.named().iter().all(|(_, count)| *count > 0) {
+            return;
+        }
     }
-    assert!(counts.named().iter().all(|(_, count)| *count > 0), "{counts:?}");
+    panic!("the seeds do not cover every situation: {counts:?}");
 }
 
 #[test]
