@@ -45,7 +45,7 @@ END;
 ";
 
 /// The migration step. The default marks the existing blocks. Merging segments is FTS5's largest cost, and merging 16 at
-/// a time instead of 4 halves it. `crisismerge` must stay well above that, because such a merge is not incremental.
+/// a time instead of 4 reduces it. `crisismerge` must stay well above that, because such a merge is not incremental.
 pub const OUTDATED: &str = "
 ALTER TABLE search_block ADD COLUMN outdated INTEGER NOT NULL DEFAULT 1;
 CREATE INDEX search_block_outdated ON search_block (room, block, outdated) WHERE outdated;
