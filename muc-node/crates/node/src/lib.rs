@@ -427,7 +427,7 @@ impl Node {
                     newest = newest.max(batch);
                 }
                 Completion::Failed { write_id, reason } if write_id.0 >= FIRST_NODE_WRITE_ID => {
-                    self.calls(now).handle_write_failure(write_id, &reason);
+                    config::handle_write_failure(self, write_id, &reason, now);
                 }
                 Completion::Fenced if self.cluster.handover().has_drained() => {}
                 completion => self.host.handle_completion(completion, now),

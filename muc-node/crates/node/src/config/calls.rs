@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use warren_control::{Applied, Change, Refusal};
-use warren_model::{Incarnation, Now, QueryResult, WriteId};
+use warren_model::{Incarnation, Now, QueryResult};
 use warren_room::ReadId;
 use warren_store::Work;
 
@@ -162,14 +162,6 @@ impl<'a> CallHandler<'a> {
     pub(crate) fn handle_review_read(&mut self, read: ReadId, result: Result<QueryResult, String>) {
         self.config.calls.reviews.answer(read, result);
         self.decide_reviewed();
-    }
-
-    /// Handles a configuration change that could not be stored. Undoes it in memory, and returns an error to the
-    /// caller.
-    pub(crate) fn handle_write_failure(&mut self, write_id: WriteId, reason: &str) {
-        if let Some(caller) = self.config.writes.abort(write_id, &mut self.config.registry) {
-            self.complete(caller, Outcome::Failed(format!("the change could not be stored: {reason}")));
-        }
     }
 
     /// Resubmits the calls that were held back while the configuration objects were reread from the store.

@@ -21,9 +21,9 @@ use crate::{Frame, Node, inbound, link};
 /// Handles the commit of a configuration change that this node wrote. Puts the change into effect, broadcasts it to the
 /// other nodes, and returns the result to the requester.
 pub(crate) fn handle_committed(node: &mut Node, write_id: WriteId, now: Now) {
-    let Some(PendingCall { caller, applied, change }) = node.config.writes.commit(write_id) else { return };
+    let Some(PendingCall { caller, applied, change, .. }) = node.config.writes.commit(write_id) else { return };
     let change = match change {
-        PendingChange::Apply { object, needs_loading, .. } => {
+        PendingChange::Apply { object, needs_loading } => {
             node.config.refresh.note_change(&object.name);
             take_effect(node, &object, now);
             if needs_loading && let Body::Room { jid, .. } = &object.body {
@@ -39,6 +39,14 @@ pub(crate) fn handle_committed(node: &mut Node, write_id: WriteId, now: Now) {
     };
     node.cluster.broadcast(&Frame::Changed(change), &mut node.requests);
     node.calls(now).complete(caller, Outcome::Done(applied));
+}
+
+/// Undoes a configuration change that could not be stored, and returns an error to the requester.
+pub(crate) fn handle_write_failure(node: &mut Node, write_id: WriteId, reason: &str, now: Now) {
+    let Some(caller) = node.config.writes.abort(write_id, &mut node.config.registry) else { return };
+    // The commit of an earlier change may have put this one into effect too.
+    update_site(node, now);
+    node.calls(now).complete(caller, Outcome::Failed(format!("the change could not be stored: {reason}")));
 }
 
 /// Applies a configuration change that another node committed. This node learned of it from the leader's broadcast or

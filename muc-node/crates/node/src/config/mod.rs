@@ -34,8 +34,8 @@ use warren_room::Site;
 pub(crate) use calls::CallHandler;
 pub use calls::Outcome;
 pub(crate) use effect::{
-    apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read, set_bans,
-    set_blocklists, set_expiry_pause, set_groups, update_older_nodes,
+    apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read,
+    handle_write_failure, set_bans, set_blocklists, set_expiry_pause, set_groups, update_older_nodes,
 };
 pub(crate) use report::local_reports;
 pub use review::RoomReview;

@@ -210,3 +210,50 @@ fn report_lists_the_undeclared_owners_of_an_adopted_room() {
     assert_eq!(owners_after(Input::Tick, 20), None, "the owners of an unloaded room are unknown");
     assert_eq!(owners_after(declare(2, "alice@wonderland.lit"), 20), Some(UndeclaredOwners::default()));
 }
+
+/// Submits changes of one peer before any is stored, and then fails the writes whose bits are set in `failures`. A
+/// change sets the peer's domain, or removes the peer.
+fn check_overlapping_changes(domains: [Option<&str>; 3], failures: u8) {
+    let name = ObjectName { kind: ObjectKind::FederationPeer, namespace: "n".into(), name: "peer".into() };
+    let mut store = Memory::new();
+    let own = store.take_over(Incarnation(1), NOW.wall).unwrap();
+    let mut requests = Vec::new();
+    let mut node = node(&mut store, own, &mut requests);
+    requests.clear();
+    for (call, domain) in (1..).zip(domains) {
+        let name = name.clone();
+        let uid = "u".to_owned();
+        let change = match domain {
+            Some(domain) => {
+                let body = Body::Peer(PeerConfig { domain: domain.into(), ..PeerConfig::default() });
+                Change::Apply(Box::new(Object { name, uid, generation: Generation(1), digest: domain.into(), body }))
+            }
+            None => Change::Remove { name, uid },
+        };
+        node.handle(Input::Change { call, change }, NOW, &mut requests);
+    }
+    assert_eq!(requests.len(), domains.len());
+    for (index, request) in requests.into_iter().enumerate() {
+        let Request::Write(work) = request else { panic!("{request:?} before a commit") };
+        let write_id = work.write_id().unwrap();
+        let completion = if failures & (1 << index) == 0 {
+            Completion::Done { write_id, lane: own.lane, batch: store.commit(own.lane, &[work]).unwrap() }
+        } else {
+            Completion::Failed { write_id, reason: "busy".into() }
+        };
+        node.handle(Input::Store(vec![completion]), NOW, &mut Vec::new());
+    }
+    let stored: Vec<_> = store.objects().unwrap().into_iter().map(|object| object.digest).collect();
+    let used: Vec<_> = node.site().peers.keys().map(ToString::to_string).collect();
+    assert_eq!(used, stored, "{domains:?} with the failures {failures:03b}");
+}
+
+#[test]
+fn node_uses_the_stored_version_after_some_overlapping_writes_fail() {
+    let [a, b, c] = ["a.lit", "b.lit", "c.lit"].map(Some);
+    for domains in [[a, b, c], [a, a, b], [a, None, b], [a, b, None]] {
+        for failures in 0..8 {
+            check_overlapping_changes(domains, failures);
+        }
+    }
+}

@@ -18,12 +18,23 @@ pub(super) struct PendingCall {
     pub(super) caller: Caller,
     pub(super) applied: Applied,
     pub(super) change: PendingChange,
+    /// What the store keeps under the object's name if the write fails.
+    before: Option<Box<ObjectSummary>>,
 }
 
-/// A change, with what is needed to put it into effect or to roll it back.
+/// A change, with what is needed to put it into effect.
 pub(super) enum PendingChange {
-    Apply { object: Box<Object>, before: Option<Box<ObjectSummary>>, needs_loading: bool },
+    Apply { object: Box<Object>, needs_loading: bool },
     Remove { gone: Arc<ObjectSummary> },
+}
+
+impl PendingChange {
+    fn name(&self) -> &ObjectName {
+        match self {
+            Self::Apply { object, .. } => &object.name,
+            Self::Remove { gone } => &gone.name,
+        }
+    }
 }
 
 /// The pending store writes of configuration objects.
@@ -50,7 +61,8 @@ impl PendingWrites {
         }
         let before = registry.get(&object.uid).cloned().map(Box::new);
         let applied = registry.apply(&*object).map_err(|refused| Outcome::Refused(refused.into()))?;
-        if applied == Applied::Unchanged {
+        // A pending write of the same content may still fail, so it cannot confirm this call.
+        if applied == Applied::Unchanged && !self.names().any(|name| *name == object.name) {
             return Err(Outcome::Done(applied));
         }
         let review = stored.map(|stored| RoomReview::of(&object, stored, registry)).unwrap_or_default();
@@ -61,8 +73,8 @@ impl PendingWrites {
         for warning in &review.warnings {
             tracing::warn!(object = %object.name, "{warning}");
         }
-        let change = PendingChange::Apply { object: object.clone(), before, needs_loading: review.needs_loading };
-        Ok(Work::Object { write_id: self.insert(PendingCall { caller, applied, change }), object })
+        let change = PendingChange::Apply { object: object.clone(), needs_loading: review.needs_loading };
+        Ok(Work::Object { write_id: self.insert(PendingCall { caller, applied, change, before }), object })
     }
 
     /// Removes a configuration object from the in-memory `registry`. Returns the write that deletes it from the store,
@@ -75,16 +87,14 @@ impl PendingWrites {
         registry: &mut Registry,
     ) -> Result<Work, Outcome> {
         let gone = registry.remove(&name, uid).ok_or(Outcome::Done(Applied::Unchanged))?;
-        let call = PendingCall { caller, applied: Applied::Changed, change: PendingChange::Remove { gone } };
+        let before = Some(Box::new(ObjectSummary::clone(&gone)));
+        let call = PendingCall { caller, applied: Applied::Changed, change: PendingChange::Remove { gone }, before };
         Ok(Work::ObjectGone { write_id: self.insert(call), name })
     }
 
     /// The names of the objects that are being written or deleted.
     pub(super) fn names(&self) -> impl Iterator<Item = &ObjectName> {
-        self.calls.values().map(|call| match &call.change {
-            PendingChange::Apply { object, .. } => &object.name,
-            PendingChange::Remove { gone } => &gone.name,
-        })
+        self.calls.values().map(|call| call.change.name())
     }
 
     /// Removes and returns the request that caused a write, now that the write is committed.
@@ -94,10 +104,14 @@ impl PendingWrites {
 
     /// Undoes a change to `registry` after its write has failed. Returns the caller that requested the change.
     pub(super) fn abort(&mut self, write_id: WriteId, registry: &mut Registry) -> Option<Caller> {
-        let PendingCall { caller, change, .. } = self.calls.remove(&write_id)?;
-        match change {
-            PendingChange::Apply { object, before, .. } => roll_back(registry, &object, before),
-            PendingChange::Remove { gone } => drop(registry.apply(Arc::unwrap_or_clone(gone))),
+        let PendingCall { caller, change, before, .. } = self.calls.remove(&write_id)?;
+        // Writes complete in order. If another one for this name is pending, the registry already has its version.
+        if let Some(later) = self.calls.values_mut().find(|call| call.change.name() == change.name()) {
+            later.before = before;
+        } else if let PendingChange::Apply { object, .. } = change {
+            roll_back(registry, &object, before);
+        } else if let Some(before) = before {
+            drop(registry.apply(*before));
         }
         Some(caller)
     }
