@@ -250,6 +250,7 @@ fn swarm_seeds_pass() {
         (16, "a withdrawal arrives after the next offer"),
         (19, "a subscriber is restored"),
         (38, "an empty store recovers its own users' messages"),
+        (1_798_628_020_023, "a standby loses messages that it has not passed on"),
     ] {
         let violations = run_plan(Plan::swarm(seed), None, false).violations;
         assert!(violations.is_empty(), "seed {seed} with --swarm, in which {situation}: {violations:?}");

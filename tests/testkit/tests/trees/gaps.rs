@@ -251,6 +251,21 @@ fn hub_fills_the_gap_that_a_rebuilt_standby_left() {
 }
 
 #[test]
+fn ship_resends_to_a_rebuilt_standby_what_only_that_standby_had_stored() {
+    let mut world = World::with_users(FLEET, &[HUB, STANDBY, SHIP]);
+    world.disconnect(STANDBY, &[HUB]);
+    world.disconnect(SHIP, &[HUB]);
+    world.chat(SHIP, 3);
+    world.restart_with(STANDBY, Model::new());
+    world.declare(STANDBY, FLEET, None);
+    world.chat(SHIP, 2);
+    world.assert_has_all(STANDBY);
+    world.reconnect(STANDBY, HUB);
+    world.reconnect(SHIP, HUB);
+    world.assert_has_all(HUB);
+}
+
+#[test]
 fn restored_site_gets_the_other_sites_messages_again_and_reports_the_loss_of_its_own() {
     for (restored, other) in [(HUB, SHIP), (SHIP, HUB)] {
         let mut world = World::with_users(STAR, &[HUB, SHIP]);

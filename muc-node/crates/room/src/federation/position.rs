@@ -104,8 +104,19 @@ impl Positions<'_> {
         can_tell && state.seen.first_from(self.peer).is_none()
     }
 
+    /// Downstream side: if the peer is a standby that was rebuilt, the position after which it may have acknowledged
+    /// entries without passing them on. If it relayed only later ones, the preferred room's `<seen/>` would hide the gap.
+    fn before_loss_of_standby(self, resumed: &Resumed) -> Option<Seq> {
+        self.topology.policy().candidates_preferred_over(self.peer).next()?;
+        let peering = self.topology.state.peering(self.peer)?;
+        if peering.has_lost_its_data(resumed.session) { peering.acked_since() } else { None }
+    }
+
     /// Downstream side: the position up to which the upstream room has this room's entries, if its response tells.
     pub(super) fn for_response(self, resumed: &Resumed, seen: &BTreeMap<BareJid, Box<str>>) -> Option<Seq> {
+        if let Some(start) = self.before_loss_of_standby(resumed) {
+            return Some(self.claims(seen, false).position(start));
+        }
         if resumed.has_nothing
             && let Some(start) = self.topology.state.peering(self.peer).and_then(Peering::acked_since)
         {
