@@ -2,14 +2,14 @@
 //! `muc-node` in component mode or S2S mode, and no stanza passes through a mock. Scenarios select this environment
 //! with `level real`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::Path;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use jid::Jid;
+use jid::{BareJid, Jid};
 use minidom::Element;
 use tokio::runtime::Runtime;
 use warren_model::UnixMs;
@@ -24,6 +24,8 @@ use crate::story::{Fault, Harness, Observation, ObservationPoint, Scenario, Site
 
 /// The time without stanzas after which no more are expected. It allows for transit through two servers.
 const QUIET_PERIOD: Duration = Duration::from_millis(400);
+/// The id of the requests that [`RealHarness::send_barriers`] sends.
+const BARRIER_ID: &str = "barrier";
 /// How long to wait for an expected stanza.
 const STANZA_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time allowed for the nodes of a site to divide the shards.
@@ -101,6 +103,8 @@ impl Drop for Servers {
 /// Runs one scenario on real servers.
 pub struct RealHarness {
     users: BTreeMap<String, User>,
+    /// Each user who has written since the last barrier, with the room or service.
+    written: BTreeSet<(String, BareJid)>,
     nodes: Vec<NodeProcess>,
     topology: Topology,
     servers: Rc<Servers>,
@@ -113,6 +117,7 @@ impl RealHarness {
         let dir = RunDir::new()?;
         let mut harness = Self {
             users: BTreeMap::new(),
+            written: BTreeSet::new(),
             nodes: Vec::new(),
             topology: scenario.topology.clone(),
             servers: servers.clone(),
@@ -127,6 +132,18 @@ impl RealHarness {
             harness.users.insert(decl.name.clone(), user);
         }
         Ok(harness)
+    }
+
+    /// Sends a request behind each user's stanzas, and returns the number of requests. A room responds in order, so
+    /// waiting for the responses keeps a slow commit or handshake from passing for silence.
+    fn send_barriers(&mut self) -> Result<usize> {
+        let written = std::mem::take(&mut self.written);
+        for (name, to) in &written {
+            let query = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
+            let request = format!("<iq type='get' id='{BARRIER_ID}' to='{to}'>{query}</iq>");
+            self.servers.runtime.block_on(self.users[name].send(&request))?;
+        }
+        Ok(written.len())
     }
 
     fn poll_inboxes(&mut self) -> Vec<Observation> {
@@ -248,23 +265,31 @@ async fn login(world: &World, jid: &Jid) -> Result<User> {
 impl Harness for RealHarness {
     fn send(&mut self, actor: &str, stanza: &Element) -> Result<()> {
         let user = self.users.get(actor).with_context(|| format!("there is no user {actor}"))?;
+        if let Some(to) = stanza.attr("to").and_then(|to| Jid::new(to).ok())
+            && self.topology.site(to.domain().as_str()).is_some()
+        {
+            self.written.insert((actor.to_owned(), to.into_bare()));
+        }
         self.servers.runtime.block_on(user.send_element(stanza.clone()))
     }
 
     fn collect(&mut self, until: Until<'_>) -> Result<Vec<Observation>> {
         let begin = Instant::now();
         let (mut last, mut observed) = (begin, Vec::new());
+        let mut barriers = if matches!(until, Until::Quiet) { self.send_barriers()? } else { 0 };
         loop {
-            let arrived = self.poll_inboxes();
+            let mut arrived = self.poll_inboxes();
             if !arrived.is_empty() {
                 last = Instant::now();
             }
+            barriers -= arrived.extract_if(.., |arrival| arrival.stanza.attr("id") == Some(BARRIER_ID)).count();
+            ensure!(barriers == 0 || last.elapsed() < STANZA_TIMEOUT, "a site has not responded to a request");
             observed.extend(arrived);
             let done = match until {
                 Until::At(point) => {
                     observed.iter().any(|observation| observation.point == *point) || begin.elapsed() > STANZA_TIMEOUT
                 }
-                Until::Quiet => last.elapsed() > QUIET_PERIOD,
+                Until::Quiet => barriers == 0 && last.elapsed() > QUIET_PERIOD,
             };
             if done {
                 return Ok(observed);
