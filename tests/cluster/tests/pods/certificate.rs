@@ -63,7 +63,7 @@ fn cert_manager_issues_a_certificate_and_renews_it() {
 
         chat.kubectl(&["delete", "clusterissuer", "public"]).await?;
         system.uninstall().await?;
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         within(30, system.delete()).await?;
         world::delete_crds(cluster).await
     });

@@ -52,7 +52,7 @@ fn chat_survives_rollouts_drains_and_kills() {
         // Delete the CRDs before the operator. The `install` tests cover the opposite order.
         within(30, world::delete_crds(cluster)).await?;
         system.uninstall().await?;
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         within(30, system.delete()).await
     });
 }
@@ -100,7 +100,7 @@ fn standby_takes_over_from_a_disconnected_machine() {
         .await?;
         talk.end().await?;
         system.uninstall().await?;
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         within(30, system.delete()).await?;
         world::delete_crds(cluster).await
     });

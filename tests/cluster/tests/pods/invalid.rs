@@ -97,7 +97,7 @@ fn misconfigured_objects_report_cause_and_remedy() {
         let refused = chat.apply(&service.to_string()).await;
         ensure!(refused.is_err_and(|error| format!("{error:#}").contains("at most 63 characters")), "{name}");
         let begin = std::time::Instant::now();
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         system.uninstall().await?;
         within(30, system.delete()).await?;
         warren_testkit::figure!("deletion of all objects: {:.1} s", begin.elapsed().as_secs_f64());

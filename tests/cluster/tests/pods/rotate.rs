@@ -77,7 +77,7 @@ fn chat_survives_secret_rotation_and_operator_downtime() {
         talk.end().await?;
         // Skip `helm uninstall`, to test deleting the operator's namespace while the operator still runs in it.
         within(30, system.delete()).await?;
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         within(30, world::delete_crds(cluster)).await
     });
 }

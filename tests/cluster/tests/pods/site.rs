@@ -66,7 +66,7 @@ fn site_chart_survives_pod_failures_and_a_database_move() {
 
         chat.remove("chat").await?;
         system.uninstall().await?;
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         within(30, system.delete()).await?;
         world::delete_crds(cluster).await
     });

@@ -36,7 +36,7 @@ fn users_of_another_server_join_without_a_component() {
         let begin = std::time::Instant::now();
         check_bob_can_chat(&chat, &home, &format!("lobby@{rooms}")).await.context("cannot chat over S2S")?;
         figure!("first reflection over S2S: {:.1} s", begin.elapsed().as_secs_f64());
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         system.uninstall().await?;
         system.delete().await?;
         world::delete_crds(cluster).await
@@ -120,8 +120,8 @@ fn federated_room_survives_killing_each_pod_of_one_site() {
         for world in [&south, &north] {
             world.uninstall().await?;
         }
-        within(30, south.delete()).await?;
-        within(30, north.delete()).await?;
+        within(60, south.delete()).await?;
+        within(60, north.delete()).await?;
         world::delete_crds(cluster).await
     });
 }

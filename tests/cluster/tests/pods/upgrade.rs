@@ -70,7 +70,7 @@ fn upgrade_from_an_earlier_version_keeps_occupants() {
         talk.during("this version", pause(2)).await?;
         talk.end().await?;
         system.uninstall().await?;
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         within(30, system.delete()).await?;
         world::delete_crds(cluster).await
     });
@@ -120,7 +120,7 @@ fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
         chat.helm(&["test", "chat", "--timeout=50s"]).await?;
         chat.remove_site("chat").await?;
         system.uninstall().await?;
-        within(30, chat.delete()).await?;
+        within(60, chat.delete()).await?;
         within(30, system.delete()).await?;
         world::delete_crds(cluster).await
     });

@@ -295,6 +295,8 @@ impl World {
         Ok(user)
     }
 
+    /// Deletes the namespace. While it has pods, Kubernetes checks again only after half of their grace period, so this
+    /// can take over 30 s even if they exit at once.
     pub async fn delete(self) -> Result<()> {
         self.cluster.kubectl().run(&["delete", "namespace", self.name(), "--timeout=50s"]).await?;
         Ok(())
