@@ -95,6 +95,10 @@ impl Keycloak {
         let authorization = format!("Authorization: Bearer {}", tokens["access_token"].as_str().unwrap());
         let url = self.url(&format!("/admin/realms{path}"));
         let mut args = vec!["-X", method, "-H", &authorization, &url];
+        if method == "DELETE" {
+            // Keycloak locks sessions optimistically, and responds with 500 if the node refreshes one at this moment.
+            args.extend(["--retry", "3"]);
+        }
         let body = body.map(|body| body.to_string());
         args.extend(body.iter().flat_map(|body| ["-H", "Content-Type: application/json", "-d", body]));
         serde_json::from_str(&self.curl(&args).await).unwrap_or_default()
