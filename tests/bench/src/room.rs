@@ -1,6 +1,7 @@
 //! Measures the CPU time of `Room::handle` for one groupchat message.
 
 use std::hint::black_box;
+use std::slice::Iter;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,19 +16,23 @@ use crate::codec::{self, MESSAGE};
 use crate::time;
 use crate::{Bound, Limit};
 
+/// Enough for all rounds of both measurements.
+const MESSAGES: u32 = 40_000;
+
 pub fn bounds() -> Vec<Bound> {
-    let message = Stanza::parse(MESSAGE).unwrap_or_else(|error| panic!("the sample does not parse: {error}"));
-    let message = Arc::new(message);
+    let messages: Vec<_> = (0..MESSAGES).map(numbered_message).collect();
+    let mut for_small = messages.iter();
+    let mut for_large = messages.iter();
     let (mut small, mut large) = (load_room(10), load_room(10_000));
     let mut effects = Vec::new();
     let mut other_effects = Vec::new();
     let (growth, large_nanos, small_nanos) = time::ratio(
         2000,
-        || handle_message(&mut large, &message, &mut effects),
-        || handle_message(&mut small, &message, &mut other_effects),
+        || handle_message(&mut large, &mut for_large, &mut effects),
+        || handle_message(&mut small, &mut for_small, &mut other_effects),
     );
     let (ratio, handle, decode) =
-        time::ratio(2000, || handle_message(&mut small, &message, &mut other_effects), codec::decode_one());
+        time::ratio(2000, || handle_message(&mut small, &mut for_small, &mut other_effects), codec::decode_one());
     vec![
         Bound {
             label: "Room::handle of a message : decoding it",
@@ -44,7 +49,14 @@ pub fn bounds() -> Vec<Bound> {
     ]
 }
 
-fn handle_message(room: &mut Room, message: &Arc<Stanza>, effects: &mut Vec<Effect>) {
+/// The sample with an id of its own, because a room stores no repeat of a message.
+fn numbered_message(number: u32) -> Arc<Stanza> {
+    let text = String::from_utf8_lossy(MESSAGE).replace("5f0c0f2e", &format!("{number:08x}"));
+    Arc::new(Stanza::parse(text.as_bytes()).unwrap_or_else(|error| panic!("the sample does not parse: {error}")))
+}
+
+fn handle_message(room: &mut Room, messages: &mut Iter<'_, Arc<Stanza>>, effects: &mut Vec<Effect>) {
+    let Some(message) = messages.next() else { panic!("the benchmark needs more than {MESSAGES} messages") };
     room.handle(Input::Stanza(message.clone()), now(), effects);
     assert!(effects.len() >= 2, "a message must produce a row and a broadcast");
     black_box(&effects);
