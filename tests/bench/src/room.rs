@@ -49,7 +49,7 @@ pub fn bounds() -> Vec<Bound> {
     ]
 }
 
-/// The sample with an id of its own, because a room stores no repeat of a message.
+/// Returns the sample message with a unique id. The room would otherwise discard it as a duplicate.
 fn numbered_message(number: u32) -> Arc<Stanza> {
     let text = String::from_utf8_lossy(MESSAGE).replace("5f0c0f2e", &format!("{number:08x}"));
     Arc::new(Stanza::parse(text.as_bytes()).unwrap_or_else(|error| panic!("the sample does not parse: {error}")))

@@ -103,7 +103,7 @@ impl Drop for Servers {
 /// Runs one scenario on real servers.
 pub struct RealHarness {
     users: BTreeMap<String, User>,
-    /// Each user who has written since the last barrier, with the room or service.
+    /// The sender and the destination of each stanza since the last call of [`Self::send_barriers`].
     written: BTreeSet<(String, BareJid)>,
     nodes: Vec<NodeProcess>,
     topology: Topology,

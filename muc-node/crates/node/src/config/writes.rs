@@ -22,7 +22,7 @@ pub(super) struct PendingCall {
     before: Option<Box<ObjectSummary>>,
 }
 
-/// A change, with what is needed to put it into effect.
+/// A configuration change that takes effect when its write is committed.
 pub(super) enum PendingChange {
     Apply { object: Box<Object>, needs_loading: bool },
     Remove { gone: Arc<ObjectSummary> },
