@@ -461,10 +461,11 @@ impl Room {
     /// Like [`Self::append`], but `as_of`, if given, replaces the current time as the row's timestamp. See
     /// [`RoomLog::append`].
     pub(crate) fn append_as_of(&mut self, entry: Entry<'_>, as_of: Option<UnixMs>) -> Arc<DecodedRow> {
+        let digest = entry.digest;
         let logged = self.log.append(entry, as_of, &self.info, &mut self.outbox);
         self.delivery.on_append(&logged);
         self.federation.record_rows(std::slice::from_ref(&logged.row), logged.row.seq);
-        self.features.on_append(&logged, &self.info, &mut self.outbox);
+        self.features.on_append(&logged, digest, &self.info, &mut self.outbox);
         logged
     }
 

@@ -125,7 +125,8 @@ fn post_without_joining(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let nick = nick_of(room.view(), &from.to_bare());
     let content = urgent::apply_policy(room, from, Role::Participant, content);
-    let logged = message::log_local_message(room, (&stanza.head, &content), from, &nick, LogKind::Message, None, None);
+    let known = message::Precomputed { digest, ..Default::default() };
+    let logged = message::log_local_message(room, (&stanza.head, &content), from, &nick, LogKind::Message, known);
     message::publish(room, &logged, &content);
     true
 }

@@ -12,6 +12,7 @@ use super::{
     Feature, Incoming, create, is_reserved_element, is_transient_message, repeats, retract, subject, transient, urgent,
 };
 use crate::attachment;
+use crate::ids::MessageDigest;
 use crate::payload::{Message, Payload};
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, Entry};
@@ -74,25 +75,34 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
         let stanza = Stanza::new(head.clone(), content);
         return room.federation().forward_to_primary(stanza, &incoming.from, &nick, kind);
     }
-    let logged = log_local_message(room, (head, &content), &incoming.from, &nick, kind, None, None);
+    let known = Precomputed { digest, ..Precomputed::default() };
+    let logged = log_local_message(room, (head, &content), &incoming.from, &nick, kind, known);
     publish(room, &logged, &content);
 }
 
-/// Appends a local occupant's message or subject to the log. `id` is its stanza id, if one is already assigned.
+/// The properties of a message that are known before it is logged. The room computes the others.
+#[derive(Default)]
+pub(crate) struct Precomputed {
+    pub stanza_id: Option<Box<str>>,
+    pub sent_at: Option<UnixMs>,
+    pub digest: Option<MessageDigest>,
+}
+
+/// Appends a local occupant's message or subject to the log.
 pub(crate) fn log_local_message(
     room: &mut Room,
     (head, content): (&Head, &Content),
     user: &Jid,
     nick: &str,
     kind: LogKind,
-    id: Option<Box<str>>,
-    sent_at: Option<UnixMs>,
+    known: Precomputed,
 ) -> Arc<DecodedRow> {
     let logged = room.append(Entry {
         jid: Some(user),
         nick,
-        id,
-        sent_at,
+        id: known.stanza_id,
+        sent_at: known.sent_at,
+        digest: known.digest,
         ..Entry::new(
             kind,
             Payload::Message(Message {

@@ -66,6 +66,7 @@ use warren_model::gcra::Gcra;
 use warren_xmpp::{ChildRef, Condition, Content, ErrorType, IqType, Kind, MessageType, Stanza, StanzaType, ns};
 
 use crate::attachment::UploadChecks;
+use crate::ids::MessageDigest;
 use crate::render::contains;
 use crate::room::Room;
 use crate::state::{DecodedRow, Nick, Occupants, Outbox, RoomInfo};
@@ -118,8 +119,14 @@ impl FeatureState {
     }
 
     /// Passes a new room log row to the features that follow the log.
-    pub(crate) fn on_append(&mut self, logged: &Arc<DecodedRow>, info: &RoomInfo, outbox: &mut Outbox) {
-        self.repeats.on_append(logged, info, outbox);
+    pub(crate) fn on_append(
+        &mut self,
+        logged: &Arc<DecodedRow>,
+        digest: Option<MessageDigest>,
+        info: &RoomInfo,
+        outbox: &mut Outbox,
+    ) {
+        self.repeats.on_append(logged, digest, info, outbox);
         self.retractions.on_append(logged, info, outbox);
         self.reconnects.on_append(logged);
     }

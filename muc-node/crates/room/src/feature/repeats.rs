@@ -67,8 +67,14 @@ impl Repeats {
     }
 
     /// Remembers a new log row, in the same commit as the row itself.
-    pub(super) fn on_append(&mut self, logged: &DecodedRow, info: &RoomInfo, outbox: &mut Outbox) {
-        if let Some(digest) = digest_of_row(logged, info) {
+    pub(super) fn on_append(
+        &mut self,
+        logged: &DecodedRow,
+        digest: Option<MessageDigest>,
+        info: &RoomInfo,
+        outbox: &mut Outbox,
+    ) {
+        if let Some(digest) = digest.or_else(|| digest_of_row(logged, info)) {
             self.digests.insert(digest, logged.row.seq, logged.row.at);
             self.digests.expire(info.site().expiry_time(outbox.now().wall), outbox);
             self.digests.save(outbox);
@@ -134,7 +140,8 @@ fn unique_id(id: Option<&str>) -> Option<&str> {
 
 /// `id` is empty if `content` has an `origin-id`. Stored digests depend on that.
 fn keyed_digest(info: &RoomInfo, author: &Jid, id: &str, content: &[u8]) -> MessageDigest {
-    info.keys().message_digest(&author.to_bare(), &[content, id.as_bytes()].concat())
+    // `to_bare` formats a new address, which is several times slower.
+    info.keys().message_digest(&author.clone().into_bare(), &[content, id.as_bytes()].concat())
 }
 
 /// If the log has a message with this digest, answers its repeat and returns true.

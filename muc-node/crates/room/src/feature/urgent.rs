@@ -83,7 +83,7 @@ impl UrgentRates {
 /// Whether a message has the header `Urgency: high`.
 pub(crate) fn is_urgent(content: &Content) -> bool {
     let is_high = |header: ChildRef<'_>| is_urgency(&header) && header.text().trim() == "high";
-    content.iter().filter(is_header_list).any(|list| list.children().iter().any(is_high))
+    any_header(content, is_high)
 }
 
 /// [`is_urgent`] for the serialised content of a logged message.
@@ -139,7 +139,7 @@ pub(super) fn with_header(content: &Content) -> Content {
 /// space could otherwise show a message as urgent that no room has checked.
 pub(super) fn normalize(content: Content) -> Content {
     let is_inexact = |header: ChildRef<'_>| resembles_urgency(&header) && !is_exact_urgency(&header);
-    if !content.iter().filter(is_header_list).any(|list| list.children().iter().any(is_inexact)) {
+    if !any_header(&content, is_inexact) {
         content
     } else if is_urgent(&content) {
         with_header(&content)
@@ -150,7 +150,7 @@ pub(super) fn normalize(content: Content) -> Content {
 
 /// The part of a message that [`apply_policy`] never changes.
 pub(super) fn without_headers(content: &Content) -> Content {
-    content.filter(|child| !is_header_list(child))
+    if has_headers(content) { content.filter(|child| !is_header_list(child)) } else { content.clone() }
 }
 
 /// Keeps the other headers.
@@ -164,6 +164,15 @@ fn replace_urgency(content: &Content, urgency: Option<El>) -> Content {
     headers.extend(urgency);
     let rest = without_headers(content);
     if headers.is_empty() { rest } else { rest.with(El::ns("headers", ns::SHIM).children(headers)) }
+}
+
+/// Few messages have headers, and this test is faster than an iteration over the children.
+fn has_headers(content: &Content) -> bool {
+    content.has("headers", ns::SHIM)
+}
+
+fn any_header(content: &Content, test: impl Fn(ChildRef<'_>) -> bool) -> bool {
+    has_headers(content) && content.iter().filter(is_header_list).any(|list| list.children().iter().any(&test))
 }
 
 fn is_header_list(child: &ChildRef<'_>) -> bool {

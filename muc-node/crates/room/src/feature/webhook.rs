@@ -61,7 +61,8 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
             return Ok(if is_downgraded { PostOutcome::ForwardedNotUrgent } else { PostOutcome::Forwarded });
         }
     } else {
-        let logged = message::log_local_message(room, (&head, &content), &author, &nick, LogKind::Message, None, None);
+        let known = message::Precomputed::default();
+        let logged = message::log_local_message(room, (&head, &content), &author, &nick, LogKind::Message, known);
         message::publish(room, &logged, &content);
     }
     Ok(if is_downgraded { PostOutcome::StoredNotUrgent } else { PostOutcome::Stored })

@@ -126,6 +126,7 @@ impl Federation<'_> {
             ingress: Some(peer),
             id: id.clone(),
             sent_at: Some(sent_at),
+            digest: None,
             payload: Payload::Message(Message {
                 id: stanza.head.id.clone(),
                 lang: stanza.head.lang.clone(),

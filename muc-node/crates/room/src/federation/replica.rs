@@ -251,15 +251,8 @@ impl Federation<'_> {
             return self.ingest_peer_message(&downstream, &from, &stanza, &fmuc, kind, false);
         }
         let nick = current_nick_of(&self.room.occupants, None, &user).unwrap_or(nick);
-        let logged = message::log_local_message(
-            self.room,
-            (&stanza.head, &stanza.content),
-            &user,
-            &nick,
-            kind,
-            Some(id.clone()),
-            sent_at,
-        );
+        let known = message::Precomputed { stanza_id: Some(id.clone()), sent_at, digest: None };
+        let logged = message::log_local_message(self.room, (&stanza.head, &stanza.content), &user, &nick, kind, known);
         let (origin, row) = (self.room.info.jid().clone(), &logged.row);
         self.room.outbox.persist(Row::FmucKey(FmucKeyRow { origin, id, digest: 0, seq: row.seq, at: row.at }));
         message::publish(self.room, &logged, &stanza.content);

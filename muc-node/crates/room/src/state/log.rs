@@ -10,6 +10,7 @@ use warren_model::{LogKind, LogRow, Now, Row, Seq, UnixMs};
 use super::activity::Activity;
 use super::history::History;
 use super::{HISTORY_WINDOW, Outbox, RoomInfo};
+use crate::ids::MessageDigest;
 use crate::io::Effect;
 use crate::payload::{Message, Payload};
 
@@ -29,13 +30,15 @@ pub(crate) struct Entry<'a> {
     pub id: Option<Box<str>>,
     /// The original send time. `None` means the time of the append.
     pub sent_at: Option<UnixMs>,
+    /// The digest for duplicate detection, if the caller has already computed it.
+    pub digest: Option<MessageDigest>,
     pub payload: Payload,
 }
 
 impl Entry<'_> {
     /// An entry with no author, which the room itself generates now.
     pub(crate) fn new(kind: LogKind, payload: Payload) -> Self {
-        Self { kind, jid: None, nick: "", ingress: None, id: None, sent_at: None, payload }
+        Self { kind, jid: None, nick: "", ingress: None, id: None, sent_at: None, digest: None, payload }
     }
 }
 
