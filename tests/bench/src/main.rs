@@ -23,6 +23,10 @@ use std::process::ExitCode;
 
 use anyhow::{Result, bail};
 
+/// The node's allocator, for the benchmarks that call its crates directly.
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+
 /// One measured ratio and its limit.
 pub struct Bound {
     /// A description of the compared measurements.
