@@ -56,8 +56,9 @@ pub struct Keys {
     /// Messages up to this room log position keep the short ids that an old release gave them. See
     /// [`RoomRows::legacy_head`].
     legacy_head: Seq,
-    occupant: [u8; 32],
-    iq: [u8; 32],
+    /// Holds the keyed state, which saves two SHA-256 blocks for each message.
+    occupant: Hmac<Sha256>,
+    iq: Hmac<Sha256>,
     imported_salt: Option<OccupantIdSalt>,
 }
 
@@ -67,9 +68,15 @@ impl std::fmt::Debug for Keys {
     }
 }
 
-fn mac(key: &[u8], parts: &[&[u8]]) -> [u8; 32] {
-    // HMAC accepts keys of any length, so the fallback is unreachable. It only avoids a panic path.
-    let Ok(mut mac) = <Hmac<Sha256> as KeyInit>::new_from_slice(key) else { return [0; 32] };
+fn keyed(key: &[u8; 32]) -> Hmac<Sha256> {
+    // HMAC pads a short key with zeros (RFC 2104). A whole block selects the constructor that cannot fail.
+    let mut block = [0; 64];
+    block[..key.len()].copy_from_slice(key);
+    KeyInit::new(&block.into())
+}
+
+fn mac(key: &Hmac<Sha256>, parts: &[&[u8]]) -> [u8; 32] {
+    let mut mac = key.clone();
     for (n, part) in parts.iter().enumerate() {
         if n > 0 {
             mac.update(&[0]);
@@ -115,15 +122,16 @@ impl Keys {
     /// Derives the keys of a room whose message ids all have the current, long format. Use [`Self::of`] for a stored
     /// room, which may have older messages.
     pub fn new(secret: &Secret, room: &BareJid) -> Self {
-        let id = mac(&secret.0, &[b"id"]);
+        let secret = keyed(&secret.0);
+        let id = mac(&secret, &[b"id"]);
         let mut key = [0; 16];
         key.copy_from_slice(&id[..16]);
         Self {
             id: Aes128::new(&key.into()),
             room_hash: room_hash(room),
             legacy_head: Seq(0),
-            occupant: mac(&secret.0, &[b"occupant"]),
-            iq: mac(&secret.0, &[b"iq"]),
+            occupant: keyed(&mac(&secret, &[b"occupant"])),
+            iq: keyed(&mac(&secret, &[b"iq"])),
             imported_salt: None,
         }
     }
