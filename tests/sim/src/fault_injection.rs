@@ -47,11 +47,13 @@ pub enum FaultInjection {
     FailoverSkipsBacklog,
     /// A copy shows messages before it has applied an earlier loss of access. It needs `--swarm`.
     OfferNotRequired,
+    /// A hub that has restarted does not ask its sites for their reports. It needs `--swarm`.
+    ReportsNotRequested,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -72,6 +74,7 @@ impl FaultInjection {
         Self::SilenceEndsCopy,
         Self::FailoverSkipsBacklog,
         Self::OfferNotRequired,
+        Self::ReportsNotRequested,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -97,6 +100,7 @@ impl FaultInjection {
             Self::SilenceEndsCopy => "silence-ends-copy",
             Self::FailoverSkipsBacklog => "failover-skips-backlog",
             Self::OfferNotRequired => "offer-not-required",
+            Self::ReportsNotRequested => "reports-not-requested",
         }
     }
 
@@ -111,6 +115,7 @@ impl FaultInjection {
             barrier_off: injection == Some(Self::BarrierOff),
             drop_failed_inputs: injection == Some(Self::InputsNotKept),
             peer_output_before_commit: injection == Some(Self::PeerOutputBeforeCommit),
+            reports_not_requested: injection == Some(Self::ReportsNotRequested),
             room: warren_room::FaultInjection {
                 dedup_off: injection == Some(Self::DedupOff),
                 join_not_replayed: injection == Some(Self::JoinNotReplayed),

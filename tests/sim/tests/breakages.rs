@@ -152,6 +152,16 @@ fn assert_detected_by_swarm(injection: FaultInjection, rule: &str, is_suitable: 
 }
 
 #[test]
+fn detects_hub_that_lacks_a_report_after_a_restart() {
+    let lacks_report = |seed, injection| {
+        let outcome = run_plan(Plan::swarm(seed), injection, false);
+        outcome.violations.iter().any(|violation| violation.details.starts_with("fleet: "))
+    };
+    let seed = (0..MAX_SEEDS).find(|seed| lacks_report(*seed, Some(FaultInjection::ReportsNotRequested)));
+    assert!(seed.is_some_and(|seed| !lacks_report(seed, None)), "{seed:?}");
+}
+
+#[test]
 fn detects_deletion_without_a_decision() {
     assert_detected_by_swarm(FaultInjection::SilenceEndsCopy, "deleted without a decision", |swarm, room| {
         let loses_source = swarm.store_losses.iter().any(|loss| loss.site == room.source && loss.backup_at.is_none());

@@ -133,5 +133,8 @@ fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
 
 fn recover_peer(node: &mut Node, remote: &str, now: Now) {
     node.host.recover_peer(remote, &node.egress, now);
+    if let Some(fleet) = &mut node.fleet {
+        fleet.hurry(remote, now);
+    }
     service::quiet_peerings::restart(node, remote, now);
 }

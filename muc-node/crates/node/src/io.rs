@@ -116,6 +116,9 @@ pub enum Input {
     /// Deletion by age has paused at this time, or with `None` has resumed (see [`warren_model::clock_guard`]). It must
     /// be the first input after a jump of the clock.
     ExpiryPause(Option<UnixMs>),
+    /// The state of the whole site. The caller passes it to the leader every few seconds, which also drives the timers of
+    /// the reports.
+    Fleet(Box<crate::fleet::View>),
     /// A new cluster view (the nodes and shard owners) was read from the store.
     View(Arc<ClusterView>),
     /// A connection to the given node of the cluster was established.

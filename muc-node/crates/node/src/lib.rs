@@ -15,6 +15,7 @@ mod config;
 mod delivery;
 mod direct;
 mod entropy;
+pub mod fleet;
 pub mod host;
 mod inbound;
 mod io;
@@ -52,6 +53,7 @@ use cluster::{ClusterState, ownership};
 use config::{CallHandler, ConfigState};
 use direct::DirectState;
 use entropy::Entropy;
+use fleet::FleetState;
 use host::{Epochs, RoomHost};
 use inbound::Source;
 use io::{
@@ -74,6 +76,8 @@ pub struct Node {
     cluster: ClusterState,
     config: ConfigState,
     service: ServiceState,
+    /// `None` unless this node is the leader and has had an [`Input::Fleet`].
+    fleet: Option<FleetState>,
     admin: AdminState,
     checkpoint: Checkpoint,
     entropy: Entropy,
@@ -101,6 +105,7 @@ impl Node {
             cluster,
             config,
             service: ServiceState::new(settings.standalone),
+            fleet: None,
             admin: AdminState::new(settings.standalone, now),
             checkpoint: Checkpoint::new(settings.lane, now),
             entropy: Entropy::new(settings.seed),
@@ -150,6 +155,7 @@ impl Node {
             Input::Groups(groups) => config::set_groups(self, groups, now),
             Input::Blocklists(lists) => config::set_blocklists(self, lists, now),
             Input::ExpiryPause(paused_at) => config::set_expiry_pause(self, paused_at, now),
+            Input::Fleet(view) => fleet::handle_view(self, &view, now),
             Input::View(view) => ownership::handle_view(self, &view, now),
             Input::Connected(node) => ownership::handle_connected(self, node, ownership::Release::Current, now),
             Input::ConnectedToOlder(node) => ownership::handle_connected(self, node, ownership::Release::Older, now),
@@ -319,6 +325,16 @@ impl Node {
         self.host.rooms().filter(|room| room.is_detached_copy()).map(Room::jid)
     }
 
+    /// The sites that have responded to this leader, each with its report, or with `None` if it does not report.
+    pub fn fleet_reports(&self) -> impl Iterator<Item = (&str, Option<&fleet::Report>)> {
+        self.fleet.iter().flat_map(FleetState::reports)
+    }
+
+    /// Whether this node acts for the whole site.
+    pub fn is_leader(&self) -> bool {
+        self.cluster.is_leader()
+    }
+
     /// The latency of messages, and the traffic of each peer.
     pub fn monitor(&self) -> &Monitor {
         &self.monitor
@@ -462,6 +478,9 @@ impl Node {
                 }
             }
             Frame::Pong(stanza) => drop(self.egress.handle_stanza(&stanza, now)),
+            Frame::Service(stanza) if fleet::accepts(&stanza, self.config.site()) => {
+                fleet::handle_stanza(self, &stanza, now)
+            }
             Frame::Service(stanza) => {
                 if !service::quiet_peerings::handle_stanza(self, &stanza, now) {
                     let reply = self.service.handle_shared(&stanza, self.config.site(), now);

@@ -40,6 +40,9 @@ fn control_kind(stanza: &Stanza) -> Option<String> {
     let is_room = |jid: &Option<Jid>| {
         jid.as_ref().is_some_and(|jid| jid.is_bare() && Domain::of(jid).is_some_and(Domain::is_component))
     };
+    if super::fleet::is_about_report(stanza) {
+        return Some("health".to_owned());
+    }
     if stanza.head.kind() != Kind::Presence {
         return None;
     }

@@ -79,6 +79,8 @@ impl World {
             unset: warren_model::Unset::default(),
             staff: warren_model::Staff::default(),
             maintenance_until: None,
+            backup_max_age: None,
+            identity: None,
             files: self.files_config(site),
             clients,
         };

@@ -12,6 +12,7 @@ mod direct;
 mod disaster;
 mod files;
 mod finish;
+mod fleet;
 mod inject;
 mod invitation;
 mod ledger;
@@ -204,6 +205,7 @@ impl World {
             self.check_configuration();
             self.check_final_delivery_status();
             self.check_final_files();
+            self.check_final_reports();
         }
     }
 
@@ -262,6 +264,9 @@ impl World {
         for room in 0..self.shared.len() {
             self.queue.push(self.plan.faults_start / 2, Event::SharedRoom(room));
         }
+        if self.plan.swarm.is_some() {
+            self.schedule_in(0, Event::FleetViews);
+        }
         self.schedule_disasters();
         self.queue.push(self.plan.faults_end, Event::EndOfFaults);
         self.schedule_final_phase();
@@ -305,6 +310,7 @@ impl World {
             Event::Forge => self.send_forgeries(),
             Event::Conversation => self.advance_conversation(),
             Event::DeliveryStatus => self.poll_delivery_status(),
+            Event::FleetViews => self.feed_fleet_views(),
             Event::Files => self.poll_files(),
             Event::Invitation => self.advance_invitation(),
             Event::Respawn(user) => self.respawn(user),

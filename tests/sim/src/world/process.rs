@@ -120,6 +120,9 @@ impl World {
         {
             ledger.new_stream();
         }
+        if let Input::Stanza(stanza) = &input {
+            self.check_fleet_silence(at.site, stanza);
+        }
 
         let now = self.clock(at);
         let mut requests = std::mem::take(&mut self.requests);

@@ -99,6 +99,8 @@ pub(crate) enum Event {
     Invitation,
     DeliveryStatus,
     Files,
+    /// Tells each leader the problems of its site.
+    FleetViews,
     Conversation,
     Respawn(usize),
     EndHibernation(usize),
@@ -117,6 +119,7 @@ impl Event {
                 | Self::ClusterResponse(..)
                 | Self::PollMesh(_)
                 | Self::PollCompactLink
+                | Self::FleetViews
         )
     }
 }

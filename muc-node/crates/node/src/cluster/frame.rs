@@ -58,7 +58,8 @@ pub enum Frame {
     /// that sent the ping.
     Pong(Box<Stanza>),
     /// Shares a stanza that was addressed to the service's domain and that every node must see. It is a change
-    /// to an activity subscription (XEP-0437), a peer's room list, or part of a comparison of quiet peerings.
+    /// to an activity subscription (XEP-0437), a peer's room list, or part of a comparison of quiet peerings. A
+    /// stanza about a site's report goes only to the leader.
     Service(Box<Stanza>),
     /// An incoming S2S stream to the sending node has ended. Stanzas in flight on it, such as ping responses and
     /// unavailable presences, may have been lost.

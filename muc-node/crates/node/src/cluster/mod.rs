@@ -21,6 +21,7 @@ pub use frame::{Entry, Frame};
 pub use step::change_owners;
 pub(crate) use table::Owner;
 
+use crate::fleet::Term;
 use crate::host::RoomHost;
 use crate::{Request, Settings};
 use handover::Handover;
@@ -92,6 +93,12 @@ impl ClusterState {
     /// address hashes to.
     pub(crate) fn leader(&self) -> Option<Incarnation> {
         self.owner(self.leader_shard?).node
+    }
+
+    /// `None` unless this node is the leader.
+    pub(crate) fn term(&self) -> Option<Term> {
+        let epoch = self.owner(self.leader_shard?).epoch;
+        self.is_leader().then(|| Term { epoch, nodes: self.sessions.clone() })
     }
 
     pub(crate) fn has_older_nodes(&self) -> bool {

@@ -49,6 +49,7 @@ impl Default for Settings {
 
 /// Deliberate bugs that the simulator enables to verify that its checks detect them. Never set in production.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "independent switches")]
 pub struct FaultInjection {
     /// Releases effects without waiting for the commit.
     pub barrier_off: bool,
@@ -56,6 +57,8 @@ pub struct FaultInjection {
     pub drop_failed_inputs: bool,
     /// Releases output for peer rooms without waiting for the commit.
     pub peer_output_before_commit: bool,
+    /// A new leader does not ask the sites of its fleet for their reports.
+    pub reports_not_requested: bool,
     /// Faults to inject into each room.
     pub room: warren_room::FaultInjection,
 }

@@ -85,6 +85,10 @@ pub(crate) struct RoomHost {
 }
 
 impl RoomHost {
+    pub(crate) fn faults(&self) -> &FaultInjection {
+        &self.shared.settings.faults
+    }
+
     /// Creates a host with no rooms loaded. `epochs` lists the shards that this node owns, with the ownership epochs
     /// that are attached to every write.
     pub(crate) fn new(settings: Settings, epochs: Epochs, site: Arc<Site>) -> Self {

@@ -30,7 +30,8 @@ const MAX_DRAIN_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 /// Whether the node offers and accepts the compact link for this peer.
 pub fn is_enabled(peer: &PeerConfig) -> bool {
-    (peer.slow || peer.streams.pairing.is_some()) && matches!(peer.flavour, FlavourHint::Auto | FlavourHint::Warren)
+    (peer.slow || peer.streams.compact || peer.streams.pairing.is_some())
+        && matches!(peer.flavour, FlavourHint::Auto | FlavourHint::Warren)
 }
 
 /// An action for the caller. It concerns the link to one peer.
@@ -118,16 +119,6 @@ impl Relay {
                 self.peers.insert(domain.clone(), peer);
             }
         }
-    }
-
-    /// Makes the selected paired peers authenticate again.
-    pub fn reconnect_paired(&mut self, is_selected: impl Fn(&str, &Pairing) -> bool, now: Duration) {
-        let site = self.site.clone();
-        self.remove_peers(|domain| {
-            let pairing = site.peers.get(domain).and_then(|config| config.streams.pairing.as_ref());
-            pairing.is_some_and(|pairing| is_selected(domain, pairing))
-        });
-        self.set_peers(&site, now);
     }
 
     /// Closes all links gracefully.

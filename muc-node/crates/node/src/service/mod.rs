@@ -33,7 +33,7 @@ pub(crate) use subscription::is_offered;
 use crate::delivery::send_reply;
 use crate::host::RoomHost;
 use crate::io::READ_ANNOUNCEMENT_ROOMS;
-use crate::{Frame, Node, Request, inbound};
+use crate::{Frame, Node, Request, fleet, inbound};
 use activity::{Subscribers, Subscription};
 use commands::Command;
 use peer_rooms::PeerRoomLists;
@@ -190,6 +190,9 @@ impl ServiceState {
 
 /// Handles a stanza that has passed the rate limits and is addressed to the service instead of a room.
 pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
+    if fleet::accepts(&stanza, node.config.site()) {
+        return fleet::route(node, stanza, now);
+    }
     if subscription::handle_request(node, &stanza, now) {
         return;
     }

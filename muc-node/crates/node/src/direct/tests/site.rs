@@ -69,6 +69,8 @@ impl Site {
             unset: Unset::default(),
             staff: Staff::default(),
             maintenance_until: None,
+            backup_max_age: None,
+            identity: None,
             files: None,
             clients: Some(clients),
         };
