@@ -15,6 +15,7 @@ pub use self::export::Export;
 pub(crate) use self::export::files::FileRecord;
 pub use self::log::RoomLog;
 pub use self::rooms::Catalog;
+pub(crate) use self::rooms::is_copy;
 use crate::store::{StoreUrl, queries};
 
 /// A result of any length that is read in pages of bounded size. Each page may be read on a different store connection.

@@ -122,18 +122,29 @@ const steps = {
     await page.evaluate((realFetch) => {
       globalThis.fetch = async (resource, options) => {
         const response = await realFetch(resource, options);
+        if (resource === "api/rooms") {
+          const [{ room }] = await response.json();
+          return Response.json([{ room }, { room: { ...room, room: "dm~a@rooms.example", conversation: true } }]);
+        }
         if (resource !== "api/status") return response;
         const [{ status }] = await response.json();
         const domains = Array.from({ length: 100 }, (_, n) => `rooms.ship${n}.fleet.example`);
-        status.peers = domains.map((domain, n) => ({ ...status.peers[0], domain, state: n < 80 ? "Joined" : "Unreachable" }));
+        status.peers = domains.map((domain, n) => {
+          const report = { version: "1.2.3", problems: n === 7 ? [{ reason: "StoreFull", severity: "Error" }] : [] };
+          const site = { ...status.peers[0].site, state: n < 80 ? "Connected" : "Offline", report };
+          return { ...status.peers[0], domain, site, state: n < 80 ? "Joined" : "Unreachable" };
+        });
         status.problems = domains.slice(80).map((subject) => ({ ...status.problems[0], subject }));
         return Response.json([{ status }]);
       };
     }, original);
-    await shows("#sites", "20 Unreachable", "80 Joined");
-    await shows("#peers tbody tr:first-child", "ship80", "Unreachable");
+    await shows("#sites", "20 Offline", "1 Joined, with problems", "79 Joined");
+    await shows("#peers tbody tr:first-child", "ship80", "Offline", "1.2.3");
     assert.equal((await page.$$("#problems li")).length, 1);
     await screenshot("fleet");
+    await page.type("#peers input", "StoreFull");
+    await shows("#peers tbody tr:only-child", "ship7.", "StoreFull", "Now");
+    await shows("#rooms .count", "1, and 1 private conversation");
     await page.evaluate((realFetch) => void (globalThis.fetch = realFetch), original);
   },
 

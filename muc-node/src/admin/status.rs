@@ -1,15 +1,19 @@
 //! The status of this node: its store, connections, certificates, peers and problems.
 
+pub(crate) mod backup;
 mod certificates;
 mod clock_jump;
 mod domains;
 pub(crate) mod files;
+pub(crate) mod fleet;
 pub(crate) mod identity;
 pub(crate) mod monitor;
 mod node;
 mod peers;
 mod problems;
 mod sample;
+mod site_identity;
+mod site_state;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -19,9 +23,10 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use warren_admin::{FileStatus, NodeStatus, Problem, Status, StoreStatus};
+use warren_admin::{FileStatus, NodeStatus, PeerSite, Problem, Status, StoreStatus};
 use warren_model::files::Usage;
 use warren_model::{Now, UnixMs};
+use warren_store::accounts::BackupTimes;
 
 pub(crate) use self::certificates::{CertificateState, Purpose};
 pub(crate) use self::domains::Scope;
@@ -44,6 +49,8 @@ pub(crate) struct Observations {
     sample: Mutex<Option<Arc<Sample>>>,
     certificates: Mutex<Vec<CertificateState>>,
     file_usage: Mutex<Option<Usage>>,
+    backup: Mutex<Option<BackupTimes>>,
+    fleet: Mutex<Arc<fleet::Sites>>,
     reload_error: Mutex<Option<String>>,
     web: WebObservations,
     tracker: Mutex<Tracker>,
@@ -57,6 +64,8 @@ impl Default for Observations {
             sample: Mutex::default(),
             certificates: Mutex::default(),
             file_usage: Mutex::default(),
+            backup: Mutex::default(),
+            fleet: Mutex::default(),
             reload_error: Mutex::default(),
             web: WebObservations::default(),
             tracker: Mutex::default(),
@@ -68,6 +77,11 @@ impl Observations {
     /// Replaces the event loop's sample.
     pub(crate) fn set_sample(&self, sample: Sample) {
         *lock(&self.sample) = Some(Arc::new(sample));
+    }
+
+    /// What the whole site knows about its peers. It is empty unless this node is the leader.
+    pub(crate) fn fleet(&self) -> Arc<fleet::Sites> {
+        lock(&self.fleet).clone()
     }
 
     /// The state of the HTTP listeners and of the company login.
@@ -90,6 +104,8 @@ pub(crate) struct Snapshot {
     pub certificates: Vec<CertificateState>,
     /// `None` if files are off, or if the store has not reported their usage yet.
     pub files: Option<FileStatus>,
+    /// `None` if the site expects no backups, or if the store has not reported their times yet.
+    pub backup: Option<BackupTimes>,
     /// The current problems, the most severe first. Their `nodes` field is not filled in.
     pub problems: Vec<Problem>,
 }
@@ -115,6 +131,11 @@ impl Snapshot {
         if let Some(files) = &files {
             files::diagnose(files, health.store().free_bytes(), &mut findings);
         }
+        let backup = sample.backup_max_age.and(*lock(&observations.backup));
+        if let (Some(times), Some(max_age)) = (backup, sample.backup_max_age) {
+            findings.extend(backup::diagnose(times, max_age, now.wall));
+        }
+        findings.extend(sample.identity_findings.iter().cloned());
         observations.web.diagnose(&mut findings);
         findings.extend(observations.web.diagnose_passwords());
         findings.extend(sample.clients.as_ref().and_then(|clients| observations.web.diagnose_web_client(clients)));
@@ -131,7 +152,7 @@ impl Snapshot {
             peers::diagnose(&sample, &mut findings);
         }
         let problems = lock(&observations.tracker).update(findings, now);
-        Self { sample, certificates, files, problems }
+        Self { sample, certificates, files, backup, problems }
     }
 
     /// Whether any current problem has one of these reasons.
@@ -140,7 +161,7 @@ impl Snapshot {
     }
 
     pub(crate) fn is_store_available(&self) -> bool {
-        !self.has_problem(&[Reason::StoreUnavailable, Reason::StoreFull])
+        !self.has_problem(&[Reason::StoreUnavailable, Reason::StoreReplaced, Reason::StoreFull])
     }
 
     pub(crate) fn has_manifest_reload_failed(&self) -> bool {
@@ -163,6 +184,7 @@ pub(crate) fn local(health: &Health, name: &str, store_location: &str) -> Status
         shards: sample.shards as u64,
         rooms: sample.rooms as u64,
         sessions: sample.sessions as u64,
+        copies: sample.copies as u64,
         store: StoreStatus {
             location: store_location.to_owned(),
             id: health.observations().store_id.get().cloned().unwrap_or_default(),
@@ -172,11 +194,19 @@ pub(crate) fn local(health: &Health, name: &str, store_location: &str) -> Status
         connections: node::connections(health, sample),
         certificates: snapshot.certificates.iter().filter_map(CertificateState::summary).collect(),
     };
+    let fleet = health.observations().fleet();
+    let mut peers: Vec<_> = sample.peers.iter().map(|peer| peer.summary.clone()).collect();
+    for peer in &mut peers {
+        if let Some(known) = fleet.get(&peer.domain) {
+            peer.site = PeerSite { state: peer.site.state, expires: peer.site.expires, ..known.clone() };
+        }
+    }
     let reported_here = |problem| Problem { nodes: vec![name.to_owned()], ..problem };
     Status {
         domain: sample.domain.clone(),
         nodes: vec![node],
-        peers: sample.peers.iter().map(|peer| peer.summary.clone()).collect(),
+        peers,
+        removed_peers: sample.removed_peers.clone(),
         files: snapshot.files,
         problems: snapshot.problems.into_iter().map(reported_here).collect(),
     }

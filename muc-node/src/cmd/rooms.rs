@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::io::{self, BufWriter, Write};
 
 use jid::BareJid;
-use warren_model::{RoomSummary, UserCreated};
+use warren_model::conversation::is_conversation;
+use warren_model::{RoomConfig, UserCreated};
 use warren_room::stored_config;
 use warren_terminal::Escaped;
 
+use crate::inspect::is_copy;
 use crate::store::StoreUrl;
 use crate::store::queries::{declared_rooms, domain, rooms};
 
@@ -19,24 +21,33 @@ use crate::store::queries::{declared_rooms, domain, rooms};
 pub fn run(url: &StoreUrl) -> anyhow::Result<()> {
     let mut store = url.reader()?;
     let domain = domain(&mut *store)?;
-    let mut all: BTreeMap<_, _> = declared_rooms(&mut *store, &domain)?.into_iter().map(|room| (room, None)).collect();
-    let creation = |room: &RoomSummary| stored_config(&room.config).and_then(|config| config.owners.user_created);
-    all.extend(rooms(&mut *store, &domain)?.into_iter().map(|room| (room.jid.clone(), creation(&room))));
+    let declared = declared_rooms(&mut *store, &domain)?;
+    let mut all: BTreeMap<_, _> = declared.into_iter().map(|room| (room, "declared".to_owned())).collect();
+    for room in rooms(&mut *store, &domain)? {
+        let origin = origin(&room.jid, &stored_config(&room.config).unwrap_or_default());
+        all.insert(room.jid, origin);
+    }
     match print(all) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         printed => Ok(printed?),
     }
 }
 
-fn print(rooms: BTreeMap<BareJid, Option<UserCreated>>) -> io::Result<()> {
+fn origin(room: &BareJid, config: &RoomConfig) -> String {
+    match &config.owners.user_created {
+        _ if is_conversation(room) => "conversation".to_owned(),
+        Some(UserCreated { by: Some(user), .. }) => format!("made by {user}"),
+        Some(UserCreated { detached: true, .. }) => "detached copy".to_owned(),
+        Some(_) if is_copy(config) => "copy".to_owned(),
+        Some(_) => "not declared any more".to_owned(),
+        None => "declared".to_owned(),
+    }
+}
+
+fn print(rooms: BTreeMap<BareJid, String>) -> io::Result<()> {
     let mut out = BufWriter::new(io::stdout().lock());
-    for (room, creation) in rooms {
-        let room = Escaped(room);
-        match creation {
-            Some(UserCreated { by: Some(user), .. }) => writeln!(out, "{room}\tmade by {}", Escaped(user))?,
-            Some(UserCreated { by: None, .. }) => writeln!(out, "{room}\tnot declared any more")?,
-            None => writeln!(out, "{room}\tdeclared")?,
-        }
+    for (room, origin) in rooms {
+        writeln!(out, "{}\t{}", Escaped(room), Escaped(origin))?;
     }
     out.flush()
 }

@@ -139,6 +139,11 @@ impl Driver {
         }
     }
 
+    /// Passes the state of the whole site to the node. Any requests are executed with those of the next input.
+    pub(crate) fn set_fleet_view(&mut self, view: warren_node::fleet::View) {
+        self.node.handle(Input::Fleet(Box::new(view)), crate::clock::now(), &mut self.requests);
+    }
+
     /// Reads from the link and runs its timers.
     pub(super) fn drive_link(&mut self, now: Now) -> Result<(), Fatal> {
         let events = self.cluster.as_mut().map(Cluster::take_peer_link_events).unwrap_or_default();

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use jid::BareJid;
 use warren_admin::{Error, Room, RoomOrigin};
-use warren_model::{Address, BodySummary, ObjectSummary};
+use warren_model::conversation::is_conversation;
+use warren_model::{Address, BodySummary, ObjectSummary, RoomConfig};
 use warren_room::stored_config;
 use warren_store::Reader;
 
@@ -71,13 +72,12 @@ impl Catalog {
         for room in page {
             self.rooms.entry(room.jid).or_insert_with(|| {
                 let config = stored_config(&room.config).unwrap_or_default();
-                let stays_joined = config.joins_always();
+                let is_copy = is_copy(&config);
                 let creation = config.owners.user_created.unwrap_or_default();
                 let source = match creation.by {
                     Some(creator) => Source::Creator(creator),
                     None if creation.detached => Source::DetachedCopy,
-                    // A room that has outlived its FederatedRoom keeps its own retention.
-                    None if stays_joined && creation.inherits_retention => Source::Copy,
+                    None if is_copy => Source::Copy,
                     None => Source::Undeclared,
                 };
                 Listed { title: config.title.into(), source }
@@ -98,6 +98,7 @@ impl Catalog {
             };
             let title = title.into();
             Room {
+                conversation: is_conversation(&room),
                 room,
                 title,
                 origin,
@@ -112,9 +113,16 @@ impl Catalog {
     }
 }
 
+/// Whether a room is a copy of another site's room, which may be detached.
+pub(crate) fn is_copy(config: &RoomConfig) -> bool {
+    let creation = config.owners.user_created.as_ref().filter(|creation| creation.by.is_none());
+    // A room that has outlived its FederatedRoom keeps its own retention.
+    creation.is_some_and(|creation| creation.detached || config.joins_always() && creation.inherits_retention)
+}
+
 #[cfg(test)]
 mod tests {
-    use warren_model::{RoomConfig, RoomId, RoomInstance, RoomRow, Row, Secret, Seq};
+    use warren_model::{RoomId, RoomInstance, RoomRow, Row, Secret, Seq};
     use warren_room::store_tools::config_to_store;
 
     use super::*;

@@ -50,9 +50,19 @@ export interface PeerSummary extends Traffic {
   peerings: number;
   joined: number;
   link?: { authentication?: string };
+  /** An earlier release reports the state `Unknown`. */
+  site: PeerSite;
+}
+
+export interface PeerSite {
+  state: string;
+  expires?: string;
+  lastContact?: string;
+  report?: { version: string; problems: Pick<Problem, "reason" | "severity">[] };
 }
 
 export interface Peering extends Traffic {
+  conversation?: boolean;
   room: string;
   peer: string;
   direction: "Uplink" | "Downlink";
@@ -62,6 +72,8 @@ export interface Room {
   room: string;
   title: string;
   origin: "Declared" | "UserCreated" | "Undeclared" | "Copy" | "Unknown";
+  detached?: boolean;
+  conversation?: boolean;
   node: string | null;
   localOccupants: number;
   remoteOccupants: number;

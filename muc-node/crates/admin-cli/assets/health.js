@@ -7,9 +7,33 @@ import { PEERING_LEVELS, bytes, counted, number, rank, time } from "./format.js"
 
 /** @typedef {{ peer: PeerSummary, level: Level, state: string }} RankedPeer */
 
-/** With more peer sites than this, a table replaces their picture, and similar problems are combined. */
+/** With more peer sites than this, a tally replaces their picture, and similar problems are combined. */
 export const MAX_DRAWN_PEERS = 10;
 const MAX_SIMILAR_PROBLEMS = 3;
+
+/** @type {Partial<Record<string, Level>>} */
+const ABSENCE_LEVELS = { Invited: "idle", Suspended: "idle", Revoked: "idle", Expired: "warning", Offline: "warning", Refused: "error" };
+
+/**
+ * @param {PeerSummary} peer
+ * @returns {boolean}
+ */
+export function isAbsent(peer) {
+  return peer.site.state in ABSENCE_LEVELS;
+}
+
+/**
+ * The state of the site if it is absent, and otherwise that of its worst peering.
+ * @param {PeerSummary} peer
+ * @returns {[Level, string]}
+ */
+function peerState({ site, state, bytesReceived, link }) {
+  const absence = ABSENCE_LEVELS[site.state];
+  if (absence) return [absence, site.state];
+  if (state === "Idle" && site.state === "Connected") return ["ok", "Connected"];
+  if (state === "Idle" && bytesReceived === 0 && !link?.authentication) return ["warning", "Untested"];
+  return [PEERING_LEVELS[state], state];
+}
 
 /**
  * The peers, the worst first. Within one level, outages come last, because they are routine in a fleet.
@@ -18,13 +42,15 @@ const MAX_SIMILAR_PROBLEMS = 3;
  */
 export function rankedPeers(status) {
   const peers = status.peers.map((peer) => {
-    const isUntested = peer.state === "Idle" && peer.bytesReceived === 0 && !peer.link?.authentication;
-    const level = levelOf(status, peer.domain, isUntested ? "warning" : PEERING_LEVELS[peer.state]);
-    return { peer, level, state: isUntested ? "Untested" : peer.state };
+    const [level, state] = peerState(peer);
+    const hasProblems = level !== "error" && Boolean(peer.site.report?.problems.length);
+    return { peer, level: levelOf(status, peer.domain, hasProblems ? "warning" : level), state };
   });
   // The lag of a healthy peer changes all the time, and must not move its row.
   peers.sort((a, b) => (b.level === "ok" ? 0 : b.peer.lagMillis) - (a.level === "ok" ? 0 : a.peer.lagMillis));
-  return peers.sort((a, b) => rank(a.level) - rank(b.level) || Number(a.state === "Unreachable") - Number(b.state === "Unreachable"));
+  /** @param {RankedPeer} ranked */
+  const outage = ({ peer }) => Number(peer.state === "Unreachable");
+  return peers.sort((a, b) => rank(a.level) - rank(b.level) || outage(a) - outage(b));
 }
 
 /**
@@ -69,8 +95,10 @@ export function renderHealth(status) {
 
   const errors = problems.filter((problem) => problem.severity === "Error").length;
   const warnings = counted(problems.length - errors, "warning");
+  const troubled = peers.filter(({ site }) => site.report?.problems.length).length;
   if (errors > 0) renderVerdict("error", "Users are affected", `${counted(errors, "error")}, ${warnings}`);
   else if (problems.length > 0) renderVerdict("warning", "Needs attention", `${warnings}; users are not affected`);
+  else if (troubled > 0) renderVerdict("warning", "Needs attention", `Problems on ${counted(troubled, "other site")}; none here`);
   else renderVerdict("ok", "Healthy", "No problems");
 
   update(byId("figures"), [
@@ -128,6 +156,7 @@ function figure(label, value) {
  * @returns {HTMLElement}
  */
 function problemItem(problem, isCluster) {
+  const remedy = problem.remedy.split("`").map((part, index) => (index % 2 === 1 ? html("code", {}, part) : part));
   const context = [];
   if (problem.since) context.push(`since ${time(new Date(problem.since))}`);
   if (isCluster && problem.nodes.length > 0) context.push(`on ${problem.nodes.join(", ")}`);
@@ -140,7 +169,7 @@ function problemItem(problem, isCluster) {
       {},
       html("h3", {}, problem.reason, html("bdi", {}, problem.subject), html("small", {}, context.join(" "))),
       html("p", {}, problem.message),
-      html("p", { class: "remedy" }, html("strong", {}, "Remedy "), problem.remedy),
+      html("p", { class: "remedy" }, html("strong", {}, "Remedy "), ...remedy),
     ),
   );
 }

@@ -90,15 +90,17 @@ function showLoss(reason) {
 }
 
 /**
- * @template T
+ * @template {{ room: string, conversation?: boolean }} T
  * @param {string} path
- * @param {{ setRows(rows: T[]): void, setRemarks(remarks: string[]): void }} table
+ * @param {{ setRows(rows: T[], conversations: number): void, setRemarks(remarks: string[]): void }} table
  * @param {(reply: Reply) => T | undefined} select
  */
 function pollList(path, table, select) {
   /** @param {Reply[]} replies */
   const show = (replies) => {
-    table.setRows(replies.flatMap((reply) => select(reply) ?? []));
+    const all = replies.flatMap((reply) => select(reply) ?? []);
+    const rows = all.filter((row) => !row.conversation);
+    table.setRows(rows, new Set(all.filter((row) => row.conversation).map((row) => row.room)).size);
     table.setRemarks(replies.flatMap((reply) => reply.note ?? []));
   };
   poll(path, LIST_TIMING, show, (reason) => table.setRemarks([`This list is not up to date: ${reason}`]));

@@ -1,11 +1,11 @@
 // Draws this site with its nodes in the middle, the users' XMPP servers on the left and the peer sites on the right.
 
-/** @import { Status } from "./api.js" */
+/** @import { PeerSummary, Status } from "./api.js" */
 /** @import { Level } from "./dom.js" */
 /** @import { RankedPeer } from "./health.js" */
 import { badge, byId, html, icon, svg, update } from "./dom.js";
-import { bytes, counted, duration, number, rank } from "./format.js";
-import { MAX_DRAWN_PEERS, levelOf, nodeState, rankedPeers } from "./health.js";
+import { bytes, counted, duration, number, rank, time } from "./format.js";
+import { MAX_DRAWN_PEERS, isAbsent, levelOf, nodeState, rankedPeers } from "./health.js";
 
 /** @typedef {{ x: number, width: number }} Column */
 /** @typedef {{ x: number, y: number }} Point */
@@ -26,7 +26,7 @@ const MAX_NODES = 6;
 export function renderSites(status) {
   const peers = rankedPeers(status);
   const isFleet = peers.length > MAX_DRAWN_PEERS;
-  byId("peers").hidden = !isFleet;
+  byId("peers").hidden = peers.length === 0;
   update(byId("sites"), [isFleet ? tally(peers) : picture(status, peers)]);
 }
 
@@ -38,7 +38,8 @@ export function renderSites(status) {
 function tally(peers) {
   const counts = peers.flatMap((first) => {
     const similar = peers.filter(({ level, state }) => level === first.level && state === first.state);
-    return first === similar[0] ? badge(first.level, `${number(similar.length)} ${first.state}`) : [];
+    const remark = first.level !== "ok" && ["Joined", "Connected"].includes(first.state) ? ", with problems" : "";
+    return first === similar[0] ? badge(first.level, `${number(similar.length)} ${first.state}${remark}`) : [];
   });
   const icons = peers.map(({ peer, level, state }) => html("span", { title: `${peer.domain}: ${state}` }, icon(level)));
   return html("div", { class: "tally" }, html("p", {}, ...counts), html("div", { "aria-hidden": "true" }, ...icons));
@@ -55,13 +56,15 @@ function picture(status, peers) {
   const height = Math.max(siteHeight, peers.length * PEER_PITCH) + 2 * MARGIN;
   const middle = height / 2;
 
-  const parts = [...servers(status, middle), site(status, rows, middle - siteHeight / 2, siteHeight)];
+  const serverParts = servers(status, middle);
+  const left = serverParts.length > 0 ? 0 : SITE.x - MARGIN;
+  const parts = [...serverParts, site(status, rows, middle - siteHeight / 2, siteHeight)];
   peers.forEach((peer, index) => {
     parts.push(peerSite(peer, middle, middle + (index - (peers.length - 1) / 2) * PEER_PITCH));
   });
   if (peers.length === 0) parts.push(text("note", PEERS.x, middle + 4, "No peer sites are configured"));
   const description = peers.map(({ peer, state }) => `${peer.domain} is ${state}, backlog ${peer.backlog}`).join("; ");
-  const attributes = { viewBox: `0 0 ${WIDTH} ${height}`, role: "img", "aria-label": description || "No peer sites" };
+  const attributes = { viewBox: `${left} 0 ${WIDTH - left} ${height}`, class: left > 0 ? "narrow" : "", role: "img", "aria-label": description || "No peer sites" };
   return svg("svg", attributes, ...parts);
 }
 
@@ -103,7 +106,7 @@ function site(status, rows, top, height) {
 }
 
 /**
- * Draws the XMPP server in component mode, or the remote servers in S2S mode.
+ * Draws the XMPP server in component mode, or the remote servers in S2S mode. A site may have neither.
  * @param {Status} status
  * @param {number} middle
  * @returns {SVGElement[]}
@@ -111,12 +114,13 @@ function site(status, rows, top, height) {
 function servers(status, middle) {
   const connections = status.nodes.flatMap((node) => node.connections);
   const component = connections.filter(({ kind }) => kind === "component");
-  const streams = connections.filter(({ kind }) => kind === "s2s");
+  const streams = connections.filter(({ kind, remote }) => kind === "s2s" && !status.peers.some(({ domain }) => domain === remote));
   const down = new Set(streams.filter(({ up }) => !up).map(({ remote }) => remote)).size;
   const isListening = !status.problems.some(({ reason }) => reason === "LinkDown");
+  if (component.length === 0 && streams.length === 0 && isListening) return [];
 
   /** @type {[Level, string]} */
-  let state = streams.length > 0 ? ["ok", "Up"] : ["idle", "Idle"];
+  let state = ["ok", "Up"];
   if (component.length > 0) state = component.some(({ up }) => up) ? ["ok", "Up"] : ["error", "Down"];
   else if (!isListening) state = ["error", "Down"];
   else if (down > 0) state = ["warning", `${number(down)} down`];
@@ -141,18 +145,27 @@ function servers(status, middle) {
 function peerSite({ peer, level, state }, middle, y) {
   const labelX = PEERS.x - (y === middle ? (PEERS.x - SITE.x - SITE.width) / 2 : 96);
   const backlog = peer.backlog > 0 ? `Backlog ${number(peer.backlog)}, lag ${duration(peer.lagMillis)}` : "No backlog";
-  const lines = [
-    `${number(peer.joined)} of ${counted(peer.peerings, "peering")} joined`,
-    `${bytes(peer.bytesSent)} sent, ${bytes(peer.bytesReceived)} received`,
-  ];
   return svg(
     "g",
     { class: "peer" },
     svg("title", {}, [peer.domain, peer.reason].filter(Boolean).join(": ")),
     link({ x: SITE.x + SITE.width, y: middle }, { x: PEERS.x, y }, labelX, level, state),
-    text("note centre", labelX, y + 32, backlog),
-    card(PEERS, y - CARD_HEIGHT / 2, CARD_HEIGHT, peer.domain, lines),
+    text("note centre", labelX, y + 32, peer.site.expires ? "" : backlog),
+    card(PEERS, y - CARD_HEIGHT / 2, CARD_HEIGHT, peer.domain, peerLines(peer)),
   );
+}
+
+/**
+ * @param {PeerSummary} peer
+ * @returns {string[]}
+ */
+function peerLines(peer) {
+  const { state, expires, lastContact, report } = peer.site;
+  if (expires) return ["Has not joined", `${state === "Expired" ? "Expired" : "Expires"} ${time(new Date(expires))}`];
+  const joined = `${number(peer.joined)} of ${counted(peer.peerings, "peering")} joined`;
+  if (isAbsent(peer) && lastContact) return [joined, `Last seen ${time(new Date(lastContact))}`];
+  if (report?.problems.length) return [joined, `Reports ${counted(report.problems.length, "problem")}`];
+  return [joined, `${bytes(peer.bytesSent)} sent, ${bytes(peer.bytesReceived)} received`];
 }
 
 /**

@@ -1,11 +1,11 @@
 // The tables of nodes, peer sites, peerings and rooms. Only one page of rows is in the document, so a table can hold very many.
 
-/** @import { NodeStatus, Peering, Room, Status } from "./api.js" */
+/** @import { NodeStatus, PeerSummary, Peering, Room, Status } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { RankedPeer } from "./health.js" */
 import { badge, byId, html, update } from "./dom.js";
-import { PEERING_LEVELS, bytes, duration, number, rank, time } from "./format.js";
-import { nodeState } from "./health.js";
+import { PEERING_LEVELS, bytes, counted, duration, number, rank, time } from "./format.js";
+import { isAbsent, nodeState } from "./health.js";
 
 const PAGE_SIZE = 15;
 const ORIGINS = {
@@ -35,6 +35,7 @@ class Table {
   #sortColumn;
   #reversed = false;
   #page = 0;
+  #conversations = 0;
   /** @type {T[] | undefined} */
   #rows;
   #filter = html("input", { type: "search", placeholder: "Filter" });
@@ -74,8 +75,12 @@ class Table {
     this.#show(0);
   }
 
-  /** @param {T[]} rows */
-  setRows(rows) {
+  /**
+   * @param {T[]} rows
+   * @param {number} conversations The number of private conversations, which have no rows.
+   */
+  setRows(rows, conversations = 0) {
+    this.#conversations = conversations;
     this.#rows = rows;
     this.#show(this.#page);
   }
@@ -101,7 +106,8 @@ class Table {
     this.#headers.forEach((header, index) => {
       header.ariaSort = index === this.#sortColumn ? (descending ? "descending" : "ascending") : null;
     });
-    this.#count.textContent = this.#rows ? number(this.#rows.length) : "";
+    const omitted = this.#conversations > 0 ? `, and ${counted(this.#conversations, "private conversation")}` : "";
+    this.#count.textContent = this.#rows ? `${number(this.#rows.length)}${omitted}` : "";
     this.#filter.hidden = (this.#rows?.length ?? 0) <= PAGE_SIZE && this.#filter.value === "";
     this.#range.textContent = `${number(start + 1)}–${number(start + visible.length)} of ${number(rows.length)}`;
     this.#previous.disabled = this.#page === 0;
@@ -129,11 +135,11 @@ class Table {
    * @returns {HTMLElement}
    */
   #row(row) {
-    const cells = this.#columns.map(({ value, cell, numeric }) => {
+    const cells = this.#columns.map(({ title, value, cell, numeric }) => {
       const content = cell?.(row) ?? (numeric ? number(Number(value(row))) : String(value(row)));
-      if (numeric) return html("td", { class: "numeric" }, content);
+      if (numeric) return html("td", { class: "numeric", "data-title": title }, content);
       // bdi confines right-to-left text and bidirectional controls to their own cell.
-      return html("td", {}, typeof content === "string" ? html("bdi", { title: content }, content) : content);
+      return html("td", { "data-title": title }, typeof content === "string" ? html("bdi", { title: content }, content) : content);
     });
     return html("tr", {}, ...cells);
   }
@@ -186,14 +192,49 @@ export const nodes = new Table("nodes", "Nodes", 0, [
   nodeCount("Sessions", "sessions"),
 ]);
 
+/**
+ * @param {PeerSummary} peer
+ * @returns {string}
+ */
+function stateDetail(peer) {
+  const { state, expires } = peer.site;
+  if (expires) return `${state === "Expired" ? "since" : "expires"} ${optionalTime(expires)}`;
+  return isAbsent(peer) ? "" : peer.reason;
+}
+
+/**
+ * @param {PeerSummary} peer
+ * @returns {Child}
+ */
+function reportedProblems({ site: { report } }) {
+  if (!report) return "–";
+  if (report.problems.length === 0) return "None";
+  const badges = report.problems.map(({ reason, severity }) => badge(severity === "Error" ? "error" : "warning", reason));
+  return html("div", { class: "reported" }, ...badges);
+}
+
 /** @type {Table<RankedPeer>} */
 export const peers = new Table("peers", "Peer sites", 1, [
   { title: "Site", value: ({ peer }) => peer.domain },
-  { title: "State", value: ({ level, state }) => `${rank(level)} ${state}`, cell: ({ level, state }) => badge(level, state) },
+  {
+    title: "State",
+    value: ({ level, state }) => `${rank(level)} ${state}`,
+    cell: ({ peer, level, state }) => html("div", {}, badge(level, state), html("small", {}, stateDetail(peer))),
+  },
+  {
+    title: "Reported problems",
+    value: ({ peer }) => peer.site.report?.problems.map(({ reason }) => reason).join() ?? "",
+    cell: ({ peer }) => reportedProblems(peer),
+  },
+  { title: "Version", value: ({ peer }) => peer.site.report?.version ?? "–" },
+  {
+    title: "Last contact",
+    value: ({ peer }) => peer.site.lastContact ?? "",
+    cell: ({ peer }) => (peer.site.state === "Connected" ? "Now" : optionalTime(peer.site.lastContact ?? null)),
+  },
   { title: "Rooms joined", value: ({ peer }) => peer.joined, cell: ({ peer }) => `${peer.joined} of ${peer.peerings}`, numeric: true },
   { title: "Backlog", value: ({ peer }) => peer.backlog, numeric: true },
   { title: "Lag", value: ({ peer }) => peer.lagMillis, cell: ({ peer }) => duration(peer.lagMillis), numeric: true },
-  { title: "Cause", value: ({ peer }) => peer.reason },
 ]);
 
 /** @type {Table<Peering>} */
@@ -216,7 +257,7 @@ export const peerings = new Table("peerings", "Peerings", 2, [
 export const rooms = new Table("rooms", "Rooms", 4, [
   { title: "Room", value: (room) => room.room },
   { title: "Title", value: (room) => room.title },
-  { title: "Origin", value: (room) => ORIGINS[room.origin] },
+  { title: "Origin", value: (room) => (room.detached ? "Detached copy" : ORIGINS[room.origin]) },
   { title: "Node", value: (room) => room.node ?? "–" },
   { title: "Local occupants", value: (room) => room.localOccupants, numeric: true },
   { title: "Remote occupants", value: (room) => room.remoteOccupants, numeric: true },

@@ -1,66 +1,125 @@
-//! The output of `peers` for a service with many peer sites: one line for each site that needs attention.
+//! The table of peer sites in the output of `peers`.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use warren_admin::{Peering, PeeringState};
+use warren_admin::{Authentication, PeerSummary, Peering, PeeringState, SiteState};
 
 use crate::console::Console;
 use crate::list::or_dash;
 use crate::table::Table;
-use crate::units::{Age, counted};
+use crate::units::Age;
 
 /// `status` and `peers` summarise a service with more peer sites than this.
 pub const MAX_LISTED_SITES: usize = 10;
 /// A joined site needs attention if a message has been waiting for this long.
 const NOTABLE_LAG_MILLIS: u64 = 60_000;
 
-pub fn is_large(peerings: &[Peering]) -> bool {
-    peerings.iter().map(|peering| peering.peer.domain().as_str()).collect::<BTreeSet<_>>().len() > MAX_LISTED_SITES
-}
-
 /// A sort key that puts the worst peering first, and keeps the order of the healthy ones.
 pub fn urgency(peering: &Peering) -> Reverse<Option<(PeeringState, u64)>> {
-    Reverse(needs_attention(peering).then_some((peering.state, peering.lag_millis)))
+    Reverse(
+        is_troubled(peering.state, &peering.reason, peering.lag_millis).then_some((peering.state, peering.lag_millis)),
+    )
 }
 
-fn needs_attention(peering: &Peering) -> bool {
-    match peering.state {
+fn is_troubled(state: PeeringState, reason: &str, lag_millis: u64) -> bool {
+    match state {
         PeeringState::Idle => false,
-        PeeringState::Joined => !peering.reason.is_empty() || peering.lag_millis >= NOTABLE_LAG_MILLIS,
+        PeeringState::Joined => !reason.is_empty() || lag_millis >= NOTABLE_LAG_MILLIS,
         _ => true,
     }
 }
 
-/// `peerings` must be sorted by [`urgency`], so that the first peering of each site is its worst.
-pub fn print_sites(peerings: &[Peering], now: Timestamp, console: &mut Console) -> anyhow::Result<()> {
-    let mut sites = BTreeMap::<_, Vec<_>>::new();
-    for peering in peerings {
-        sites.entry(peering.peer.domain().as_str()).or_default().push(peering);
-    }
-    let mut affected: Vec<_> = sites.values().filter(|rooms| needs_attention(rooms[0])).collect();
-    affected.sort_by_key(|rooms| urgency(rooms[0]));
-    let mut table = Table::new(["SITE", "STATE", "SINCE", "JOINED", "BACKLOG", "LAG", "REASON"]);
-    for rooms in &affected {
-        let worst = rooms[0];
+fn needs_attention(peer: &PeerSummary) -> bool {
+    matches!(peer.site.state, SiteState::Offline | SiteState::Refused | SiteState::Expired | SiteState::Revoked)
+        || !peer.site.problems().is_empty()
+        || is_troubled(peer.state, &peer.reason, peer.lag_millis)
+}
+
+/// Lists the sites, the worst first. A summary only counts those that need no attention.
+pub fn print_sites(
+    peers: &[PeerSummary],
+    is_summary: bool,
+    now: Timestamp,
+    console: &mut Console,
+) -> anyhow::Result<()> {
+    let (mut listed, omitted): (Vec<_>, Vec<_>) = peers.iter().partition(|peer| !is_summary || needs_attention(peer));
+    listed.sort_by_key(|peer| {
+        Reverse(needs_attention(peer).then_some((!peer.site.problems().is_empty(), peer.state, peer.lag_millis)))
+    });
+    let mut table = Table::new([
+        "SITE",
+        "STATE",
+        "AUTHENTICATION",
+        "VERSION",
+        "LAST-CONTACT",
+        "JOINED",
+        "BACKLOG",
+        "LAG",
+        "DETAILS",
+    ]);
+    for peer in &listed {
+        let last_contact = match peer.site.state {
+            SiteState::Connected => Some("now".to_owned()),
+            _ => peer.site.last_contact.map(|time| format!("{} ago", Age::between(time, now))),
+        };
         table.push([
-            worst.peer.domain().to_string(),
-            format!("{:?}", worst.state),
-            or_dash(worst.since.map(|since| Age::between(since, now))),
-            format!("{}/{}", rooms.iter().filter(|room| room.state == PeeringState::Joined).count(), rooms.len()),
-            rooms.iter().map(|room| room.backlog).sum::<u64>().to_string(),
-            or_dash(rooms.iter().map(|room| room.lag_millis).max().map(Age::from_millis)),
-            worst.reason.clone(),
+            peer.domain.clone(),
+            peer.state_name(),
+            or_dash(peer.link.and_then(|link| link.authentication).map(Authentication::name)),
+            or_dash(peer.site.version()),
+            or_dash(last_contact),
+            format!("{}/{}", peer.joined, peer.peerings),
+            peer.backlog.to_string(),
+            Age::from_millis(peer.lag_millis).to_string(),
+            details(peer),
         ]);
     }
-    if !affected.is_empty() {
+    if !listed.is_empty() {
         table.lines().try_for_each(|line| console.line(line))?;
+    }
+    if !is_summary {
+        return Ok(());
+    }
+    if !listed.is_empty() {
         console.line("")?;
     }
-    let healthy = sites.len() - affected.len();
-    let total = counted(peerings.len(), "peering");
-    console.line(format_args!("{healthy} of {} sites are joined or idle. --all lists all {total}.", sites.len()))
+    if !omitted.is_empty() {
+        console.line(format_args!("Not listed: {}.", tally(omitted.into_iter().map(PeerSummary::state_name))))?;
+    }
+    let versions = tally(peers.iter().filter_map(|peer| Some(format!("on {}", peer.site.version()?))));
+    if !versions.is_empty() {
+        console.line(format_args!("Versions: {versions}."))?;
+    }
+    console.line(format_args!("--all lists all {} sites and their rooms.", peers.len()))
+}
+
+/// What the state of a site leaves unsaid. It is empty for a healthy site.
+pub fn details(peer: &PeerSummary) -> String {
+    let site = &peer.site;
+    let mut parts = Vec::new();
+    if let Some(expires) = site.expires {
+        let verb = if site.state == SiteState::Expired { "expired" } else { "expires" };
+        parts.push(format!("its code {verb} on {}", expires.strftime("%F at %R UTC")));
+    }
+    if !site.problems().is_empty() {
+        let verb = if site.state.is_absent() { "last reported" } else { "reports" };
+        parts.push(format!("{verb} {}", site.problem_summary()));
+    }
+    if !site.state.is_absent() && !peer.reason.is_empty() {
+        parts.push(peer.reason.clone());
+    }
+    parts.join("; ")
+}
+
+/// Counts equal values: "2 Invited, 28 Joined".
+fn tally(values: impl Iterator<Item = String>) -> String {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for value in values {
+        *counts.entry(value).or_default() += 1;
+    }
+    counts.iter().map(|(value, count)| format!("{count} {value}")).collect::<Vec<_>>().join(", ")
 }
 
 #[cfg(test)]
@@ -87,7 +146,7 @@ mod tests {
     }
 
     fn status() -> Fixture {
-        let peer = |site| json!({"domain": format!("s{site}"), "state": state(site), "peerings": 5});
+        let peer = |site| json!({"domain": format!("s{site}"), "state": state(site), "peerings": 5, "lagMillis": site});
         let problem = |site| {
             json!({"reason": format!("Peer{}", state(site)), "severity": "Error", "subject": format!("s{site}"),
                 "message": "cause", "remedy": "Repair it.", "nodes": []})
@@ -99,13 +158,30 @@ mod tests {
 
     #[tokio::test]
     async fn peers_lists_the_affected_sites_worst_first_and_json_keeps_every_peering_in_order() {
-        let output = peerings().run("peers").await.output;
+        let output = status().run("peers").await.output;
         let lines: Vec<_> = output.lines().collect();
         assert!(lines[1].starts_with("s99 ") && lines[2].starts_with("s95 "), "{output}");
-        assert_eq!(lines[22..], ["", "79 of 100 sites are joined or idle. --all lists all 500 peerings."]);
+        assert_eq!(lines[22..], ["", "Not listed: 79 Joined.", "--all lists all 100 sites and their rooms."]);
         assert_eq!(peerings().run("peers --all").await.output.matches("Downlink").count(), 500);
         let json = peerings().run("peers -o json").await.json();
         assert!((0..500).all(|n| json[n]["peer"] == format!("r@s{}", n % 100)));
+    }
+
+    #[tokio::test]
+    async fn summary_lists_a_joined_site_that_reports_a_problem_and_counts_the_invitations() {
+        let mut peers = vec![json!({"domain": "new", "site": {"state": "Invited"}}); 30];
+        let report = json!({"version": "1.2.3", "problems": [{"reason": "StoreFull", "severity": "Error"}]});
+        peers.push(json!({"domain": "tug", "state": "Joined", "site": {"state": "Connected", "report": report}}));
+        let run = Fixture::replying([json!({"status": {"peers": peers}})]).run("peers").await;
+        let expected = "\
+SITE   STATE    AUTHENTICATION   VERSION   LAST-CONTACT   JOINED   BACKLOG   LAG   DETAILS
+tug    Joined   -                1.2.3     now            0/0      0         0s    reports StoreFull
+
+Not listed: 30 Invited.
+Versions: 1 on 1.2.3.
+--all lists all 31 sites and their rooms.
+";
+        assert_eq!(run.output, expected);
     }
 
     #[tokio::test]

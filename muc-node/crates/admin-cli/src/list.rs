@@ -1,22 +1,19 @@
 //! The commands that print a list: `peers`, `rooms`, `occupants`, `delivery` and `bans`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use warren_admin::{
-    Authentication, Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service, SiteDelivery,
-};
+use warren_admin::{Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service, SiteDelivery};
 
 use crate::address::shown;
 use crate::args::{BansArgs, DeliveryArgs, OccupantsArgs, Output, OverviewArgs};
 use crate::call::{Call, variant};
 use crate::console::Console;
 use crate::fleet;
-use crate::status::state_name;
 use crate::table::Table;
-use crate::units::{Age, BitRate, Bytes};
+use crate::units::{Age, BitRate, Bytes, counted};
 
 pub async fn peers(
     OverviewArgs { all, output }: OverviewArgs,
@@ -24,14 +21,22 @@ pub async fn peers(
     console: &mut Console,
 ) -> anyhow::Result<()> {
     let mut peerings = Call::start(service, Request::Peers).all(console, variant!(Peering)).await?;
-    let now = Timestamp::now();
-    if !output.is_json() {
-        peerings.sort_by_key(fleet::urgency);
-        if !all && fleet::is_large(&peerings) {
-            fleet::print_sites(&peerings, now, console)?;
-            return print_authentication(all, &peerings, service, console).await;
-        }
+    if output.is_json() {
+        return console.json(&peerings);
     }
+    let status = Call::start(service, Request::Status).all(console, variant!(Status)).await?;
+    let mut sites: Vec<_> = status.into_iter().flat_map(|status| status.peers).collect();
+    // The status is sampled once a second, so it can be older than the peerings.
+    for site in sites.iter_mut().filter(|site| site.is_untested()) {
+        let of_site = peerings.iter().filter(|peering| peering.peer.domain().as_str() == site.domain);
+        site.state = of_site.map(|peering| peering.state).max().unwrap_or_default();
+    }
+    let now = Timestamp::now();
+    if !all && sites.len() > fleet::MAX_LISTED_SITES {
+        return fleet::print_sites(&sites, true, now, console);
+    }
+    peerings.sort_by_key(fleet::urgency);
+    let listed: Vec<_> = peerings.iter().filter(|peering| all || !peering.conversation).cloned().collect();
     let header = ["ROOM", "PEER", "DIRECTION", "STATE", "SINCE", "BACKLOG", "LAG", "SENT", "RECEIVED", "REASON"];
     let row = |peering: &Peering| {
         [
@@ -47,49 +52,17 @@ pub async fn peers(
             peering.reason.clone(),
         ]
     };
-    print(&peerings, header, row, "no room has a peering at present", output, console)?;
-    if output.is_json() {
-        return Ok(());
+    print(&listed, header, row, "no room has a peering at present", output, console)?;
+    let unlisted = peerings.iter().filter(|peering| !all && peering.conversation);
+    // A hub has two peerings for a conversation between two other sites.
+    if let count @ 1.. = unlisted.map(|peering| &peering.room).collect::<BTreeSet<_>>().len() {
+        console.line(format_args!("--all also lists {}.", counted(count, "private conversation")))?;
     }
     print_constrained_links(&peerings, console)?;
-    print_authentication(all, &peerings, service, console).await
-}
-
-/// Shows how each declared peer has authenticated, including the peers without a peering. Many peers are only counted.
-async fn print_authentication(
-    all: bool,
-    peerings: &[Peering],
-    service: &dyn Service,
-    console: &mut Console,
-) -> anyhow::Result<()> {
-    let status = Call::start(service, Request::Status).all(console, variant!(Status)).await?;
-    let peers = status.iter().flat_map(|status| &status.peers);
-    // The status is sampled once a second, so it can be older than the peerings.
-    let has_responded = |site: &str| {
-        peerings.iter().any(|peering| peering.bytes_received > 0 && peering.peer.domain().as_str() == site)
-    };
-    // In component mode, only the XMPP server knows the method.
-    let peers: Vec<_> = peers
-        .filter(|peer| if peer.is_untested() { !has_responded(&peer.domain) } else { peer.link.is_some() })
-        .collect();
-    if peers.is_empty() {
-        return Ok(());
+    if !sites.is_empty() {
+        console.line("")?;
     }
-    let is_summary = !all && peers.len() > fleet::MAX_LISTED_SITES;
-    let mut groups = BTreeMap::<_, Vec<_>>::new();
-    for peer in peers {
-        let method = peer.link.and_then(|link| link.authentication);
-        groups.entry((method, state_name(peer))).or_default().push(peer.domain.clone());
-    }
-    let mut table = Table::new(["SITE", "STATE", "AUTHENTICATION"]);
-    for ((method, state), sites) in groups {
-        let sites = if is_summary && sites.len() > 1 { vec![format!("({} sites)", sites.len())] } else { sites };
-        for site in sites {
-            table.push([site, state.clone(), or_dash(method.map(Authentication::name))]);
-        }
-    }
-    console.line("")?;
-    table.lines().try_for_each(|line| console.line(line))
+    fleet::print_sites(&sites, false, now, console)
 }
 
 /// Prints a second table if any of the peerings uses a constrained link.
@@ -119,6 +92,7 @@ pub async fn rooms(output: Output, service: &dyn Service, console: &mut Console)
     let header = ["ROOM", "ORIGIN", "CREATOR", "LOCAL", "REMOTE", "NODE", "TITLE"];
     let row = |room: &Room| {
         let origin = match room.origin {
+            _ if room.conversation => "conversation",
             RoomOrigin::Declared => "declared",
             RoomOrigin::UserCreated => "user-created",
             RoomOrigin::Undeclared => "undeclared",
@@ -280,7 +254,18 @@ mod tests {
             "reason": "", "backlog": 0, "lagMillis": 0, "bytesSent": 10, "bytesReceived": 10}});
         let status = json!({"status": {"peers": [{"domain": "ship"}, {"domain": "office"}]}});
         let output = Fixture::replying([peering, status]).run("peers").await.output;
-        assert_eq!(output.split_once("\n\n").unwrap().1, "SITE     STATE      AUTHENTICATION\noffice   Untested   -\n");
+        assert!(output.contains("\nship     Joined ") && output.contains("\noffice   Untested "), "{output}");
+    }
+
+    #[tokio::test]
+    async fn peers_counts_conversations_unless_asked_for_all() {
+        let peering = |peer: &str| {
+            json!({"peering": {"room": "dm~a@here", "peer": peer, "conversation": true, "direction": "Uplink",
+                "state": "Joined", "reason": "", "backlog": 0, "lagMillis": 0, "bytesSent": 0, "bytesReceived": 0}})
+        };
+        let fixture = || Fixture::replying(["dm~a@ship", "dm~a@tug"].map(peering));
+        assert_eq!(fixture().run("peers").await.output, "--all also lists 1 private conversation.\n");
+        assert_eq!(fixture().run("peers --all").await.output.matches("Uplink").count(), 2);
     }
 
     #[tokio::test]

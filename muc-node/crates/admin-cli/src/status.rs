@@ -6,13 +6,13 @@ use std::fmt::Write as _;
 use std::process::ExitCode;
 
 use jiff::Timestamp;
-use warren_admin::{NodeStatus, PeerSummary, PeeringState, Problem, Request, Service, Severity, Status};
+use warren_admin::{NodeStatus, PeerSummary, PeeringState, Problem, Request, Service, Severity, SiteState, Status};
 
 use crate::args::OverviewArgs;
 use crate::build::version_text;
 use crate::call::{Call, variant};
 use crate::console::{Console, Mark};
-use crate::fleet::MAX_LISTED_SITES;
+use crate::fleet::{MAX_LISTED_SITES, details};
 use crate::units::{Age, Bytes, counted};
 
 /// If more connections of one kind are up, the report shows only their number.
@@ -247,11 +247,11 @@ impl Report<'_> {
     fn peers(&self) -> Vec<Check> {
         let mut peers: Vec<_> = self.status.peers.iter().map(|peer| (self.peer(peer), peer)).collect();
         peers.sort_by_key(|((mark, _), peer)| {
-            Reverse((*mark, peer.state, (*mark != Mark::Ok).then_some(peer.lag_millis)))
+            Reverse((*mark, peer.state, peer.state_name(), (*mark != Mark::Ok).then_some(peer.lag_millis)))
         });
         let mut checks = Vec::new();
         let mut counts = Vec::new();
-        for group in peers.chunk_by(|(a, first), (b, second)| a.0 == b.0 && state_name(first) == state_name(second)) {
+        for group in peers.chunk_by(|(a, first), (b, second)| a.0 == b.0 && first.state_name() == second.state_name()) {
             let ((mark, _), peer) = &group[0];
             let listed = match mark {
                 _ if !self.is_summary => group.len(),
@@ -261,32 +261,41 @@ impl Report<'_> {
             checks.extend(group[..listed].iter().map(|(check, _)| check.clone()));
             if listed < group.len() {
                 let noun = if listed > 0 { "more peer" } else { "peer" };
-                counts.push((*mark, format!("{}: {}", state_name(peer), counted(group.len() - listed, noun))));
+                counts.push((*mark, format!("{}: {}", peer.state_name(), counted(group.len() - listed, noun))));
             }
         }
         checks.extend(counts);
+        if !self.status.removed_peers.is_empty() {
+            let sites = self.status.removed_peers.join(", ");
+            let text =
+                format!("removed sites that can return: {sites} (restore the FederationPeer, or run `peer revoke`)");
+            checks.push((Mark::Ok, text));
+        }
         checks
     }
 
     fn peer(&self, peer: &PeerSummary) -> Check {
-        let PeerSummary { domain, state, joined, peerings, backlog, .. } = peer;
+        let PeerSummary { domain, state, joined, peerings, backlog, site, .. } = peer;
         if peer.is_untested() {
             let text = format!("{domain} is Untested: it has not connected yet; `peer check {domain}` tests it");
             return (self.grade(false, |problem| problem.subject == *domain), text);
         }
-        let mut text = format!("{domain} is {state:?}, with {joined} of {} joined", counted(*peerings, "peering"));
+        let mut text = format!("{domain} is {}", peer.state_name());
+        if !site.state.is_absent() {
+            let _ = write!(text, ", with {joined} of {} joined", counted(*peerings, "peering"));
+        } else if let Some(time) = site.last_contact {
+            let _ = write!(text, ", last connected at {time:.0} ({} ago)", Age::between(time, self.now));
+        }
         if *backlog > 0 {
             let _ = write!(text, ", backlog {backlog}, lag {}", Age::from_millis(peer.lag_millis));
         }
-        // The problems repeat the cause, which is the same for most outages.
-        let cause = if self.is_summary && *state == PeeringState::Unreachable { "" } else { &peer.reason };
-        let works = matches!(state, PeeringState::Idle | PeeringState::Joined);
-        (self.grade(works, |problem| problem.subject == *domain), with_cause(text, cause))
+        let works = match site.state {
+            SiteState::Invited => true,
+            SiteState::Offline | SiteState::Refused | SiteState::Expired | SiteState::Revoked => false,
+            _ => matches!(state, PeeringState::Idle | PeeringState::Joined) && site.problems().is_empty(),
+        };
+        (self.grade(works, |problem| problem.subject == *domain), with_cause(text, &details(peer)))
     }
-}
-
-pub fn state_name(peer: &PeerSummary) -> String {
-    if peer.is_untested() { "Untested".to_owned() } else { format!("{:?}", peer.state) }
 }
 
 fn is_similar(a: &Problem, b: &Problem) -> bool {

@@ -75,6 +75,9 @@ pub struct Room {
     /// Whether the room is a copy whose original is gone, or is no longer shared with this site.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub detached: bool,
+    /// Whether the room holds a private conversation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub conversation: bool,
     /// The namespace and name of the FederatedRoom that declares the room.
     pub resource: Option<String>,
     /// The user who created the room.

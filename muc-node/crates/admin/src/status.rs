@@ -16,6 +16,9 @@ pub struct Status {
     pub nodes: Vec<NodeStatus>,
     /// The peerings with each peer site, in the order of their domains.
     pub peers: Vec<PeerSummary>,
+    /// The room domains of the paired sites whose FederationPeer was removed, and that can return with it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_peers: Vec<String>,
     /// The site's files. Absent if files are off, and for a moment after the nodes have started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub files: Option<FileStatus>,
@@ -54,6 +57,8 @@ pub struct NodeStatus {
     pub rooms: u64,
     /// The number of client sessions in those rooms.
     pub sessions: u64,
+    /// The number of those rooms that are copies of other sites' rooms. A copy is always in memory.
+    pub copies: u64,
     /// The node's view of the database.
     pub store: StoreStatus,
     /// The node's connections. A long list is truncated, and the connections that are down come first.
@@ -189,14 +194,124 @@ pub struct PeerSummary {
     /// The connections to the peer. Absent in component mode, where the XMPP server makes them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link: Option<PeerLink>,
+    /// The peer as a whole, whichever rooms it shares.
+    pub site: PeerSite,
 }
 
 impl PeerSummary {
+    /// The state in tables: that of the site if it is absent, and otherwise that of its worst peering.
+    pub fn state_name(&self) -> String {
+        if self.site.state.is_absent() || self.site.state == SiteState::Connected && self.state == PeeringState::Idle {
+            format!("{:?}", self.site.state)
+        } else if self.is_untested() {
+            "Untested".to_owned()
+        } else {
+            format!("{:?}", self.state)
+        }
+    }
+
     /// Whether nothing has shown, since the nodes started, if the peer can be reached.
     pub fn is_untested(&self) -> bool {
         let has_authenticated = self.link.is_some_and(|link| link.authentication.is_some());
-        self.state == PeeringState::Idle && self.bytes_received == 0 && !has_authenticated
+        let is_known = self.site.state.is_absent() || self.site.state == SiteState::Connected;
+        self.state == PeeringState::Idle && self.bytes_received == 0 && !has_authenticated && !is_known
     }
+}
+
+/// What a site knows about one of its peers.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct PeerSite {
+    /// Whether the peer is connected, and if not, why.
+    pub state: SiteState,
+    /// The expiry of the pairing code, in the states `Invited` and `Expired`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires: Option<Timestamp>,
+    /// When the peer was last connected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_contact: Option<Timestamp>,
+    /// The peer's last report, if this site is its hub.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub report: Option<SiteReport>,
+    /// When that report arrived.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reported_at: Option<Timestamp>,
+}
+
+impl PeerSite {
+    /// The release that the peer has reported.
+    pub fn version(&self) -> Option<&str> {
+        self.report.as_ref().map(|report| report.version.as_str())
+    }
+
+    /// The problems that the peer has reported, the most severe first.
+    pub fn problems(&self) -> &[ReportedProblem] {
+        self.report.as_ref().map_or(&[], |report| &report.problems)
+    }
+
+    /// The reasons of those problems, separated by commas.
+    pub fn problem_summary(&self) -> String {
+        self.problems().iter().map(|problem| problem.reason.as_str()).collect::<Vec<_>>().join(",")
+    }
+}
+
+/// The state of a [`PeerSite`]. If the nodes of a site disagree, the first one in this order applies.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SiteState {
+    /// The pairing has ended, and the site needs a new code.
+    Revoked,
+    /// The FederationPeer is suspended.
+    Suspended,
+    /// The pairing code has expired unused.
+    Expired,
+    /// The peer has not used its pairing code yet.
+    Invited,
+    /// This site reaches the address of its hub, but the authentication fails.
+    Refused,
+    /// The peer cannot be reached.
+    Offline,
+    /// The peer has a compact link, or its rooms respond.
+    Connected,
+    /// No room needs a connection to the peer.
+    Idle,
+    /// The peer has not been contacted since the nodes started.
+    Untested,
+    /// The node is starting, or runs another release.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl SiteState {
+    /// Whether the peer must use a pairing code before it can connect. Its absence is then no outage.
+    pub fn is_unpaired(self) -> bool {
+        matches!(self, Self::Invited | Self::Expired | Self::Revoked)
+    }
+
+    /// Whether no message can reach the peer.
+    pub fn is_absent(self) -> bool {
+        self.is_unpaired() || matches!(self, Self::Suspended | Self::Refused | Self::Offline)
+    }
+}
+
+/// What a site has told its hub about itself.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct SiteReport {
+    /// The site's release.
+    pub version: String,
+    /// The site's problems, the most severe first.
+    pub problems: Vec<ReportedProblem>,
+}
+
+/// The kind of a [`Problem`] on another site.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ReportedProblem {
+    /// See [`Problem::reason`].
+    pub reason: String,
+    /// Whether that site's users are affected.
+    pub severity: Severity,
 }
 
 /// The connections to one peer site in S2S mode.
@@ -268,6 +383,9 @@ pub struct Peering {
     pub room: BareJid,
     /// The remote room.
     pub peer: BareJid,
+    /// Whether the rooms hold a private conversation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub conversation: bool,
     /// Which of the two rooms joins the other.
     pub direction: Direction,
     /// The current state.

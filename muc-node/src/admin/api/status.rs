@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use warren_admin::{Error, ErrorKind, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, Status};
+use warren_admin::{
+    Error, ErrorKind, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, SiteState, Status,
+};
 
 use super::task::partition;
 use super::{Context, Sink, Task};
@@ -43,8 +45,15 @@ impl Task for LocalPeerings {
     }
 }
 
+impl Context {
+    /// The merged status of all nodes.
+    pub async fn site_status(self: &Arc<Self>) -> Status {
+        merge(self.on_all(LocalStatus {}, STATUS_TIMEOUT).await)
+    }
+}
+
 pub(super) async fn status(context: &Arc<Context>, out: &Sink) -> Result<(), Error> {
-    let status = merge(context.on_all(LocalStatus {}, STATUS_TIMEOUT).await);
+    let status = context.site_status().await;
     out.send(Reply::Status(Box::new(status))).await;
     Ok(())
 }
@@ -82,12 +91,22 @@ fn merge(reports: Vec<(String, Result<Status, Error>)>) -> Status {
             merged.domain = report.domain;
         }
         merged.files = merged.files.or(report.files);
+        merged.removed_peers.extend(report.removed_peers);
         merged.nodes.extend(report.nodes);
         for peer in report.peers {
             merge_entry(peers.entry(peer.domain.clone()), peer, merge_peer);
         }
         for problem in report.problems {
             merge_entry(problems.entry((problem.reason.clone(), problem.subject.clone())), problem, merge_problem);
+        }
+    }
+    merged.removed_peers.sort();
+    merged.removed_peers.dedup();
+    // Only the leader knows the last contact, and any node may report the outage.
+    for problem in problems.values_mut().filter(|problem| problem.reason == status::Reason::PeerUnreachable.name()) {
+        let offline = peers.get(&problem.subject).filter(|peer| peer.site.state == SiteState::Offline);
+        if let Some(time) = offline.and_then(|peer| peer.site.last_contact) {
+            problem.message = format!("last connected at {time:.0}; {}", problem.message);
         }
     }
     merged.peers = peers.into_values().collect();
@@ -114,6 +133,13 @@ fn merge_peer(total: &mut PeerSummary, other: PeerSummary) {
     total.bytes_sent += other.bytes_sent;
     total.bytes_received += other.bytes_received;
     total.link = total.link.into_iter().chain(other.link).reduce(PeerLink::merge);
+    total.site.state = total.site.state.min(other.site.state);
+    total.site.expires = total.site.expires.or(other.site.expires);
+    total.site.last_contact = total.site.last_contact.max(other.site.last_contact);
+    if other.site.reported_at > total.site.reported_at {
+        total.site.report = other.site.report;
+        total.site.reported_at = other.site.reported_at;
+    }
 }
 
 fn merge_problem(total: &mut Problem, other: Problem) {
@@ -184,7 +210,7 @@ mod tests {
         };
         let nodes = vec![NodeStatus { name: node.to_owned(), responded: true, ..NodeStatus::default() }];
         let domain = "rooms.wonderland.lit".to_owned();
-        (node.to_owned(), Ok(Status { domain, nodes, peers: vec![peer], files: None, problems: vec![problem] }))
+        (node.to_owned(), Ok(Status { domain, nodes, peers: vec![peer], problems: vec![problem], ..Status::default() }))
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The metrics that are derived from the node's status. They are computed at each scrape, so they agree with the
 //! `status` command, and a peer's time series disappear when the peer is removed.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,12 +10,13 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Unit;
-use warren_admin::{Encoding, FileStatus, PeerFileStatus, PeerLink, PeerSummary, PeeringState, Severity};
+use warren_admin::{Encoding, FileStatus, PeerFileStatus, PeerLink, PeerSummary, PeeringState, Severity, SiteState};
 use warren_egress::OutageKind;
 use warren_node::monitor::{GapTotals, Histogram};
 use warren_room::GapDirection;
 
 use crate::admin::health::Health;
+use crate::admin::status::fleet::Sites;
 use crate::admin::status::{PeerSample, Purpose, Reason, Scope, Snapshot};
 use crate::clock;
 
@@ -25,6 +27,18 @@ const PEERING_STATES: [(PeeringState, &str); 6] = [
     (PeeringState::Degraded, "degraded"),
     (PeeringState::Unreachable, "unreachable"),
     (PeeringState::Rejected, "rejected"),
+];
+
+const SITE_STATES: [(SiteState, &str); 9] = [
+    (SiteState::Connected, "connected"),
+    (SiteState::Offline, "offline"),
+    (SiteState::Invited, "invited"),
+    (SiteState::Expired, "expired"),
+    (SiteState::Revoked, "revoked"),
+    (SiteState::Refused, "refused"),
+    (SiteState::Suspended, "suspended"),
+    (SiteState::Idle, "idle"),
+    (SiteState::Untested, "untested"),
 ];
 
 /// Encodes a [`Snapshot`] of the node.
@@ -44,6 +58,7 @@ impl Collector for StatusCollector {
         gauges(to, ("build_info", None), "1, with the program's version and commit as labels", [(build, 1_u32)])?;
         encode_peers(to, &snapshot.sample.peers)?;
         encode_peer_links(to, &snapshot.sample.peers)?;
+        encode_fleet(to, &self.0.observations().fleet())?;
         encode_gaps(to, &snapshot.sample.peers)?;
         encode_files(to, snapshot.files.as_ref())?;
         encode_conditions(to, &snapshot)
@@ -97,6 +112,29 @@ fn encode_peer_links(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fm
     };
     bytes("peer_link_sent", "TCP payload sent to the peer, including TLS", |link| link.bytes_sent)?;
     bytes("peer_link_received", "TCP payload received from the peer, including TLS", |link| link.bytes_received)
+}
+
+fn encode_fleet(to: &mut DescriptorEncoder<'_>, sites: &Sites) -> fmt::Result {
+    let sites = || sites.iter().map(|(domain, site)| (("peer", domain.as_str()), site));
+    let states = sites().flat_map(|(peer, site)| {
+        SITE_STATES.map(|(state, name)| ([peer, ("state", name)], u32::from(site.state == state)))
+    });
+    gauges(to, ("peer_state", None), "1 for the state of the peer site", states)?;
+    let contacts = sites().filter_map(|(peer, site)| Some(([peer], site.last_contact?.as_second())));
+    let help = "Unix time at which the peer was last connected";
+    gauges(to, ("peer_last_contact_timestamp", Some(Unit::Seconds)), help, contacts)?;
+    let versions = sites().filter_map(|(peer, site)| Some(([peer, ("version", site.version()?)], 1_u32)));
+    gauges(to, ("peer_info", None), "1, with the version that the peer has reported as a label", versions)?;
+    let mut problems = BTreeMap::<_, u32>::new();
+    for (peer, site) in sites() {
+        for problem in site.problems() {
+            // A peer must not be able to invent label values.
+            let reason = Reason::ALL.iter().map(|known| known.name()).find(|known| *known == problem.reason);
+            let severity = if problem.severity == Severity::Error { "error" } else { "warning" };
+            *problems.entry([peer, ("reason", reason.unwrap_or("Other")), ("severity", severity)]).or_default() += 1;
+        }
+    }
+    gauges(to, ("peer_problems", None), "Kinds of problem that the peer has last reported", problems)
 }
 
 fn encode_gaps(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Result {
@@ -163,6 +201,13 @@ fn encode_conditions(to: &mut DescriptorEncoder<'_>, snapshot: &Snapshot) -> fmt
     to.encode_descriptor("store_available", "1 while the store accepts commits", None, MetricType::Gauge)?
         .encode_gauge(&u32::from(snapshot.is_store_available()))?;
 
+    let help = "Unix time of the last successful backup, or 0 if there was none";
+    let mut metric =
+        to.encode_descriptor("backup_last_success_timestamp", help, Some(&Unit::Seconds), MetricType::Gauge)?;
+    if let Some(backup) = snapshot.backup {
+        metric.encode_gauge(&backup.finished_at.map_or(0, |time| time.0 / 1000))?;
+    }
+
     let problems = Reason::ALL.iter().flat_map(|reason| {
         [(Severity::Error, "error"), (Severity::Warning, "warning")].map(|(severity, name)| {
             let matching = snapshot.problems.iter().filter(|it| it.reason == reason.name() && it.severity == severity);
@@ -209,6 +254,27 @@ mod tests {
             peer.gaps[GapDirection::Outbound as usize] = GapTotals { gaps: 2, messages: 27 };
             encode_gaps(&mut encoder, &[peer])
         }
+    }
+
+    #[derive(Debug)]
+    struct UnknownProblems;
+
+    impl Collector for UnknownProblems {
+        fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+            let problems = ["A", "B"].map(|reason| serde_json::json!({"reason": reason, "severity": "Error"}));
+            let sites = serde_json::json!({"ship": {"report": {"problems": problems}}});
+            encode_fleet(&mut encoder, &serde_json::from_value(sites).unwrap())
+        }
+    }
+
+    #[test]
+    fn unknown_problems_of_a_peer_share_one_series() {
+        let mut registry = Registry::default();
+        let mut output = String::new();
+        registry.register_collector(Box::new(UnknownProblems));
+        text::encode(&mut output, &registry).unwrap();
+        let series: Vec<_> = output.lines().filter(|line| line.starts_with("peer_problems")).collect();
+        assert_eq!(series, [r#"peer_problems{peer="ship",reason="Other",severity="error"} 2"#]);
     }
 
     #[test]

@@ -11,8 +11,8 @@ use warren_egress::OutageKind;
 use warren_node::Node;
 use warren_room::Site;
 
-use super::Sample;
 use super::problems::{Finding, Reason};
+use super::{Sample, site_state};
 use crate::link::Link;
 
 /// Limits the lists of reachable and of unreachable domains in a sample. Home and peer domains are listed regardless.
@@ -103,14 +103,20 @@ pub(crate) struct Domains {
 impl Domains {
     pub(super) fn sample(node: &Node, link: Option<&Link>, now: Duration) -> Self {
         let site = node.site();
-        let outages: BTreeMap<_, _> =
-            node.egress().outages().map(|outage| (outage.domain, (Scope::of(outage.domain, site), outage))).collect();
+        let is_expected = |domain: &str| site_state::unpaired(link, domain).is_none();
+        let outages: BTreeMap<_, _> = node
+            .egress()
+            .outages()
+            .filter(|outage| is_expected(outage.domain))
+            .map(|outage| (outage.domain, (Scope::of(outage.domain, site), outage)))
+            .collect();
         let mut domains = Self { total: node.egress().paths().count(), ..Self::default() };
         for domain in node
             .egress()
             .paths()
             .map(|path| &*path.remote)
             .filter(|domain| !outages.contains_key(domain) && node.egress().direct_domain() != Some(domain))
+            .filter(|domain| is_expected(domain))
         {
             let is_trusted = Scope::of(domain, site) != Scope::Other;
             domains.has_working_trusted_domain |= is_trusted;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use warren_admin::{Direction, PeerSummary, Peering, PeeringState};
 use warren_egress::OutageKind;
+use warren_model::conversation::is_conversation;
 use warren_model::{Pairing, PeerConfig, PeeringStatus, Vouch};
 use warren_node::Node;
 use warren_node::monitor::{GapTotals, Histogram};
@@ -13,7 +14,7 @@ use warren_room::{GapDirection, GapStatus, JoinRefusal, PeeringHealth, PeeringRe
 
 use super::domains::{Domains, Outage};
 use super::problems::{Finding, Reason};
-use super::{Sample, millis, timestamp};
+use super::{Sample, millis, site_state, timestamp};
 use crate::clock;
 use crate::link::Link;
 
@@ -24,9 +25,8 @@ const MAX_CLOCK_OFFSET_MS: u64 = 10_000;
 /// How long a final gap is reported.
 const GAP_REPORT_PERIOD: Duration = Duration::from_hours(24);
 const MAX_NAMED_COPIES: usize = 3;
-const PAIRED_OUTAGE_REMEDY: &str = "On the invited site, run `peer join` if it has not joined yet, and then `peer check`. \
-                                    Both sites keep their messages, and exchange them after the outage.";
-const PAIRING_REMEDY: &str = "Unless the intended site is connected, run `peer invite --replace` at the hub and \
+const PAIRING_REMEDY: &str = "If a site has lost its store, run `peer restore-identity` there. Otherwise, unless the \
+                              intended site is connected, run `peer invite --replace` at the hub and \
                               `peer join --replace` with the new code. Each site needs its own code.";
 
 /// The state of the federation with one peer site.
@@ -46,6 +46,7 @@ pub(crate) fn peerings(node: &Node) -> Vec<Peering> {
     let convert = |peering: PeeringHealth<'_>| Peering {
         room: peering.room.clone(),
         peer: peering.peer.clone(),
+        conversation: is_conversation(peering.room),
         direction: match peering.direction {
             warren_model::Direction::Uplink => Direction::Uplink,
             warren_model::Direction::Downlink => Direction::Downlink,
@@ -89,6 +90,7 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
     let finish = |(domain, tally): (&str, Tally<'_>)| {
         let outage = domains.outages.iter().find(|it| it.domain == domain && it.kind == OutageKind::Unreachable);
         let authentication_error = link.and_then(|link| link.stream_failures()?.authentication_error(domain, now));
+        let config = tally.config;
         let mut sample = tally.finish(outage, authentication_error);
         sample.summary.link = link.and_then(|link| link.peer_link(domain));
         if let Some(error) = link.and_then(|link| link.stream_failures()?.fault(domain, now)) {
@@ -108,6 +110,9 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
             (sample.summary.bytes_sent, sample.summary.bytes_received) = (traffic.bytes_sent, traffic.bytes_received);
             (sample.lag, sample.gaps) = (traffic.lag.clone(), traffic.gaps);
         }
+        sample.summary.site.state =
+            site_state::unpaired(link, domain).unwrap_or_else(|| site_state::of_link(config, &sample.summary));
+        site_state::explain(config, &mut sample.summary, &mut sample.findings);
         sample
     };
     tallies.into_iter().map(finish).collect()
@@ -249,8 +254,7 @@ impl<'a> Tally<'a> {
         if let Some(outage) = outage.filter(|_| !in_maintenance && !config.suspended) {
             affected.remove(&Reason::PeerUnreachable);
             let reason = Reason::PeerUnreachable;
-            let remedy = config.streams.pairing.as_ref().map_or(remedy(reason), |_| PAIRED_OUTAGE_REMEDY);
-            let finding = Finding::error(reason, domain, outage.describe(), remedy);
+            let finding = Finding::error(reason, domain, outage.describe(), remedy(reason));
             sample.findings.push(finding.error_if(users_affected));
             if summary.state <= PeeringState::Unreachable {
                 (summary.state, summary.reason) = (PeeringState::Unreachable, outage.describe());
@@ -263,8 +267,8 @@ impl<'a> Tally<'a> {
             let message = format!("S2S authentication with {domain} fails: {error}");
             let pairing = config.streams.pairing.as_ref();
             let remedy = pairing.map_or(remedy(reason), |_| PAIRING_REMEDY);
-            // A site that its hub refuses has no shared rooms yet that could show the failure.
-            let is_severe = users_affected || pairing.is_some_and(Pairing::is_hub) && summary.peerings == 0;
+            // A site that its hub refuses may have no shared rooms that could show the failure.
+            let is_severe = users_affected || pairing.is_some_and(Pairing::is_hub);
             sample.findings.push(Finding::error(reason, domain, message, remedy).error_if(is_severe));
         }
         if clock_offset_ms.unsigned_abs() > MAX_CLOCK_OFFSET_MS {

@@ -1,6 +1,9 @@
 //! A copy of the node state that only the event loop can access. The loop takes it periodically for the status.
 
+use std::time::Duration;
+
 use hyper::Uri;
+use warren_model::conversation::is_conversation;
 use warren_model::{Now, Transport};
 use warren_node::Node;
 use warren_node::monitor::Histogram;
@@ -8,7 +11,10 @@ use warren_node::monitor::Histogram;
 use super::domains::Domains;
 use super::files::Quotas;
 use super::peers::{self, PeerSample};
+use super::problems::Finding;
+use super::site_identity;
 use crate::cluster::Cluster;
+use crate::inspect::is_copy;
 use crate::link::Link;
 use crate::store::Store;
 
@@ -21,6 +27,7 @@ pub(crate) struct Sample {
     pub clients: Option<Clients>,
     /// `None` if files are off.
     pub file_quotas: Option<Quotas>,
+    pub backup_max_age: Option<Duration>,
     /// In component mode, the XMPP server's address, if this node is the one that should connect to it.
     pub component_server: Option<String>,
     /// Why the last attempt to connect to the XMPP network failed.
@@ -30,11 +37,14 @@ pub(crate) struct Sample {
     pub shards: usize,
     pub rooms: usize,
     pub sessions: usize,
+    pub copies: usize,
     pub store_backlog_bytes: usize,
     pub message_latency: Histogram,
     pub domains: Domains,
     /// One entry for each FederationPeer, in the order of their domains.
     pub peers: Vec<PeerSample>,
+    pub removed_peers: Vec<String>,
+    pub(super) identity_findings: Vec<Finding>,
     /// Some domains without a FederationPeer that have tried to federate.
     pub unknown_sites: Vec<String>,
     /// The first addresses of the detached copies.
@@ -69,15 +79,19 @@ impl Sample {
                 has_http_proxy: !clients.proxy.protocol && !clients.proxy.trusted_networks.is_empty(),
             }),
             file_quotas: files.map(|files| Quotas::new(files, node.site().peers.values())),
+            backup_max_age: service.and_then(|service| service.backup_max_age),
             component_server,
             link_error: node.link_error().to_owned(),
             mesh: cluster.map(Cluster::other_nodes).unwrap_or_default(),
             shards: node.shards().count(),
             rooms: node.rooms().count(),
             sessions: node.rooms().map(warren_room::Room::session_count).sum(),
+            copies: node.rooms().filter(|room| !is_conversation(room.jid()) && is_copy(room.config())).count(),
             store_backlog_bytes: store.backlog(),
             message_latency: node.monitor().message_latency().clone(),
             peers: peers::sample(node, link, &domains, now.mono),
+            removed_peers: if let Some(Link::S2s(streams)) = link { streams.removed_peers() } else { Vec::new() },
+            identity_findings: site_identity::diagnose(link, now.mono),
             domains,
             detached_copies: peers::detached_copies(node),
             unknown_sites: node.monitor().unknown_sites().map(str::to_owned).collect(),

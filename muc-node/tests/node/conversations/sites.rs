@@ -171,6 +171,6 @@ async fn erasure_passes_the_hub_and_is_confirmed_by_an_offline_ship_when_it_retu
         assert!(!logs.contains("secret") && !logs.to_lowercase().contains("alice"), "{logs}");
     }
     let list = bookmarks(&mut b.login("hatter").await?).await?;
-    assert!(list.contains("dm~") && !list.contains("alice"), "{list}");
+    assert!(list.contains("dm~") && list.contains("conversation") && !list.contains("alice"), "{list}");
     Ok(())
 }

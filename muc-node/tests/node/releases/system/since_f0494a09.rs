@@ -43,6 +43,32 @@ async fn ship_federates_with_a_hub_whose_nodes_run_both_releases() -> Result<()>
     Upgrade::start(&[binary()?, previous_binary()], binary()?).await?.check().await
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn new_commands_pair_previous_nodes_and_the_upgraded_hub_can_be_rebuilt() -> Result<()> {
+    let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example"]).await;
+    for site in &mut fleet.sites {
+        site.binary = previous_binary();
+        site.start().await;
+        site.binary = binary()?;
+    }
+    fleet.pair(HUB, SHIP, "--rooms ops").await;
+    fleet.sites[HUB].ok("peer revoke ship.fleet.example --yes").await;
+    fleet.pair(HUB, SHIP, "--rooms ops").await;
+    let [hub, ship] = &mut fleet.sites;
+    ship.wait_until_shared().await;
+    hub.assert_fails("peer save-identity identity.yaml", "upgrade it").await;
+
+    hub.edit(SHIP_MANIFEST, "pairing:\n", "pairing:\n      deletionPolicy: Retain\n");
+    hub.start().await;
+    hub.ok("peer save-identity identity.yaml").await;
+    hub.lose_store().await;
+    hub.ok("peer restore-identity identity.yaml").await;
+    drop(ship.say("ahoy").await);
+    hub.expect_once("ops", &["ahoy"]).await;
+    Ok(())
+}
+
 /// A hub and a ship that `init` and `peer` have set up. The hub has the rooms `ops`, `news` and `logbook`, and offers
 /// the first two.
 struct Upgrade {
@@ -102,6 +128,10 @@ impl Upgrade {
             }
         }
         drop(users);
+        // A node of the previous release remains only in a hub on PostgreSQL.
+        if self.fleet.sites[HUB].store.starts_with("sqlite:") {
+            crate::fleet_status::wait_for_report(&self.fleet.sites[HUB], "Connected", false).await;
+        }
         let mut users = self.log_in().await?;
         let after = self.write(&mut users, "after").await?;
         self.check_arrival(&mut users, &["before", "during", "after"], &after).await?;

@@ -1,0 +1,47 @@
+//! What the site last knew about each peer. Like accounts, it belongs to no shard, and any node may write it.
+
+use warren_model::UnixMs;
+
+use super::{Snapshot, Transaction};
+use crate::StoreError;
+use crate::sql::{Columns, Field, Statement};
+
+/// The last contact with a peer, and its last report. A time of 0 means never.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerStatusRow {
+    /// The peer's room domain.
+    pub domain: String,
+    /// When the peer was last connected.
+    pub last_contact: UnixMs,
+    /// When the report arrived.
+    pub reported_at: UnixMs,
+    /// The report as JSON.
+    pub report: String,
+}
+
+impl Snapshot<'_> {
+    /// The rows of all peers, in no particular order.
+    pub fn peer_statuses(&mut self) -> Result<Vec<PeerStatusRow>, StoreError> {
+        let read = |c: &mut Columns| {
+            Ok(PeerStatusRow { domain: c.get()?, last_contact: c.get()?, reported_at: c.get()?, report: c.get()? })
+        };
+        self.query(Statement::new("SELECT domain, last_contact, reported_at, report FROM peer_status", []), read)
+    }
+}
+
+impl Transaction<'_> {
+    /// Adds or replaces a peer's row.
+    pub fn put_peer_status(&mut self, row: &PeerStatusRow) -> Result<(), StoreError> {
+        self.execute(
+            "INSERT INTO peer_status (domain, last_contact, reported_at, report) VALUES (?1, ?2, ?3, ?4) \
+             ON CONFLICT (domain) DO UPDATE \
+             SET last_contact = excluded.last_contact, reported_at = excluded.reported_at, report = excluded.report",
+            [row.domain.value(), row.last_contact.value(), row.reported_at.value(), row.report.value()],
+        )
+    }
+
+    /// Deletes a peer's row, if it has one.
+    pub fn delete_peer_status(&mut self, domain: &str) -> Result<(), StoreError> {
+        self.execute("DELETE FROM peer_status WHERE domain = ?1", [domain.into()])
+    }
+}
