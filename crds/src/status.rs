@@ -47,6 +47,10 @@ pub struct MucServiceStatus {
     /// The number of FederatedRooms in each state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rooms: Option<RoomCounts>,
+    /// The number of copies of other sites' rooms, which have no FederatedRoom. Absent if there are none.
+    #[schemars(range(min = 0))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copies: Option<i32>,
     /// Deprecated and never set: use the metric warren_shards_owned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<ShardCounts>,
@@ -145,6 +149,9 @@ pub struct FederationPeerStatus {
     #[schemars(range(min = 0))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// The state of the peer, and what it has reported about itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub site: Option<SiteStatus>,
     /// Deprecated and never set: use status.peers[].state of each FederatedRoom.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub state: Option<PeerState>,
@@ -169,6 +176,29 @@ pub struct FederationPeerStatus {
     #[schemars(length(max = 16))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
+}
+
+/// The state of a peer site.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SiteStatus {
+    /// Connected, Offline, Invited, Expired, Revoked, Refused, Suspended, Idle or Untested.
+    #[schemars(length(max = 32))]
+    pub state: String,
+    /// The expiry of the pairing code, in the states Invited and Expired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expires: Option<Time>,
+    /// When the peer was last connected. Absent while it is connected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_contact: Option<Time>,
+    /// The release that the peer has last reported, if this site is its hub.
+    #[schemars(length(max = 1024))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    /// The reasons of the problems that the peer has last reported, separated by commas, the most severe first.
+    #[schemars(length(max = 1024))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problem_summary: Option<String>,
 }
 
 /// The observed state of a FederatedRoom.

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::jiff::Timestamp;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
-use warren_admin::{ErrorKind, Problem, Severity, Status};
-use warren_crds::status::{MucServiceStatus, ProblemSeverity, ServiceProblem};
+use warren_admin::{ErrorKind, PeerSite, Problem, Severity, SiteState, Status};
+use warren_crds::status::{MucServiceStatus, ProblemSeverity, ServiceProblem, SiteStatus};
 
 use crate::build::ServiceKey;
 use crate::engine::random;
@@ -23,6 +25,8 @@ const NODE_OUTDATED: &str = "NodeOutdated";
 
 /// The control endpoints of a service, and the credentials for them.
 type Target = (BTreeSet<Endpoint>, Security);
+
+type Sites = BTreeMap<String, SiteStatus>;
 
 /// The problems that the nodes of all services report.
 pub struct NodeHealth {
@@ -42,7 +46,11 @@ struct Monitor {
 struct Health {
     problems: Option<Vec<ServiceProblem>>,
     store_id: Option<String>,
+    /// By the domain of the peer.
+    sites: Sites,
+    copies: Option<u64>,
     supports_fleets: Option<bool>,
+    supports_recovery: Option<bool>,
 }
 
 impl NodeHealth {
@@ -82,6 +90,18 @@ impl NodeHealth {
         Some(all)
     }
 
+    /// Returns the state of the peer `domain`, from the first of `services` that knows it.
+    pub fn site(&self, services: &[ServiceKey], domain: &str) -> Option<SiteStatus> {
+        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
+        services.iter().find_map(|service| monitors.get(service)?.health.borrow().sites.get(domain).cloned())
+    }
+
+    /// Returns the number of copies of other sites' rooms. `None` means unknown.
+    pub fn copies(&self, service: &ServiceKey) -> Option<u64> {
+        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
+        monitors.get(service)?.health.borrow().copies
+    }
+
     /// Returns the identity of the store that the nodes of `service` last reported. Earlier releases report none.
     pub fn store_id(&self, service: &ServiceKey) -> Option<String> {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
@@ -94,6 +114,12 @@ impl NodeHealth {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
         monitors.get(service)?.health.borrow().supports_fleets
     }
+
+    /// Like [`Self::supports_fleets`], for the settings that release 0.2.0 lacks.
+    pub fn supports_recovery(&self, service: &ServiceKey) -> Option<bool> {
+        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
+        monitors.get(service)?.health.borrow().supports_recovery
+    }
 }
 
 async fn poll(
@@ -103,6 +129,8 @@ async fn poll(
     events: mpsc::UnboundedSender<PodEvent>,
 ) {
     let mut debouncer = Debouncer::default();
+    let mut previous_sites = Sites::new();
+    let mut previous_copies = None;
     while !publish.is_closed() {
         let current = nodes.borrow().clone();
         let mut health = publish.borrow().clone();
@@ -110,10 +138,17 @@ async fn poll(
             Ok(status) => {
                 health.store_id = store_id(&status).or(health.store_id);
                 health.supports_fleets = supports_fleets(&status).or(health.supports_fleets);
+                health.supports_recovery = supports_recovery(&status).or(health.supports_recovery);
+                confirm_sites(&status, &mut previous_sites, &mut health.sites);
+                let copies = status.nodes.iter().map(|node| node.ready.then_some(node.copies)).sum::<Option<u64>>();
+                if std::mem::replace(&mut previous_copies, copies) == copies {
+                    health.copies = copies.or(health.copies);
+                }
                 Some(status.problems)
             }
             Err(error) if error.kind == ErrorKind::Unsupported || current.is_empty() => {
                 health.supports_fleets = (!current.is_empty()).then_some(false);
+                health.supports_recovery = health.supports_fleets;
                 Some(Vec::new())
             }
             // Keep the previous problems, because they may still exist. The `Available` condition already reports that
@@ -134,6 +169,31 @@ async fn poll(
     }
 }
 
+/// Accepts a change of a site after two consecutive polls agree on it, so that a reconnection causes no status write.
+fn confirm_sites(status: &Status, previous: &mut Sites, confirmed: &mut Sites) {
+    let known = status.peers.iter().filter(|peer| peer.site.state != SiteState::Unknown);
+    let current: Sites = known.map(|peer| (peer.domain.clone(), convert_site(&peer.site))).collect();
+    confirmed.retain(|domain, _| current.contains_key(domain));
+    for (domain, site) in &current {
+        if previous.get(domain) == Some(site) {
+            confirmed.insert(domain.clone(), site.clone());
+        }
+    }
+    *previous = current;
+}
+
+fn convert_site(site: &PeerSite) -> SiteStatus {
+    // The API server keeps whole seconds, and a fraction would make each status differ from the stored one.
+    let time = |time: Timestamp| Timestamp::from_second(time.as_second()).ok().map(Time);
+    SiteStatus {
+        state: format!("{:?}", site.state),
+        expires: site.expires.and_then(time),
+        last_contact: if site.state == SiteState::Connected { None } else { site.last_contact.and_then(time) },
+        version: site.version().map(sanitise_message),
+        problem_summary: (!site.problems().is_empty()).then(|| sanitise_message(&site.problem_summary())),
+    }
+}
+
 /// The identity of the nodes' store, if a node reports one that fits into the status.
 fn store_id(status: &Status) -> Option<String> {
     let is_valid = |id: &&String| {
@@ -150,6 +210,10 @@ fn supports_fleets(status: &Status) -> Option<bool> {
         return Some(false);
     }
     status.nodes.iter().all(|node| node.responded).then_some(true)
+}
+
+fn supports_recovery(status: &Status) -> Option<bool> {
+    if status.nodes.iter().any(|node| node.version.starts_with("0.2.")) { Some(false) } else { supports_fleets(status) }
 }
 
 /// Problems by reason and subject.
@@ -236,6 +300,25 @@ mod tests {
     }
 
     #[test]
+    fn site_changes_after_two_polls_and_not_with_each_contact() {
+        let mut previous = Sites::new();
+        let mut confirmed = Sites::new();
+        let mut poll = |state: &str, second: u32| {
+            let site = serde_json::json!({"state": state, "lastContact": format!("1970-01-01T00:00:0{second}Z")});
+            let status = serde_json::from_value(serde_json::json!({"peers": [{"domain": "ship", "site": site}]}));
+            confirm_sites(&status.unwrap(), &mut previous, &mut confirmed);
+            confirmed
+                .get("ship")
+                .map(|site| (site.state.clone(), site.last_contact.as_ref().map(|it| it.0.as_second())))
+        };
+        assert_eq!(poll("Connected", 1), None);
+        for (state, second) in [("Connected", 2), ("Offline", 2), ("Connected", 4), ("Offline", 5)] {
+            assert_eq!(poll(state, second), Some(("Connected".to_owned(), None)));
+        }
+        assert_eq!(poll("Offline", 5), Some(("Offline".to_owned(), Some(5))));
+    }
+
+    #[test]
     fn node_of_an_earlier_release_is_no_problem() {
         let (mut debouncer, reported) = (Debouncer::default(), [problem(NODE_OUTDATED, "cannot report")]);
         debouncer.update(&reported);
@@ -251,6 +334,17 @@ mod tests {
         assert_eq!(with(r#"{"responded": true, "supportsFleets": true}"#), Some(true));
         assert_eq!(with(r#"{"responded": true}"#), Some(false));
         assert_eq!(with(r#"{"responded": false}"#), None);
+    }
+
+    #[test]
+    fn recovery_settings_wait_for_the_last_node_of_the_previous_release() {
+        let with = |versions: [&str; 2]| {
+            let nodes =
+                versions.map(|it| serde_json::json!({"responded": true, "supportsFleets": true, "version": it}));
+            supports_recovery(&serde_json::from_value(serde_json::json!({"nodes": nodes})).unwrap())
+        };
+        assert_eq!(with(["0.3.0", "0.2.0"]), Some(false));
+        assert_eq!(with(["0.3.0", "0.20.0"]), Some(true));
     }
 
     #[test]

@@ -21,7 +21,7 @@ use kube::core::object::HasStatus;
 use kube::runtime::events::Event;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use warren_crds::status::{GatewayRef, RoomCounts, ServiceProblem};
+use warren_crds::status::{GatewayRef, RoomCounts, ServiceProblem, SiteStatus};
 use warren_model::ObjectName;
 
 pub use self::degraded::is_found_by_operator;
@@ -89,6 +89,10 @@ pub struct Observed<'a> {
     pub problems: Option<Vec<ServiceProblem>>,
     /// For services: the identity of the store that the nodes report, or `None` while it is unknown.
     pub store_id: Option<String>,
+    /// For services: the number of copies of other sites' rooms, or `None` while it is unknown.
+    pub copies: Option<u64>,
+    /// For peers: the state of the site, or `None` while it is unknown.
+    pub site: Option<SiteStatus>,
     /// For services: the Service through which `kubectl warren` reaches this operator.
     pub gateway: Option<&'a GatewayRef>,
     /// The current time, for transition timestamps.

@@ -179,6 +179,16 @@ where
             (Details::Service { .. }, [service]) => ctx.node_health.store_id(service),
             _ => None,
         },
+        copies: match (&item.details, &item.services[..]) {
+            (Details::Service { .. }, [service]) => ctx.node_health.copies(service),
+            _ => None,
+        },
+        site: match &item.verdict {
+            Verdict::Accepted(object) if let Body::Peer(peer) = &object.body => {
+                ctx.node_health.site(&item.services, &peer.domain)
+            }
+            _ => None,
+        },
         gateway: ctx.settings.gateway.as_ref(),
         now: now(),
     };

@@ -1,5 +1,7 @@
 //! `kubectl warren explain`: explains why a room is not ready, and suggests the next command.
 
+mod undeclared;
+
 use std::fmt::Write as _;
 
 use anyhow::bail;
@@ -17,14 +19,20 @@ use crate::conditions::{get, names as n};
 /// A room's status lists the peers that need attention first.
 const MAX_EXPLAINED_PEERS: usize = 5;
 
-/// Returns the explanation for the FederatedRoom `name`.
+/// Returns the explanation for the FederatedRoom `name`, or else for the room with that localpart or address.
 pub(super) async fn run(target: &Target, name: &str) -> anyhow::Result<String> {
     let Target { client, namespace, .. } = target;
     let rooms = Api::<FederatedRoom>::namespaced(client.clone(), namespace);
-    let Some(room) = rooms.get_opt(name).await.map_err(plain)? else {
-        bail!(
-            "there is no FederatedRoom {name} in namespace {namespace}; kubectl warren rooms -n {namespace} lists them"
-        );
+    // The address of a copy need not be a valid name of an object.
+    let is_object_name = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    let room = if is_object_name { rooms.get_opt(name).await.map_err(plain)? } else { None };
+    let Some(room) = room else {
+        let missing = format!("there is no FederatedRoom {name} in namespace {namespace}");
+        return match undeclared::find(target, name).await {
+            Ok(Some(text)) => Ok(text),
+            Ok(None) => bail!("{missing}; kubectl warren rooms -n {namespace} lists the rooms"),
+            Err(error) => Err(error.context(format!("{missing}, and the other rooms cannot be listed"))),
+        };
     };
     let (service_namespace, service) = service_of(&room);
     let services = Api::<MucService>::namespaced(client.clone(), &service_namespace);

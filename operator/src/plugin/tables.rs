@@ -1,5 +1,6 @@
 //! The tables of `kubectl warren rooms` and `kubectl warren peers`, from the custom resources and the nodes' reports.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -23,7 +24,10 @@ use crate::gateway::client::GatewayClient;
 const NODES_TIMEOUT: Duration = Duration::from_secs(20);
 
 const ROOM_COLUMNS: [&str; 6] = ["ADDRESS", "READY", "PEERS", "WHY NOT", "ORIGIN", "FEDERATION"];
-const PEER_COLUMNS: [&str; 7] = ["PEER", "DOMAIN", "READY", "JOINED ROOMS", "STATE", "CAUSE", "AUTH"];
+const PEER_COLUMNS: [&str; 10] =
+    ["PEER", "DOMAIN", "READY", "JOINED ROOMS", "STATE", "CAUSE", "AUTH", "VERSION", "LAST CONTACT", "PROBLEMS"];
+/// With more peers than this, those that need no attention are only counted.
+const MAX_LISTED_PEERS: usize = 10;
 
 /// A row of a table, and the namespace of its object.
 type Row<const N: usize> = (Option<String>, [String; N]);
@@ -38,11 +42,12 @@ pub(super) async fn rooms(target: &Target) -> anyhow::Result<String> {
     let incomplete = |error: anyhow::Error| remark(format_args!("undeclared rooms may be missing: {error:#}"));
     for service in target.services().await.map_err(incomplete).unwrap_or_default() {
         let undeclared = ask_nodes(target, &service, Request::Rooms, |reply| match reply {
+            Reply::Room(room) if room.conversation => None,
             Reply::Room(room) if !matches!(room.origin, RoomOrigin::Declared | RoomOrigin::UserCreated) => Some(room),
             _ => None,
         });
         for room in undeclared.await.map_err(incomplete).unwrap_or_default() {
-            let origin = format!("{:?}", room.origin);
+            let origin = if room.detached { "Detached".to_owned() } else { format!("{:?}", room.origin) };
             rows.push((service.namespace(), [room.room.as_str(), "-", "-", "", &origin, "-"].map(str::to_owned)));
         }
     }
@@ -66,7 +71,32 @@ pub(super) async fn peers(target: &Target) -> anyhow::Result<String> {
         let summaries = summaries.await.map_err(incomplete).unwrap_or_default();
         reported.extend(summaries.into_iter().flatten().map(|summary| (service.namespace(), summary)));
     }
-    Ok(render::<7, 8>(target, PEER_COLUMNS, peer_rows(&peers, &rooms, &reported)))
+    let mut rows = peer_rows(&peers, &rooms, &reported);
+    let summary = omit_healthy(&mut rows);
+    Ok(render::<10, 11>(target, PEER_COLUMNS, rows) + &summary)
+}
+
+/// Removes the rows of a large fleet that need no attention, and returns a line that counts them.
+fn omit_healthy(rows: &mut Vec<Row<10>>) -> String {
+    let mut counts = BTreeMap::<String, usize>::new();
+    if rows.len() > MAX_LISTED_PEERS {
+        rows.retain(|(_, [_, _, ready, _, state, cause, .., problems])| {
+            let is_healthy = ready == "True" && cause.is_empty() && problems.is_empty() && is_healthy_state(state);
+            if is_healthy {
+                *counts.entry(state.clone()).or_default() += 1;
+            }
+            !is_healthy
+        });
+    }
+    if counts.is_empty() {
+        return String::new();
+    }
+    let counts: Vec<_> = counts.iter().map(|(state, count)| format!("{count} {state}")).collect();
+    format!("\nNot listed: {}. kubectl get fpeer lists all sites.\n", counts.join(", "))
+}
+
+fn is_healthy_state(state: &str) -> bool {
+    matches!(state, "Joined" | "Connected" | "Idle" | "Invited")
 }
 
 /// Lays out a table. Like kubectl, it starts with the namespace if the command covers all of them.
@@ -99,7 +129,7 @@ async fn declared_rooms(target: &Target) -> anyhow::Result<Vec<FederatedRoom>> {
 }
 
 /// Returns the replies to `request` that `select` accepts.
-async fn ask_nodes<T>(
+pub(super) async fn ask_nodes<T>(
     target: &Target,
     service: &MucService,
     request: Request,
@@ -134,26 +164,25 @@ fn peer_rows(
     peers: &[FederationPeer],
     rooms: &[FederatedRoom],
     reported: &[(Option<String>, PeerSummary)],
-) -> Vec<Row<7>> {
+) -> Vec<Row<10>> {
     let row = |peer: &FederationPeer| {
         let local = reported.iter().filter(|(namespace, _)| *namespace == peer.metadata.namespace);
         let summaries = local.map(|(_, summary)| summary).filter(|summary| summary.domain == peer.spec.domain);
         (peer.namespace(), peer_row(peer, rooms, &summaries.collect::<Vec<_>>()))
     };
     let mut rows: Vec<_> = peers.iter().map(row).collect();
-    rows.sort_by_key(|(_, [_, _, ready, _, state, cause, _])| {
+    rows.sort_by_key(|(_, [_, _, ready, _, state, cause, .., problems])| {
         // An outage is routine in a fleet, whereas the other causes need an administrator.
-        let is_routine = matches!(cause.as_str(), "" | "PeerUnreachable") && state != "Rejected";
-        (ready == "True", is_routine, cause.is_empty(), matches!(state.as_str(), "Joined" | "Idle"))
+        let is_routine = matches!(cause.as_str(), "" | "PeerUnreachable") && state != "Rejected" && problems.is_empty();
+        (ready == "True", is_routine, cause.is_empty(), is_healthy_state(state))
     });
     rows
 }
 
-fn peer_row(peer: &FederationPeer, rooms: &[FederatedRoom], reported: &[&PeerSummary]) -> [String; 7] {
+fn peer_row(peer: &FederationPeer, rooms: &[FederatedRoom], reported: &[&PeerSummary]) -> [String; 10] {
     let conditions = peer.status.as_ref().map_or(&[][..], |status| &status.conditions);
     let (joined, state) = match reported {
-        [summary] if summary.is_untested() => (0.to_string(), "Untested".to_owned()),
-        [summary] => (summary.joined.to_string(), format!("{:?}", summary.state)),
+        [summary] => (summary.joined.to_string(), summary.state_name()),
         _ => declared_peerings(peer, rooms),
     };
     let ready = get(conditions, n::READY);
@@ -161,7 +190,16 @@ fn peer_row(peer: &FederationPeer, rooms: &[FederatedRoom], reported: &[&PeerSum
     let cause = ready.filter(|ready| ready.status != "True").or(degraded).map_or("", |cause| &cause.reason);
     let ready = ready.map_or("", |ready| &ready.status);
     let auth = reported.iter().find_map(|summary| Some(summary.link?.authentication?.name())).unwrap_or("-");
-    [peer.name_any().as_str(), &peer.spec.domain, ready, &joined, &state, cause, auth].map(str::to_owned)
+    let site = peer.status.as_ref().and_then(|status| status.site.clone()).unwrap_or_default();
+    let contact = match &site.last_contact {
+        Some(time) => time.0.to_string(),
+        None if site.state == "Connected" => "now".to_owned(),
+        None => "-".to_owned(),
+    };
+    let version = site.version.as_deref().unwrap_or("-");
+    let problems = site.problem_summary.as_deref().unwrap_or_default();
+    [peer.name_any().as_str(), &peer.spec.domain, ready, &joined, &state, cause, auth, version, &contact, problems]
+        .map(str::to_owned)
 }
 
 /// The number of a peer's joined peerings and their worst state, according to the FederatedRooms.
@@ -223,10 +261,12 @@ tea@rooms.lit   True    0/1               Declared   PeerRejected\\u{202e}
             serde_json::from_value(peer).unwrap()
         };
         let untested = PeerSummary { domain: "ship99.lit".to_owned(), ..PeerSummary::default() };
-        let rows = peer_rows(&(0..100).map(peer).collect::<Vec<_>>(), &[], &[(None, untested)]);
+        let mut rows = peer_rows(&(0..100).map(peer).collect::<Vec<_>>(), &[], &[(None, untested)]);
         let names: Vec<_> = rows.iter().map(|(_, cells)| cells[0].as_str()).collect();
         assert_eq!(names[..5], ["ship98", "ship97", "ship96", "ship99", "ship0"]);
         assert_eq!(rows[0].1[5], "SecretNotFound");
+        assert!(omit_healthy(&mut rows).starts_with("\nNot listed: 96 Idle."));
+        assert_eq!(rows.len(), 4);
     }
 
     #[test]
@@ -238,7 +278,7 @@ tea@rooms.lit   True    0/1               Declared   PeerRejected\\u{202e}
         let rooms = ["Idle", "Joined", "Rejected"].map(|state| room(state, ""));
         assert_eq!(
             peer_row(&peer, &rooms, &[]),
-            ["denmark", "denmark.lit", "True", "1", "Rejected", "PeerRejected", "-"]
+            ["denmark", "denmark.lit", "True", "1", "Rejected", "PeerRejected", "-", "-", "-", ""]
         );
         assert_eq!(peer_row(&peer, &rooms[..2], &[])[4], "Joined");
         assert_eq!(peer_row(&peer, &[], &[])[4], "Idle");

@@ -106,9 +106,10 @@ pub(super) fn cause(problems: &[ServiceProblem]) -> Option<(&str, String)> {
     Some((&first.reason, format!("{subject}{}{others}", first.message)))
 }
 
-/// Whether `problem` only reports a refused join from an unknown or suspended site. The configuration demands that
-/// refusal, and any remote server can trigger it, so it does not count as degradation. Neither does a detached
-/// copy, which a site may keep for good.
+/// Whether `problem` only reports a refused join from an unknown, suspended or revoked site. The configuration demands
+/// that refusal, and any remote server can trigger it, so it does not count as degradation. Neither does a detached
+/// copy, which a site may keep for good, or an invitation that was not used.
 fn is_intended(problem: &ServiceProblem) -> bool {
-    matches!(&*problem.reason, "JoinRefused" | "CopyDetached") && problem.severity == ProblemSeverity::Warning
+    matches!(&*problem.reason, "JoinRefused" | "CopyDetached" | "PeerRevoked" | "InvitationExpired")
+        && problem.severity == ProblemSeverity::Warning
 }

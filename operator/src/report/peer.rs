@@ -27,6 +27,7 @@ impl Kind for FederationPeer {
     fn compute_status(observed: &Observed<'_>, old: &Self::Status) -> Self::Status {
         let mut new = old.clone();
         new.observed_generation = Some(observed.generation());
+        new.site = observed.site.clone().or(new.site);
         set_common_conditions(observed, &mut new.conditions);
         set_degraded(observed, &mut new.conditions);
         summarise(&mut new.conditions, &[n::ACCEPTED, n::PROGRAMMED], observed.generation(), &observed.now);

@@ -32,6 +32,9 @@ impl Kind for MucService {
         set_common_conditions(observed, &mut new.conditions);
         let Details::Service { selector, database, .. } = &observed.item.details else { return new };
         new.rooms = Some(observed.room_counts.clone());
+        if let Some(copies) = observed.copies {
+            new.copies = i32::try_from(copies).ok().filter(|copies| *copies > 0);
+        }
         new.selector.clone_from(selector);
         if database.is_some() && matches!(observed.item.verdict, Verdict::Accepted(_)) {
             new.database.clone_from(database);

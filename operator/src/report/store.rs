@@ -21,7 +21,11 @@ pub(super) fn expected_id(observed: &Observed<'_>, old: &MucServiceStatus) -> Op
 /// Returns a problem if the pods use another store than the expected one.
 pub(super) fn replacement(observed: &Observed<'_>, old: &MucServiceStatus) -> Option<ServiceProblem> {
     let Some(actual) = &observed.store_id else {
-        return old.problems.iter().find(|problem| problem.reason == n::STORE_REPLACED).cloned();
+        return old
+            .problems
+            .iter()
+            .find(|problem| problem.reason == n::STORE_REPLACED && problem.subject == DATABASE)
+            .cloned();
     };
     let expected = expected_id(observed, old).filter(|expected| expected != actual)?;
     let service = &observed.item.name;

@@ -87,6 +87,8 @@ fn observe(item: &Item, state: Option<PeeringStatus>, now: i64) -> Observed<'_> 
         awaits_rollout_turn: false,
         problems: None,
         store_id: None,
+        copies: None,
+        site: None,
         gateway: None,
         now: time(now),
     }

@@ -1,5 +1,6 @@
 //! Tests that faults of running services appear in the status of their resources, and clear after the repair.
 
+mod fleet;
 mod sites;
 
 use std::time::Duration;

@@ -98,7 +98,7 @@ impl Site {
         Ok(())
     }
 
-    async fn create(&self, object: Value) -> Result<()> {
+    pub async fn create(&self, object: Value) -> Result<()> {
         let object: DynamicObject = serde_json::from_value(object)?;
         let kind = ApiResource::from_gvk(&GroupVersionKind::try_from(object.types.as_ref().context("no kind")?)?);
         Api::namespaced_with(self.client.clone(), self.namespace(), &kind)
