@@ -50,7 +50,7 @@ impl SiteClock {
         Ok(Syncer { stop, thread: thread.context("cannot start the thread that stores the time")?, is_remote })
     }
 
-    /// Exchanges the site's time with the store, on a connection of its own. Blocks.
+    /// Exchanges the site's time with the store. Blocks.
     pub(crate) fn sync(&self, url: &StoreUrl) -> Result<(), StoreError> {
         let written = url.accounts()?.write(|tx| {
             let stored = tx.site_time()?;

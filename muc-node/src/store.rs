@@ -34,6 +34,7 @@ use crate::retention::{DeletionLog, DeletionTotals};
 use crate::site_clock::Syncer;
 
 /// The number of read connections. With two, one slow query does not block all others.
+/// [`warren_store::MAX_NODE_CONNECTIONS`] includes them.
 const READER_COUNT: usize = 2;
 /// Time between two passes that enforce retention.
 const TRIM_INTERVAL: Duration = Duration::from_secs(15);
@@ -97,7 +98,8 @@ impl Store {
         let expiry_time = move || clock.read().expiry_time;
         let store = Box::new(Logged::new(store, health));
         let readers = (0..READER_COUNT).map(|_| store.reader()).collect::<Result<Vec<Box<dyn Reader>>, _>>()?;
-        let (reader, purge_reader) = (store.reader()?, store.reader()?);
+        let reader = store.background_reader()?;
+        let purge_reader = store.background_reader()?;
         let readers = Readers::start(readers).context("cannot start the store's reader threads")?;
         let write_results = results.clone();
         let fenced = Arc::new(AtomicBool::new(false));

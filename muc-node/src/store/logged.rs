@@ -99,6 +99,10 @@ impl Backend for Logged<dyn Backend> {
         Ok(Box::new(Logged::new(self.inner.reader()?, self.health.clone())))
     }
 
+    fn background_reader(&self) -> Result<Box<dyn Reader>, StoreError> {
+        Ok(Box::new(Logged::new(self.inner.background_reader()?, self.health.clone())))
+    }
+
     fn take_over(&mut self, incarnation: Incarnation, now: UnixMs) -> Result<Ownership, StoreError> {
         let result = self.inner.take_over(incarnation, now);
         self.log("takeover", None, result)

@@ -231,7 +231,7 @@ struct Shared {
     is_clustered: bool,
     readers: Pool<AccountStore>,
     writer: Pool<AccountStore>,
-    /// A separate connection, so that a flood of requests cannot delay a revocation.
+    /// A separate queue, so that a flood of requests cannot delay a revocation.
     poller: Pool<AccountStore>,
     file_readers: Pool<FileStore>,
     file_writer: Pool<FileStore>,

@@ -2,6 +2,14 @@
 
 use std::path::PathBuf;
 
+/// Part of every error that a limit on the number of connections has caused.
+pub(crate) const CONNECTION_DEMAND: &str = "each node needs up to";
+
+/// Returns `remedy`, unless it would distract from the setting that `why` names.
+fn general_remedy(why: &str, remedy: &'static str) -> &'static str {
+    if why.contains(CONNECTION_DEMAND) || why.contains("pool_mode") { "" } else { remedy }
+}
+
 /// Why a store cannot be opened or read, or why a node cannot take ownership of it.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -78,7 +86,10 @@ pub enum StoreError {
         why: String,
     },
     /// The connection to the database server failed.
-    #[error("the store {name} cannot be reached ({why}): check its connection string, its server and its user")]
+    #[error(
+        "the store {name} cannot be reached ({why}){remedy}",
+        remedy = general_remedy(.why, ": check its connection string, its server and its user")
+    )]
     Unreachable {
         /// Server and database.
         name: String,
@@ -106,11 +117,19 @@ pub enum StoreError {
     )]
     Corrupt(String),
     /// The operation failed and may succeed when retried.
-    #[error("a store operation failed ({0}): if the error persists, check its disk and its server")]
+    #[error(
+        "a store operation failed ({0}){remedy}",
+        remedy = general_remedy(.0, ": if the error persists, check its disk and its server")
+    )]
     Failed(String),
 }
 
 impl StoreError {
+    /// Whether PostgreSQL responds, but lacks the database (3D000) or a table (42P01).
+    pub fn is_missing(&self) -> bool {
+        matches!(self, Self::Failed(why) if why.contains("(3D000)") || why.contains("(42P01)"))
+    }
+
     /// Whether the store has no space left.
     pub fn is_full(&self) -> bool {
         matches!(self, Self::Failed(why) if Self::describes_full_store(why))

@@ -83,7 +83,10 @@ pub use faulty::{FaultyStore, TxId};
 pub use holds::BacklogLookup;
 pub use memory::Memory;
 pub use model::{FaultInjection, Model};
-pub use postgres::{CertificateVerifier, Postgres, PostgresCluster, PostgresOptions, PostgresReader};
+pub use postgres::{
+    CertificateVerifier, CopyError, MAX_NODE_CONNECTIONS, Postgres, PostgresCluster, PostgresOptions, PostgresReader,
+    copy_store,
+};
 pub use purger::Purger;
 pub use queue::{LaneQueue, Limits, Step};
 pub use reader::{ReadRequest, Readers};
@@ -212,6 +215,11 @@ pub trait Reader: Send {
 pub trait Backend: Reader {
     /// Opens another reader with its own connection.
     fn reader(&self) -> Result<Box<dyn Reader>, StoreError>;
+
+    /// Like [`Self::reader`], for work that can wait. The reader may share its connection with others.
+    fn background_reader(&self) -> Result<Box<dyn Reader>, StoreError> {
+        self.reader()
+    }
 
     /// Makes one run of a node process the sole owner of the whole store, and fences all earlier writers.
     ///

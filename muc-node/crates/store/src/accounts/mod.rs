@@ -1,6 +1,6 @@
 //! The accounts of direct users: credentials, groups, bookmarks and other data, offline messages and guest links.
 //!
-//! Accounts belong to no shard, so any node may write them. An [`AccountStore`] has its own connection and bypasses the
+//! Accounts belong to no shard, so any node may write them. An [`AccountStore`] runs its own transactions, outside the
 //! rooms' lanes and group commit. Every write transaction locks the single row of `account_meta`, which serialises
 //! account writes across the site.
 //!
@@ -8,8 +8,10 @@
 //! are serialised, values become visible in order, and a node that polls [`Snapshot::changed_since`] misses no change.
 //! A deletion leaves no row, so [`Snapshot::deleted_since`] reports it.
 
+pub(crate) mod backup;
 pub(crate) mod clock;
 mod deletions;
+mod fleet;
 mod keys;
 mod networks;
 mod read;
@@ -19,12 +21,14 @@ mod write;
 
 use std::path::PathBuf;
 
-pub use self::keys::PeerKey;
+pub use self::backup::BackupTimes;
+pub use self::fleet::PeerStatusRow;
+pub use self::keys::PairedPeer;
 pub use self::read::Snapshot;
 pub use self::rooms::StoredRoom;
 pub use self::rows::{AccountKind, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta};
 pub use self::write::Transaction;
-use crate::postgres::PostgresAccounts;
+use crate::postgres::{PostgresAccounts, Workload};
 use crate::sql::{Columns, Statement};
 use crate::sqlite::SqliteAccounts;
 use crate::{Options, PostgresOptions, StoreError};
@@ -62,7 +66,7 @@ impl AccountStore {
     ///
     /// [`StoreError::Unreachable`] if `dsn` is invalid.
     pub fn postgres(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
-        Ok(Self(Box::new(PostgresAccounts::new(dsn, options)?)))
+        Ok(Self(Box::new(PostgresAccounts::new(dsn, options, Workload::Users)?)))
     }
 
     /// Runs `body` on a consistent snapshot.

@@ -23,7 +23,7 @@ use warren_model::files::{FileId, FileQuery, FileRow, Usage, Variant};
 
 pub use self::sweeper::Sweeper;
 pub use self::upload::UploadError;
-use crate::postgres::PostgresAccounts;
+use crate::postgres::{PostgresAccounts, Workload};
 use crate::sql::read::decode_first;
 use crate::sql::{self, Columns, Field, Statement, Value};
 use crate::sqlite::SqliteAccounts;
@@ -57,7 +57,11 @@ impl FileStore {
     ///
     /// [`StoreError::Unreachable`] if `dsn` is invalid.
     pub fn postgres(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
-        Ok(Self { connection: Box::new(PostgresAccounts::new(dsn, options)?), is_remote: true, needs_wal_check: true })
+        Ok(Self {
+            connection: Box::new(PostgresAccounts::new(dsn, options, Workload::Users)?),
+            is_remote: true,
+            needs_wal_check: true,
+        })
     }
 
     /// Reads a file's record ([`FileQuery::Get`]).

@@ -4,7 +4,7 @@ use super::columns::columns;
 use super::read::{DECLARED_ROOM, SNAPSHOT};
 use super::session::{Call, Connection, PgError, Session, Target};
 use super::write::{end, execute_all};
-use super::{PostgresOptions, unreachable};
+use super::{PostgresOptions, Workload, unreachable};
 use crate::sql::{Columns, Statement};
 use crate::{StoreError, accounts};
 
@@ -116,10 +116,10 @@ pub struct PostgresAccounts {
 }
 
 impl PostgresAccounts {
-    pub fn new(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
+    pub fn new(dsn: &str, options: PostgresOptions, workload: Workload) -> Result<Self, StoreError> {
         let target =
             Target::parse(dsn, options).map_err(|why| unreachable("connection string", PgError::Refused(why)))?;
-        Ok(Self { connection: Connection::new(target, true), session: None })
+        Ok(Self { connection: Connection::pooled(target, workload), session: None })
     }
 
     pub(super) fn begin(&mut self, calls: &[Call<'_>]) -> Result<(), StoreError> {

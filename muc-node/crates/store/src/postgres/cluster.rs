@@ -12,6 +12,7 @@ use super::columns::{decode_all, scalar};
 use super::owners::{
     DELETE_CLOSED_BATCHES, LOCK_SHARDS, RECORD_UNDELIVERED, claim, hand_over, move_shards, take_over_node,
 };
+use super::pool::Workload;
 use super::read::SNAPSHOT;
 use super::session::{Call, Connection, Param, PgError, Wire, with_wire};
 use super::write::{COMMIT, begin, dialback_secrets, end, execute_all};
@@ -206,15 +207,14 @@ fn count(row: Option<&Row>) -> Result<u64, PgError> {
 
 impl PostgresCluster {
     /// Returns the dialback secrets that all nodes share, newest first and at most three. If every stored secret was
-    /// created before the time `oldest`, first stores `fresh` as a new secret. Closes the connection afterwards.
+    /// created before the time `oldest`, first stores `fresh` as a new secret. Uses a shared connection.
     ///
     /// # Errors
     ///
     /// [`StoreError::Failed`].
     pub fn dialback_secrets(&mut self, fresh: &[u8], now: UnixMs, oldest: UnixMs) -> Result<Vec<Vec<u8>>, StoreError> {
-        let secrets = with_wire!(self.connection, |wire| dialback_secrets(wire, fresh, now, oldest));
-        self.connection.disconnect();
-        Ok(secrets?)
+        let mut connection = Connection::pooled(self.connection.target().clone(), Workload::Background);
+        Ok(with_wire!(connection, |wire| dialback_secrets(wire, fresh, now, oldest))?)
     }
 }
 

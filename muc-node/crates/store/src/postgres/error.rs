@@ -2,6 +2,8 @@
 
 use tokio_postgres::error::{DbError, Severity};
 
+use super::MAX_NODE_CONNECTIONS;
+use crate::error::CONNECTION_DEMAND;
 use crate::{CommitError, StoreError};
 
 /// Why a statement or transaction failed.
@@ -101,12 +103,25 @@ pub fn describe(db: &DbError) -> String {
     let remedy = match db.code().code() {
         "25006" => ": this server is a standby; list the primary, or all servers, in the connection string",
         "53100" => ": free up space on the server's disk",
+        "53300" if db.message().contains("connections for") => {
+            &format!(": {}", connection_limit_remedy("its CONNECTION LIMIT"))
+        }
+        "53300" => &format!(": {}", connection_limit_remedy("max_connections")),
+        "08P01" if db.message().contains("max_client_conn") => {
+            &format!(": {}", connection_limit_remedy("PgBouncer's max_client_conn"))
+        }
+        // A prepared statement is missing or exists already, so the session has changed under the client.
+        "26000" | "42P05" => ": a pooler must not pool by transaction; set PgBouncer's pool_mode to session",
         "28P01" | "28000" | "3D000" => ": check the connection string",
         "42501" => ": grant the user the required privileges, or make it the owner of the tables",
         _ => "",
     };
     let detail = db.constraint().map(|name| format!(", {name}")).unwrap_or_default();
     format!("PostgreSQL: {} ({}{detail}){remedy}", db.message(), db.code().code())
+}
+
+pub fn connection_limit_remedy(setting: &str) -> String {
+    format!("raise {setting}, because {CONNECTION_DEMAND} {MAX_NODE_CONNECTIONS} connections")
 }
 
 /// Formats an error and its sources, omitting repeated text.

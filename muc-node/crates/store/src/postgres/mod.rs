@@ -28,10 +28,12 @@ mod accounts;
 mod cluster;
 mod columns;
 mod connect;
+mod copy;
 mod error;
 mod files;
 mod group;
 mod owners;
+mod pool;
 mod read;
 mod rows;
 mod schema;
@@ -46,6 +48,9 @@ use warren_model::{Batch, Lane, Path, UnixMs};
 pub(crate) use self::accounts::PostgresAccounts;
 pub use self::cluster::PostgresCluster;
 pub use self::connect::verify::Verifier as CertificateVerifier;
+pub use self::copy::{CopyError, copy_store};
+pub use self::pool::MAX_NODE_CONNECTIONS;
+pub(crate) use self::pool::Workload;
 use self::schema::SchemaState;
 use self::session::{Connection, PgError, Target, with_wire};
 use crate::migration::log_defaults;
@@ -111,6 +116,12 @@ impl PostgresReader {
         Self { connection: Connection::new(target.clone(), false), shims: Vec::new() }
     }
 
+    fn pooled(target: &Target) -> Self {
+        // Only connections with equal options share a pool. A reader locks no rows, so it can use the default timeout.
+        let options = PostgresOptions { idle_timeout: PostgresOptions::default().idle_timeout, ..target.options() };
+        Self { connection: Connection::pooled(target.with(options), Workload::Background), shims: Vec::new() }
+    }
+
     /// Opens a store read-only and without migrating it, so nodes may be running on it. Returns `None` if the database
     /// is empty.
     ///
@@ -120,7 +131,7 @@ impl PostgresReader {
     pub fn open_read_only(dsn: &str, options: PostgresOptions) -> Result<Option<Self>, StoreError> {
         let target =
             Target::parse(dsn, options).map_err(|why| unreachable("connection string", PgError::Refused(why)))?;
-        let mut connection = Connection::new(target.clone(), false);
+        let mut connection = Self::pooled(&target).connection;
         let found = with_wire!(connection, |wire| schema::check(wire, target.name()));
         match found.map_err(|error| unreachable(target.name(), error))? {
             SchemaState::Ready => Ok(Some(Self { connection, shims: Vec::new() })),
@@ -158,7 +169,7 @@ impl Postgres {
             SchemaState::Ready | SchemaState::Outdated(_) | SchemaState::Empty => {}
             SchemaState::Refused(error) => return Err(error),
         }
-        let mut reads = PostgresReader::new(&target);
+        let mut reads = PostgresReader::pooled(&target);
         log_defaults(&mut reads)?;
         Ok(Self { target, writer, reads })
     }
@@ -205,6 +216,10 @@ impl Postgres {
 impl Backend for Postgres {
     fn reader(&self) -> Result<Box<dyn Reader>, StoreError> {
         Ok(Box::new(PostgresReader::new(&self.target)))
+    }
+
+    fn background_reader(&self) -> Result<Box<dyn Reader>, StoreError> {
+        Ok(Box::new(PostgresReader::pooled(&self.target)))
     }
 
     fn take_over(&mut self, incarnation: Incarnation, now: UnixMs) -> Result<Ownership, StoreError> {

@@ -66,6 +66,12 @@ const STEPS: &[Step] = &[
     Step::new("add files", super::files::TABLES).with_shims(crate::sql::files::SHIMS),
     Step::new("record the last trusted time", crate::accounts::clock::TABLE),
     Step::new("mark the search index as outdated", super::search::OUTDATED),
+    Step::new("record the time of the last backup", crate::accounts::backup::TABLE),
+    Step::new("add the status of peers", PEER_STATUS),
+    Step::new(
+        "keep pairings apart from their objects",
+        "CREATE TABLE IF NOT EXISTS pairing_state (id int8 PRIMARY KEY, body bytea NOT NULL)",
+    ),
 ];
 
 fn latest_schema() -> u32 {
@@ -280,6 +286,8 @@ const PEER_GAPS: &str = "ALTER TABLE peering
     ADD COLUMN IF NOT EXISTS gap_last_seq int8 NOT NULL DEFAULT 0,
     ADD COLUMN IF NOT EXISTS gap_first_at int8 NOT NULL DEFAULT 0,
     ADD COLUMN IF NOT EXISTS gap_last_at int8 NOT NULL DEFAULT 0";
+const PEER_STATUS: &str = "CREATE TABLE IF NOT EXISTS peer_status \
+    (domain text PRIMARY KEY, last_contact int8 NOT NULL, reported_at int8 NOT NULL, report text NOT NULL)";
 const ACCOUNT_REJECTIONS: &str =
     r#"CREATE TABLE IF NOT EXISTS account_rejection (account text COLLATE "C" PRIMARY KEY, since int8 NOT NULL)"#;
 const VCARD: &str = "ALTER TABLE room ADD COLUMN IF NOT EXISTS vcard bytea NOT NULL DEFAULT ''";
@@ -365,9 +373,8 @@ pub enum SchemaState {
 pub async fn prepare(wire: &mut Wire, name: &str) -> Result<SchemaState, PgError> {
     let not_a_store =
         |why: &str| Ok(SchemaState::Refused(StoreError::NotAStore { path: name.into(), why: why.to_owned() }));
-    let encoding = text(&wire.call(Call::plain("SHOW server_encoding")).await?)?;
-    if encoding != "UTF8" {
-        return not_a_store(&format!("its encoding is {encoding} and must be UTF8"));
+    if let Some(why) = encoding_problem(wire).await? {
+        return not_a_store(&why);
     }
     let tables = list_tables(wire).await?;
     if !tables.iter().any(|table| table == "meta") {
@@ -408,7 +415,23 @@ pub fn shims(found: u32) -> Vec<Shim> {
     migration::shims(STEPS, found)
 }
 
-async fn list_tables(wire: &mut Wire) -> Result<Vec<String>, PgError> {
+pub async fn encoding_problem(wire: &mut Wire) -> Result<Option<String>, PgError> {
+    let encoding = text(&wire.call(Call::plain("SHOW server_encoding")).await?)?;
+    Ok((encoding != "UTF8").then(|| format!("its encoding is {encoding} and must be UTF8")))
+}
+
+/// Creates the current schema in an empty database, as part of the caller's transaction.
+pub async fn create(wire: &mut Wire, name: &str) -> Result<(), PgError> {
+    wire.script(META).await?;
+    apply_steps(wire, name).await.map(drop)
+}
+
+/// The values of `meta.schema` and `meta.oldest` in a new store.
+pub fn new_versions() -> (u32, u32) {
+    (latest_schema(), STEPS.iter().map(|step| step.oldest).max().unwrap_or_default())
+}
+
+pub async fn list_tables(wire: &mut Wire) -> Result<Vec<String>, PgError> {
     let sql = "SELECT table_name::text FROM information_schema.tables \
                WHERE table_schema = current_schema() AND table_type = 'BASE TABLE' ORDER BY 1";
     super::columns::decode_all(&wire.call(Call::plain(sql)).await?, Columns::get)

@@ -1,7 +1,7 @@
 //! Blocking PostgreSQL connections that run on the calling thread.
 //!
-//! Each connection belongs to one thread for its whole life: the writer thread, a reader thread or the heartbeat
-//! thread. A connection pool would gain nothing, and would add a thread switch to every response. [`Connection::take`]
+//! The threads on which messages and leases depend each keep their session: the writer, the rooms' readers and the
+//! membership threads. All others borrow one from a [`Pool`] for each transaction. [`Connection::take`]
 //! replaces a broken connection. The client library is asynchronous, so each connection has a current-thread Tokio
 //! runtime, which only runs during the calls in this module.
 
@@ -14,12 +14,13 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_postgres::error::Severity;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{AsyncMessage, Client, Row, Statement};
+use tokio_postgres::{AsyncMessage, Client, Row, SimpleQueryMessage, Statement};
 
 use super::PostgresOptions;
 pub use super::connect::Target;
 pub use super::error::PgError;
 use super::error::describe;
+use super::pool::{Permit, Pool, Workload};
 use crate::sql;
 
 /// Keeps the data of files from stalling all commits, unless the administrator has chosen other values.
@@ -88,13 +89,15 @@ pub struct Session {
     /// `None` only during `drop`.
     runtime: Option<Runtime>,
     wire: Wire,
+    /// Set while the session is borrowed from a pool.
+    permit: Option<Permit>,
 }
 
 impl Session {
     fn open(target: &Target, writable: bool) -> Result<Self, PgError> {
         let runtime = Builder::new_current_thread().enable_all().build().map_err(|e| PgError::Lost(e.to_string()))?;
         match block_on(&runtime, target.connect(writable)) {
-            Ok(wire) => Ok(Self { runtime: Some(runtime), wire }),
+            Ok(wire) => Ok(Self { runtime: Some(runtime), wire, permit: None }),
             Err(error) => {
                 // Dropping the runtime would wait for a DNS lookup that has timed out.
                 runtime.shutdown_background();
@@ -119,7 +122,7 @@ impl Session {
     where
         F: Future<Output = Result<T, PgError>> + Send + 'w,
     {
-        let Self { runtime, wire } = self;
+        let Self { runtime, wire, .. } = self;
         // A `COMMIT` may already have been sent, so a timeout leaves the outcome unknown.
         let timed_out = || PgError::Unknown(format!("PostgreSQL did not respond within {} s", limit.as_secs_f32()));
         runtime.as_ref().and_then(|runtime| block_on_timeout(runtime, limit, work(wire))).ok_or_else(timed_out)?
@@ -172,8 +175,22 @@ impl Wire {
         Self { client, statements: HashMap::new(), warning }
     }
 
-    /// Applies the session settings that the store relies on.
+    /// The library's `target_session_attrs` would make this check part of the login. A pooler that queues it would then
+    /// look like an unreachable host.
+    async fn ensure_primary(&self) -> Result<(), PgError> {
+        for message in self.client.simple_query("SHOW transaction_read_only").await? {
+            if let SimpleQueryMessage::Row(row) = message
+                && row.try_get(0)? == Some("on")
+            {
+                return Err(PgError::Lost("the database does not allow writes: connect to the primary".to_owned()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a standby, and applies the session settings that the store relies on.
     pub async fn configure(&mut self, options: PostgresOptions, writable: bool) -> Result<(), PgError> {
+        self.ensure_primary().await?;
         let millis = |time: Duration| time.as_millis().clamp(1, 1 << 30);
         let (answer, idle) = (options.statement_timeout, options.idle_timeout);
         // These timeouts make the server release the locks of a node that has vanished. The node that takes over its
@@ -226,6 +243,11 @@ impl Wire {
         let row = self.call(Call::plain("SHOW synchronous_commit")).await?;
         let row = row.first().ok_or_else(|| PgError::Corrupt("no synchronous_commit".to_owned()))?;
         Ok(row.try_get(0)?)
+    }
+
+    /// The underlying client, for `COPY`.
+    pub fn client(&self) -> &Client {
+        &self.client
     }
 
     /// Returns and clears the server's last warning.
@@ -299,12 +321,22 @@ pub struct Connection {
     target: Target,
     writable: bool,
     session: Option<Session>,
+    pool: Option<Arc<Pool>>,
 }
 
 impl Connection {
     /// Creates a connection that is opened on first use.
     pub fn new(target: Target, writable: bool) -> Self {
-        Self { target, writable, session: None }
+        Self { target, writable, session: None, pool: None }
+    }
+
+    /// Creates a connection that holds a session only between [`Self::take`] and [`Self::put_back`].
+    pub fn pooled(target: Target, workload: Workload) -> Self {
+        Self { pool: Some(Pool::shared(&target, workload)), target, writable: true, session: None }
+    }
+
+    pub fn target(&self) -> &Target {
+        &self.target
     }
 
     /// Drops the session, so that the next use reconnects.
@@ -314,7 +346,22 @@ impl Connection {
 
     /// Takes the current session or opens a new one. Return it with [`Connection::put_back`].
     pub fn take(&mut self) -> Result<Session, PgError> {
-        if let Some(session) = self.session.take() {
+        let Some(pool) = &self.pool else {
+            let idle = self.session.take();
+            return self.reuse_or_open(idle);
+        };
+        let (permit, idle) = pool.acquire(self.timeout())?;
+        let mut session = self.reuse_or_open(idle).inspect_err(|error| {
+            if let PgError::Unavailable(why) = error {
+                pool.fail_waiting(why);
+            }
+        })?;
+        session.permit = Some(permit);
+        Ok(session)
+    }
+
+    fn reuse_or_open(&self, idle: Option<Session>) -> Result<Session, PgError> {
+        if let Some(session) = idle {
             // The socket has not been polled since the last call. Yield once to notice if the server has closed it.
             let polled = session.block_on_timeout(self.target.options().statement_timeout, tokio::task::yield_now());
             if polled.is_some() && !session.wire.client.is_closed() {
@@ -325,9 +372,12 @@ impl Connection {
     }
 
     /// Stores `session` for reuse, unless `result` is an error that requires reconnecting. Returns `result` unchanged.
-    pub fn put_back<T>(&mut self, session: Session, result: Result<T, PgError>) -> Result<T, PgError> {
+    pub fn put_back<T>(&mut self, mut session: Session, result: Result<T, PgError>) -> Result<T, PgError> {
         if !matches!(&result, Err(error) if error.requires_reconnect()) {
-            self.session = Some(session);
+            match session.permit.take() {
+                Some(permit) => permit.return_session(session),
+                None => self.session = Some(session),
+            }
         }
         result
     }

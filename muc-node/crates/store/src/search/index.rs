@@ -7,7 +7,7 @@ use warren_model::search::Term;
 use warren_model::{LogRow, RoomId};
 
 use super::{Connection, Dialect, block};
-use crate::postgres::{self, PostgresAccounts};
+use crate::postgres::{self, PostgresAccounts, Workload};
 use crate::sql::read::{decode_all, decode_first};
 use crate::sql::tables::Table;
 use crate::sql::{Columns, Field, Statement, Value};
@@ -51,7 +51,7 @@ impl SearchIndex {
 
     /// Uses the PostgreSQL store at `dsn`.
     pub fn postgres(dsn: &str, options: PostgresOptions, terms_of: TermsOf) -> Result<Self, StoreError> {
-        let connection = Box::new(PostgresAccounts::new(dsn, options)?);
+        let connection = Box::new(PostgresAccounts::new(dsn, options, Workload::Background)?);
         Ok(Self { connection, dialect: postgres::search::DIALECT, terms_of, is_remote: true })
     }
 

@@ -10,6 +10,7 @@ mod lock;
 mod read;
 mod schema;
 pub(crate) mod search;
+pub(crate) mod source;
 mod write;
 
 use std::path::{Path as FilePath, PathBuf};

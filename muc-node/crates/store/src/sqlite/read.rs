@@ -26,13 +26,13 @@ impl Database for Connection {
 
     fn select(&mut self, statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, StoreError> {
         let rows = |Statement { sql, params }| {
-            self.prepare_cached(&sql)?.query_map(params_from_iter(params), columns)?.collect()
+            self.prepare_cached(&sql)?.query_map(params_from_iter(params), columns::<Columns>)?.collect()
         };
         Ok(statements.into_iter().map(rows).collect::<rusqlite::Result<_>>()?)
     }
 }
 
-fn columns(row: &Row<'_>) -> rusqlite::Result<Columns> {
+pub fn columns<C: FromIterator<Value<'static>>>(row: &Row<'_>) -> rusqlite::Result<C> {
     let value = |n| {
         Ok(match row.get_ref(n)? {
             ValueRef::Null => Value::Null,

@@ -57,6 +57,12 @@ const STEPS: &[Step] = &[
     Step::new("add files", super::files::TABLES).with_shims(crate::sql::files::SHIMS),
     Step::new("record the last trusted time", crate::accounts::clock::TABLE),
     Step::new("mark the search index as outdated", super::search::OUTDATED),
+    Step::new("record the time of the last backup", crate::accounts::backup::TABLE),
+    Step::new("add the status of peers", PEER_STATUS),
+    Step::new(
+        "keep pairings apart from their objects",
+        "CREATE TABLE IF NOT EXISTS pairing_state (id INTEGER PRIMARY KEY, body BLOB NOT NULL)",
+    ),
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -245,6 +251,8 @@ ALTER TABLE peering ADD COLUMN gap_last_seq INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE peering ADD COLUMN gap_first_at INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE peering ADD COLUMN gap_last_at INTEGER NOT NULL DEFAULT 0;
 ";
+const PEER_STATUS: &str = "CREATE TABLE IF NOT EXISTS peer_status \
+    (domain text PRIMARY KEY, last_contact int8 NOT NULL, reported_at int8 NOT NULL, report text NOT NULL)";
 const ACCOUNT_REJECTIONS: &str =
     "CREATE TABLE IF NOT EXISTS account_rejection (account TEXT PRIMARY KEY, since INTEGER NOT NULL);";
 const VCARD: &str = "ALTER TABLE room ADD COLUMN vcard BLOB NOT NULL DEFAULT x'';";
@@ -339,6 +347,18 @@ fn migrate(conn: &mut Connection, path: &Path, found: u32) -> rusqlite::Result<(
     tx.commit()?;
     progress.finish();
     Ok(())
+}
+
+/// Applies the pending steps as part of the caller's transaction, which must be rolled back.
+pub fn migrate_temporarily(conn: &Connection, path: &Path) -> Result<(), StoreError> {
+    let application_id: i32 = conn.query_row("PRAGMA application_id", [], |r| r.get(0))?;
+    if application_id != APPLICATION_ID {
+        let why = "it is empty, or a database of another program".to_owned();
+        return Err(StoreError::NotAStore { path: path.to_owned(), why });
+    }
+    check(conn, path)?;
+    let found = conn.query_row("SELECT schema FROM meta", [], |r| r.get(0))?;
+    Ok(migration::pending(STEPS, found).iter().try_for_each(|step| conn.execute_batch(step.sql))?)
 }
 
 /// Checks that the store can be read without a migration. Returns the substitutes for the tables and columns that its

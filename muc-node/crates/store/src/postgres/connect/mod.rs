@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::net::lookup_host;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_postgres::config::SslMode as Encryption;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Config, NoTls};
@@ -22,7 +22,7 @@ use tokio_postgres::{Config, NoTls};
 use self::settings::{Host, Settings};
 use self::tls::SslMode;
 use super::PostgresOptions;
-use super::error::PgError;
+use super::error::{PgError, connection_limit_remedy};
 use super::session::Wire;
 
 /// The pause after all hosts have failed.
@@ -34,6 +34,7 @@ type Endpoint = (usize, Option<IpAddr>);
 /// The servers of a store, and how to connect to them.
 #[derive(Clone)]
 pub struct Target {
+    dsn: Arc<str>,
     settings: Arc<Settings>,
     name: String,
     options: PostgresOptions,
@@ -56,6 +57,7 @@ impl Target {
     pub fn parse(dsn: &str, options: PostgresOptions) -> Result<Self, String> {
         let settings = Settings::parse(dsn, &|name| std::env::var(name).ok(), options.statement_timeout)?;
         Ok(Self {
+            dsn: dsn.into(),
             name: settings.name(),
             options,
             host_timeout: settings.connect_timeout.unwrap_or(options.connect_timeout),
@@ -72,6 +74,11 @@ impl Target {
         let shorter = options.connect_timeout < self.options.connect_timeout;
         let host_timeout = if shorter { configured.min(options.connect_timeout) } else { configured };
         Self { options, host_timeout, ..self.clone() }
+    }
+
+    /// Whether the sessions of both targets have the same database, user and settings.
+    pub fn is_interchangeable_with(&self, other: &Self) -> bool {
+        self.dsn == other.dsn && self.options == other.options
     }
 
     /// The servers and the database, without credentials.
@@ -123,7 +130,7 @@ impl Target {
             });
             addresses.sort_by_key(|address| preferred != Some((index, *address)));
             for address in addresses {
-                match self.with_host_timeout(self.open(host, address, writable)).await {
+                match self.open(host, address, writable).await {
                     Ok(wire) => {
                         *last_working() = Some((index, address));
                         return Some(wire);
@@ -141,6 +148,20 @@ impl Target {
     }
 
     async fn open(&self, host: &Host, address: Option<IpAddr>, writable: bool) -> Result<Wire, PgError> {
+        let started = Instant::now();
+        let mut wire = self.with_host_timeout(self.log_in(host, address)).await?;
+        // A pooler without a free server connection accepts the login, and queues the first statement.
+        timeout_at(started + self.host_timeout, wire.configure(self.options, writable)).await.map_err(|_| {
+            PgError::Lost(format!(
+                "the server accepted the login, but did not respond within {} s: if it is a pooler such as PgBouncer, {}",
+                self.host_timeout.as_secs_f32(),
+                connection_limit_remedy("default_pool_size")
+            ))
+        })??;
+        Ok(wire)
+    }
+
+    async fn log_in(&self, host: &Host, address: Option<IpAddr>) -> Result<Wire, PgError> {
         let mut config = self.settings.config.clone();
         config.host(&host.name).port(host.port);
         if let Some(address) = address {
@@ -156,7 +177,7 @@ impl Target {
             SslMode::Prefer => (Encryption::Prefer, Some(Encryption::Disable)),
             SslMode::Require | SslMode::VerifyCa | SslMode::VerifyFull => (Encryption::Require, None),
         };
-        let mut wire = match (self.handshake(&mut config, first).await?, fallback) {
+        let wire = match (self.handshake(&mut config, first).await?, fallback) {
             (Err(error), Some(fallback)) if depends_on_encryption(&error) => {
                 // If the fallback mode fails too, report its error only if the password was wrong. Otherwise the error
                 // of the preferred mode is the more useful one.
@@ -167,7 +188,6 @@ impl Target {
             }
             (result, _) => result.map_err(connect_error)?,
         };
-        wire.configure(self.options, writable).await?;
         Ok(wire)
     }
 

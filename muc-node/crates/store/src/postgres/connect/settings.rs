@@ -7,7 +7,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use tokio_postgres::Config;
-use tokio_postgres::config::{ChannelBinding, SslNegotiation, TargetSessionAttrs};
+use tokio_postgres::config::{ChannelBinding, SslNegotiation};
 
 use super::conninfo::{ConnInfo, Environment};
 use super::files;
@@ -194,7 +194,6 @@ fn session_config(info: &ConnInfo, ssl_mode: SslMode) -> Result<Config, String> 
 
     // A standby may lack acknowledged commits, so even readers use the primary. Only one host qualifies, which makes
     // load_balance_hosts meaningless.
-    config.target_session_attrs(TargetSessionAttrs::ReadWrite);
     let wants_standby = [
         ("any", false),
         ("read-write", false),

@@ -8,7 +8,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use warren_store::{Backend, Postgres, PostgresOptions};
+use warren_store::{Backend, Postgres, PostgresOptions, StoreError};
 use warren_test_postgres::{Durability, Server};
 
 /// Runs a shell script in `dir`.
@@ -119,4 +119,21 @@ fn a_host_that_hangs_is_skipped_and_later_connections_start_with_the_working_one
 
     hung.set_nonblocking(true).unwrap();
     assert_eq!(hung.incoming().map_while(Result::ok).count(), 1);
+}
+
+#[test]
+fn read_only_host_is_skipped_or_awaited() {
+    let standby = Server::start(Durability::Memory).unwrap();
+    let primary = Server::shared();
+    for server in [&standby, primary] {
+        server.sql("postgres", "CREATE DATABASE replicated").unwrap();
+    }
+    standby.sql("postgres", "ALTER DATABASE replicated SET default_transaction_read_only = on").unwrap();
+    let both = format!("postgres://warren@{},{}/replicated?sslmode=disable", standby.addr(), primary.addr());
+    Postgres::open(&both, PostgresOptions::default()).unwrap();
+    let error = Postgres::open(&standby.dsn("replicated"), PostgresOptions::default()).unwrap_err();
+    assert!(
+        matches!(&error, StoreError::Unreachable { transient: true, why, .. } if why.contains("writes")),
+        "{error}"
+    );
 }
