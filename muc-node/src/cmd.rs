@@ -2,6 +2,7 @@
 
 mod admin;
 mod check;
+mod copy_store;
 mod dev;
 mod import;
 mod init;
@@ -19,6 +20,7 @@ use warren_terminal::{Indented, SafeWriter};
 
 use self::admin::{AdminCommand, PeerArgs, ReloadArgs};
 use self::check::CheckArgs;
+use self::copy_store::CopyStoreArgs;
 use self::dev::DevArgs;
 use self::import::ImportArgs;
 use self::init::InitArgs;
@@ -77,6 +79,8 @@ enum Command {
     Import(ImportArgs),
     /// Restore the archive of a lost room from another site's export
     Restore(RestoreArgs),
+    /// Copy a stopped node's SQLite store into an empty PostgreSQL database
+    CopyStore(CopyStoreArgs),
     #[command(flatten)]
     Generate(Generate),
 }
@@ -109,6 +113,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<ExitCode> {
         Command::Admin(command) => return admin::run(command),
         Command::Import(args) => import::run(args, out),
         Command::Restore(args) => restore::run(args, out).map(|()| true),
+        Command::CopyStore(args) => copy_store::run(args, out).map(|()| true),
         Command::Generate(command) => command.run(Cli::command()).map(|()| true),
     }?;
     Ok(if succeeded { ExitCode::SUCCESS } else { ExitCode::FAILURE })

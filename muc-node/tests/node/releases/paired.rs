@@ -56,6 +56,18 @@ impl PairedFixture {
         Self::restore(name, binaries).await?.run_checks().await
     }
 
+    /// Checks an SQLite fixture after `copy-store` has moved both sites to PostgreSQL.
+    pub async fn check_copy(name: &str) -> Result<()> {
+        let mut fixture = Self::restore(name, [binary()?; 2]).await?;
+        for site in &mut fixture.fleet.sites {
+            let original = fs::read(site.path("rooms.db"))?;
+            site.store = Server::shared().database_url()?;
+            site.ok("copy-store rooms.db").await;
+            ensure!(fs::read(site.path("rooms.db"))? == original, "the copy has changed its source");
+        }
+        fixture.run_checks().await
+    }
+
     async fn restore(name: &str, binaries: [&'static str; 2]) -> Result<Self> {
         let read = |file: &str| fs::read_to_string(root().join(name).join(file));
         let expected: Value = serde_json::from_str(&read("paired.json")?)?;

@@ -35,6 +35,11 @@ async fn released_paired_postgres_stores_keep_their_data_and_finish_their_transf
     PairedFixture::check_all("postgres").await
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn copy_store_keeps_the_data_and_the_transfers_of_released_stores() -> anyhow::Result<()> {
+    PairedFixture::check_copy("f0494a09/paired-sqlite").await
+}
+
 fn previous_binary() -> &'static str {
     let path = std::env::var("WARREN_PREVIOUS_BINARY");
     path.expect("set WARREN_PREVIOUS_BINARY to the previous release's muc-node, or run `make test-upgrade`").leak()
