@@ -184,6 +184,7 @@ impl Health {
             .into_iter()
             .filter(|(flag, expected, _)| flag.load(Ordering::Relaxed) != *expected)
             .map(|l| l.2)
+            .chain(self.store.is_replaced().then_some("store: the database was replaced"))
             .collect()
     }
 }

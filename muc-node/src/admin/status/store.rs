@@ -35,6 +35,8 @@ pub struct StoreHealth(Mutex<State>);
 #[derive(Debug, Default)]
 struct State {
     outage: Option<Outage>,
+    /// The database or its tables have disappeared, and no write has succeeded since.
+    is_replaced: bool,
     /// The start of the write that is in progress.
     writing_since: Option<Duration>,
     space: Option<Space>,
@@ -74,9 +76,20 @@ impl StoreHealth {
 
     /// Records that the store has accepted a write.
     pub(crate) fn record_success(&self) {
-        if let Some(outage) = &mut lock(&self.0).outage {
+        let mut state = lock(&self.0);
+        state.is_replaced = false;
+        if let Some(outage) = &mut state.outage {
             outage.has_recovered = true;
         }
+    }
+
+    /// Records that the database server responds, but no longer has the store.
+    pub(crate) fn record_replaced(&self) {
+        lock(&self.0).is_replaced = true;
+    }
+
+    pub(crate) fn is_replaced(&self) -> bool {
+        lock(&self.0).is_replaced
     }
 
     /// Runs a write, and records its start so that [`Self::diagnose`] can detect a stall. Returns its result and
@@ -141,6 +154,12 @@ impl State {
             |message: &str| Some(Finding::error(Reason::StoreUnavailable, "store", message, UNAVAILABLE_REMEDY));
         let almost_full = |message| Some(Finding::warning(Reason::StoreAlmostFull, "store", message, FULL_REMEDY));
 
+        if self.is_replaced {
+            let message = "the database no longer has this site's tables: it was dropped, or its volume was replaced";
+            let remedy = "Stop the nodes and restore a backup (docs/site-loss.md). A node that restarts before then \
+                          begins with an empty store.";
+            return Some(Finding::error(Reason::StoreReplaced, "store", message, remedy));
+        }
         self.outage.take_if(|outage| outage.has_recovered && now >= outage.last_failure + RECOVERY_TIME);
         if let Some(Outage { error, .. }) = self.outage.as_ref().filter(|outage| outage.failures >= MIN_FAILURES) {
             let message = format!("messages cannot be stored or delivered: {error}");

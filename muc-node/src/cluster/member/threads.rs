@@ -156,6 +156,9 @@ impl Heartbeats {
                 Err(error) => {
                     tracing::warn!(%error, "heartbeat failed");
                     self.health.store().record_failure(&error);
+                    if error.is_missing() {
+                        self.health.store().record_replaced();
+                    }
                     Input::HeartbeatFailed
                 }
             }
