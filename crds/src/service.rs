@@ -41,6 +41,7 @@ use crate::workload::{NetworkingSpec, PodTemplate, ResourcesSpec, StoreSpec, Tls
     printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
     printcolumn(name = "Pods", type_ = "integer", json_path = ".status.readyReplicas"),
     printcolumn(name = "Rooms", type_ = "integer", json_path = ".status.rooms.programmed"),
+    printcolumn(name = "Copies", type_ = "integer", json_path = ".status.copies"),
     printcolumn(name = "Degraded", type_ = "string", json_path = r#".status.conditions[?(@.type=="Degraded")].status"#),
     printcolumn(name = "Server", type_ = "string", json_path = ".spec.transport.component.host", priority = "1"),
     printcolumn(
@@ -133,6 +134,15 @@ pub struct MucServiceSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub store: Option<StoreSpec>,
 
+    /// Makes the nodes report a backup that is overdue. This field schedules no backups. Default: no report.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSpec>,
+
+    /// The Secret key that holds the site's identity, from the command peer save-identity. A node with an empty store
+    /// adopts it, so that paired sites recognise the site again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity_secret_ref: Option<SecretKeyRef>,
+
     /// The certificate for mutual TLS between the operator and the pods, and among the pods. If unset and store is set,
     /// the operator issues and renews the certificates. If both are unset, the operator connects only to loopback
     /// addresses, and only if it is configured to allow that.
@@ -171,6 +181,15 @@ pub struct MucServiceSpec {
     /// FederatedRooms in place, as Orphan did. Cascade is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<ServiceDeletion>,
+}
+
+/// How recent the last backup of the store must be.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct BackupSpec {
+    /// The status has the problem BackupTooOld if no backup has succeeded for this long, such as 26h for daily backups.
+    /// 1s to 365d.
+    pub max_age: DurationText,
 }
 
 /// Who may create rooms that no FederatedRoom declares.

@@ -1,5 +1,8 @@
 //! Checks of `MucService`.
 
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
 
@@ -13,6 +16,8 @@ use crate::service::{
     ComponentSpec, ContactsSpec, Mechanism, MucService, MucServiceSpec, NamespacesFrom, RoomCreation, S2sSpec,
     ServiceTimersSpec, Transport,
 };
+
+const BACKUP_AGE_RANGE_MS: RangeInclusive<u64> = 1000..=365 * 24 * 3_600_000;
 
 pub(super) fn check(
     object: &MucService,
@@ -67,6 +72,9 @@ pub(super) fn check(
     deprecated::service(spec, finding);
     workload::check(spec, ns, context, finding);
     let timers = timers(spec.timers.as_ref(), finding);
+    let backup_max_age = spec.backup.as_ref().map(|backup| {
+        duration("spec.backup.maxAge", Some(&backup.max_age), Duration::ZERO, &BACKUP_AGE_RANGE_MS, finding)
+    });
     Some(ServiceConfig {
         domain: service_domain?,
         home_domains,
@@ -88,6 +96,8 @@ pub(super) fn check(
             .map(|Time(until)| UnixMs(u64::try_from(until.as_millisecond()).unwrap_or_default())),
         clients,
         files,
+        backup_max_age,
+        identity: super::pairing::identity(object, context, finding),
     })
 }
 

@@ -41,6 +41,8 @@ fn service(domain: &str, server: SocketAddr, generation: i64) -> Object {
         unset: warren_model::Unset::default(),
         staff: warren_model::Staff::default(),
         maintenance_until: None,
+        backup_max_age: None,
+        identity: None,
         files: None,
         clients: None,
     };

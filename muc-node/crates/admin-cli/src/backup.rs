@@ -5,8 +5,9 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
+use futures::TryStreamExt;
 use tokio::signal::unix::{SignalKind, signal};
-use warren_admin::{Outcome, Reply, Request, Service};
+use warren_admin::{ErrorKind, Outcome, Reply, Request, Service};
 
 use crate::args::BackupArgs;
 use crate::call::{Call, INCOMPLETE};
@@ -15,7 +16,8 @@ use crate::console::Console;
 pub async fn run(args: &BackupArgs, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
     if args.file == Path::new("-") {
         ensure!(!args.output.is_json(), "standard output cannot carry both the backup and --output json; name a file");
-        return to_standard_output(service, console).await;
+        to_standard_output(service, console).await?;
+        return record(service, console).await;
     }
     // Handle the signals, because their default action would end the process before it deletes the temporary file.
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
@@ -24,7 +26,19 @@ pub async fn run(args: &BackupArgs, service: &dyn Service, console: &mut Console
         _ = interrupt.recv() => bail!("interrupted; no backup was written"),
         _ = terminate.recv() => bail!("terminated; no backup was written"),
     };
+    record(service, console).await?;
     if args.output.is_json() { console.json(&outcome) } else { console.line(outcome.message) }
+}
+
+/// Tells the service that the backup is saved. The backup is valid even if this fails, as it may on a full store.
+async fn record(service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
+    match service.call(Request::RecordBackup).try_collect::<Vec<_>>().await {
+        // Earlier releases do not track backups.
+        Err(error) if error.kind != ErrorKind::Unsupported => {
+            console.note(format!("The backup is complete, but the service has not recorded its time: {error}"))
+        }
+        _ => Ok(()),
+    }
 }
 
 async fn to_standard_output(service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
@@ -135,6 +149,12 @@ mod tests {
             assert_eq!(fixture.run(&format!("backup --force {}", path.display())).await.failure(), expected);
             assert_eq!((fs::read_to_string(&path).unwrap().as_str(), modes(directory.path()).len()), ("previous", 1));
         }
+    }
+
+    #[tokio::test]
+    async fn only_a_saved_backup_is_recorded() {
+        assert_eq!(complete().run("backup -").await.requests, [Request::Backup, Request::RecordBackup]);
+        assert_eq!(complete().with_closed_output().run("backup -").await.requests, [Request::Backup]);
     }
 
     #[tokio::test]

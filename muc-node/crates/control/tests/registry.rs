@@ -40,6 +40,8 @@ fn service(name: &str, domain: &str) -> Object {
         unset: warren_model::Unset::default(),
         staff,
         maintenance_until: None,
+        backup_max_age: None,
+        identity: None,
         files: None,
         clients: None,
     };

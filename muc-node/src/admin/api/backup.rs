@@ -17,6 +17,7 @@ use warren_admin::{Error, ErrorKind, Outcome, Progress, Reply};
 use warren_store::SqliteReader;
 
 use super::{Context, Sink};
+use crate::clock;
 use crate::inspect::store_error;
 use crate::store::StoreUrl;
 
@@ -74,6 +75,14 @@ impl Backups {
         out.send(Reply::Outcome(Outcome { message, ..Outcome::default() })).await;
         Ok(())
     }
+}
+
+/// Stores the time of a backup. This is a call of its own, because only the client knows that the file is on its disk.
+pub(super) async fn record(context: &Context) -> Result<(), Error> {
+    context.domain()?;
+    let url = context.store().clone();
+    let stored = spawn_blocking(move || url.accounts()?.write(|tx| tx.record_backup(clock::wall()))).await;
+    stored.map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?.map_err(store_error)
 }
 
 impl Snapshot {

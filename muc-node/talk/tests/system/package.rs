@@ -88,7 +88,8 @@ cp "$2" "$1/root/muc-node.deb"
 exec chroot "$1/root" sh -ec '
   dpkg --install muc-node.deb
   runuser -u warren -- muc-node check /etc/warren
-  systemd-analyze verify muc-node.service
+  systemd-analyze verify muc-node.service muc-node-backup.service muc-node-backup.timer
+  runuser -u warren -- test -w /var/backups/warren
   dpkg --purge muc-node
   [ ! -e /etc/warren/warren.yaml ]'
 "#;

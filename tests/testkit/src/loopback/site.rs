@@ -84,6 +84,8 @@ pub fn configuration_writes(decl: &SiteDecl, transport: &Transport) -> Vec<Work>
         unset: warren_model::Unset::default(),
         staff: decl.staff.clone(),
         maintenance_until: None,
+        backup_max_age: None,
+        identity: None,
         files: None,
         clients: None,
     };

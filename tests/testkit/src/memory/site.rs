@@ -452,6 +452,8 @@ pub fn service(domain: &str, home: &str) -> ServiceConfig {
         unset: warren_model::Unset::default(),
         staff: Staff::default(),
         maintenance_until: None,
+        backup_max_age: None,
+        identity: None,
         files: None,
         clients: None,
     }
