@@ -1,29 +1,6 @@
-//! The keys and manifests of pairing, as far as validation and the command lines share them.
+//! The manifests of pairing, as far as validation and the command lines share them.
 
-use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair};
-use data_encoding::HEXLOWER;
-use sha2::{Digest, Sha256};
-use warren_model::{Secret, Vouch};
-
-/// The seed of the Ed25519 key that the secret of a pairing code stands for.
-pub fn code_seed(secret: &str) -> Secret {
-    Secret(Sha256::digest(secret).into())
-}
-
-/// Expands a seed to its Ed25519 key.
-pub fn key_pair(seed: &Secret) -> Ed25519KeyPair {
-    Ed25519KeyPair::from_seed_unchecked(&seed.0).expect("any 32 bytes are an Ed25519 seed")
-}
-
-/// The pin of the key with this seed: the [`sha256`] of its public key.
-pub fn pin(seed: &Secret) -> String {
-    sha256(key_pair(seed).public_key().as_ref())
-}
-
-/// The SHA-256 hash in hexadecimal.
-pub fn sha256(bytes: &[u8]) -> String {
-    HEXLOWER.encode(&Sha256::digest(bytes))
-}
+use warren_model::Vouch;
 
 /// Finds an entry of `entries` that has a domain in common with `others`. Both are lists as in `spec.vouch.domains`.
 pub fn overlap<'a>(entries: &'a [String], others: &[String]) -> Option<&'a String> {

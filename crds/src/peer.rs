@@ -36,6 +36,10 @@ use crate::units;
     printcolumn(name = "Reason", type_ = "string", json_path = r#".status.conditions[?(@.type=="Ready")].reason"#),
     printcolumn(name = "Suspended", type_ = "boolean", json_path = ".spec.suspended"),
     printcolumn(name = "Degraded", type_ = "string", json_path = r#".status.conditions[?(@.type=="Degraded")].status"#),
+    printcolumn(name = "State", type_ = "string", json_path = ".status.site.state"),
+    printcolumn(name = "Version", type_ = "string", json_path = ".status.site.version"),
+    printcolumn(name = "Last-Contact", type_ = "date", json_path = ".status.site.lastContact"),
+    printcolumn(name = "Problems", type_ = "string", json_path = ".status.site.problemSummary"),
     printcolumn(name = "Flavour", type_ = "string", json_path = ".spec.flavour", priority = "1"),
     printcolumn(
         name = "Message", type_ = "string", priority = "1",
@@ -81,6 +85,12 @@ pub struct FederationPeerSpec {
     /// encoding on them instead of XML. Set the same profile on both sites.
     #[serde(default)]
     pub profile: LinkProfile,
+
+    /// Uses the compact link with the profile Normal too. One connection then carries both directions, so with
+    /// certificates only one site needs an open port. Set it on both sites, which must run Warren in S2S mode. Paired
+    /// sites and the other profiles always use that link. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub compact_link: Option<bool>,
 
     /// What the downstream site learns about the occupants of other sites. Full (default): every join and leave.
     /// Summary: their total, at most once a minute, and each occupant who writes; the others are listed on request.
@@ -219,8 +229,7 @@ pub struct PeerAuth {
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub pinned_sha256: Vec<String>,
     /// Authenticates the peer by its site key, which this site learns on the first connection. The commands peer invite
-    /// and peer join write this field. It excludes mechanism, caBundleRef and pinnedSha256. Deleting the hub's
-    /// FederationPeer revokes the pairing permanently.
+    /// and peer join write this field. It excludes mechanism, caBundleRef and pinnedSha256.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pairing: Option<PairingSpec>,
 }
@@ -243,6 +252,25 @@ pub struct PairingSpec {
     /// On the joining site: the Secret key that holds the secret of the pairing code.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub secret_ref: Option<SecretKeyRef>,
+    /// On the hub: what deleting this FederationPeer does, besides closing the link. Retain, which peer invite writes:
+    /// the site reconnects if the same manifest returns. Revoke (default): the pairing ends permanently.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deletion_policy: Option<PairingDeletionPolicy>,
+    /// Ends the pairing permanently, like the command peer revoke. Removing the field does not undo that. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revoked: Option<bool>,
+    /// On a hub that was rebuilt from its saved identity: confirms that the code was not used before that rebuild. The
+    /// command peer invite writes it, and status shows the value when the hub refuses an older code.
+    #[schemars(length(min = 16, max = 16), regex(pattern = "^rebuild-[0-9a-f]+$"))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rebuild_id: Option<String>,
+}
+
+/// What deleting a FederationPeer does to its pairing. Retain: it can resume. Revoke: it ends permanently.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum PairingDeletionPolicy {
+    Retain,
+    Revoke,
 }
 
 /// A network address of a peer.

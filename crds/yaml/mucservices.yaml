@@ -31,6 +31,9 @@ spec:
     - jsonPath: .status.rooms.programmed
       name: Rooms
       type: integer
+    - jsonPath: .status.copies
+      name: Copies
+      type: integer
     - jsonPath: .status.conditions[?(@.type=="Degraded")].status
       name: Degraded
       type: string
@@ -137,6 +140,22 @@ spec:
                     minimum: 0.0
                     nullable: true
                     type: integer
+                type: object
+              backup:
+                description: "Makes the nodes report a backup that is overdue. This field schedules no backups. Default: no report."
+                nullable: true
+                properties:
+                  maxAge:
+                    description: |-
+                      The status has the problem BackupTooOld if no backup has succeeded for this long, such as 26h for daily backups.
+                      1s to 365d.
+                    maxLength: 32
+                    maximum: 0.0
+                    minimum: 0.0
+                    pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                    x-kubernetes-int-or-string: true
+                required:
+                - maxAge
                 type: object
               clients:
                 description: |-
@@ -828,6 +847,29 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
+              identitySecretRef:
+                description: |-
+                  The Secret key that holds the site's identity, from the command peer save-identity. A node with an empty store
+                  adopts it, so that paired sites recognise the site again.
+                nullable: true
+                properties:
+                  key:
+                    description: >-
+                      The key in the Secret's `data` or `stringData`. A password or token must not
+                      end with a line break.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  name:
+                    description: The name of the Secret, in the same namespace.
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    type: string
+                required:
+                - key
+                - name
+                type: object
               image:
                 description: "The container image of the pods. Default: the image configured in the operator."
                 maxLength: 512
@@ -1680,6 +1722,14 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              copies:
+                description: >-
+                  The number of copies of other sites' rooms, which have no FederatedRoom. Absent
+                  if there are none.
+                format: int32
+                minimum: 0.0
+                nullable: true
+                type: integer
               database:
                 description: |-
                   Identifies the database: the volume for SQLite, or an opaque hash of the server and database name for

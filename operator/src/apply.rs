@@ -146,10 +146,14 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
     if view.current {
         return Programmed::Yes;
     }
+    let requirement = match recovery_field(object) {
+        Some(field) => Some((field, ctx.node_health.supports_recovery(service))),
+        None => recent_field(object).map(|field| (field, ctx.node_health.supports_fleets(service))),
+    };
     if view.reachable
-        && let Some(field) = recent_field(object)
+        && let Some((field, is_supported)) = requirement
     {
-        match ctx.node_health.supports_fleets(service) {
+        match is_supported {
             Some(true) => {}
             Some(false) => {
                 return Programmed::Pending(format!(
@@ -195,6 +199,19 @@ fn recent_field(object: &Object) -> Option<&'static str> {
         Body::Room { config, .. } if config.urgent.is_some() => Some("spec.config.urgent"),
         Body::Room { config, .. } if config.clients.webhooks.values().any(|webhook| webhook.urgent.is_some()) => {
             Some("urgent posts in spec.webhooks")
+        }
+        _ => None,
+    }
+}
+
+/// Like [`recent_field`], for the fields that release 0.2.0 would ignore too.
+fn recovery_field(object: &Object) -> Option<&'static str> {
+    match &object.body {
+        Body::Service(service) if service.identity.is_some() => Some("spec.identitySecretRef"),
+        Body::Service(service) if service.backup_max_age.is_some() => Some("spec.backup"),
+        Body::Peer(peer) if peer.streams.compact => Some("spec.compactLink"),
+        Body::Peer(peer) if peer.streams.pairing.as_ref().is_some_and(|pairing| !pairing.policy.is_unset()) => {
+            Some("deletionPolicy, revoked or rebuildId in spec.auth.pairing")
         }
         _ => None,
     }

@@ -1,12 +1,14 @@
-//! Checks of `spec.auth.pairing` of a `FederationPeer`.
+//! Checks of `spec.auth.pairing` of a `FederationPeer`, and of the saved identity of a `MucService`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use warren_model::{AuthMethod, Endpoint, Pairing, PairingRole, PeerStreams, UnixMs};
+use warren_model::{AuthMethod, Endpoint, Pairing, PairingPolicy, PairingRole, PeerStreams, SavedIdentity, UnixMs};
+use warren_pairing::{Identity, code_seed, pin};
 
 use super::{ValidationContext, name, namespace};
-use crate::pairing::{code_seed, overlap, pin};
-use crate::peer::{FederationPeer, FlavourSpec, PairingSpec, PeerAuth};
+use crate::pairing::overlap;
+use crate::peer::{FederationPeer, FlavourSpec, PairingDeletionPolicy, PairingSpec, PeerAuth};
 use crate::problem::{Findings, Reason};
+use crate::service::MucService;
 
 /// Returns the stream settings of a paired peer.
 pub(super) fn streams(
@@ -38,22 +40,40 @@ pub(super) fn streams(
         proof: AuthMethod::Certificate,
         keys: ["paired".into()].into(),
         require_tls: true,
-        authorities: String::new(),
         pairing: pairing(object, context, finding),
+        ..PeerStreams::default()
     }
 }
 
 fn pairing(object: &FederationPeer, context: &ValidationContext<'_>, finding: &mut Findings) -> Option<Pairing> {
-    match spec(object)? {
-        PairingSpec { code_sha256: Some(code), expires: Some(Time(time)), hub_key_sha256: None, secret_ref: None } => {
+    let spec = spec(object)?;
+    if !is_invited(object) && (spec.deletion_policy.is_some() || spec.rebuild_id.is_some()) {
+        let message = "deletionPolicy and rebuildId apply only on the hub";
+        finding.refuse("spec.auth.pairing", Reason::InvalidObject, message, "set them in the hub's FederationPeer");
+    }
+    let policy = PairingPolicy {
+        is_retained: spec.deletion_policy == Some(PairingDeletionPolicy::Retain),
+        is_revoked: spec.revoked == Some(true),
+        rebuild_id: spec.rebuild_id.clone(),
+    };
+    match spec {
+        PairingSpec {
+            code_sha256: Some(code),
+            expires: Some(Time(time)),
+            hub_key_sha256: None,
+            secret_ref: None,
+            ..
+        } => {
             let expires = UnixMs(u64::try_from(time.as_millisecond()).unwrap_or_default());
-            Some(Pairing { code: code.as_str().into(), role: PairingRole::Invited { expires } })
+            Some(Pairing { code: code.as_str().into(), role: PairingRole::Invited { expires }, policy })
         }
-        PairingSpec { code_sha256: None, expires: None, hub_key_sha256: Some(key), secret_ref: Some(secret) } => {
+        PairingSpec {
+            code_sha256: None, expires: None, hub_key_sha256: Some(key), secret_ref: Some(secret), ..
+        } => {
             let field = "spec.auth.pairing.secretRef";
             let code_seed = code_seed(&context.secrets.resolve(namespace(&object.metadata), field, secret, finding)?);
             let code = pin(&code_seed).into();
-            Some(Pairing { code, role: PairingRole::Hub { key: key.as_str().into(), code_seed } })
+            Some(Pairing { code, role: PairingRole::Hub { key: key.as_str().into(), code_seed }, policy })
         }
         _ => {
             finding.refuse(
@@ -65,6 +85,27 @@ fn pairing(object: &FederationPeer, context: &ValidationContext<'_>, finding: &m
             None
         }
     }
+}
+
+/// Resolves `spec.identitySecretRef`.
+pub(super) fn identity(
+    object: &MucService,
+    context: &ValidationContext<'_>,
+    finding: &mut Findings,
+) -> Option<SavedIdentity> {
+    const FIELD: &str = "spec.identitySecretRef";
+    let reference = object.spec.identity_secret_ref.as_ref()?;
+    let text = String::from_utf8_lossy(context.secrets.find(namespace(&object.metadata), FIELD, reference, finding)?);
+    if let Err(error) = Identity::parse(&text, &object.spec.domain) {
+        let message = format!("the Secret {} cannot be used: {error}", reference.name);
+        finding.refuse(
+            FIELD,
+            Reason::InvalidObject,
+            message,
+            "use the file that `peer save-identity` wrote for this site",
+        );
+    }
+    Some(SavedIdentity(text.into_owned()))
 }
 
 /// Refuses a peer that shares a user domain with another one, if either is an invited site. On Kubernetes, the older

@@ -42,7 +42,7 @@ pub(super) fn check(
         FlavourSpec::Openfire => FlavourHint::Openfire,
         FlavourSpec::Xep => FlavourHint::Xep,
     };
-    let streams = streams(object, context, finding);
+    let streams = PeerStreams { compact: spec.compact_link == Some(true), ..streams(object, context, finding) };
     let is_invited = streams.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub());
     check_extensions(object, finding);
     let remote = remote_policy(spec.remote_kick, spec.remote_moderation, None);
@@ -87,6 +87,7 @@ fn check_extensions(object: &FederationPeer, finding: &mut Findings) {
     for (field, value) in [
         ("spec.offersRooms", spec.offers_rooms),
         ("spec.subscribe", spec.subscribe),
+        ("spec.compactLink", spec.compact_link),
         ("spec.sharesUserRooms", spec.shares_user_rooms),
         ("spec.catchUp", spec.catch_up.map(|order| order == CatchUp::LiveFirst)),
         ("spec.files", Some(spec.files.is_some())),
@@ -124,6 +125,14 @@ fn streams(object: &FederationPeer, context: &ValidationContext<'_>, finding: &m
                 Reason::InvalidObject,
                 "in component mode, the XMPP server locates the peer through DNS",
                 "delete endpoints, or use transport.s2s in the MucService",
+            );
+        }
+        if spec.compact_link == Some(true) {
+            finding.refuse(
+                "spec.compactLink",
+                Reason::InvalidObject,
+                "in component mode, the XMPP server connects to the peer",
+                "delete compactLink, or use transport.s2s in the MucService",
             );
         }
         return PeerStreams::default();
@@ -165,7 +174,7 @@ fn streams(object: &FederationPeer, context: &ValidationContext<'_>, finding: &m
     };
     let keys = auth.pinned_sha256.iter().map(|key| key.as_str().into()).collect();
     let authorities = authorities.unwrap_or_default();
-    PeerStreams { endpoints, proof, require_tls: auth.require_tls, authorities, keys, pairing: None }
+    PeerStreams { endpoints, proof, require_tls: auth.require_tls, authorities, keys, ..PeerStreams::default() }
 }
 
 /// Resolves how kicks and message removals by a peer's moderators affect the local room. If `kick` or `moderation` is

@@ -129,7 +129,9 @@ impl Api {
         backup::remove_leftover(self.context.store());
         identity::record(self.context.store().clone(), self.context.health().clone());
         self.context.runtime().spawn(super::status::files::poll(self.context.clone()));
+        self.context.runtime().spawn(super::status::backup::poll(self.context.clone()));
         self.context.set_domain(domain);
+        self.context.runtime().spawn(super::status::fleet::poll(self.context.clone()));
     }
 }
 

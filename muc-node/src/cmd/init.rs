@@ -66,6 +66,11 @@ pub fn run(args: &InitArgs, out: &mut impl Write) -> anyhow::Result<()> {
         writeln!(out, "  muc-node serve 2>> muc-node.log &")?;
         writeln!(out, "  muc-node account add NAME")?;
     }
+    let sudo = if args.system { "sudo " } else { "" };
+    writeln!(
+        out,
+        "To rebuild the site after a loss, keep its identity elsewhere: {sudo}muc-node peer save-identity FILE"
+    )?;
     writeln!(out, "Then open {}. Its certificate is self-signed, with the SHA-256 fingerprint", args.site.url())?;
     Ok(writeln!(out, "  {}", certificate.fingerprint)?)
 }

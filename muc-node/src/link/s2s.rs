@@ -51,7 +51,6 @@ use crate::cluster::{Cluster, PeerLinkEvent};
 use compact::Links;
 use failures::Failures;
 use outgoing::Outgoing;
-use pairing::keyring::Keys;
 use shared::{Inbound, Shared, StreamEvent};
 use traffic::TrafficTable;
 
@@ -98,8 +97,6 @@ struct Open {
     outgoing: Outgoing,
     links: Links,
     traffic: TrafficTable,
-    /// The latest copy of the stored keys. `None` until a peer is paired.
-    keys: Option<Keys>,
     stream_events: mpsc::UnboundedReceiver<StreamEvent>,
     stanzas: mpsc::Receiver<Vec<Inbound>>,
     /// Items that were received on `stanzas` but have not been processed yet.
@@ -245,6 +242,7 @@ impl Streams {
             open.traffic.set_peers(node.site());
             open.links.set_peers(node.site(), now.mono);
             open.site.send_replace(node.site().clone());
+            shared.keyring.refresh();
         }
         open.links.tick(node.site(), now.mono);
         open.apply_link_effects();

@@ -1,6 +1,8 @@
 //! Tests of `muc-node peer`, with a process for each site.
 
 mod guards;
+mod identity;
+mod site_loss;
 mod survival;
 
 use std::os::unix::fs::PermissionsExt;
@@ -9,6 +11,7 @@ use std::time::{Duration, Instant};
 use warren_testkit::direct::Connector;
 use warren_testkit::peers::Port;
 
+use crate::common::retry;
 use crate::site::{Fleet, SERVICE_FILE, Site, manifest};
 
 const USED: &str = "its pairing code has already been used";
@@ -40,6 +43,31 @@ impl Site {
     /// Rotates the site key, and returns the new pin.
     async fn rotate_key(&self) -> String {
         self.ok("peer rotate-key").await.split([' ', '.']).find(|word| word.len() == 64).unwrap().to_owned()
+    }
+
+    /// Waits until the running node has stored this many of the hub's statements.
+    async fn wait_for_statements(&self, count: u64) {
+        retry(async || {
+            let log = self.node().log();
+            let lines = log.lines().filter(|line| line.contains("stored statements about pairings"));
+            let counts = lines.filter_map(|line| {
+                line.split_once("count")?
+                    .1
+                    .split(|c: char| !c.is_ascii_digit())
+                    .find_map(|word| word.parse::<u64>().ok())
+            });
+            anyhow::ensure!(counts.sum::<u64>() >= count, "{} lacks statements", self.domain);
+            Ok(())
+        })
+        .await;
+    }
+
+    /// Deletes a manifest file and reloads. Returns its content.
+    async fn remove(&self, file: &str) -> String {
+        let text = self.read(file);
+        std::fs::remove_file(self.path("manifests").join(file)).unwrap();
+        self.ok("reload").await;
+        text
     }
 
     fn file_count(&self) -> usize {
@@ -159,10 +187,12 @@ async fn printed_manifests_pair_sites_and_the_hub_enforces_the_expiry() {
         hub.ok("reload").await;
         ship.wait_until_shared().await;
     }
-    hub.assert_fails("peer revoke ship.lit --yes", "delete the FederationPeer from your manifests").await;
-    // The operator stores a re-created object over the old one, with a new uid. Manifest files have no uids.
-    let store = rusqlite::Connection::open(hub.path("rooms.db")).unwrap();
-    store.execute("UPDATE object SET uid = 'another' WHERE name = 'ship.lit'", []).unwrap();
+    let revoked = hub.run("peer revoke ship.lit --yes").await;
+    assert!(
+        revoked.code == 0 && revoked.err.contains("delete the FederationPeer from your manifests"),
+        "{}",
+        revoked.err
+    );
     ship.wait_for_finding("peer check hub", "its pairing was revoked").await;
 }
 
@@ -269,6 +299,34 @@ async fn a_paired_site_speaks_only_for_its_own_users() {
     }
 }
 
+#[tokio::test]
+async fn ship_with_a_certificate_needs_no_open_port_on_a_normal_link() {
+    let mut fleet = Fleet::with_certificates(["hq.lit", "ship.lit"]).await;
+    let spec = "domain: rooms.ship.lit, vouch: {domains: [ship.lit]}, rooms: {localparts: [ops]}, offersRooms: true, \
+                auth: {mechanism: External}, compactLink: true";
+    fleet.sites[0].write("ship.yaml", &manifest("FederationPeer", "ship", spec));
+    fleet.declare_peer(1, 0, "vouch: {any: true}, subscribe: true, auth: {mechanism: External}, compactLink: true");
+    fleet.start().await;
+    for text in ["first", "after a restart"] {
+        let [hub, ship] = &mut fleet.sites;
+        ship.wait_for("rooms", "ops@").await;
+        drop(hub.say(text).await);
+        ship.expect_once("ops", &[text]).await;
+        hub.wait_for("peer check ship", "✓ authentication: certificate").await;
+        hub.start().await;
+    }
+}
+
+#[tokio::test]
+async fn printed_secret_command_names_the_namespace_and_applies() {
+    let [hub, ship] = two_sites().await;
+    let printed = ship.run(&format!("peer join {} --print=values", hub.invite("ship.lit").await)).await.err;
+    assert!(
+        printed.contains("hub-pairing --namespace=default ") && printed.contains("| kubectl apply -f -"),
+        "{printed}"
+    );
+}
+
 mod system {
     use warren_test_postgres::Server;
 
@@ -285,6 +343,8 @@ mod system {
         // The commands run on one node, and the ship connects to the other.
         ship.join(&hub.ok(&format!("peer invite ship.lit --rooms ops --address {second}")).await).await;
         hub.ok("peer check ship.lit").await;
+        hub.ok("peer save-identity identity.yaml").await;
+        hub.ok("peer restore-identity identity.yaml").await;
         ship.node().wait_for_log(&hub.rotate_key().await).await;
         ship.wait_until_shared().await;
         let manifest = hub.read("peer-ship.lit.yaml");

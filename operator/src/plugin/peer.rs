@@ -36,7 +36,11 @@ pub(super) async fn run(args: &Args, peer_args: &PeerArgs) -> anyhow::Result<Exi
     match Installation::find(args, may_replace).await {
         Ok(installation) => peer::run(peer_args, &installation.gateway, &installation, PROGRAM).await,
         Err(error) => {
-            let missing = Missing(format!("{error:#}"));
+            let namespace = match &args.namespace {
+                Some(namespace) => namespace.clone(),
+                None => Target::new(args).await.map(|target| target.namespace).unwrap_or_default(),
+            };
+            let missing = Missing { reason: format!("{error:#}"), namespace };
             peer::run(peer_args, &missing, &missing, PROGRAM).await
         }
     }
@@ -160,6 +164,21 @@ impl Resources for Installation {
         Ok(format!("Deleted the FederationPeer {}/{name}.", self.target.namespace))
     }
 
+    async fn can_retain(&self, manifests: &Manifests) -> bool {
+        let Ok(mut probe) = serde_json::from_value::<FederationPeer>(manifests.peer.clone()) else { return true };
+        probe.metadata.name = None;
+        probe.metadata.generate_name = Some("probe-".to_owned());
+        // The API server drops unknown fields. A caller who may not create peers relies on the nodes' release.
+        let dry_run = PostParams { dry_run: true, ..PostParams::default() };
+        let Ok(created) = self.target.api::<FederationPeer>().create(&dry_run, &probe).await else { return true };
+        created.spec.auth.and_then(|auth| auth.pairing?.deletion_policy).is_some()
+    }
+
+    async fn is_address_temporary(&self, host: &str) -> bool {
+        let service = self.target.api::<core::Service>().get(&public_name(&self.service)).await;
+        service.is_ok_and(|service| is_assigned(service, host))
+    }
+
     async fn default_address(&self) -> Option<String> {
         let service = self.target.api::<core::Service>().get(&public_name(&self.service)).await.ok()?;
         let port = service.spec?.ports?.first()?.port;
@@ -169,26 +188,61 @@ impl Resources for Installation {
     }
 }
 
+/// Whether the cluster has chosen `host` for the Service. Each provider has its own annotation to request an address.
+fn is_assigned(service: core::Service, host: &str) -> bool {
+    let is_annotated = service.annotations().values().any(|value| value.split(',').any(|part| part.trim() == host));
+    let spec = service.spec.unwrap_or_default();
+    let ingress = service.status.and_then(|status| status.load_balancer?.ingress).unwrap_or_default();
+    let mut assigned = ingress.into_iter().flat_map(|at| [at.ip, at.hostname]).chain([spec.cluster_ip]).flatten();
+    !is_annotated && spec.load_balancer_ip.as_deref() != Some(host) && assigned.any(|address| address == host)
+}
+
 /// The tool that manages an object, such as Helm.
 fn manager(object: &impl ResourceExt) -> Option<&str> {
     object.labels().get(MANAGED_BY_LABEL).map(String::as_str)
 }
 
 /// Defers the reason why there is no service until a command needs one. `join --print` works before the installation.
-struct Missing(String);
+struct Missing {
+    reason: String,
+    namespace: String,
+}
 
 impl Service for Missing {
     fn call(&self, _: Request) -> BoxStream<'static, Result<Reply, Error>> {
-        stream::iter([Err(Error::new(ErrorKind::Unavailable, self.0.clone()))]).boxed()
+        stream::iter([Err(Error::new(ErrorKind::Unavailable, self.reason.clone()))]).boxed()
     }
 }
 
 impl Resources for Missing {
     async fn apply(&self, _: &Site, _: &Manifests) -> anyhow::Result<String> {
-        bail!("{}", self.0)
+        bail!("{}", self.reason)
     }
 
     async fn delete(&self, _: &Site, _: &str) -> anyhow::Result<String> {
-        bail!("{}", self.0)
+        bail!("{}", self.reason)
+    }
+
+    fn default_namespace(&self) -> String {
+        self.namespace.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_an_address_that_the_cluster_has_chosen_is_temporary() {
+        let service = json!({
+            "metadata": {"annotations": {"metallb.io/loadBalancerIPs": "2001:db8::1, 192.0.2.10"}},
+            "spec": {"clusterIP": "10.0.0.1"},
+            "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}, {"ip": "192.0.2.10"}, {"hostname": "a1.lb.example"}]}},
+        });
+        let is_temporary = |host| is_assigned(serde_json::from_value(service.clone()).unwrap(), host);
+        assert_eq!(["192.0.2.1", "a1.lb.example", "10.0.0.1"].map(is_temporary), [true; 3]);
+        assert_eq!(["192.0.2.10", "hub.example.org"].map(is_temporary), [false; 2]);
     }
 }

@@ -31,6 +31,18 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Degraded")].status
       name: Degraded
       type: string
+    - jsonPath: .status.site.state
+      name: State
+      type: string
+    - jsonPath: .status.site.version
+      name: Version
+      type: string
+    - jsonPath: .status.site.lastContact
+      name: Last-Contact
+      type: date
+    - jsonPath: .status.site.problemSummary
+      name: Problems
+      type: string
     - jsonPath: .spec.flavour
       name: Flavour
       priority: 1
@@ -95,8 +107,7 @@ spec:
                   pairing:
                     description: |-
                       Authenticates the peer by its site key, which this site learns on the first connection. The commands peer invite
-                      and peer join write this field. It excludes mechanism, caBundleRef and pinnedSha256. Deleting the hub's
-                      FederationPeer revokes the pairing permanently.
+                      and peer join write this field. It excludes mechanism, caBundleRef and pinnedSha256.
                     nullable: true
                     properties:
                       codeSha256:
@@ -105,6 +116,16 @@ spec:
                         minLength: 64
                         nullable: true
                         pattern: ^[0-9a-f]+$
+                        type: string
+                      deletionPolicy:
+                        description: |-
+                          On the hub: what deleting this FederationPeer does, besides closing the link. Retain, which peer invite writes:
+                          the site reconnects if the same manifest returns. Revoke (default): the pairing ends permanently.
+                        enum:
+                        - Retain
+                        - Revoke
+                        - null
+                        nullable: true
                         type: string
                       expires:
                         description: "On the hub: the time until which the site may connect for the first time. It does not end a pairing."
@@ -118,6 +139,21 @@ spec:
                         nullable: true
                         pattern: ^[0-9a-f]+$
                         type: string
+                      rebuildId:
+                        description: |-
+                          On a hub that was rebuilt from its saved identity: confirms that the code was not used before that rebuild. The
+                          command peer invite writes it, and status shows the value when the hub refuses an older code.
+                        maxLength: 16
+                        minLength: 16
+                        nullable: true
+                        pattern: ^rebuild-[0-9a-f]+$
+                        type: string
+                      revoked:
+                        description: >-
+                          Ends the pairing permanently, like the command peer revoke. Removing the field
+                          does not undo that. Default false.
+                        nullable: true
+                        type: boolean
                       secretRef:
                         description: "On the joining site: the Secret key that holds the secret of the pairing code."
                         nullable: true
@@ -208,6 +244,13 @@ spec:
                 - null
                 nullable: true
                 type: string
+              compactLink:
+                description: |-
+                  Uses the compact link with the profile Normal too. One connection then carries both directions, so with
+                  certificates only one site needs an open port. Set it on both sites, which must run Warren in S2S mode. Paired
+                  sites and the other profiles always use that link. Default false.
+                nullable: true
+                type: boolean
               direction:
                 description: |-
                   Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
@@ -727,6 +770,41 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              site:
+                description: The state of the peer, and what it has reported about itself.
+                nullable: true
+                properties:
+                  expires:
+                    description: The expiry of the pairing code, in the states Invited and Expired.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  lastContact:
+                    description: When the peer was last connected. Absent while it is connected.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  problemSummary:
+                    description: >-
+                      The reasons of the problems that the peer has last reported, separated by
+                      commas, the most severe first.
+                    maxLength: 1024
+                    nullable: true
+                    type: string
+                  state:
+                    description: >-
+                      Connected, Offline, Invited, Expired, Revoked, Refused, Suspended, Idle or
+                      Untested.
+                    maxLength: 32
+                    type: string
+                  version:
+                    description: The release that the peer has last reported, if this site is its hub.
+                    maxLength: 1024
+                    nullable: true
+                    type: string
+                required:
+                - state
+                type: object
               state:
                 description: "Deprecated and never set: use status.peers[].state of each FederatedRoom."
                 enum:

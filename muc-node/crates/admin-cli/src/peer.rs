@@ -4,6 +4,7 @@
 
 mod args;
 mod code;
+mod identity;
 mod manifests;
 
 use std::process::ExitCode;
@@ -11,7 +12,7 @@ use std::process::ExitCode;
 use anyhow::{Context, anyhow, bail, ensure};
 use data_encoding::BASE64URL_NOPAD;
 use jiff::Timestamp;
-use warren_admin::{CheckResult, Request, Service, Site};
+use warren_admin::{CheckResult, Error, ErrorKind, Request, Service, Site};
 use warren_crds::pairing::overlap;
 
 pub use self::args::{InviteArgs, JoinArgs, PeerArgs, PeerCommand};
@@ -40,6 +41,21 @@ pub trait Resources {
     async fn default_address(&self) -> Option<String> {
         None
     }
+
+    /// Whether `host` was assigned to this site, so that it changes if the site is installed again.
+    async fn is_address_temporary(&self, _host: &str) -> bool {
+        false
+    }
+
+    /// Whether the definition of FederationPeer has `spec.auth.pairing.deletionPolicy`, which `manifests` set.
+    async fn can_retain(&self, _manifests: &Manifests) -> bool {
+        true
+    }
+
+    /// The namespace for a site that is not installed yet. Empty if it is unknown.
+    fn default_namespace(&self) -> String {
+        String::new()
+    }
 }
 
 /// Runs a command and prints its result, like [`crate::run`].
@@ -56,6 +72,8 @@ pub async fn run(
         PeerCommand::Check { peer, output } => check(peer, *output, service, console).await,
         PeerCommand::RotateKey(output) => change::apply(Request::RotateKey, *output, service, console).await,
         PeerCommand::Revoke { peer, yes } => revoke(peer, *yes, service, resources, console).await,
+        PeerCommand::SaveIdentity { file } => identity::save(file, service, console).await,
+        PeerCommand::RestoreIdentity { file } => identity::restore(file, service, console).await,
     };
     result.and(console.flush()).map(|()| ExitCode::SUCCESS)
 }
@@ -88,6 +106,15 @@ async fn invite(
         addresses.push(resources.default_address().await.context(missing)?.parse().map_err(anyhow::Error::msg)?);
     }
     ensure!(addresses.len() <= MAX_ADDRESSES, "name at most {MAX_ADDRESSES} addresses");
+    for host in addresses.iter().map(|address| &address.host) {
+        if resources.is_address_temporary(host).await {
+            console.note(format_args!(
+                "warning: {host} was assigned to this site's Service. Unless you have reserved it, it changes when the \
+                 MucService is re-created, and the new site can then no longer connect. Prefer a DNS name of your own: \
+                 --address NAME"
+            ))?;
+        }
+    }
     let mut secret = [0; 24];
     getrandom::fill(&mut secret).map_err(|error| anyhow!("cannot generate the secret: {error}"))?;
     let code = Code {
@@ -101,7 +128,17 @@ async fn invite(
         profile: args.profile,
         user_rooms: !args.options.no_user_rooms,
     };
-    let manifests = Manifests::for_hub(&site.namespace, args, &code);
+    let mut manifests = Manifests::for_hub(&site.namespace, args, &code);
+    let retained = manifests.retained(site.rebuild_id.as_deref());
+    if site.retains_pairings && resources.can_retain(&retained).await {
+        manifests = retained;
+    } else {
+        console.note(
+            "warning: deleting this FederationPeer will end the pairing, because a part of this site runs an earlier \
+             release. After the upgrade, add spec.auth.pairing.deletionPolicy: Retain",
+        )?;
+    }
+    remind_to_save(&site, console)?;
     let instructions = format!(
         "{} may relay the users of {}. {}\nRun `peer join CODE` there before {}. The code works once; keep it secret.",
         code.site,
@@ -139,7 +176,7 @@ async fn join(
     let site = describe(service, console).await;
     if let (Err(error), Some(format)) = (&site, args.options.print) {
         // The output may be meant for a site that is not installed yet.
-        print(&Manifests::for_site("", &args.name, &code), format, console)?;
+        print(&Manifests::for_site(&resources.default_namespace(), &args.name, &code), format, console)?;
         return console.note(format_args!("Cannot check that this site is {}: {error:#}\n{trust}", code.site));
     }
     let site = site?;
@@ -156,7 +193,15 @@ async fn join(
     ensure_vacant(&site, &args.name, &code.hub, &args.options)?;
     console.line(resources.apply(&site, &manifests).await?)?;
     trust.lines().try_for_each(|line| console.line(line))?;
-    console.line(format_args!("It connects as soon as it can. Test that with `peer check {}`.", args.name))
+    console.line(format_args!("It connects as soon as it can. Test that with `peer check {}`.", args.name))?;
+    remind_to_save(&site, console)
+}
+
+fn remind_to_save(site: &Site, console: &mut Console) -> anyhow::Result<()> {
+    if site.retains_pairings && !site.is_identity_saved {
+        console.note("Run `peer save-identity FILE`, so that this site stays paired if it loses its store.")?;
+    }
+    Ok(())
 }
 
 fn user_rooms_remark(is_allowed: bool) -> &'static str {
@@ -245,13 +290,8 @@ fn print(manifests: &Manifests, format: Print, console: &mut Console) -> anyhow:
         Print::Values => manifests.to_values()?,
     };
     text.lines().try_for_each(|line| console.line(line))?;
-    if let (Print::Values, Some(secret)) = (format, &manifests.secret) {
-        console.note(format_args!(
-            "These values need a Secret in the site's namespace:\n\
-             kubectl create secret generic {} --from-literal=secret={}",
-            secret_name(manifests.name()),
-            secret["stringData"]["secret"].as_str().unwrap_or_default()
-        ))?;
+    if let (Print::Values, Some(command)) = (format, manifests.secret_command()) {
+        console.note(format_args!("These values need a Secret in the site's namespace:\n{command}"))?;
     }
     Ok(())
 }
@@ -284,13 +324,38 @@ async fn revoke(
     console: &mut Console,
 ) -> anyhow::Result<()> {
     let site = describe(service, console).await?;
-    let Some(peer) = site.peers.iter().find(|peer| peer.name == name || peer.domain == name) else {
-        bail!("no FederationPeer has the name or domain {name}: the command `peers` lists the sites");
+    let peer = site.peers.iter().find(|peer| peer.name == name || peer.domain == name);
+    let paired = peer.filter(|peer| peer.code.is_some());
+    let wanted = peer.map_or(name, |peer| &peer.domain);
+    let removed = site.paired_sites.iter().find(|domain| *domain == wanted);
+    let Some(domain) = paired.map(|peer| &peer.domain).or(removed) else {
+        ensure!(peer.is_none(), "{name} is not paired: delete its FederationPeer to stop federating with it");
+        bail!(
+            "no FederationPeer has the name or domain {name}: `peers` lists the sites, and `status` the removed ones"
+        );
     };
-    ensure!(peer.code.is_some(), "{name} is not paired: delete its FederationPeer to stop federating with it");
     if !is_confirmed {
-        console.confirm(&format!("This ends the pairing with {}.", peer.domain))?;
+        console.confirm(&format!("This ends the pairing with {domain}."))?;
     }
-    console.line(resources.delete(&site, &peer.name).await?)?;
-    console.line(format_args!("The pairing with {} has ended. That site keeps the messages that it has.", peer.domain))
+    let call = Call::start(service, Request::RevokePeer { domain: domain.clone() });
+    let is_unsupported =
+        |error: &anyhow::Error| error.downcast_ref::<Error>().is_some_and(|error| error.kind == ErrorKind::Unsupported);
+    let is_recorded = match call.one(console, variant!(Outcome)).await {
+        Ok(_) => true,
+        // Under release 0.2.0, the deletion revokes.
+        Err(error) if paired.is_some() && is_unsupported(&error) => false,
+        Err(error) => return Err(error),
+    };
+    if let Some(peer) = paired {
+        match resources.delete(&site, &peer.name).await {
+            Ok(deleted) => console.line(deleted)?,
+            Err(error) if is_recorded => console.note(format_args!("warning: {error:#}"))?,
+            Err(error) => return Err(error),
+        }
+    }
+    console.line(format_args!("The pairing with {domain} has ended. That site keeps the messages that it has."))?;
+    if site.retains_pairings {
+        console.line("If Git has its FederationPeer, delete it there, or commit spec.auth.pairing.revoked: true.")?;
+    }
+    Ok(())
 }

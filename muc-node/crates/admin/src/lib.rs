@@ -26,8 +26,8 @@ pub use self::reply::{
 pub use self::request::{Access, Request};
 pub use self::size::ByteSize;
 pub use self::status::{
-    Certificate, Connection, Direction, Encoding, FileStatus, NodeStatus, PeerFileStatus, PeerLink, PeerSummary,
-    Peering, PeeringState, Problem, Severity, Status, StoreStatus,
+    Certificate, Connection, Direction, Encoding, FileStatus, NodeStatus, PeerFileStatus, PeerLink, PeerSite,
+    PeerSummary, Peering, PeeringState, Problem, ReportedProblem, Severity, SiteReport, SiteState, Status, StoreStatus,
 };
 
 /// The replies to one call. An error is the last item. Dropping the stream cancels the call.

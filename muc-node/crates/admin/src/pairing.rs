@@ -22,6 +22,14 @@ pub struct Site {
     pub peers: Vec<DeclaredPeer>,
     /// The localparts of the declared rooms that need `federation.jidExposure` before a peer may join them.
     pub rooms_without_jid_exposure: Vec<String>,
+    /// Whether every node keeps pairings apart from their FederationPeers. False for release 0.2.0.
+    pub retains_pairings: bool,
+    /// The value that an invitation needs in `spec.auth.pairing.rebuildId`.
+    pub rebuild_id: Option<String>,
+    /// Whether the identity was saved with the current key.
+    pub is_identity_saved: bool,
+    /// The room domains of the invited sites that are paired, including those whose FederationPeers were removed.
+    pub paired_sites: Vec<String>,
 }
 
 /// A FederationPeer of a [`Site`].

@@ -4,7 +4,7 @@ use jid::BareJid;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::AccountRequest;
+use crate::{AccountRequest, Secret};
 
 /// An administration request. Each variant names the [`Reply`](crate::Reply) variant that answers it. Any call may also
 /// yield [`Reply::Progress`](crate::Reply::Progress) and [`Reply::Note`](crate::Reply::Note).
@@ -26,6 +26,23 @@ pub enum Request {
     },
     /// Replaces the key with which the site authenticates to paired sites. Yields one `Outcome`.
     RotateKey,
+    /// Ends the pairings with a site permanently, with or without its FederationPeer. Yields one `Outcome`.
+    RevokePeer {
+        /// The site's room domain.
+        domain: String,
+    },
+    /// Reads the site's keys and pairings, in one `Secret`.
+    SaveIdentity,
+    /// Records that the result of `SaveIdentity` is safe. Yields nothing.
+    RecordIdentity {
+        /// The pin of its newest key.
+        key: String,
+    },
+    /// Merges a saved identity into the store. Yields one `Outcome`.
+    RestoreIdentity {
+        /// A text that contains the result of `SaveIdentity`.
+        identity: Secret,
+    },
     /// Ends the pause of deletion by age after a jump of the clock. Yields one `Outcome`.
     ConfirmClock {
         /// The current time. The node refuses the call if its clock disagrees.
@@ -127,6 +144,8 @@ pub enum Request {
     },
     /// Reads a consistent copy of the SQLite database. Yields the file as `Data`, and then one `Outcome`.
     Backup,
+    /// Records that the caller has just saved a complete backup. Yields no reply.
+    RecordBackup,
     /// Applies the manifests of the node that receives the call. Yields one `Outcome`.
     Reload,
     /// Lists or changes accounts, app passwords or guest links.
@@ -163,6 +182,9 @@ impl Request {
             Self::Site => "peer",
             Self::CheckPeer { .. } => "peer check",
             Self::RotateKey => "peer rotate-key",
+            Self::RevokePeer { .. } => "peer revoke",
+            Self::SaveIdentity | Self::RecordIdentity { .. } => "peer save-identity",
+            Self::RestoreIdentity { .. } => "peer restore-identity",
             Self::ConfirmClock { .. } => "confirm-clock",
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
@@ -177,6 +199,7 @@ impl Request {
             Self::Announce { .. } => "announce",
             Self::Erase { .. } => "erase",
             Self::Backup => "backup",
+            Self::RecordBackup => "record-backup",
             Self::Reload => "reload",
             Self::Accounts(request) => request.name(),
         }
@@ -194,6 +217,7 @@ impl Request {
             | Self::Search { .. }
             | Self::Export { .. }
             | Self::Bans { .. }
+            | Self::RecordBackup
             | Self::Backup => Access::ReadPersonalData,
             Self::Kick { .. }
             | Self::Ban { .. }
@@ -202,8 +226,11 @@ impl Request {
             | Self::Announce { .. }
             | Self::Erase { .. }
             | Self::RotateKey
+            | Self::RevokePeer { .. }
             | Self::ConfirmClock { .. }
             | Self::Reload => Access::Change,
+            // The site key lets its holder speak for every user of the site.
+            Self::SaveIdentity | Self::RecordIdentity { .. } | Self::RestoreIdentity { .. } => Access::ManageAccounts,
             Self::Accounts(request) => request.access(),
         }
     }

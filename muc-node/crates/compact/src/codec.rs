@@ -201,6 +201,7 @@ impl Codec {
             Frame::Pair(pair) => Event::Control(Control::Pair(pair)),
             Frame::Authenticated(_) => Event::Control(Control::Authenticated),
             _ if !self.authenticated => return Err(DecodeError::NotAuthorized),
+            Frame::Statements(content) => Event::Control(Control::Statements(content)),
             Frame::Stanza(body) => self.handle_stanza(&body, true)?,
             Frame::UnnumberedStanza(body) => self.handle_stanza(&body, false)?,
             Frame::Xml(body) => parse::stanza(&fallback::expand(&body)?, self.limits, &self.remote, &self.local)?,

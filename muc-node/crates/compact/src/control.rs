@@ -25,31 +25,6 @@ pub struct HelloOptions {
     pub generation: u32,
 }
 
-/// One step of the authentication between two paired sites.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct Pair {
-    /// The start of the pin of the receiver's key that the sender trusts.
-    #[prost(string, tag = "1")]
-    pub trusted: String,
-    /// The proof for the sender's current key.
-    #[prost(message, optional, tag = "2")]
-    pub current: Option<KeyProof>,
-    /// The proof for an earlier key or for the pairing code, unless the receiver trusts the current key.
-    #[prost(message, optional, tag = "3")]
-    pub earlier: Option<KeyProof>,
-}
-
-/// Shows that the sender has the private half of a key.
-#[derive(Clone, PartialEq, Eq, prost::Message)]
-pub struct KeyProof {
-    /// An Ed25519 public key.
-    #[prost(bytes = "vec", tag = "1")]
-    pub key: Vec<u8>,
-    /// Its signature, which is valid only on this connection.
-    #[prost(bytes = "vec", tag = "2")]
-    pub signature: Vec<u8>,
-}
-
 /// A frame that carries no stanza and does not affect the codec's tables.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Control {
@@ -58,8 +33,10 @@ pub enum Control {
         /// The dialback key.
         key: String,
     },
-    /// Authenticates a paired site.
-    Pair(Pair),
+    /// Authenticates a paired site. The crate `warren-pairing` defines the content.
+    Pair(Vec<u8>),
+    /// Reconciles the statements of paired sites, after authentication. The same crate defines the content.
+    Statements(Vec<u8>),
     /// The sender has authenticated the receiver's domain.
     Authenticated,
     /// The sender's last frame. In a received frame, both strings are untrusted.
@@ -77,6 +54,7 @@ impl Control {
         let frame = match self.clone() {
             Self::Dialback { key } => Frame::Dialback(key),
             Self::Pair(pair) => Frame::Pair(pair),
+            Self::Statements(content) => Frame::Statements(content),
             Self::Authenticated => Frame::Authenticated(true),
             Self::Close { condition, text } => Frame::Close(Close { condition, text }),
         };
@@ -89,7 +67,8 @@ impl fmt::Debug for Control {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Dialback { .. } => f.debug_struct("Dialback").finish_non_exhaustive(),
-            Self::Pair(pair) => pair.fmt(f),
+            Self::Pair(_) => f.write_str("Pair"),
+            Self::Statements(_) => f.write_str("Statements"),
             Self::Authenticated => f.write_str("Authenticated"),
             Self::Close { condition, text } => {
                 f.debug_struct("Close").field("condition", condition).field("text", text).finish()

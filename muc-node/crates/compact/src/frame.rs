@@ -6,7 +6,6 @@ use prost::Message;
 use prost::encoding::decode_varint;
 
 use crate::MAX_XML_BYTES;
-use crate::control::Pair;
 use crate::error::DecodeError;
 
 /// The maximum length of a frame's field after authentication. It leaves space for a template beside the operands of
@@ -20,7 +19,7 @@ const MAX_VARINT_BYTES: usize = 10;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct Envelope {
-    #[prost(oneof = "Frame", tags = "1, 2, 3, 4, 5, 6, 7, 8, 16")]
+    #[prost(oneof = "Frame", tags = "1, 2, 3, 4, 5, 6, 7, 8, 16, 17")]
     frame: Option<Frame>,
 }
 
@@ -43,8 +42,10 @@ pub enum Frame {
     Authenticated(bool),
     #[prost(message, tag = "8")]
     Close(Close),
-    #[prost(message, tag = "16")]
-    Pair(Pair),
+    #[prost(bytes = "vec", tag = "16")]
+    Pair(Vec<u8>),
+    #[prost(bytes = "vec", tag = "17")]
+    Statements(Vec<u8>),
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

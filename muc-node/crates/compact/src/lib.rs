@@ -24,7 +24,7 @@ mod tables;
 mod template;
 
 pub use codec::{Codec, Event};
-pub use control::{Control, Hello, HelloOptions, KeyProof, Pair};
+pub use control::{Control, Hello, HelloOptions};
 pub use error::{DecodeError, EncodeError};
 
 /// The protocol name for TLS application-layer protocol negotiation (RFC 7301).

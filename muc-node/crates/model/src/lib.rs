@@ -47,8 +47,8 @@ pub use object::{
     Address, Body, BodySummary, ClientRoom, ClientSettings, Kind as ObjectKind, Object, ObjectName, ObjectSummary,
 };
 pub use peer::{
-    AuthMethod, Endpoint, FlavourHint, LinkProfile, Pairing, PairingRole, PeerConfig, PeerRooms, PeerStreams,
-    PeerTimers, RemoteKick, RemoteModeration, RemotePolicy, Vouch,
+    AuthMethod, Endpoint, FlavourHint, LinkProfile, Pairing, PairingPolicy, PairingRole, PeerConfig, PeerRooms,
+    PeerStreams, PeerTimers, RemoteKick, RemoteModeration, RemotePolicy, SavedIdentity, Vouch,
 };
 pub use query::{ArchiveRef, Backlog, LaneRow, LoadLimits, Query, QueryResult, RoomSummary, RowSize, WrittenRange};
 pub use rows::{

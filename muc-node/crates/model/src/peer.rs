@@ -1,6 +1,7 @@
 //! The configuration of a `FederationPeer`: a remote site that may share rooms with this one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -271,6 +272,9 @@ pub struct PeerStreams {
     /// If set, the peer authenticates only with its site key, on the compact link.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pairing: Option<Pairing>,
+    /// Uses the compact link even if the peer is neither slow nor paired.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub compact: bool,
 }
 
 /// The origin of the trust between two paired sites. A *pin* is the hexadecimal SHA-256 hash of an Ed25519 public key.
@@ -280,6 +284,38 @@ pub struct Pairing {
     pub code: Box<str>,
     /// The peer's part in the pairing.
     pub role: PairingRole,
+    /// When the pairing may begin, and when it ends.
+    #[serde(default, skip_serializing_if = "PairingPolicy::is_unset")]
+    pub policy: PairingPolicy,
+}
+
+/// The optional fields of `spec.auth.pairing`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct PairingPolicy {
+    /// Whether the pairing outlives the hub's FederationPeer.
+    pub is_retained: bool,
+    /// Ends the pairing for good.
+    pub is_revoked: bool,
+    /// Names the rebuilt hub that may redeem the code.
+    pub rebuild_id: Option<String>,
+}
+
+impl PairingPolicy {
+    /// Whether every field has its default.
+    pub fn is_unset(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// The text that `peer save-identity` has written. It contains the site's keys, so `Debug` redacts it.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedIdentity(pub String);
+
+impl fmt::Debug for SavedIdentity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("SavedIdentity(…)")
+    }
 }
 
 impl Pairing {

@@ -70,13 +70,17 @@ impl Shareability {
 mod tests {
     use super::NotShared::{HasPassword, JidExposureUndecided, NotSelected};
     use super::*;
-    use crate::{FederationConfig, Pairing, PairingRole, UnixMs, UserCreated};
+    use crate::{FederationConfig, Pairing, PairingPolicy, PairingRole, UnixMs, UserCreated};
 
     #[test]
     fn selection_needs_consent_and_covers_a_password_only_by_name_or_without_pairing() {
         let all = PeerConfig { rooms: PeerRooms::All, ..PeerConfig::default() };
         let mut paired = all.clone();
-        paired.streams.pairing = Some(Pairing { code: "".into(), role: PairingRole::Invited { expires: UnixMs(0) } });
+        paired.streams.pairing = Some(Pairing {
+            code: "".into(),
+            role: PairingRole::Invited { expires: UnixMs(0) },
+            policy: PairingPolicy::default(),
+        });
         let named = PeerConfig { rooms: PeerRooms::Only(["ops".into()].into()), ..paired.clone() };
 
         let undecided = RoomConfig::default();

@@ -119,14 +119,20 @@ impl<'a> Arguments<'a> {
             | Request::Site
             | Request::CheckPeer { .. }
             | Request::RotateKey
+            | Request::SaveIdentity
+            | Request::RestoreIdentity { .. }
             | Request::ConfirmClock { .. }
             | Request::Rooms
             | Request::Backup
+            | Request::RecordBackup
             | Request::Reload => none,
             Request::Occupants { room }
             | Request::Delivery { room, .. }
             | Request::Log { room, .. }
             | Request::Search { room, .. } => Self { room: Some(room), ..none },
+            Request::RevokePeer { domain: text } | Request::RecordIdentity { key: text } => {
+                Self { text: Some(text), ..none }
+            }
             Request::Export { jid } => Self { jid: Some(jid), ..none },
             Request::Bans { room } => Self { room: room.as_ref(), ..none },
             Request::Kick { room, user, reason } | Request::Ban { room, user, reason } => {

@@ -83,6 +83,10 @@ impl Handlers {
             Request::Site => pairing::site(context, out).await,
             Request::CheckPeer { peer } => peer_check::run(context, peer, out).await,
             Request::RotateKey => pairing::rotate_key(context, out).await,
+            Request::RevokePeer { domain } => pairing::revoke(context, domain, out).await,
+            Request::SaveIdentity => pairing::save_identity(context, out).await,
+            Request::RecordIdentity { key } => pairing::record_identity(context, key).await,
+            Request::RestoreIdentity { identity } => pairing::restore_identity(context, &identity.0, out).await,
             Request::ConfirmClock { time } => confirm_clock::run(context, time, out).await,
             Request::Rooms => self.room_listings.list(context, out).await,
             Request::Log { room, after, since, follow } => {
@@ -93,6 +97,7 @@ impl Handlers {
             }
             Request::Export { jid } => reads::export(context, jid, out).await,
             Request::Backup => self.backups.run(context, out).await,
+            Request::RecordBackup => super::backup::record(context).await,
             Request::Accounts(request) => accounts::handle(context, request, out).await,
             Request::Occupants { .. }
             | Request::Delivery { .. }

@@ -1,18 +1,17 @@
-//! The calls that describe the site for `peer invite` and `peer join`, and that replace its key.
+//! The calls that describe the site for `peer invite` and `peer join`, and that manage its keys and pairings.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use warren_admin::{DeclaredPeer, Error, ErrorKind, Outcome, Reply, Site};
-use warren_crds::pairing::pin;
 use warren_model::{Address, BodySummary, Pairing, Secret, Transport, Vouch};
 use warren_node::Node;
-use warren_store::accounts::AccountStore;
+use warren_pairing::{Identity, IdentityError, Standing, Trust};
 
 use super::{Context, Sink, Task};
-use crate::entropy;
-use crate::link::s2s::pairing::keyring::Keys;
+use crate::link::s2s::pairing::stored;
+use crate::{clock, entropy};
 
 const NODE_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -29,6 +28,19 @@ impl Task for SupportsPairing {
     }
 }
 
+/// Like [`SupportsPairing`], but release 0.2.0 refuses it too.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct RetainsPairings {}
+
+impl Task for RetainsPairings {
+    const NAME: &'static str = "retainsPairings";
+    type Output = ();
+
+    fn run(self, _: &Arc<Context>) -> impl Future<Output = Result<(), Error>> {
+        std::future::ready(Ok(()))
+    }
+}
+
 pub(super) async fn site(context: &Arc<Context>, out: &Sink) -> Result<(), Error> {
     let mut site = context.on_loop(|driver| describe(driver.node())).await?;
     site.manifests = context.manifests().map(|path| path.display().to_string());
@@ -37,7 +49,13 @@ pub(super) async fn site(context: &Arc<Context>, out: &Sink) -> Result<(), Error
         site.obstacle.get_or_insert(format!("every node must support pairing, but {error}"));
     }
     if site.obstacle.is_none() {
-        site.key = with_store(context, |store| Ok(pin(&Keys::read(store)?.own[0]))).await?;
+        let nodes = context.on_all(RetainsPairings {}, NODE_TIMEOUT).await;
+        site.retains_pairings = nodes.iter().all(|(_, result)| result.is_ok());
+        let trust = update(context, |trust| trust.clone()).await?;
+        site.key = trust.pin();
+        site.rebuild_id = trust.rebuild_id();
+        site.is_identity_saved = trust.ledger.saved_key == site.key;
+        site.paired_sites = trust.paired_sites().into_iter().map(str::to_owned).collect();
     }
     out.send(Reply::Site(site)).await;
     Ok(())
@@ -80,25 +98,90 @@ pub(super) fn describe(node: &Node) -> Site {
 }
 
 pub(super) async fn rotate_key(context: &Context, out: &Sink) -> Result<(), Error> {
-    context.domain()?;
-    let rotate = |store: &mut AccountStore| {
-        let seed = Secret(entropy::bytes()?);
-        store.write(|write| write.add_pairing_key(&seed))?;
-        Ok(pin(&seed))
+    let site = context.on_loop(|driver| driver.node().site().clone()).await?;
+    let seed = Secret(entropy::bytes().map_err(unavailable)?);
+    let rotate = move |trust: &mut Trust| {
+        trust.rotate(seed.clone());
+        trust.clone()
     };
+    let trust = update(context, rotate).await?;
+    for (domain, peer) in &site.peers {
+        if let Some(pairing) = &peer.streams.pairing
+            && trust.standing(domain, pairing, clock::wall()) == Standing::Awaited
+        {
+            out.send(Reply::Note(format!(
+                "warning: {domain} has not connected since the rebuild, and only the old key has vouched for it: see \
+                 \"A site that the rebuilt hub refuses\" in docs/site-loss.md"
+            )))
+            .await;
+        }
+    }
     let message = format!(
         "The site key is now {}. \
          Connected sites learn it within seconds, and the others when they next connect. \
-         Back up the store: an earlier backup lacks this key.",
-        with_store(context, rotate).await?
+         Run `peer save-identity FILE` now: an earlier identity or backup lacks this key.",
+        trust.pin()
     );
     out.send(Reply::Outcome(Outcome { changed: true, message, ..Outcome::default() })).await;
     Ok(())
 }
 
-async fn with_store(context: &Context, job: fn(&mut AccountStore) -> anyhow::Result<String>) -> Result<String, Error> {
+pub(super) async fn revoke(context: &Context, domain: String, out: &Sink) -> Result<(), Error> {
+    let site = domain.clone();
+    if !update(context, move |trust| trust.revoke(&site)).await? {
+        let message = format!("{domain} is not paired with this site: the command `peers` lists the sites");
+        return Err(Error::new(ErrorKind::NotFound, message));
+    }
+    let message = format!("The pairing with {domain} has ended.");
+    out.send(Reply::Outcome(Outcome { changed: true, message, ..Outcome::default() })).await;
+    Ok(())
+}
+
+pub(super) async fn save_identity(context: &Context, out: &Sink) -> Result<(), Error> {
+    let identity = update(context, |trust| trust.identity()).await?;
+    out.send(Reply::Secret(warren_admin::Secret(identity))).await;
+    Ok(())
+}
+
+pub(super) async fn record_identity(context: &Context, key: String) -> Result<(), Error> {
+    update(context, move |trust| trust.ledger.saved_key.clone_from(&key)).await
+}
+
+pub(super) async fn restore_identity(context: &Context, text: &str, out: &Sink) -> Result<(), Error> {
+    let refused = |error: IdentityError| {
+        let remedy = match error {
+            IdentityError::OtherKey => "Check the file, or restore it on an empty store",
+            _ => "Use the file that `peer save-identity` wrote for this site",
+        };
+        Error::new(ErrorKind::Invalid, format!("{error}. {remedy}. Nothing has changed"))
+    };
+    let domain = context.domain()?;
+    let identity = Identity::parse(text, domain).map_err(refused)?;
+    let rebuild = stored::random_rebuild().map_err(unavailable)?;
+    let restore = move |trust: &mut Trust| {
+        let before = trust.pin();
+        trust.restore(&identity, rebuild).map(|()| trust.pin() != before)
+    };
+    let changed = update(context, restore).await?.map_err(refused)?;
+    let message = if changed {
+        format!("Restored the identity of {domain}. Its paired sites reconnect by themselves.")
+    } else {
+        format!("{domain} already has this key or a later one, and now also knows the pairings in the file.")
+    };
+    out.send(Reply::Outcome(Outcome { changed, message, ..Outcome::default() })).await;
+    Ok(())
+}
+
+async fn update<T: Send + 'static>(
+    context: &Context,
+    change: impl Fn(&mut Trust) -> T + Send + 'static,
+) -> Result<T, Error> {
     let url = context.store().clone();
-    let result = tokio::task::spawn_blocking(move || job(&mut url.accounts()?)).await;
-    let result = result.unwrap_or_else(|panic| Err(panic.into()));
-    result.map_err(|error| Error::new(ErrorKind::Unavailable, format!("cannot access the site key: {error:#}")))
+    let domain = context.domain()?.to_owned();
+    let result = tokio::task::spawn_blocking(move || stored::update(&mut url.accounts()?, &domain, change)).await;
+    Ok(result.map_err(unavailable)?.map_err(unavailable)?.1)
+}
+
+fn unavailable(error: impl std::fmt::Display) -> Error {
+    Error::new(ErrorKind::Unavailable, format!("cannot access the site key: {error:#}"))
 }

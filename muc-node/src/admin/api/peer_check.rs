@@ -119,7 +119,8 @@ fn transport(peer: &PeerConfig, seen: &Observation) -> Vec<Verdict> {
     };
     let refused = |error: &str| {
         let remedy = if peer.streams.pairing.is_some() {
-            "Run `peer invite --replace` at the hub, and `peer join --replace` with the new code"
+            "If a site has lost its store, run `peer restore-identity` there. Otherwise run `peer invite --replace` at \
+             the hub, and `peer join --replace` with the new code"
         } else {
             "Check the certificates, and spec.auth of the FederationPeer on both sites"
         };

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use warren_node::Input;
+use warren_pairing::Refusal;
 use warren_stream::CloseReason;
 
 use super::compact::{self, End};
@@ -43,12 +44,7 @@ impl Streams {
                 }
             }
             StreamEvent::Written => {}
-            StreamEvent::Keys(keys) => {
-                if let (Some(_), Some(before)) = (&open.shared, &open.keys) {
-                    open.links.relay.reconnect_paired(|domain, pairing| keys.outdates(before, domain, pairing), now);
-                }
-                open.keys = Some(keys);
-            }
+            StreamEvent::Twin(domain, twin) => self.failures.record_twin(&domain, twin, now),
             StreamEvent::CodeReused(domain) => self.failures.record_reused_code(domain, now),
             StreamEvent::Acknowledged(domain, write) => {
                 open.events.push_back(LinkEvent::Input(Input::Acknowledged(domain, write)));
@@ -63,7 +59,13 @@ impl Streams {
                 open.handle_failure(domain, failure, &mut self.failures, now);
             }
             StreamEvent::IncomingRefused(domain, why) => {
-                self.failures.record_incoming(&domain, why, &open.site.borrow(), now);
+                let why = match open.stored().and_then(|stored| stored.trust.rebuild_id()) {
+                    Some(id) if why == Refusal::Forgotten.text() => {
+                        format!("{why}. If only that site has the code, set spec.auth.pairing.rebuildId: {id}")
+                    }
+                    _ => why.to_owned(),
+                };
+                self.failures.record_incoming(&domain, &why, &open.site.borrow(), now);
             }
             StreamEvent::IncomingClosed(domain, clean) => {
                 open.events.push_back(LinkEvent::Input(Input::IncomingLost(domain, clean)));
@@ -72,6 +74,10 @@ impl Streams {
             StreamEvent::Compact(domain, rank, event) => {
                 match &event {
                     compact::Event::Established { .. } => {
+                        let is_paired = open.shared.as_ref().is_some_and(|(shared, _)| shared.peers.is_paired(&domain));
+                        if is_paired && open.links.relay.carries(&domain) {
+                            self.failures.record_displacement(&domain, now);
+                        }
                         self.connects += 1;
                         self.failures.record_online(&domain);
                     }

@@ -16,6 +16,20 @@ const FAULT_RETENTION: Duration = Duration::from_mins(10);
 /// How long the failure of an incoming stream is reported. It is shorter than [`RETENTION`], because a later successful
 /// stream does not clear the failure.
 const INCOMING_RETENTION: Duration = Duration::from_secs(30);
+/// Two copies of one store look alike, but keep displacing each other's link. This many displacements, each within
+/// [`INCOMING_RETENTION`] of the last, count as a twin.
+const MIN_TWIN_DISPLACEMENTS: u32 = 6;
+
+/// The evidence that two running sites have one identity.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Twin {
+    /// A second site with the peer's identity was refused.
+    Refused,
+    /// Two sites take turns as the peer.
+    OfPeer,
+    /// The peer has met another site with this site's identity.
+    OfThisSite,
+}
 
 /// The error of a stream that failed because one of the two servers did not accept the other's identity.
 #[derive(Debug, thiserror::Error)]
@@ -89,6 +103,10 @@ pub struct Failures {
     faults: BTreeMap<Box<str>, (String, Duration)>,
     /// When a second site last presented a peer's pairing code.
     reused_codes: BTreeMap<Box<str>, Duration>,
+    /// The latest evidence from each peer's handshakes, and until when it is reported.
+    twins: BTreeMap<Box<str>, (Twin, Duration)>,
+    /// How often in a row a peer's new link has displaced an open one, and when it last did.
+    displacements: BTreeMap<Box<str>, (u32, Duration)>,
 }
 
 impl Failures {
@@ -124,12 +142,34 @@ impl Failures {
         self.reused_codes.get(domain).is_some_and(|at| now < *at + FAULT_RETENTION)
     }
 
+    pub(super) fn record_twin(&mut self, domain: &str, twin: Twin, now: Duration) {
+        // A refused site keeps dialling, and so renews the report.
+        let retention = if twin == Twin::Refused { RETENTION } else { FAULT_RETENTION };
+        self.twins.insert(domain.into(), (twin, now + retention));
+    }
+
+    pub(super) fn record_displacement(&mut self, domain: &str, now: Duration) {
+        let (count, at) = self.displacements.entry(domain.into()).or_default();
+        *count = if now < *at + INCOMING_RETENTION { count.saturating_add(1) } else { 1 };
+        *at = now;
+        if *count >= MIN_TWIN_DISPLACEMENTS {
+            self.record_twin(domain, Twin::OfPeer, now);
+        }
+    }
+
+    /// The recent evidence of twins, by peer.
+    pub fn twins(&self, now: Duration) -> impl Iterator<Item = (&str, Twin)> {
+        self.twins.iter().filter(move |(_, (_, until))| now < *until).map(|(domain, (twin, _))| (&**domain, *twin))
+    }
+
     /// Drops the failures of a peer that was removed or has a new pairing code.
     pub(super) fn forget(&mut self, domain: &str) {
         self.outgoing.remove(domain);
         self.incoming.remove(domain);
         self.faults.remove(domain);
         self.reused_codes.remove(domain);
+        self.twins.remove(domain);
+        self.displacements.remove(domain);
     }
 
     /// Records that an outgoing stream to `domain` is authenticated.

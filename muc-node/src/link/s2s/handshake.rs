@@ -91,7 +91,7 @@ pub(super) async fn open(
     if matches!(purpose, Purpose::Verify { .. }) && ip_literal(domain).is_some() && !shared.peers.contains(domain) {
         bail!("dialback is refused for an IP address that no FederationPeer declares");
     }
-    let peer = shared.peers.for_dialling(domain).context("its FederationPeer was deleted, which ended the pairing")?;
+    let peer = shared.peers.for_dialling(domain).context("its FederationPeer was deleted")?;
     let tuning = shared.peers.tuning(domain);
     if peer.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub()) {
         bail!(NoConnection(anyhow!("the site is not connected, and only it can open the connection")));

@@ -53,7 +53,7 @@ impl Peers {
         }
     }
 
-    /// The settings for an outgoing stream, or `None` if the domain's pairing was revoked.
+    /// The settings for an outgoing stream, or `None` if the domain is a paired peer that was deleted.
     pub fn for_dialling(&self, domain: &str) -> Option<PeerStreams> {
         if let Some(peer) = self.site.borrow().peers.get(domain) {
             return Some(peer.streams.clone());

@@ -10,8 +10,8 @@ use warren_xmpp::{Limits, Stanza};
 
 use super::certificates::Certificates;
 use super::compact::{self, Negotiations, Rank};
-use super::failures::Failure;
-use super::pairing::keyring::{Keyring, Keys};
+use super::failures::{Failure, Twin};
+use super::pairing::keyring::Keyring;
 use super::peers::Peers;
 use super::resolve::Resolver;
 use super::secrets::Secrets;
@@ -60,8 +60,8 @@ pub(super) enum StreamEvent {
     IncomingClosed(Box<str>, bool),
     /// This peer has authenticated on an incoming XML stream.
     PeerConnected(Box<str>),
-    /// The stored keys have changed.
-    Keys(Keys),
+    /// The handshake with this peer has revealed two sites with one identity.
+    Twin(Box<str>, Twin),
     /// A second site has presented the pairing code of this peer.
     CodeReused(Box<str>),
     /// An event of the compact link to this peer that has this rank.

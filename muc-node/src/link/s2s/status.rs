@@ -1,11 +1,13 @@
 //! Describes the links to peers for the administration API.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use warren_admin::{Encoding, PeerLink};
-use warren_model::PairingRole;
+use warren_pairing::{Refusal, Standing};
 
-use super::{State, Streams, pairing};
+use super::pairing::stored::Stored;
+use super::{Open, State, Streams};
 
 impl Streams {
     /// The encoding, traffic and measurements of the link to a peer.
@@ -31,14 +33,36 @@ impl Streams {
 
     /// The problem with the pairing code that this site has issued for a peer.
     pub fn pairing_error(&self, domain: &str, now: Duration) -> Option<String> {
-        if self.failures.is_code_reused(domain, now) {
-            return Some(format!("a site was refused as {domain}, because {}", pairing::Refusal::Used.text()));
-        }
+        let is_reused = self.failures.is_code_reused(domain, now);
+        is_reused.then(|| format!("a site was refused as {domain}, because {}", Refusal::Used.text()))
+    }
+
+    /// The state of the pairing with a peer. `None` if it has none, or the store has not been read yet.
+    pub fn pairing_state(&self, domain: &str) -> Option<Standing> {
         let State::Open(open) = &self.state else { return None };
         let site = open.site.borrow();
         let pairing = site.peers.get(domain)?.streams.pairing.as_ref()?;
-        let is_expired = matches!(pairing.role, PairingRole::Invited { expires } if crate::clock::wall() >= expires);
-        let is_void = is_expired && open.keys.as_ref()?.of_peer(domain, pairing).is_none();
-        is_void.then(|| format!("{domain} is not paired, and its pairing code has expired"))
+        Some(open.stored()?.trust.standing(domain, pairing, crate::clock::wall()))
+    }
+
+    /// The room domains of the paired sites that reconnect if their FederationPeers return.
+    pub fn removed_peers(&self) -> Vec<String> {
+        let State::Open(open) = &self.state else { return Vec::new() };
+        let stored = open.stored().unwrap_or_default();
+        let site = open.site.borrow();
+        let is_removed = |domain: &&str| site.peers.get(*domain).is_none_or(|peer| peer.streams.pairing.is_none());
+        stored.trust.paired_sites().into_iter().filter(is_removed).map(str::to_owned).collect()
+    }
+
+    /// The latest copy of the site's keys and pairings.
+    pub(crate) fn stored_keys(&self) -> Option<Arc<Stored>> {
+        let State::Open(open) = &self.state else { return None };
+        open.stored()
+    }
+}
+
+impl Open {
+    pub(super) fn stored(&self) -> Option<Arc<Stored>> {
+        self.shared.as_ref()?.0.keyring.latest.borrow().clone()
     }
 }

@@ -40,6 +40,8 @@ pub(super) struct Constrained {
     /// How long a site without output waits before it dials. A peer that has output dials at once, and its handshake
     /// must have arrived by then, so that the two do not compete for the link.
     pub idle_dial_delay: Duration,
+    /// The shortest time between two statements about pairings, which leaves most of the link to chat.
+    pub statement_interval: Duration,
 }
 
 /// The `TCP_NOTSENT_LOWAT` on a constrained link.
@@ -60,6 +62,7 @@ const UNCONSTRAINED: Constrained = Constrained {
     handshake_limit: Duration::from_mins(1),
     min_ack_timeout: Duration::from_secs(30),
     idle_dial_delay: Duration::ZERO,
+    statement_interval: Duration::ZERO,
 };
 
 const SLOW: Tuning = Tuning {
@@ -73,6 +76,7 @@ const SLOW: Tuning = Tuning {
         handshake_limit: Duration::from_mins(10),
         min_ack_timeout: Duration::from_secs(30),
         idle_dial_delay: Duration::from_secs(4),
+        statement_interval: Duration::from_secs(3),
     }),
 };
 
@@ -87,6 +91,7 @@ const HF: Tuning = Tuning {
         handshake_limit: Duration::from_hours(1),
         min_ack_timeout: Duration::from_mins(2),
         idle_dial_delay: Duration::from_mins(3),
+        statement_interval: Duration::from_mins(1),
     }),
 };
 

@@ -1,5 +1,7 @@
 //! The syntax and help text of `peer`.
 
+use std::path::PathBuf;
+
 use anyhow::Context;
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
 use jiff::{SignedDuration, Span, SpanRelativeTo};
@@ -20,7 +22,10 @@ impl PeerArgs {
     /// Returns the subcommand. Without one, the user has probably meant `peers`.
     pub fn ensure_command(&self, program: &str) -> anyhow::Result<&PeerCommand> {
         self.command.as_ref().with_context(|| {
-            format!("`peer` needs one of invite, join, check, rotate-key and revoke. To list the sites, run `{program} peers`")
+            format!(
+                "`peer` needs one of invite, join, check, rotate-key, revoke, save-identity and restore-identity. \
+                 To list the sites, run `{program} peers`"
+            )
         })
     }
 }
@@ -43,13 +48,23 @@ pub enum PeerCommand {
     },
     /// Replace this site's key; paired sites learn the new one by themselves
     RotateKey(Output),
-    /// Disconnect a paired site, and delete its FederationPeer and its key
+    /// End a pairing permanently, and delete its FederationPeer
     Revoke {
         /// Name or domain of the FederationPeer
         peer: String,
         /// Do not ask for confirmation
         #[arg(long)]
         yes: bool,
+    },
+    /// Save this site's keys and pairings as the manifest of a Secret, for a rebuild
+    SaveIdentity {
+        /// The file to write, or - for standard output
+        file: PathBuf,
+    },
+    /// Give a rebuilt site its saved identity, so that its paired sites accept it again
+    RestoreIdentity {
+        /// The file that save-identity has written, or - for standard input
+        file: PathBuf,
     },
 }
 

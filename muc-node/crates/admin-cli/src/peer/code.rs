@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use data_encoding::{BASE64URL_NOPAD, HEXLOWER};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use warren_crds::pairing::{code_seed, pin, sha256};
+use warren_pairing::{code_seed, pin, sha256};
 
 use super::args::parse_domain;
 

@@ -49,6 +49,30 @@ impl Manifests {
         Self { peer: peer(namespace, name, code, spec), secret: Some(secret) }
     }
 
+    /// Adds the fields of the hub's pairing that release 0.2.0 does not know.
+    pub(super) fn retained(&self, rebuild_id: Option<&str>) -> Self {
+        let mut peer = self.peer.clone();
+        let pairing = &mut peer["spec"]["auth"]["pairing"];
+        pairing["deletionPolicy"] = json!("Retain");
+        if let Some(id) = rebuild_id {
+            pairing["rebuildId"] = json!(id);
+        }
+        Self { peer, secret: None }
+    }
+
+    /// The shell command that creates or updates the Secret.
+    pub(super) fn secret_command(&self) -> Option<String> {
+        let secret = self.secret.as_ref()?;
+        let namespace = secret["metadata"]["namespace"].as_str().map(|name| format!(" --namespace={name}"));
+        // The value comes from a pairing code, which another party has written.
+        let value = secret["stringData"]["secret"].as_str()?.replace('\'', r"'\''");
+        Some(format!(
+            "kubectl create secret generic {}{} --from-literal=secret='{value}' --dry-run=client -o yaml | kubectl apply -f -",
+            secret_name(self.name()),
+            namespace.unwrap_or_default()
+        ))
+    }
+
     /// The name of the FederationPeer.
     pub fn name(&self) -> &str {
         self.peer["metadata"]["name"].as_str().unwrap_or_default()

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ClientsConfig, FilesConfig, Redacted, Retention};
 use crate::defaults::legacy;
-use crate::{IpNetwork, ServiceLimits, UnixMs, Unset};
+use crate::{IpNetwork, SavedIdentity, ServiceLimits, UnixMs, Unset};
 
 /// The configuration of this site's chat service (`MucService`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +53,12 @@ pub struct ServiceConfig {
     /// The limits for files, if the site stores any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<FilesConfig>,
+    /// The identity that an empty store adopts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<SavedIdentity>,
+    /// The age at which the status reports the last backup, if the site expects backups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup_max_age: Option<Duration>,
 }
 
 /// The administrators and contact addresses of a service.

@@ -1,32 +1,43 @@
 //! The keys of pairing. Like accounts, they belong to no shard, and any node may write them.
 //!
-//! A peer's key is a column of its FederationPeer's row, so every release deletes it together with that object.
+//! One row holds the state of all pairings. A peer's key is also a column of its FederationPeer's row. Release 0.2.0
+//! uses only that column, and its disappearance shows that the object was deleted or replaced.
 
 use serde::{Deserialize, Serialize};
-use warren_model::{Body, ObjectKind, Secret};
+use warren_model::{Body, ObjectKind, Pairing, SavedIdentity, Secret};
 
 use super::{Snapshot, Transaction};
 use crate::StoreError;
-use crate::sql::{Columns, Field, Statement};
+use crate::sql::{Columns, Field, Statement, Value};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
-/// The number of its own keys that a site retains, for peers that have not learned of a rotation yet.
-const MAX_SITE_KEYS: usize = 16;
-
-/// The key with which a paired peer has last authenticated.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PeerKey {
+/// A FederationPeer with a pairing.
+#[derive(Clone, Debug)]
+pub struct PairedPeer {
+    uid: String,
     /// The peer's room domain.
     pub domain: String,
-    /// The pin of the pairing code. The key is void once the FederationPeer names another code.
-    pub code: String,
-    /// The pin of the key.
-    pub pin: String,
+    /// The value of `spec.auth.pairing`.
+    pub pairing: Pairing,
+    /// The pin in the object's row. An object that has replaced another one of the same name has none.
+    pub key: Option<String>,
+    /// Whether the row holds the key of another code or domain instead.
+    pub has_stale_key: bool,
+    /// Whether [`Transaction::mark_code_used`] was called for the code.
+    pub is_code_used: bool,
+}
+
+/// The content of the column `peer_key`.
+#[derive(Serialize, Deserialize)]
+struct PeerKey {
+    domain: String,
+    code: String,
+    pin: String,
 }
 
 fn corrupt(error: impl std::fmt::Display) -> StoreError {
-    StoreError::Corrupt(format!("a FederationPeer or its key: {error}"))
+    StoreError::Corrupt(format!("a configuration object or its key: {error}"))
 }
 
 impl Snapshot<'_> {
@@ -35,48 +46,79 @@ impl Snapshot<'_> {
         self.query(Statement::new("SELECT seed FROM pairing_key ORDER BY id DESC", []), Columns::get)
     }
 
-    /// The keys of all paired peers. An object that has replaced another one of the same name has none.
-    pub fn peer_keys(&mut self) -> Result<Vec<PeerKey>> {
-        let sql = "SELECT peer_key FROM object WHERE kind = ?1 AND peer_key_uid = uid ORDER BY namespace, name";
-        let keys: Vec<String> = self.query(Statement::new(sql, [ObjectKind::FederationPeer.value()]), Columns::get)?;
-        keys.iter().map(|key| serde_json::from_str(key).map_err(corrupt)).collect()
+    /// The encoded state of all pairings. It is empty at first.
+    pub fn pairing_state(&mut self) -> Result<Vec<u8>> {
+        Ok(self.query(Statement::new("SELECT body FROM pairing_state", []), Columns::get)?.pop().unwrap_or_default())
     }
 
-    /// Whether a key has ever been stored for the pairing code with this pin.
-    pub fn is_code_used(&mut self, code: &str) -> Result<bool> {
-        Ok(self.count(Statement::new("SELECT count(*) FROM used_code WHERE code = ?1", [code.into()]))? > 0)
+    /// The FederationPeers that have a pairing.
+    pub fn paired_peers(&mut self) -> Result<Vec<PairedPeer>> {
+        let used: Vec<String> = self.query(Statement::new("SELECT code FROM used_code", []), Columns::get)?;
+        let sql = "SELECT uid, body, CASE WHEN peer_key_uid = uid THEN peer_key END FROM object WHERE kind = ?1 \
+                   ORDER BY namespace, name";
+        let statement = Statement::new(sql, [ObjectKind::FederationPeer.value()]);
+        let rows: Vec<(String, String, Option<String>)> =
+            self.query(statement, |c| Ok((c.get()?, c.get()?, c.get()?)))?;
+        let mut peers = Vec::new();
+        for (uid, body, column) in rows {
+            let Body::Peer(peer) = serde_json::from_str(&body).map_err(corrupt)? else { continue };
+            let domain = peer.domain.to_string();
+            let Some(pairing) = peer.streams.pairing else { continue };
+            let key: Option<PeerKey> = column.as_deref().map(serde_json::from_str).transpose().map_err(corrupt)?;
+            let key = key.filter(|key| key.domain == domain && key.code == *pairing.code).map(|key| key.pin);
+            let has_stale_key = column.is_some() && key.is_none();
+            let is_code_used = used.iter().any(|code| **code == *pairing.code);
+            peers.push(PairedPeer { uid, domain, pairing, key, has_stale_key, is_code_used });
+        }
+        Ok(peers)
+    }
+
+    /// The identity that the MucService refers to.
+    pub fn declared_identity(&mut self) -> Result<Option<SavedIdentity>> {
+        // The filter spares other sites the parsing of a body that may hold thousands of accounts.
+        let sql = r#"SELECT body FROM object WHERE kind = ?1 AND body LIKE '%"identity"%'"#;
+        let bodies: Vec<String> = self.query(Statement::new(sql, [ObjectKind::MucService.value()]), Columns::get)?;
+        match bodies.first().map(|body| serde_json::from_str(body)).transpose().map_err(corrupt)? {
+            Some(Body::Service(service)) => Ok(service.identity),
+            _ => Ok(None),
+        }
     }
 }
 
 impl Transaction<'_> {
-    /// Makes `seed` this site's newest key.
-    pub fn add_pairing_key(&mut self, seed: &Secret) -> Result<()> {
-        let id = self.next_id();
-        self.execute("INSERT INTO pairing_key (id, seed) VALUES (?1, ?2)", [id.into(), seed.value()])?;
+    /// Replaces this site's keys. `seeds` starts with the newest.
+    pub fn put_pairing_keys(&mut self, seeds: &[Secret]) -> Result<()> {
+        self.execute("DELETE FROM pairing_key", [])?;
+        for seed in seeds.iter().rev() {
+            let id = self.next_id();
+            self.execute("INSERT INTO pairing_key (id, seed) VALUES (?1, ?2)", [id.into(), seed.value()])?;
+        }
+        Ok(())
+    }
+
+    /// Replaces the state of all pairings.
+    pub fn put_pairing_state(&mut self, state: &[u8]) -> Result<()> {
+        let sql =
+            "INSERT INTO pairing_state (id, body) VALUES (1, ?1) ON CONFLICT (id) DO UPDATE SET body = excluded.body";
+        self.execute(sql, [Value::Bytes(state.into())])
+    }
+
+    /// Sets or clears the pin in a peer's row.
+    pub fn put_peer_key(&mut self, peer: &PairedPeer, pin: Option<String>) -> Result<()> {
+        let kind = ObjectKind::FederationPeer;
+        let Some(pin) = pin else {
+            let sql = "UPDATE object SET peer_key = NULL, peer_key_uid = NULL WHERE kind = ?1 AND uid = ?2";
+            return self.execute(sql, [kind.value(), peer.uid.value()]);
+        };
+        let key = PeerKey { domain: peer.domain.clone(), code: peer.pairing.code.to_string(), pin };
         self.execute(
-            "DELETE FROM pairing_key WHERE id NOT IN (SELECT id FROM pairing_key ORDER BY id DESC LIMIT ?1)",
-            [MAX_SITE_KEYS.into()],
+            "UPDATE object SET peer_key = ?3, peer_key_uid = uid WHERE kind = ?1 AND uid = ?2",
+            [kind.value(), peer.uid.value(), serde_json::to_string(&key).map_err(corrupt)?.value()],
         )
     }
 
-    /// Stores a peer's key, and marks its code as used. Returns false if no FederationPeer has that domain and code.
-    pub fn put_peer_key(&mut self, key: &PeerKey) -> Result<bool> {
-        let kind = ObjectKind::FederationPeer;
-        let statement = Statement::new("SELECT uid, body FROM object WHERE kind = ?1", [kind.value()]);
-        let peers: Vec<(String, String)> = self.query(statement, |c| Ok((c.get()?, c.get()?)))?;
-        for (uid, body) in peers {
-            if let Body::Peer(peer) = serde_json::from_str(&body).map_err(corrupt)?
-                && *peer.domain == key.domain
-                && peer.streams.pairing.is_some_and(|pairing| *pairing.code == key.code)
-            {
-                self.execute(
-                    "UPDATE object SET peer_key = ?3, peer_key_uid = uid WHERE kind = ?1 AND uid = ?2",
-                    [kind.value(), uid.value(), serde_json::to_string(key).map_err(corrupt)?.value()],
-                )?;
-                self.execute("INSERT INTO used_code (code) VALUES (?1) ON CONFLICT DO NOTHING", [key.code.value()])?;
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    /// Keeps a node of release 0.2.0 from redeeming the code with this pin.
+    pub fn mark_code_used(&mut self, code: &str) -> Result<()> {
+        self.execute("INSERT INTO used_code (code) VALUES (?1) ON CONFLICT DO NOTHING", [code.into()])
     }
 }

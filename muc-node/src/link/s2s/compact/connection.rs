@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
+use futures::future::OptionFuture;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
@@ -17,6 +18,7 @@ use super::chunk::{self, Flags};
 use super::handshake::{Channel, Established};
 use super::window::Window;
 use super::{End, Event, Rank};
+use crate::link::s2s::pairing::statements::Exchange;
 use crate::link::s2s::traffic::{CompactProgress, Meter, Traffic};
 use crate::link::s2s::tuning::{Constrained, Tuning};
 use crate::link::s2s::{Inbound, MAX_BATCH_STANZAS, Shared, StreamEvent};
@@ -43,10 +45,11 @@ const XML_EXPANSION: usize = 4;
 const MAX_BATCH_BYTES: usize = 256 << 10;
 /// The time that the peer gets to close its side.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
+const ORDERLY_CLOSE: Control = Control::Close { condition: String::new(), text: String::new() };
 
 /// Offers the connection to the event loop, and serves it until it ends.
 pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Established>) {
-    let Established { channel: Channel { io, chunks, codec }, domain, rank, dialled, meter } = *established;
+    let Established { channel: Channel { io, chunks, codec }, domain, rank, dialled, meter, session } = *established;
     let tuning = shared.peers.tuning(&domain);
     let link = tuning.compact();
     let Some(traffic) = shared.traffic.get(&domain) else { return };
@@ -54,6 +57,7 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
     traffic.record_compact(CompactProgress::default());
     let now = Instant::now();
     let mut connection = Connection {
+        statements: session.map(|session| Exchange::new(shared.clone(), session, link.statement_interval)),
         shared,
         domain,
         rank,
@@ -104,6 +108,8 @@ struct Connection {
     meter: Meter,
     traffic: Traffic,
     codec: Codec,
+    /// `None` unless the peer is paired.
+    statements: Option<Exchange>,
     chunks: chunk::Reader,
     window: Window,
     /// Decoded stanzas that wait for the event loop. The connection is not read meanwhile.
@@ -148,15 +154,22 @@ impl Connection {
             self.publish();
             let timeout = self.timeout_at();
             let wake = timeout.into_iter().chain(self.next_write_at().filter(|_| !is_writing)).min();
+            let has_room = self.frames.len() < chunk::MAX_DATA_BYTES;
             tokio::select! {
                 biased;
+                Some(frame) = OptionFuture::from(self.statements.as_mut().map(|it| it.next(has_room))), if self.closing.is_none() => {
+                    match frame {
+                        Some(frame) => self.queue(&frame),
+                        None => self.close(End::Clean, &ORDERLY_CLOSE),
+                    }
+                }
                 written = write_all(&mut writer, &mut unwritten), if is_writing => match written {
                     Ok(()) => is_writing = false,
                     Err(error) => break End::Lost(error.to_string()),
                 },
                 buffer = output.recv(), if self.closing.is_none() => match buffer {
                     Some(buffer) => self.encode(&buffer),
-                    None => self.close(End::Clean, &Control::Close { condition: String::new(), text: String::new() }),
+                    None => self.close(End::Clean, &ORDERLY_CLOSE),
                 },
                 permit = stanzas.reserve(), if !self.batch.is_empty() => {
                     let Ok(permit) = permit else { break End::Clean };
@@ -235,6 +248,12 @@ impl Connection {
                     let fault = || End::Fault(format!("the peer rejected this site's data with {condition}: {text}"));
                     return Some(if condition.is_empty() { End::Clean } else { fault() });
                 }
+                Ok(Some(Decoded::Control(Control::Statements(frame)))) => {
+                    if let Some(Err(error)) = self.statements.as_mut().map(|statements| statements.receive(&frame)) {
+                        self.reject("bad-format", error);
+                        break;
+                    }
+                }
                 Ok(Some(Decoded::Hello(_) | Decoded::Control(_))) => {
                     self.reject("bad-format", "a handshake frame followed the handshake");
                     break;
@@ -260,11 +279,15 @@ impl Connection {
             }
             return;
         }
+        self.queue(frame);
+        self.report_end(reason.clone());
+        self.closing = Some((reason, Instant::now() + CLOSE_TIMEOUT));
+    }
+
+    fn queue(&mut self, frame: &Control) {
         let mut out = Vec::new();
         frame.encode(&mut out);
         self.frames.extend_from_slice(&out);
-        self.report_end(reason.clone());
-        self.closing = Some((reason, Instant::now() + CLOSE_TIMEOUT));
     }
 
     fn encode(&mut self, buffer: &Buffer) {

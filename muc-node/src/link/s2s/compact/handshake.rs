@@ -10,15 +10,16 @@ use tokio::io::AsyncReadExt;
 use warren_admin::Authentication;
 use warren_compact::{Codec, Control, DecodeError, Event, HelloOptions};
 use warren_model::{AuthMethod, Pairing};
+use warren_pairing::{Handshake, Message, Pair, Refusal, Session, Trust};
 use warren_stream::incoming::{CertificateCheck, Verdict};
 use warren_tls::BoxedIo;
 
 use super::Rank;
 use super::chunk::{self, Flags};
+use crate::clock;
 use crate::link::s2s::certificates::{ChannelBinding, method};
 use crate::link::s2s::dial::{send, verify};
-use crate::link::s2s::failures::NotAuthenticated;
-use crate::link::s2s::pairing::{Exchange, Refusal};
+use crate::link::s2s::failures::{NotAuthenticated, Twin};
 use crate::link::s2s::traffic::Meter;
 use crate::link::s2s::tuning::Tuning;
 use crate::link::s2s::{Shared, StreamEvent};
@@ -42,6 +43,7 @@ pub(in crate::link::s2s) struct Established {
     pub(super) rank: Rank,
     pub(super) dialled: bool,
     pub(super) meter: Meter,
+    pub(super) session: Option<Session>,
 }
 
 /// A connection with its decoders, which may hold data that followed the handshake.
@@ -77,10 +79,17 @@ impl Channel {
         }
     }
 
-    fn establish(mut self, domain: &str, rank: Rank, dialled: bool, meter: &Meter) -> Outcome {
+    fn establish(
+        mut self,
+        domain: &str,
+        rank: Rank,
+        dialled: bool,
+        meter: &Meter,
+        session: Option<Session>,
+    ) -> Outcome {
         self.codec.set_authenticated();
         let (domain, meter) = (domain.into(), meter.clone());
-        Outcome::Compact(Box::new(Established { channel: self, domain, rank, dialled, meter }))
+        Outcome::Compact(Box::new(Established { channel: self, domain, rank, dialled, meter, session }))
     }
 }
 
@@ -102,7 +111,7 @@ pub(in crate::link::s2s) async fn dial(
         match (channel.receive().await?, generation) {
             (Event::Hello(hello), _) => generation = Some(hello.options.generation),
             (Event::Control(Control::Authenticated), Some(generation)) => {
-                return Ok(channel.establish(domain, rank(generation, binding), true, meter));
+                return Ok(channel.establish(domain, rank(generation, binding), true, meter, None));
             }
             (Event::Control(Control::Dialback { .. }), _) if shared.policy.dialback => {
                 let key = shared.secrets.borrow().key(domain, &shared.domain, &HEXLOWER.encode(&binding.id));
@@ -131,26 +140,76 @@ pub(in crate::link::s2s) async fn dial_hub(
     meter: &Meter,
 ) -> anyhow::Result<Outcome> {
     let binding = binding.ok_or_else(|| NotAuthenticated(NOT_INVITED.to_owned()))?;
-    let exchange = Exchange::begin(shared, domain, pairing, binding).await?;
+    let (handshake, request) = begin(shared, domain, pairing, binding, Handshake::request).await?;
     let mut channel = Channel::new(shared, io);
     let mut frames = Vec::new();
     channel.codec.encode_hello(domain, HelloOptions::default(), &mut frames);
-    channel.send(frames, Some(Control::Pair(exchange.request()))).await?;
+    channel.send(frames, Some(request)).await?;
     let generation = match channel.receive().await? {
         Event::Hello(hello) => hello.options.generation,
         other => return Err(refused_by_hub(other)),
     };
-    let pair = match channel.receive().await? {
-        Event::Control(Control::Pair(pair)) => pair,
+    let challenge = match channel.receive().await? {
+        Event::Control(Control::Pair(pair)) => Pair::decode(&*pair)?,
         other => return Err(refused_by_hub(other)),
     };
-    exchange.verify_hub(&pair).await?;
-    channel.send(Vec::new(), Some(Control::Pair(exchange.prove(&pair)))).await?;
+    let responder = handshake.clone();
+    let response = shared.keyring.update(move |trust| responder.respond(trust, &challenge, clock::wall())).await?;
+    let (response, session) = response.map_err(|refusal| NotAuthenticated(refusal.text().to_owned()))?;
+    if response.has_met_twin {
+        drop(shared.events.send(StreamEvent::Twin(domain.into(), Twin::OfPeer)));
+    }
+    channel.send(Vec::new(), Some(Control::Pair(response.encode_to_vec()))).await?;
     match channel.receive().await? {
-        Event::Control(Control::Authenticated) => confirm(shared, domain, Some(pairing), Authentication::Paired)?,
+        Event::Control(Control::Authenticated) => shared.keyring.update(move |trust| handshake.complete(trust)).await?,
         other => return Err(refused_by_hub(other)),
     }
-    Ok(channel.establish(domain, rank(generation, binding), true, meter))
+    confirm(shared, domain, Some(pairing), Authentication::Paired)?;
+    Ok(channel.establish(domain, rank(generation, binding), true, meter, Some(session)))
+}
+
+/// Starts a paired handshake with the keys in the store, which another node may just have changed. Also returns this
+/// side's first frame.
+async fn begin(
+    shared: &Shared,
+    domain: &str,
+    pairing: &Pairing,
+    binding: ChannelBinding,
+    first_step: impl Fn(&Handshake, &Trust) -> Pair + Send + 'static,
+) -> anyhow::Result<(Handshake, Control)> {
+    let binding = binding.signed.context("paired sites need TLS 1.3")?;
+    let domain = domain.to_owned();
+    let pairing = pairing.clone();
+    let begin = move |trust: &mut Trust| {
+        let handshake = Handshake::new(trust, &domain, &pairing, binding);
+        let frame = Control::Pair(first_step(&handshake, trust).encode_to_vec());
+        (handshake, frame)
+    };
+    shared.keyring.update(begin).await
+}
+
+/// Decides within a transaction, so that only one of two sites that race with the same code is accepted.
+async fn admit(
+    shared: &Shared,
+    domain: &str,
+    handshake: Handshake,
+    response: Pair,
+) -> anyhow::Result<Result<Session, Refusal>> {
+    let is_connected = shared.negotiations.is_connected(domain);
+    let has_met_twin = response.has_met_twin;
+    let verdict =
+        shared.keyring.update(move |trust| handshake.admit(trust, &response, is_connected, clock::wall())).await?;
+    let event = match &verdict {
+        Ok(admitted) if admitted.has_twin => Some(StreamEvent::Twin(domain.into(), Twin::OfPeer)),
+        Ok(_) if has_met_twin => Some(StreamEvent::Twin(domain.into(), Twin::OfThisSite)),
+        Err(Refusal::Duplicate) => Some(StreamEvent::Twin(domain.into(), Twin::Refused)),
+        Err(Refusal::Used) => Some(StreamEvent::CodeReused(domain.into())),
+        _ => None,
+    };
+    if let Some(event) = event {
+        drop(shared.events.send(event));
+    }
+    Ok(verdict.map(|admitted| admitted.session))
 }
 
 fn refused_by_hub(event: Event) -> anyhow::Error {
@@ -204,19 +263,24 @@ pub(in crate::link::s2s) async fn accept(
 
     let peer = shared.peers.get(domain);
     let is_valid = certificate(domain);
+    let mut session = None;
     // A site that joins sends its first `pair` frame in the same chunk as its hello.
     let refusal = if let Some(pairing) = peer.pairing.as_ref().filter(|pairing| !pairing.is_hub())
         && let Some(Event::Control(Control::Pair(request))) = channel.codec.next()?
     {
-        let exchange = Exchange::begin(shared, domain, pairing, binding).await?;
-        channel.send(std::mem::take(&mut frames), Some(Control::Pair(exchange.prove(&request)))).await?;
+        let request = Pair::decode(&*request)?;
+        let step = move |handshake: &Handshake, trust: &Trust| handshake.challenge(trust, &request);
+        let (handshake, challenge) = begin(shared, domain, pairing, binding, step).await?;
+        channel.send(std::mem::take(&mut frames), Some(challenge)).await?;
         let event = meter.unless_silent(shared.peers.tuning(domain).stall_timeout, channel.receive()).await??;
         let Event::Control(Control::Pair(pair)) = event else { bail!("no proof of the site's key arrived") };
-        let refusal = exchange.verify_site(&pair).await?.err();
-        if refusal == Some(Refusal::Used) {
-            drop(shared.events.send(StreamEvent::CodeReused(domain.into())));
+        match admit(shared, domain, handshake, Pair::decode(&*pair)?).await? {
+            Ok(admitted) => {
+                session = Some(admitted);
+                None
+            }
+            Err(refusal) => Some(refusal.text()),
         }
-        refusal.map(Refusal::text)
     } else if is_valid {
         None
     } else if peer.proof == AuthMethod::Certificate {
@@ -242,7 +306,7 @@ pub(in crate::link::s2s) async fn accept(
     channel.send(frames, Some(Control::Authenticated)).await?;
     let method = if peer.pairing.is_some() { Authentication::Paired } else { method(&peer, is_valid) };
     confirm(shared, domain, peer.pairing.as_ref(), method)?;
-    Ok(channel.establish(domain, rank(generation, binding), false, meter))
+    Ok(channel.establish(domain, rank(generation, binding), false, meter, session))
 }
 
 /// Receives the dialback key and has the domain verify it. Heartbeats keep the dialler waiting meanwhile.

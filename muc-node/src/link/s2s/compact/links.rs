@@ -73,7 +73,10 @@ impl Links {
                 }
             }
             Event::Writable(bytes) => self.relay.on_writable(domain, rank, bytes),
-            Event::Closed(end) => self.relay.on_closed(domain, rank, &end, now),
+            Event::Closed(end) => {
+                self.relay.on_closed(domain, rank, &end, now);
+                self.negotiations.retain_connections(|domain| self.relay.carries(domain));
+            }
         }
     }
 
@@ -107,6 +110,7 @@ impl Links {
             return;
         }
         self.next_report = now + REPORT_INTERVAL;
+        self.negotiations.retain_connections(|domain| self.relay.carries(domain));
         for (domain, _) in site.peers.iter().filter(|(_, config)| config.slow) {
             let Some(traffic) = self.traffic.get(domain) else { continue };
             if self.relay.holds(domain) {

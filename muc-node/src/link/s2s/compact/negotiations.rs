@@ -26,6 +26,7 @@ struct History {
     /// The highest generation of any connection with the peer.
     generation: u32,
     probe_failed_at: Option<Instant>,
+    is_connected: bool,
 }
 
 impl Negotiations {
@@ -63,8 +64,24 @@ impl Negotiations {
 
     pub(super) fn record_connection(&self, domain: &str, rank: Rank) {
         if let Some(peer) = lock(&self.peers).get_mut(domain) {
-            *peer = History { generation: peer.generation.max(rank.generation()), probe_failed_at: None };
+            *peer = History {
+                generation: peer.generation.max(rank.generation()),
+                probe_failed_at: None,
+                is_connected: true,
+            };
         }
+    }
+
+    /// Forgets the connections that no node of the site holds any more.
+    pub(super) fn retain_connections(&self, is_held: impl Fn(&str) -> bool) {
+        for (domain, peer) in lock(&self.peers).iter_mut() {
+            peer.is_connected = is_held(domain);
+        }
+    }
+
+    /// Whether the site had a compact link to the domain within the last second.
+    pub(super) fn is_connected(&self, domain: &str) -> bool {
+        lock(&self.peers).get(domain).is_some_and(|peer| peer.is_connected)
     }
 
     /// The generation for a connection that this node accepts, or `None` if the domain may not use the compact link.

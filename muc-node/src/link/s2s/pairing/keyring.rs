@@ -1,111 +1,125 @@
-//! Gives the handshakes and the event loop access to the keys in the store.
+//! Gives the connections and the event loop access to the keys in the store.
 
+use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use tokio::sync::mpsc::UnboundedSender;
-use tokio::sync::oneshot;
-use warren_model::{Pairing, Secret};
-use warren_store::accounts::{AccountStore, PeerKey};
+use tokio::sync::{oneshot, watch};
+use warren_pairing::Trust;
+use warren_store::accounts::AccountStore;
 
-use crate::entropy;
+use super::stored::{self, Stored};
 use crate::link::s2s::StreamEvent;
 use crate::link::s2s::peers::Peers;
 use crate::store::StoreUrl;
 
-/// How often a node with paired peers looks for the changes of other nodes, such as a rotation.
+/// How often a node looks for the changes of commands and of other nodes, such as a rotation.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The limit on handshakes that wait for the store.
 const MAX_QUEUED_JOBS: usize = 1000;
 
-/// The keys of this site and of its paired peers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Keys {
-    /// The seeds of this site's keys, newest first. Never empty.
-    pub own: Vec<Secret>,
-    peers: Vec<PeerKey>,
+type Job = Box<dyn FnOnce(&mut Worker) + Send>;
+
+/// The handle of a thread that accesses the store. The thread ends when the handle is dropped.
+pub(in crate::link::s2s) struct Keyring {
+    jobs: SyncSender<Job>,
+    /// `None` until the store has been read. It is never older than the result of a finished job.
+    pub latest: watch::Receiver<Option<Arc<Stored>>>,
 }
 
-impl Keys {
-    /// Reads the keys, and first generates the site key if there is none. Blocks.
-    pub fn read(store: &mut AccountStore) -> anyhow::Result<Self> {
-        let mut keys = store.read(|read| anyhow::Ok(Self { own: read.pairing_keys()?, peers: read.peer_keys()? }))?;
-        if keys.own.is_empty() {
-            keys.own = store.write(|write| {
-                if write.pairing_keys()?.is_empty() {
-                    write.add_pairing_key(&Secret(entropy::bytes()?))?;
-                }
-                anyhow::Ok(write.pairing_keys()?)
-            })?;
-        }
-        Ok(keys)
-    }
-
-    /// Whether a peer that has connected under the keys `before` must authenticate again. It learns of a rotation only in
-    /// a handshake. Its own key disappears if an identical object replaces its FederationPeer.
-    pub fn outdates(&self, before: &Self, domain: &str, pairing: &Pairing) -> bool {
-        self.own != before.own || self.of_peer(domain, pairing).is_none() && before.of_peer(domain, pairing).is_some()
-    }
-
-    /// The pin of the key that this site has stored for a peer.
-    pub fn of_peer(&self, domain: &str, pairing: &Pairing) -> Option<&str> {
-        self.peers.iter().find(|key| key.domain == domain && key.code == *pairing.code).map(|key| &*key.pin)
-    }
+struct Worker {
+    store: AccountStore,
+    domain: String,
+    latest: watch::Sender<Option<Arc<Stored>>>,
+    /// Whether the last read found no key, and the configuration has not changed since.
+    is_unused: bool,
+    next_poll: Instant,
 }
-
-type Job = Box<dyn FnOnce(&mut AccountStore) + Send>;
-
-/// The handle of a thread with its own connection to the store. The thread ends when the handle is dropped.
-pub(in crate::link::s2s) struct Keyring(SyncSender<Job>);
 
 impl Keyring {
-    /// Starts the thread, which reports each change as [`StreamEvent::Keys`]. It connects only if a peer is paired.
-    pub fn start(url: &StoreUrl, peers: Peers, events: UnboundedSender<StreamEvent>) -> anyhow::Result<Self> {
-        let mut store = url.accounts()?;
+    pub fn start(
+        url: &StoreUrl,
+        domain: &str,
+        peers: Peers,
+        events: UnboundedSender<StreamEvent>,
+    ) -> anyhow::Result<Self> {
         let (sender, jobs) = mpsc::sync_channel::<Job>(MAX_QUEUED_JOBS);
+        let (publisher, latest) = watch::channel(None);
+        let mut worker = Worker {
+            store: url.accounts()?,
+            domain: domain.to_owned(),
+            latest: publisher,
+            is_unused: false,
+            next_poll: Instant::now(),
+        };
         let run = move || {
-            let mut known = None;
             loop {
-                match jobs.recv_timeout(POLL_INTERVAL) {
-                    Ok(job) => job(&mut store),
-                    Err(RecvTimeoutError::Timeout) if peers.has_paired() => {}
-                    Err(RecvTimeoutError::Timeout) => continue,
+                match jobs.recv_timeout(worker.next_poll.saturating_duration_since(Instant::now())) {
+                    Ok(job) => job(&mut worker),
+                    Err(RecvTimeoutError::Timeout) => worker.poll(&peers),
                     Err(RecvTimeoutError::Disconnected) => break,
-                }
-                jobs.try_iter().take(MAX_QUEUED_JOBS).for_each(|job| job(&mut store));
-                match Keys::read(&mut store) {
-                    Ok(keys) if known.as_ref() == Some(&keys) => {}
-                    Ok(keys) => drop(events.send(StreamEvent::Keys(known.insert(keys).clone()))),
-                    // The status reports an outage of the store.
-                    Err(error) => tracing::debug!("cannot read the keys of paired sites: {error:#}"),
                 }
             }
             // The link counts as closed when `events` is dropped, and SQLite must have no other connection by then.
-            drop(store);
+            drop(worker);
+            drop(events);
         };
         thread::Builder::new().name("keyring".to_owned()).spawn(run).context("cannot start the keyring thread")?;
-        Ok(Self(sender))
+        Ok(Self { jobs: sender, latest })
     }
 
     #[cfg(test)]
     pub fn without_store() -> Self {
-        Self(mpsc::sync_channel(0).0)
+        Self { jobs: mpsc::sync_channel(0).0, latest: watch::channel(None).1 }
     }
 
-    /// Runs `job` on the thread, unless the caller has given up by then.
-    pub async fn run<T: Send + 'static>(
+    /// Reads the store at once, because the configuration has changed. If the queue is full, its jobs do that.
+    pub fn refresh(&self) {
+        drop(self.jobs.try_send(Box::new(|worker: &mut Worker| {
+            worker.is_unused = false;
+            worker.next_poll = Instant::now();
+        })));
+    }
+
+    /// Runs [`stored::update`] on the thread, unless the caller has given up by then.
+    pub async fn update<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&mut AccountStore) -> anyhow::Result<T> + Send + 'static,
+        change: impl Fn(&mut Trust) -> T + Send + 'static,
     ) -> anyhow::Result<T> {
         let (reply, result) = oneshot::channel();
-        let job = move |store: &mut AccountStore| {
+        let job = move |worker: &mut Worker| {
             if !reply.is_closed() {
-                drop(reply.send(job(store)));
+                let updated = stored::update(&mut worker.store, &worker.domain, change);
+                drop(reply.send(updated.map(|(stored, result)| {
+                    worker.publish(stored);
+                    result
+                })));
             }
         };
-        self.0.try_send(Box::new(job)).map_err(|_| anyhow!("too many handshakes are waiting for the store"))?;
+        self.jobs.try_send(Box::new(job)).map_err(|_| anyhow!("too many handshakes are waiting for the store"))?;
         result.await?.context("cannot access the keys in the store")
+    }
+}
+
+impl Worker {
+    fn poll(&mut self, peers: &Peers) {
+        if !self.is_unused || peers.has_paired() {
+            match stored::refresh(&mut self.store, &self.domain) {
+                Ok(stored) => self.publish(stored),
+                // The status reports an outage of the store.
+                Err(error) => tracing::debug!("cannot read the keys of paired sites: {error:#}"),
+            }
+        }
+        self.next_poll = Instant::now() + POLL_INTERVAL;
+    }
+
+    fn publish(&mut self, stored: Stored) {
+        self.is_unused = stored.trust.keys.is_empty();
+        if self.latest.borrow().as_deref() != Some(&stored) {
+            self.latest.send_replace(Some(Arc::new(stored)));
+        }
     }
 }

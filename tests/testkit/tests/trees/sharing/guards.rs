@@ -1,7 +1,9 @@
 //! The limits on access that a node enforces, whichever resources it has received.
 
 use jid::BareJid;
-use warren_model::{Affiliation, Group, Groups, Pairing, PairingRole, PeerConfig, RoomConfig, UnixMs, Unset, Vouch};
+use warren_model::{
+    Affiliation, Group, Groups, Pairing, PairingPolicy, PairingRole, PeerConfig, RoomConfig, UnixMs, Unset, Vouch,
+};
 use warren_node::Input;
 use warren_node::admin::{Command, Response, RoomCommand};
 use warren_room::conversation::addresses;
@@ -13,7 +15,11 @@ use crate::world::domain;
 const ANN: User = (1, "ann");
 
 fn pair(ship: &mut PeerConfig) {
-    ship.streams.pairing = Some(Pairing { code: "".into(), role: PairingRole::Invited { expires: UnixMs(0) } });
+    ship.streams.pairing = Some(Pairing {
+        code: "".into(),
+        role: PairingRole::Invited { expires: UnixMs(0) },
+        policy: PairingPolicy::default(),
+    });
 }
 
 /// Runs an ad-hoc command as the service administrator of `site`.

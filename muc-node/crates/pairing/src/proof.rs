@@ -1,15 +1,55 @@
 //! The signatures with which a paired site proves its keys on one TLS connection.
 
-use aws_lc_rs::signature::{ED25519, KeyPair, UnparsedPublicKey};
-use warren_compact::{KeyProof, Pair};
-use warren_crds::pairing::{key_pair, pin, sha256};
 use warren_model::Secret;
+
+use crate::key::{is_signed, pin, public_key, sha256, sign};
+use crate::statement::Signed;
 
 /// An abbreviated pin only selects one of the receiver's own keys, so it need not resist collisions.
 const ABBREVIATED_PIN_CHARS: usize = 12;
 
 pub(super) fn abbreviate(pin: &str) -> &str {
     pin.get(..ABBREVIATED_PIN_CHARS).unwrap_or(pin)
+}
+
+/// One step of the authentication between two paired sites.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct Pair {
+    /// The start of the pin of the receiver's key that the sender trusts.
+    #[prost(string, tag = "1")]
+    pub(crate) trusted: String,
+    /// The proof for the sender's current key.
+    #[prost(message, optional, tag = "2")]
+    pub(crate) current: Option<KeyProof>,
+    /// The proof for an earlier key or for the pairing code, unless the receiver trusts the current key.
+    #[prost(message, optional, tag = "3")]
+    pub(crate) earlier: Option<KeyProof>,
+    /// The hub's statement about the sender, unless the hub already trusts the key in it.
+    #[prost(message, optional, tag = "4")]
+    pub(crate) statement: Option<Signed>,
+    /// The proof for the key in that statement, unless it is the current one.
+    #[prost(message, optional, tag = "5")]
+    pub(crate) stated: Option<KeyProof>,
+    /// The digest of the statements that the sender keeps. Release 0.2.0 omits it.
+    #[prost(fixed64, optional, tag = "6")]
+    pub(crate) digest: Option<u64>,
+    /// Tells the sender's store from others with the same identity.
+    #[prost(fixed32, tag = "7")]
+    pub(crate) rebuild: u32,
+    /// Whether the site has met another hub with this identity since it last met this one.
+    #[prost(bool, tag = "8")]
+    pub has_met_twin: bool,
+}
+
+/// Shows that the sender has the private half of a key.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(crate) struct KeyProof {
+    /// An Ed25519 public key.
+    #[prost(bytes = "vec", tag = "1")]
+    pub(crate) key: Vec<u8>,
+    /// Its signature, which is valid only on this connection.
+    #[prost(bytes = "vec", tag = "2")]
+    pub(crate) signature: Vec<u8>,
 }
 
 /// The signer.
@@ -30,12 +70,14 @@ pub(super) struct Transcript<'a> {
 /// The pins of the keys that the peer has signed with.
 pub(super) struct Proven {
     pub current: String,
-    earlier: Option<String>,
+    /// The current key itself.
+    pub public_key: Vec<u8>,
+    earlier: Vec<String>,
 }
 
 impl Proven {
     pub fn has(&self, pin: &str) -> bool {
-        self.current == pin || self.earlier.as_deref() == Some(pin)
+        self.current == pin || self.earlier.iter().any(|earlier| earlier == pin)
     }
 }
 
@@ -44,24 +86,22 @@ impl Transcript<'_> {
     pub fn prove(&self, side: Side, own: &[Secret], trusted: &str, code: Option<&Secret>) -> Pair {
         let Some(current) = own.first() else { return Pair::default() };
         let earlier = own.iter().find(|seed| abbreviate(&pin(seed)) == trusted).or(code);
-        let message = self.message(side, key_pair(current).public_key().as_ref());
-        let sign = |seed| {
-            let key = key_pair(seed);
-            KeyProof { key: key.public_key().as_ref().to_vec(), signature: key.sign(&message).as_ref().to_vec() }
-        };
-        let earlier = earlier.filter(|seed| *seed != current).map(sign);
-        Pair { trusted: String::new(), current: Some(sign(current)), earlier }
+        let message = self.message(side, &public_key(current));
+        let prove = |seed| KeyProof { key: public_key(seed), signature: sign(seed, &message) };
+        let earlier = earlier.filter(|seed| *seed != current).map(prove);
+        Pair { current: Some(prove(current)), earlier, ..Pair::default() }
     }
 
     /// Returns `None` unless the signature of the current key is valid.
     pub fn verify(&self, side: Side, pair: &Pair) -> Option<Proven> {
         let current = pair.current.as_ref()?;
         let message = self.message(side, &current.key);
-        let verify = |proof: &KeyProof| {
-            UnparsedPublicKey::new(&ED25519, &proof.key).verify(&message, &proof.signature).ok()?;
-            Some(sha256(&proof.key))
-        };
-        Some(Proven { current: verify(current)?, earlier: pair.earlier.as_ref().and_then(verify) })
+        let verify = |proof: &KeyProof| is_signed(&proof.key, &message, &proof.signature).then(|| sha256(&proof.key));
+        Some(Proven {
+            current: verify(current)?,
+            public_key: current.key.clone(),
+            earlier: pair.earlier.iter().chain(&pair.stated).filter_map(verify).collect(),
+        })
     }
 
     fn message(&self, side: Side, current_key: &[u8]) -> Vec<u8> {

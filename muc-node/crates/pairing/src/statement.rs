@@ -1,0 +1,108 @@
+//! What a hub states about one pairing, and the order of such statements.
+
+use std::cmp::Reverse;
+
+use data_encoding::HEXLOWER;
+use prost::Message;
+use warren_model::{Secret, UnixMs};
+
+use crate::key::{hash, is_signed, sign};
+
+/// Bounds a statement, because a site can rotate its key at will. Beyond it, only the version orders statements.
+const MAX_HISTORY_ENTRIES: usize = 64;
+/// Leaves room for the fields of later releases, within the size of a frame before authentication.
+const MAX_STATEMENT_BYTES: usize = 1024;
+
+/// Identifies a pairing without revealing the site to the other sites.
+pub(crate) fn pairing_id(domain: &str, code: &str) -> Vec<u8> {
+    hash::<16>(format!("{domain}\0{code}").as_bytes()).to_vec()
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Statement {
+    #[prost(bytes = "vec", tag = "1")]
+    pub id: Vec<u8>,
+    /// The hash of the trusted key. Empty before the first connection, and after a revocation.
+    #[prost(bytes = "vec", tag = "2")]
+    key: Vec<u8>,
+    /// The number of keys that the pairing has had.
+    #[prost(uint64, tag = "3")]
+    pub version: u64,
+    /// When each of them was accepted, in Unix milliseconds.
+    #[prost(uint64, repeated, tag = "4")]
+    history: Vec<u64>,
+    #[prost(bool, tag = "5")]
+    pub is_revoked: bool,
+}
+
+impl Statement {
+    pub fn new(id: Vec<u8>) -> Self {
+        Self { id, ..Self::default() }
+    }
+
+    pub fn pin(&self) -> Option<String> {
+        (!self.key.is_empty()).then(|| HEXLOWER.encode(&self.key))
+    }
+
+    /// Trusts `pin` from now on. Returns whether that is a change.
+    pub fn bind(&mut self, pin: &str, now: UnixMs) -> bool {
+        let Ok(key) = HEXLOWER.decode(pin.as_bytes()) else { return false };
+        if self.is_revoked || self.key == key {
+            return false;
+        }
+        self.key = key;
+        self.version = self.version.saturating_add(1);
+        if self.history.len() < MAX_HISTORY_ENTRIES {
+            self.history.push(now.0);
+        }
+        true
+    }
+
+    pub fn revoke(&mut self) {
+        *self = Self { is_revoked: true, ..Self::new(self.id.clone()) };
+    }
+
+    /// A total order. A revocation is final, and a statement outranks those that it continues. If a hub has forgotten a
+    /// change and accepted another, the earlier one wins: the holder of a replaced key can only come later.
+    pub fn outranks(&self, other: &Self) -> bool {
+        let rank = |it: &Self| {
+            (it.is_revoked, it.history.iter().copied().map(Reverse).collect::<Vec<_>>(), it.version, it.key.clone())
+        };
+        rank(self) > rank(other)
+    }
+
+    pub fn fingerprint(&self) -> u64 {
+        u64::from_be_bytes(hash(&self.encode_to_vec()))
+    }
+
+    pub fn sign(&self, hub: &str, seed: &Secret) -> Signed {
+        let statement = self.encode_to_vec();
+        Signed { signature: sign(seed, &signed_message(hub, &statement)), statement }
+    }
+}
+
+/// A statement stays encoded, so that a site preserves the fields that it does not know.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Signed {
+    #[prost(bytes = "vec", tag = "1")]
+    statement: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    signature: Vec<u8>,
+}
+
+impl Signed {
+    pub fn verify(&self, hub: &str, public_key: &[u8]) -> Option<Statement> {
+        let is_valid = self.statement.len() <= MAX_STATEMENT_BYTES
+            && is_signed(public_key, &signed_message(hub, &self.statement), &self.signature);
+        if is_valid { Statement::decode(&*self.statement).ok() } else { None }
+    }
+
+    /// The content of a statement that was verified before it was stored.
+    pub fn content(&self) -> Statement {
+        Statement::decode(&*self.statement).unwrap_or_default()
+    }
+}
+
+fn signed_message(hub: &str, statement: &[u8]) -> Vec<u8> {
+    [format!("warren-statement/1\0{hub}\0").as_bytes(), statement].concat()
+}

@@ -1,0 +1,152 @@
+//! Single decisions. The simulator (`tests/sim/src/pairing.rs`) tests their combinations.
+
+use std::num::NonZeroU32;
+
+use warren_model::{Pairing, PairingPolicy, PairingRole, Secret, UnixMs};
+
+use super::*;
+use crate::statement::{Statement, pairing_id};
+
+const HUB: &str = "hq.lit";
+const SHIP: &str = "ship.lit";
+const NOW: UnixMs = UnixMs(1_800_000_000_000);
+
+fn site(domain: &str, key: u8) -> Trust {
+    Trust { domain: domain.to_owned(), keys: vec![Secret([key; 32])], ledger: Ledger::default() }
+}
+
+fn invitation() -> Pairing {
+    let role = PairingRole::Invited { expires: UnixMs(u64::MAX) };
+    Pairing { code: pin(&code_seed("code")).into(), role, policy: PairingPolicy::default() }
+}
+
+fn restore(trust: &mut Trust, identity: &str) -> Result<(), IdentityError> {
+    trust.restore(&Identity::parse(identity, &trust.domain)?, NonZeroU32::MIN)
+}
+
+fn rebuilt(original: &Trust) -> Trust {
+    let mut trust = site(&original.domain, 99);
+    restore(&mut trust, &original.identity()).unwrap();
+    trust
+}
+
+/// Connects with a response that `edit` has seen, and returns the bytes of the statements that follow.
+fn connect_with(hub: &mut Trust, ship: &mut Trust, edit: impl FnOnce(&mut Pair)) -> Result<usize, Refusal> {
+    let role = PairingRole::Hub { key: site(HUB, 1).pin().into(), code_seed: code_seed("code") };
+    let dialler = Handshake::new(ship, HUB, &Pairing { role, ..invitation() }, [0; 32]);
+    let acceptor = Handshake::new(hub, SHIP, &invitation(), [0; 32]);
+    let challenge = acceptor.challenge(hub, &dialler.request(ship));
+    let (mut response, mut aboard) = dialler.respond(ship, &challenge, NOW)?;
+    edit(&mut response);
+    let mut ashore = acceptor.admit(hub, &response, false, NOW)?.session;
+    let mut bytes = 0;
+    while let Some(frame) = ashore.poll(hub) {
+        bytes += frame.encoded_len();
+        if let Some(update) = aboard.receive(ship, frame) {
+            update.apply(ship);
+        }
+    }
+    Ok(bytes)
+}
+
+fn connect(hub: &mut Trust, ship: &mut Trust) -> Result<usize, Refusal> {
+    connect_with(hub, ship, |_| {})
+}
+
+fn paired() -> [Trust; 2] {
+    let [mut hub, mut ship] = [site(HUB, 1), site(SHIP, 2)];
+    connect(&mut hub, &mut ship).unwrap();
+    [hub, ship]
+}
+
+#[test]
+fn pairing_costs_one_statement_and_reconnecting_only_a_digest() {
+    let [mut hub, mut ship] = [site(HUB, 1), site(SHIP, 2)];
+    assert_eq!(connect_with(&mut hub, &mut ship, |response| response.digest = None), Ok(0), "release 0.2.0");
+    assert_eq!(connect(&mut hub, &mut ship), Ok(133));
+    assert_eq!(connect_with(&mut hub, &mut ship, |response| assert_eq!(response.encoded_len(), 102 + 9)), Ok(0));
+}
+
+#[test]
+fn rebuilt_hub_redeems_only_codes_that_name_its_rebuild() {
+    let mut hub = rebuilt(&site(HUB, 1));
+    assert_eq!(connect(&mut hub, &mut site(SHIP, 3)), Err(Refusal::Forgotten));
+    let mut renewed = invitation();
+    renewed.policy.rebuild_id = hub.rebuild_id();
+    assert!(matches!(hub.standing(SHIP, &renewed, NOW), Standing::Invited { .. }));
+}
+
+#[test]
+fn only_the_current_key_of_the_hub_signs_statements() {
+    let [mut hub, _] = paired();
+    hub.rotate(Secret([7; 32]));
+    let stranger = site(SHIP, 3);
+    let mut statement = Statement::new(pairing_id(SHIP, &invitation().code));
+    statement.bind(&stranger.pin(), UnixMs(0));
+    for (domain, key, is_accepted) in [(HUB, 1, false), (HUB, 3, false), (SHIP, 7, false), (HUB, 7, true)] {
+        let signed = statement.sign(domain, &Secret([key; 32]));
+        let result = connect_with(&mut hub, &mut stranger.clone(), |response| response.statement = Some(signed));
+        assert_eq!(result.is_ok(), is_accepted, "{domain} {key}");
+    }
+}
+
+#[test]
+fn statement_is_useless_without_its_key() {
+    let [_, mut ship] = paired();
+    ship.keys = vec![Secret([3; 32])];
+    assert_eq!(connect(&mut rebuilt(&site(HUB, 1)), &mut ship), Err(Refusal::Used));
+}
+
+#[test]
+fn each_rotation_outranks_the_last_whatever_the_clock_says() {
+    let mut statement = Statement::new(vec![0; 16]);
+    for key in 0..200 {
+        let before = statement.clone();
+        statement.bind(&sha256(&[key]), UnixMs(NOW.0 - u64::from(key)));
+        assert!(statement.outranks(&before) && !before.outranks(&statement));
+    }
+    assert!(statement.encoded_len() < 500);
+}
+
+#[test]
+fn site_reports_a_hub_that_returns_after_its_replacement() {
+    let [mut hub, mut ship] = paired();
+    connect_with(&mut rebuilt(&hub), &mut ship, |response| assert!(!response.has_met_twin)).unwrap();
+    connect_with(&mut hub, &mut ship, |response| assert!(response.has_met_twin)).unwrap();
+}
+
+#[test]
+fn deleted_object_ends_only_a_pairing_that_is_not_retained() {
+    for (is_retained, expected) in [(true, Standing::Paired), (false, Standing::Revoked)] {
+        let pairing = Pairing { policy: PairingPolicy { is_retained, ..PairingPolicy::default() }, ..invitation() };
+        let declared =
+            |object_key| [Declared { domain: SHIP.into(), pairing: pairing.clone(), object_key, is_code_used: true }];
+        let mut hub = site(HUB, 1);
+        for peers in [declared(Some(sha256(b"key"))), declared(None)] {
+            hub.observe(&peers, NOW);
+            hub.declare(&peers);
+        }
+        assert_eq!(hub.standing(SHIP, &pairing, NOW), expected);
+
+        let mut upgraded = site(HUB, 1);
+        upgraded.observe(&declared(None), NOW);
+        assert_eq!(upgraded.standing(SHIP, &pairing, NOW), Standing::Revoked, "revoked under release 0.2.0");
+    }
+}
+
+#[test]
+fn wrong_or_old_identity_undoes_nothing() {
+    let [mut hub, ship] = paired();
+    let saved = hub.identity();
+    hub.rotate(Secret([7; 32]));
+    hub.revoke(SHIP);
+    let before = hub.clone();
+    for length in 0..saved.len() {
+        assert!(restore(&mut hub, &saved[..length]).is_err());
+    }
+    assert_eq!(restore(&mut hub, &saved.repeat(2)), Err(IdentityError::Ambiguous));
+    assert!(matches!(restore(&mut hub, &ship.identity()), Err(IdentityError::Foreign { .. })));
+    assert_eq!(restore(&mut hub, &site(HUB, 5).identity()), Err(IdentityError::OtherKey));
+    assert_eq!(restore(&mut hub, &saved), Ok(()));
+    assert_eq!(hub, before);
+}
