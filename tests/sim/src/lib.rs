@@ -16,6 +16,7 @@
 //! - `user_action`: the actions of users and of the malicious peer
 //! - `fault_injection`: deliberate bugs in the product, which the checker must detect
 //! - `world`: the simulated processes, stores, mesh, links, XMPP servers and clients
+//! - `pairing`: a separate simulation of the keys of paired sites, which each seed of `--swarm` also runs
 //! - `history`: the externally observable record of a run, as plain data
 //! - `check`: the invariants, as pure functions of the history
 
@@ -25,6 +26,7 @@ pub mod fault;
 pub mod fault_injection;
 pub mod history;
 mod names;
+pub mod pairing;
 pub mod plan;
 mod rng;
 mod run;

@@ -184,8 +184,18 @@ fn main() -> ExitCode {
     run_seed_range(injection, &args)
 }
 
+fn run_seed(seed: u64, injection: Option<FaultInjection>, args: &Args, keeps_trace: bool) -> Outcome {
+    let mut outcome = run_plan(args.plan(seed), injection, keeps_trace);
+    if args.swarm
+        && let Err(error) = warren_sim::pairing::run(seed)
+    {
+        outcome.violations.push(warren_sim::check::Violation { rule: "pairing", details: format!("{error:#}") });
+    }
+    outcome
+}
+
 fn run_one_seed(seed: u64, injection: Option<FaultInjection>, args: &Args) -> ExitCode {
-    let outcome = run_plan(args.plan(seed), injection, true);
+    let outcome = run_seed(seed, injection, args, true);
     let skip = if args.verbose { 0 } else { outcome.lines.len().saturating_sub(args.tail) };
     for line in &outcome.lines[skip..] {
         println!("{line}");
@@ -216,7 +226,7 @@ fn run_seed_range(injection: Option<FaultInjection>, args: &Args) -> ExitCode {
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= end || send.send(run_plan(args.plan(seed), injection, false)).is_err() {
+                    if seed >= end || send.send(run_seed(seed, injection, args, false)).is_err() {
                         return;
                     }
                 }
