@@ -1,5 +1,6 @@
 //! The command line of `kubectl warren`, and its connection to the cluster.
 
+mod dump;
 mod explain;
 mod peer;
 mod tables;
@@ -107,6 +108,11 @@ async fn execute(args: &Args) -> anyhow::Result<ExitCode> {
             }
             let target = Target::new(args).await?;
             let service = only_service(target.services().await?, &target.namespace)?;
+            if matches!(command, Admin::Backup(_))
+                && let Some(dumper) = Box::pin(dump::Dumper::find(args, &target, &service)).await?
+            {
+                return warren_admin_cli::run(command, Arc::new(dumper), PROGRAM).await;
+            }
             let gateway = GatewayClient::new(target.client, &service)?;
             return warren_admin_cli::run(command, Arc::new(gateway), PROGRAM).await;
         }
