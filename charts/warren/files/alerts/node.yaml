@@ -117,6 +117,18 @@ groups:
     annotations:
       summary: The database is full. Messages are refused.
       runbook_url: docs/troubleshooting.md#storefull
+  - alert: WarrenStoreReplaced
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="StoreReplaced"}) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: The database of a running node is empty or a different one.
+      runbook_url: docs/troubleshooting.md#storereplaced
+  - alert: WarrenBackupTooOld
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="BackupTooOld"}) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: The last backup is older than spec.backup.maxAge.
+      runbook_url: docs/troubleshooting.md#backuptooold
   - alert: WarrenStoreAlmostFull
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="StoreAlmostFull"}) > 0
     for: 5m
@@ -254,6 +266,13 @@ groups:
     annotations:
       summary: The clock of a federated site differs from this site's.
       runbook_url: docs/troubleshooting.md#peerclockskew
+  - alert: WarrenSiteDegraded
+    expr: max by (job, namespace, app_kubernetes_io_instance, peer, reason) (warren_peer_problems{severity="error"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: Another site of the fleet reports an error.
+      runbook_url: docs/troubleshooting.md#problems
   - alert: WarrenCopyDetached
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="CopyDetached"}) > 0
     for: 5m
@@ -261,6 +280,38 @@ groups:
     annotations:
       summary: A copy of another site's room has lost its original.
       runbook_url: docs/troubleshooting.md#copydetached
+
+  # ---- Pairing ----
+  - alert: WarrenPeerRevoked
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PeerRevoked", severity="error"}) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: The hub has revoked this site.
+      runbook_url: docs/troubleshooting.md#peerrevoked
+  - alert: WarrenInvitationExpired
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="InvitationExpired"}) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: An invited site did not connect before its pairing code expired.
+      runbook_url: docs/troubleshooting.md#invitationexpired
+  - alert: WarrenIdentityMismatch
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="IdentityMismatch"}) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: The identity in the Secret is not this site's.
+      runbook_url: docs/troubleshooting.md#identitymismatch
+  - alert: WarrenIdentityOutdated
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="IdentityOutdated"}) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: The saved identity predates a key rotation, and cannot rebuild the site.
+      runbook_url: docs/troubleshooting.md#identityoutdated
+  - alert: WarrenIdentityInUse
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="IdentityInUse"}) > 0
+    labels: {severity: warning}
+    annotations:
+      summary: Two running sites have the same identity.
+      runbook_url: docs/troubleshooting.md#identityinuse
 
   # ---- Certificates ----
   - alert: WarrenCertificateNameMismatch

@@ -68,6 +68,7 @@ fn cases() -> Vec<Case> {
         slow("WarrenMessagesAreSlow", "warren_message_latency_seconds", ["1.0", "2.5"]),
         slow("WarrenEditsAreSlow", edits, ["4.096", "16.384"]),
         case("WarrenServiceUnavailable", "critical", &[("warren_operator_unavailable_services", on, off)]),
+        case("WarrenSiteDegraded", "warning", &[(r#"warren_peer_problems{severity="error"}"#, on, off)]),
         case("WarrenNoOperatorLeads", "warning", &[("warren_operator_leads", "1x9 stale", on)]),
         case(
             "WarrenResourcesAreRefused",
@@ -76,10 +77,12 @@ fn cases() -> Vec<Case> {
         ),
     ];
     let errors = "NoService EventLoopHung MeshDisconnected StoreUnavailable StoreFull PeerRejected JoinRefused \
-                  CertificateNameMismatch CertificateExpired WebListenerDown ClientListenerDown LoginProviderFailing";
+                  CertificateNameMismatch CertificateExpired WebListenerDown ClientListenerDown LoginProviderFailing \
+                  StoreReplaced PeerRevoked";
     let warnings = "ReloadFailed WeakPassword StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring \
                     CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing \
-                    PeerClockSkew ClockJumped MessagesMissing CopyDetached FileQuotaAlmostFull";
+                    PeerClockSkew ClockJumped MessagesMissing CopyDetached FileQuotaAlmostFull BackupTooOld \
+                    InvitationExpired IdentityMismatch IdentityOutdated IdentityInUse";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
         (errors, "error", "critical"),
