@@ -39,7 +39,7 @@ web-client:      ## Build the web client into target/web-client, where a built m
 	@./packages/web-client $(TARGET)/web-client
 
 deps:            ## Install the servers and clients that system tests use, from the distribution
-	@./tests/install-servers curl libfaketime postgresql prometheus prometheus-alertmanager iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
+	@./tests/install-servers curl libfaketime pgbouncer postgresql prometheus prometheus-alertmanager iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
 
 browser:         ## Install Chromium, Converse.js and an OpenID provider for system tests (CHROMIUM=PATH uses another browser)
 	@./tests/install-servers $(if $(CHROMIUM),,chromium chromium-headless-shell) $(if $(shell command -v npm),,npm)

@@ -16,6 +16,11 @@ lobby:
 prefixRoomNames: false
 # Maps NAME to the `spec` of a FederationPeer, which is another site that may share rooms with this one.
 peers: {}
+# Annotations for the MucService, and by NAME for the entries of `rooms` and `peers`, such as {rooms: {lobby: {team: ops}}}.
+annotations:
+  service: {}
+  rooms: {}
+  peers: {}
 pairing:
   # Use S2S mode even without a certificate, so that `kubectl warren peer` can pair this site (docs/pairing-kubernetes.md). A paired
   # entry in `peers` implies it. Without a certificate, only service.networking.serviceType exposes port 5269, which a hub needs.
@@ -25,6 +30,7 @@ pairing:
 # Without `resources`, each node of a new installation gets limits.memory: 1Gi.
 # `files: {enabled: true}` lets direct users share files. In the chart's database, files.siteQuotaBytes defaults to 40 % of
 # storage.size, and may be at most half of it.
+# `identitySecretRef: {name: site-identity, key: identity}` gives a rebuilt site its saved identity (docs/site-loss.md).
 service: {}
 # The type of the XMPP Services. Use LoadBalancer to let clients and other servers connect from outside the cluster. In S2S
 # mode, docs/production.md#loss-of-a-machine recommends further settings under service.networking.
@@ -56,13 +62,14 @@ secrets:
 networkPolicy:
   # Let only the nodes connect to the chart's database and to the XMPP server's component port.
   enabled: true
-  # Other pods that may connect to the database, such as a backup job, in the format of a NetworkPolicy's `from`.
+  # Other pods that may connect to the database, such as a metrics exporter, in the format of a NetworkPolicy's `from`.
   databaseClients: []
 
 database:
-  # A Secret whose key `uri` holds the connection string of a PostgreSQL database dedicated to this site. Default: the chart creates
+  # A Secret, and its key, with the connection string of a PostgreSQL database dedicated to this site. Default: the chart creates
   # a database.
   secret: ""
+  key: uri
   # With `secret`: a Secret whose key `ca.crt` holds the CA that verifies the database's certificate.
   caSecret: ""
   # The database that the chart creates: `cloudnativepg` (three replicated instances) or a single `pod`. `auto` selects CloudNativePG
@@ -70,12 +77,32 @@ database:
   kind: auto
   # Let CloudNativePG fail over only to a replica that has every confirmed commit. It takes effect from CloudNativePG 1.27 on.
   failoverQuorum: true
-  # The image of the single-pod database.
+  # Merged into the `spec` of the CloudNativePG Cluster, such as instances, imageName, plugins, backup, bootstrap or
+  # postgresql.parameters. Maps are merged, and lists replace the chart's.
+  cluster: {}
+  # The `spec` of a CloudNativePG ScheduledBackup, without `cluster` (docs/backup-kubernetes.md#cloudnativepg).
+  scheduledBackup: {}
+  # The max_connections of the chart's database. A change restarts it. Default: enough for `replicas`, in steps of 100.
+  maxConnections: null
+  # The image of the single-pod database and of its backups. CloudNativePG has its own images: set cluster.imageName.
   image: docker.io/library/postgres:17
   # The resources of each database pod that the chart creates. For sizing, see docs/production.md. Unless you set limits or another
   # memory request, a new installation also gets limits.memory: 1Gi. The same applies to server.resources.
   resources:
     requests: {cpu: 100m, memory: 256Mi}
+
+# Scheduled dumps of the single-pod database (docs/backup-kubernetes.md).
+backup:
+  # A PersistentVolumeClaim for the dumps, whose volume should outlive the namespace. Default: no dumps are made.
+  claimName: ""
+  # In the format of a CronJob, in UTC.
+  schedule: "17 2 * * *"
+  # The number of dumps to keep.
+  keep: 7
+  # The age of the last dump at which the nodes report the problem BackupTooOld.
+  maxAge: 26h
+  # The dump from which to create the database if its volume is empty: `latest`, or a file name.
+  restore: ""
 
 # Users connect to the nodes directly, with a browser or an XMPP client. Further fields of the MucService's `spec.clients`, such as guests,
 # proxy, limits and networking, go under service.clients.
@@ -163,7 +190,10 @@ serviceAccount:
   name: ""
   annotations: {}
 
-# The resources of the Job that generates the Secrets, and of the pods of `helm test`.
+# Further manifests of the release. An entry is an object, or a string that is rendered as a template.
+extraObjects: []
+
+# The resources of the Jobs that generate the Secrets and dump the database, and of the pods of `helm test`.
 hooks:
   resources:
     requests: {cpu: 10m, memory: 32Mi}

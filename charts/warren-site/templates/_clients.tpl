@@ -119,8 +119,9 @@ At your OpenID provider, register the redirect URI {{ $clients.publicUrl }}/oidc
 {{- end }}
 {{- if not (.Values.service.files).enabled }}
   files          Set service.files.enabled=true to let users share files and pictures.
-{{- else if $clients.ingress.enabled }}
-  files          The Ingress is annotated for ingress-nginx. Any other controller must allow large and slow uploads: docs/files.md#behind-a-proxy
+{{- else if or $clients.ingress.enabled $clients.httpRoute.enabled }}
+  files          The proxy must allow large and slow uploads. Traefik ends them after 60 s, unless its own chart has
+                 ports.websecure.transport.respondingTimeouts.readTimeout=1h. See docs/files.md#behind-a-proxy
 {{- end }}
 {{- if not $spec.oidc }}
   accounts       Set clients.oidc for company login, or run: kubectl warren account add NAME -n {{ .Release.Namespace }}

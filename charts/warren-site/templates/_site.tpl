@@ -50,8 +50,12 @@ pod
 {{- if and .Values.database.caSecret (ne $kind "given") }}
 {{- fail "database.caSecret: this value applies only to your own database. Set database.secret too, or remove it" }}
 {{- end }}
+{{- $key := .Values.database.key | default "uri" }}
+{{- if and (ne $key "uri") (ne $kind "given") }}
+{{- fail "database.key: this value applies only to your own database. Set database.secret too, or remove it" }}
+{{- end }}
 {{- if eq $kind "given" }}
-dsnSecretRef: {name: {{ .Values.database.secret | quote }}, key: uri}
+dsnSecretRef: {name: {{ .Values.database.secret | quote }}, key: {{ $key | quote }}}
 {{- with .Values.database.caSecret }}
 caSecretRef: {name: {{ quote . }}, key: ca.crt}
 {{- end }}
@@ -85,6 +89,9 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- end }}
 {{- with include "site.files" . | fromYaml }}
 {{- $_ := set $own "files" . }}
+{{- end }}
+{{- with include "site.backup" . | fromYaml }}
+{{- $_ := set $spec "backup" (dict "maxAge" .maxAge) }}
 {{- end }}
 {{- $pairs := include "site.pairs" . }}
 {{- if and $pairs (or .Values.server.enabled ($own.transport).component (and $clients (not $clients.s2s))) }}
@@ -140,7 +147,7 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- toYaml $spec }}
 {{- end }}
 
-{{- /* Renders one Warren resource. Argument: (list . "KIND" "NAME" SPEC) */}}
+{{- /* Renders one Warren resource. Argument: (list . "KIND" "NAME" SPEC ANNOTATIONS) */}}
 {{- define "site.object" }}
 {{- $root := index . 0 }}
 ---
@@ -150,6 +157,9 @@ metadata:
   name: {{ index . 2 | quote }}
   namespace: {{ $root.Release.Namespace }}
   labels: {{- include "warren.common" $root | nindent 4 }}
+  {{- with index . 4 }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec: {{- index . 3 | toYaml | nindent 2 }}
 {{- end }}
 

@@ -1,6 +1,10 @@
 {{- $kind := include "site.database" . }}
 {{- if and (.Values.networkPolicy).enabled (ne $kind "given") }}
 {{- $name := include "site.databaseName" . }}
+{{- $clients := prepend (.Values.networkPolicy.databaseClients | default list) (include "warren.nodePods" . | fromJson) }}
+{{- with include "site.backup" . | fromYaml }}
+{{- $clients = append $clients (dict "podSelector" (dict "matchLabels" .labels)) }}
+{{- end }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -16,7 +20,7 @@ spec:
     {{- end }}
   policyTypes: [Ingress]
   ingress:
-  - from: {{- prepend (.Values.networkPolicy.databaseClients | default list) (include "warren.nodePods" . | fromJson) | toYaml | nindent 4 }}
+  - from: {{- toYaml $clients | nindent 4 }}
     ports: [{protocol: TCP, port: 5432}]
   {{- if eq $kind "cloudnativepg" }}
   # Replication between the instances, and the CloudNativePG operator.

@@ -2,16 +2,25 @@
 {{- fail "the Warren operator is not installed in this cluster, or its installation has not finished. Run: helm install warren charts/warren -n warren-system --create-namespace --wait (with helm template, add --api-versions warren.chat/v1alpha1)" }}
 {{- end }}
 {{- $name := include "warren.name" . }}
-{{- include "site.object" (list . "MucService" $name (include "site.service" . | fromYaml)) }}
+{{- $rooms := include "site.rooms" . | fromYaml }}
+{{- $annotations := .Values.annotations | default dict }}
+{{- range $kind, $declared := dict "rooms" $rooms "peers" (.Values.peers | default dict) }}
+{{- range $key, $_ := dig $kind dict $annotations }}
+{{- if not (hasKey $declared $key) }}
+{{- fail (printf "annotations.%s.%s: the value %s has no entry of that name. Correct or remove it" $kind $key $kind) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- include "site.object" (list . "MucService" $name (include "site.service" . | fromYaml) $annotations.service) }}
 {{- range $peer, $spec := .Values.peers }}
-{{- include "site.object" (list $ "FederationPeer" $peer $spec) }}
+{{- include "site.object" (list $ "FederationPeer" $peer $spec (dig "peers" $peer dict $annotations)) }}
 {{- end }}
 {{- /* Maps each FederatedRoom in the namespace to the release that installed it. Empty where lookup is unavailable. */}}
 {{- $owners := dict }}
 {{- range (lookup "warren.chat/v1alpha1" "FederatedRoom" .Release.Namespace "").items }}
 {{- $_ := set $owners .metadata.name (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) }}
 {{- end }}
-{{- range $room, $spec := include "site.rooms" . | fromYaml }}
+{{- range $room, $spec := $rooms }}
 {{- $spec := merge (dict "serviceRef" (dict "name" $name)) $spec }}
 {{- $object := $room }}
 {{- $prefixed := printf "%s-%s" $name $room }}
@@ -21,5 +30,5 @@
 {{- $object = $prefixed }}
 {{- $_ := set $spec "localpart" ($spec.localpart | default $room) }}
 {{- end }}
-{{- include "site.object" (list $ "FederatedRoom" $object $spec) }}
+{{- include "site.object" (list $ "FederatedRoom" $object $spec (dig "rooms" $room dict $annotations)) }}
 {{- end }}

@@ -45,7 +45,8 @@ spec:
   parentRefs: {{- toYaml $clients.httpRoute.parentRefs | nindent 2 }}
   hostnames: [{{ quote $clients.host }}]
   rules:
-  - backendRefs: [{name: {{ $name }}, port: 80}]
+  - matches: [{path: {type: PathPrefix, value: /}}]
+    backendRefs: [{name: {{ $name }}, port: 80}]
 {{- if include "site.files" . }}
 {{- /* Some Gateways end every request after 15 s. This route is separate, because a Gateway without `timeouts` may reject it. */}}
 ---

@@ -1,8 +1,16 @@
-{{- /* The volume of a single-pod StatefulSet. Both templates take `root`, the StatefulSet's `name` and `storage` (size, className). */}}
+{{- /* The `size` of a `storage` value, if it is a Kubernetes quantity. */}}
+{{- define "warren.volumeSize" -}}
+{{- if not (regexMatch `^\+?[0-9.]+([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$` (toString .size)) }}
+{{- fail (printf "storage.size: %q is not a size. Write a number with a unit such as Gi or G, for example 10Gi" .size) }}
+{{- end }}
+{{- .size }}
+{{- end }}
+
+{{- /* The volume of a single-pod StatefulSet. The next two templates take `root`, the StatefulSet's `name` and `storage` (size, className). */}}
 
 {{- /* A claim template is immutable, so an existing StatefulSet keeps the size with which it was created. */}}
 {{- define "warren.volumeClaimTemplates" -}}
-{{- $size := .storage.size }}
+{{- $size := include "warren.volumeSize" .storage }}
 {{- range ((lookup "apps/v1" "StatefulSet" .root.Release.Namespace .name).spec).volumeClaimTemplates }}
 {{- $size = .spec.resources.requests.storage }}
 {{- end -}}

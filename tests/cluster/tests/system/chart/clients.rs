@@ -80,7 +80,7 @@ fn routes_lead_to_the_web_service_and_the_certificate_covers_their_host() {
 
     let all = direct(&format!("{PUBLIC},clients.httpRoute.enabled=true,clients.httpRoute.parentRefs[0].name=public"));
     let expected = json!({"parentRefs": [{"name": "public"}], "hostnames": ["chat.example.org"],
-        "rules": [{"backendRefs": [{"name": "warren-web", "port": 80}]}]});
+        "rules": [{"matches": [{"path": {"type": "PathPrefix", "value": "/"}}], "backendRefs": [{"name": "warren-web", "port": 80}]}]});
     assert_eq!(find(&all, "HTTPRoute warren-web")["spec"], expected);
     for all in [all, direct("certificate.issuer=public")] {
         assert_eq!(names(&all), json!(["example.org", "rooms.example.org"]));

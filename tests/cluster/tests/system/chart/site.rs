@@ -39,6 +39,7 @@ fn site_chart_reports_missing_prerequisites() {
         (&[OPERATOR, "--set", "service.domain=talk.denmark.lit"], "set server.enabled=false"),
         (&[OPERATOR, "--set", "database.caSecret=ca"], "Set database.secret too"),
         (&[OPERATOR, "--set", "certificate.caSecret=ca"], "applies only to S2S mode"),
+        (&[OPERATOR, "--set", "annotations.rooms.loby.a=b"], "rooms has no entry of that name"),
     ];
     for (args, remedy) in rows {
         let error = try_render(SITE, args).expect_err(remedy);
@@ -96,6 +97,14 @@ fn only_the_nodes_reach_the_database_and_the_component_port() {
         let rules = rules.filter(|rule| rule["ports"].as_array().is_some_and(|ports| ports.contains(&port)));
         assert_eq!(rules.map(|rule| &rule["from"]).collect::<Vec<_>>(), [&nodes], "{name}");
     }
+}
+
+#[test]
+fn only_extra_objects_that_are_strings_are_templates() {
+    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "{{ .Release.Name }}-extra"}});
+    let all = site(&["--set-json", &format!("extraObjects={}", json!([object, object.to_string()]))]);
+    assert_eq!(find(&all, "ConfigMap {{ .Release.Name }}-extra"), &object);
+    assert_eq!(find(&all, "ConfigMap warren-extra")["apiVersion"], "v1");
 }
 
 #[test]
