@@ -95,7 +95,7 @@ pub fn parse_capabilities(list: &str) -> Result<BTreeSet<Capability>> {
 }
 
 /// The number of PersistentVolumes on the local nodes. A volume is not reused after its claim is deleted.
-const VOLUME_COUNT: usize = 24;
+const VOLUME_COUNT: usize = 32;
 
 /// A cluster and the credentials of its administrator.
 #[derive(Debug)]
@@ -297,6 +297,11 @@ pub struct Namespace {
 }
 
 impl Namespace {
+    /// Refers to a namespace that another program creates and deletes.
+    pub fn unowned(name: String) -> Self {
+        Self { name, delete: None }
+    }
+
     /// The generated name.
     pub fn name(&self) -> &str {
         &self.name

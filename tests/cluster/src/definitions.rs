@@ -1,6 +1,7 @@
 //! Installs Warren's CRDs on an API server.
 
 use anyhow::{Context, Result, ensure};
+use serde_json::json;
 
 use crate::{kubectl::Kubectl, run::eventually};
 
@@ -24,4 +25,37 @@ pub async fn install(kubectl: &Kubectl) -> Result<()> {
         eventually(&format!("{kind} is served"), async || kubectl.run(&["get", kind, "-A"]).await).await?;
     }
     Ok(())
+}
+
+/// Defines kinds of another project without schemas. `scope` is `Namespaced` or `Cluster`, and `kinds` holds each
+/// kind's name, its plural, and whether its status is a subresource.
+///
+/// # Errors
+/// Fails if the API server rejects a definition.
+pub async fn install_schemaless(
+    kubectl: &Kubectl,
+    group: &str,
+    version: &str,
+    scope: &str,
+    kinds: &[(&str, &str, bool)],
+) -> Result<()> {
+    let define = |&(kind, plural, has_status): &(&str, &str, bool)| {
+        json!({
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            // Groups below k8s.io require this annotation.
+            "metadata": {"name": format!("{plural}.{group}"), "annotations": {"api-approved.kubernetes.io": "unapproved"}},
+            "spec": {"group": group, "scope": scope, "names": {"kind": kind, "plural": plural}, "versions": [{
+                "name": version,
+                "served": true,
+                "storage": true,
+                "subresources": if has_status { json!({"status": {}}) } else { json!({}) },
+                "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
+            }]},
+        })
+        .to_string()
+    };
+    let manifests: String = kinds.iter().map(define).collect();
+    kubectl.run_with(&["create", "-f", "-"], &manifests).await?;
+    kubectl.run_with(&["wait", "--for=condition=Established", "-f", "-"], &manifests).await.map(drop)
 }

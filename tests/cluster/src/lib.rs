@@ -11,6 +11,7 @@
 //! A test that stops or kills the API server starts a dedicated one with [`dedicated`].
 
 pub mod apiserver;
+pub mod argo_cd;
 pub mod audit;
 pub mod cluster;
 pub mod definitions;
@@ -28,4 +29,4 @@ pub use cluster::{Capability, Cluster, Namespace};
 pub use kubectl::{CommandOutput, Kubectl};
 pub use nodes::Nodes;
 pub use programs::Programs;
-pub use run::{dedicated, eventually, run, run_longer, shared, shared_longer};
+pub use run::{dedicated, eventually, eventually_slow, run, run_longer, shared, shared_longer};

@@ -50,6 +50,17 @@ impl Programs {
     }
 }
 
+/// Returns the path of `argocd`, `redis-server` or `traefik`. The first call on a machine installs them.
+///
+/// # Errors
+/// Fails if they cannot be installed.
+pub fn nightly_tool(name: &str) -> Result<&'static str> {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools");
+    let output = Command::new(script).arg("nightly").output().with_context(|| format!("cannot run {script}"))?;
+    ensure!(output.status.success(), "{script} nightly: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(format!("{}/{name}", String::from_utf8(output.stdout)?.trim_end()).leak())
+}
+
 /// The directory in which the binaries are expected. It may not exist.
 pub(crate) fn directory() -> Result<PathBuf> {
     if let Some(dir) = std::env::var_os("TESTCLUSTER_BIN").filter(|dir| !dir.is_empty()) {

@@ -77,14 +77,31 @@ pub fn run_longer(extra_time: Duration, test: impl Future<Output = Result<()>>) 
 ///
 /// # Errors
 /// Returns the last attempt's error on timeout.
-pub async fn eventually<T>(what: &str, mut attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-    let deadline = Instant::now() + EVENTUALLY_TIMEOUT;
+pub async fn eventually<T>(what: &str, attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+    retry(what, EVENTUALLY_TIMEOUT, Duration::from_millis(50), attempt).await
+}
+
+/// Like [`eventually`], once a second for three minutes, for a condition that depends on pods or other controllers.
+///
+/// # Errors
+/// Returns the last attempt's error on timeout.
+pub async fn eventually_slow<T>(what: &str, attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+    retry(what, Duration::from_mins(3), Duration::from_secs(1), attempt).await
+}
+
+async fn retry<T>(
+    what: &str,
+    limit: Duration,
+    interval: Duration,
+    mut attempt: impl AsyncFnMut() -> Result<T>,
+) -> Result<T> {
+    let deadline = Instant::now() + limit;
     loop {
         match attempt().await {
             Err(error) if Instant::now() > deadline => {
-                return Err(error).context(format!("timed out after {EVENTUALLY_TIMEOUT:?} waiting until {what}"));
+                return Err(error).context(format!("timed out after {limit:?} waiting until {what}"));
             }
-            Err(_) => sleep(Duration::from_millis(50)).await,
+            Err(_) => sleep(interval).await,
             done => return done,
         }
     }

@@ -1,7 +1,10 @@
 //! Tests the Helm charts. This file has the helpers that render them.
 
 mod alerts;
+mod argo_cd;
+mod backup;
 mod clients;
+mod database;
 mod gitops;
 mod lifecycle;
 mod operator;
@@ -11,6 +14,7 @@ mod pods;
 mod release;
 mod server;
 mod site;
+mod traefik;
 mod values;
 
 use std::process::{Command, Output};

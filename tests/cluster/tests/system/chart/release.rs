@@ -29,7 +29,10 @@ pub(super) struct Releases<'a> {
 
 impl<'a> Releases<'a> {
     pub(super) async fn new(cluster: &'a Cluster) -> Result<Self> {
-        let namespace = cluster.namespace("chart").await?;
+        Self::in_namespace(cluster, cluster.namespace("chart").await?).await
+    }
+
+    pub(super) async fn in_namespace(cluster: &'a Cluster, namespace: Namespace) -> Result<Self> {
         let jobs = Api::namespaced(cluster.client().await?, namespace.name());
         Ok(Self { cluster, namespace, jobs, dir: tempfile::tempdir()? })
     }

@@ -1,0 +1,1 @@
+domain: hq.example.org

@@ -1,0 +1,120 @@
+//! Tests the files in `integrations/argo-cd` with Argo CD itself.
+
+use std::{process::Command, time::Duration};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use warren_cluster::{
+    Cluster, Namespace,
+    argo_cd::{ArgoCd, health},
+    definitions::install_schemaless,
+    eventually_slow, run_longer,
+};
+use warren_testkit::{node, peers::Child};
+
+use super::{REPOSITORY, release::Releases};
+
+const SITES: [&str; 3] = ["hq", "aurora", "borealis"];
+const EXTRA_TIME: Duration = Duration::from_mins(5);
+
+#[test]
+fn health_checks_tell_faults_from_startup_and_offline_peers() {
+    let ready = json!({"type": "Ready", "status": "True", "reason": "Ready", "message": ""});
+    let unready = |reason| json!([{"type": "Ready", "status": "False", "reason": reason}]);
+    let with = |type_, reason| json!({"conditions": [ready, {"type": type_, "reason": reason}]});
+    let problem = |reason, severity, subject| json!({"conditions": [ready], "problems": [{"reason": reason, "severity": severity, "subject": subject}]});
+    let cases = [
+        ("MucService", json!({}), "Progressing"),
+        ("MucService", json!({"conditions": [ready], "observedGeneration": 1}), "Progressing"),
+        ("MucService", json!({"conditions": [ready], "replicas": 3, "updatedReplicas": 1}), "Progressing"),
+        ("MucService", json!({"conditions": unready("AwaitingDatabase")}), "Progressing"),
+        ("MucService", json!({"conditions": unready("AwaitingDatabase"), "storeId": "a"}), "Degraded"),
+        ("MucService", json!({"conditions": unready("PodsEnd")}), "Degraded PodsEnd"),
+        ("MucService", problem("PodsEnd", "Warning", "pods"), "Degraded PodsEnd"),
+        ("MucService", problem("PeerRevoked", "Error", "hub"), "Degraded PeerRevoked"),
+        ("MucService", problem("PeerUnreachable", "Error", "ship"), "Healthy"),
+        ("MucService", problem("BackupTooOld", "Warning", "backup"), "Healthy"),
+        ("MucService", with("Degraded", "PeerRevoked"), "Healthy"),
+        ("MucService", with("Paused", "PausedByAnnotation"), "Suspended"),
+        ("FederationPeer", with("Degraded", "PeerUnreachable"), "Healthy"),
+        ("FederationPeer", with("Degraded", "PeerRevoked"), "Degraded PeerRevoked"),
+        ("FederatedRoom", json!({"conditions": unready("AwaitingAck")}), "Progressing"),
+        ("FederatedRoom", json!({"conditions": unready("RequiredPeerUnreachable")}), "Degraded"),
+        ("FederatedRoom", with("Federated", "OptionalPeerUnreachable"), "Healthy"),
+        ("FederatedRoom", with("Federated", "PeerRejected"), "Degraded PeerRejected"),
+    ];
+    run_longer(EXTRA_TIME, async {
+        for (kind, mut status, expected) in cases {
+            status.as_object_mut().context("no object")?.entry("observedGeneration").or_insert(json!(2));
+            let resource = json!({"apiVersion": "warren.chat/v1alpha1", "kind": kind,
+                "metadata": {"name": "chat", "generation": 2}, "spec": {}, "status": status});
+            let found = health(&resource.to_string()).await?;
+            ensure!(found.starts_with(expected), "{found}: {resource}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn application_set_installs_the_fleet_and_shows_its_health() {
+    run_longer(EXTRA_TIME, async {
+        let cluster = Cluster::local().await?;
+        let kubectl = cluster.kubectl();
+        let certificates = [("Certificate", "certificates", true)];
+        install_schemaless(&kubectl, "cert-manager.io", "v1", "Namespaced", &certificates).await?;
+        let argo = ArgoCd::start(&cluster, &SITES).await?;
+
+        let git = tempfile::tempdir()?;
+        let script = "cp -r \"$0/charts\" \"$0/integrations\" . && git init -q && git add . && \
+                      git -c user.name=Test -c user.email=test@example.org commit -qm 'Declare the fleet'";
+        ensure!(Command::new("sh").args(["-c", script, REPOSITORY]).current_dir(&git).status()?.success());
+        let set = std::fs::read_to_string(git.path().join("integrations/argo-cd/fleet/applicationset.yaml"))?;
+        let example_url = "https://git.example.org/warren.git";
+        ensure!(set.matches(example_url).count() == set.matches("repoURL").count());
+        let set = set.replace(example_url, &format!("file://{}", git.path().display()));
+        kubectl.run_with(&["apply", "-f", "-"], &set).await?;
+        Box::pin(check_fleet(&cluster)).await.with_context(|| argo.report())
+    });
+}
+
+async fn check_fleet(cluster: &Cluster) -> Result<()> {
+    let mut sites = Vec::new();
+    for name in SITES {
+        let site = Releases::in_namespace(cluster, Namespace::unowned(format!("chat-{name}"))).await?;
+        eventually_slow("the site is synced", async || {
+            site.run_jobs().await?;
+            expect_application(cluster, name, "Progressing").await
+        })
+        .await?;
+        sites.push(site);
+    }
+
+    // No cert-manager runs, so the operator finds that the certificates are missing.
+    let kubeconfig = format!("--kubeconfig={}", cluster.admin().display());
+    let _operator = Child::start(node::program(
+        "warren-operator",
+        [&*kubeconfig, "--admin=127.0.0.1:0", "--lease-namespace=default"],
+    )?)?;
+    for (name, site) in SITES.into_iter().zip(sites) {
+        eventually_slow("the site is degraded", async || expect_application(cluster, name, "Degraded").await).await?;
+        let issued = rcgen::generate_simple_self_signed([format!("rooms.{name}.example.org")])?;
+        let pem = issued.cert.pem();
+        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "chat-tls"},
+            "stringData": {"tls.crt": pem, "ca.crt": pem, "tls.key": issued.signing_key.serialize_pem()}});
+        site.apply(&secret.to_string()).await?;
+        eventually_slow("only pods are missing", async || expect_application(cluster, name, "Progressing").await)
+            .await?;
+        site.kubectl(&["wait", "mucs,fpeer,froom", "--all", "--for=condition=Accepted"]).await?;
+    }
+    Ok(())
+}
+
+/// Fails unless the site's Application is synced and has the given health.
+async fn expect_application(cluster: &Cluster, site: &str, health: &str) -> Result<()> {
+    let name = format!("application/chat-{site}");
+    let status = cluster.kubectl().run(&["get", &name, "-n=argocd", "-o=jsonpath={.status}"]).await?;
+    let status: Value = serde_json::from_str(&status)?;
+    let is_synced = status["sync"]["status"] == "Synced" && status["operationState"]["phase"] == "Succeeded";
+    ensure!(is_synced && status["health"]["status"] == health, "{status}");
+    Ok(())
+}
