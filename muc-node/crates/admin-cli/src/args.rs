@@ -61,9 +61,10 @@ pub enum Command {
     /// Manage the links that invite guests to a room
     #[command(subcommand)]
     GuestLink(GuestLinkCommand),
-    /// Write a consistent copy of a running node's SQLite database
+    /// Write a consistent copy of a running site's database
     ///
-    /// Only its owner can read the file, and it gets its name only after it is complete. For PostgreSQL, use pg_dump.
+    /// Only its owner can read the file, and it gets its name only after it is complete. kubectl warren can also dump
+    /// the site chart's PostgreSQL. For any other PostgreSQL database, use pg_dump.
     Backup(BackupArgs),
     /// Serve a live, read-only web page about the service on this machine
     ///
