@@ -42,7 +42,9 @@ impl World {
 
     fn current_report(&self, site: usize) -> Report {
         let mut rng = Rng::for_name(self.plan.seed, Domain::rooms(site).name());
-        let changes = (0..CHANGES_PER_SITE).filter(|_| rng.below(self.plan.faults_end) <= self.now).count();
+        // A late change would repair what the faults have broken, so some sites have none.
+        let period = if rng.percent(50) { self.plan.faults_start } else { self.plan.faults_end };
+        let changes = (0..CHANGES_PER_SITE).filter(|_| rng.below(period) <= self.now).count();
         Report { release: format!("1.{site}"), errors: [format!("Problem{changes}")].into(), ..Report::default() }
     }
 
