@@ -29,7 +29,8 @@ export function isAbsent(peer) {
  */
 function peerState({ site, state, bytesReceived, link }) {
   const absence = ABSENCE_LEVELS[site.state];
-  if (absence) return [absence, site.state];
+  const isReconnecting = site.state === "Offline" && state === "Joined";
+  if (absence && !isReconnecting) return [absence, site.state];
   if (state === "Idle" && site.state === "Connected") return ["ok", "Connected"];
   if (state === "Idle" && bytesReceived === 0 && !link?.authentication) return ["warning", "Untested"];
   return [PEERING_LEVELS[state], state];

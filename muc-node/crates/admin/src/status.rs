@@ -201,7 +201,11 @@ pub struct PeerSummary {
 impl PeerSummary {
     /// The state in tables: that of the site if it is absent, and otherwise that of its worst peering.
     pub fn state_name(&self) -> String {
-        if self.site.state.is_absent() || self.site.state == SiteState::Connected && self.state == PeeringState::Idle {
+        // The rooms stay joined during a brief reconnection, such as that after a rotation of the key.
+        let is_reconnecting = self.site.state == SiteState::Offline && self.state == PeeringState::Joined;
+        if self.site.state.is_absent() && !is_reconnecting
+            || self.site.state == SiteState::Connected && self.state == PeeringState::Idle
+        {
             format!("{:?}", self.site.state)
         } else if self.is_untested() {
             "Untested".to_owned()

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use warren_admin::{
-    Error, ErrorKind, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, SiteState, Status,
+    Encoding, Error, ErrorKind, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, SiteState, Status,
 };
 
 use super::task::partition;
@@ -134,6 +134,11 @@ fn merge_peer(total: &mut PeerSummary, other: PeerSummary) {
     total.bytes_received += other.bytes_received;
     total.link = total.link.into_iter().chain(other.link).reduce(PeerLink::merge);
     total.site.state = total.site.state.min(other.site.state);
+    // All nodes share one compact link, and one of them may not have learned of it yet.
+    let has_link = total.link.is_some_and(|link| link.encoding == Some(Encoding::Compact));
+    if has_link && total.site.state != SiteState::Suspended {
+        total.site.state = SiteState::Connected;
+    }
     total.site.expires = total.site.expires.or(other.site.expires);
     total.site.last_contact = total.site.last_contact.max(other.site.last_contact);
     if other.site.reported_at > total.site.reported_at {
@@ -225,6 +230,15 @@ mod tests {
         assert_eq!((problem.severity, &*problem.message), (Severity::Error, "b"));
         assert_eq!(problem.since, Timestamp::from_second(5).ok());
         assert_eq!(problem.nodes, ["a", "b", "c"]);
+    }
+
+    #[test]
+    fn site_is_not_shown_as_offline_during_a_reconnection() {
+        let peer = |json: &str| serde_json::from_str::<PeerSummary>(json).unwrap();
+        let mut total = peer(r#"{"state": "Joined", "site": {"state": "Offline"}}"#);
+        assert_eq!(total.state_name(), "Joined");
+        merge_peer(&mut total, peer(r#"{"link": {"encoding": "Compact"}, "site": {"state": "Connected"}}"#));
+        assert_eq!(total.site.state, SiteState::Connected);
     }
 
     #[test]

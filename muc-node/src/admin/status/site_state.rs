@@ -30,6 +30,10 @@ pub(super) fn unpaired(link: Option<&Link>, domain: &str) -> Option<SiteState> {
         Standing::Revoked => Some(SiteState::Revoked),
         // A site that was offline at its revocation learns of it only from the hub's refusal.
         Standing::Awaited | Standing::Paired => {
+            // The failure outlives a connection that another node has opened since.
+            if streams.peer_link(domain)?.encoding.is_some() {
+                return None;
+            }
             let failure = streams.failures().outgoing(domain, clock::boot())?;
             failure.error.contains(Refusal::Revoked.text()).then_some(SiteState::Revoked)
         }
