@@ -8,6 +8,7 @@ mod disruption;
 mod gitops;
 mod install;
 mod invalid;
+mod lost_hub;
 mod pairing;
 mod rbac;
 mod rotate;

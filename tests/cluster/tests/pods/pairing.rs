@@ -14,9 +14,9 @@ use crate::{
 };
 
 const PAGE: &str = include_str!("../../../../docs/pairing-kubernetes.md");
-const HUB_ROOM: &str = "bridge@rooms.hq.example.org";
+pub const HUB_ROOM: &str = "bridge@rooms.hq.example.org";
 const SHIP_ROOM: &str = "bridge@rooms.ship.example.org";
-const INVITE: &str = "peer invite ship.example.org --rooms bridge";
+pub const INVITE: &str = "peer invite ship.example.org --rooms bridge";
 
 #[test]
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
@@ -57,19 +57,30 @@ async fn follow_page(hub: &World, ship: &World) -> Result<()> {
     }
     let rooms = ship.plugin("rooms").await?;
     ensure!(rooms.contains(SHIP_ROOM), "{rooms}");
+    let explanation = ship.plugin("explain bridge").await?;
+    ensure!(explanation.contains("is a copy of"), "{explanation}");
 
     hub.plugin(&format!("{} --yes", documented("peer revoke ship.example.org")?)).await?;
+    expect_refusal(ship).await?;
+    ship.plugin("peer revoke hub --yes").await?;
+    ensure!(ship.kubectl(&["get", "secret/hub-pairing", "--ignore-not-found"]).await?.is_empty());
+
+    pair_with_values(hub, ship).await?;
+    within(60, talk(&mut alice, &mut bob, "paired again")).await?;
+
+    hub.kubectl(&["delete", "fpeer", "--all"]).await?;
+    expect_refusal(ship).await?;
+    hub.helm(&["upgrade", "chat", SITE_CHART, "--reuse-values"]).await?;
+    within(90, talk(&mut alice, &mut bob, "restored")).await
+}
+
+async fn expect_refusal(ship: &World) -> Result<()> {
     eventually("the hub refuses the ship", async || {
         let refusal = ship.plugin("peer check hub").await.err().context("the check passes")?;
         ensure!(refusal.to_string().contains("failed at the step"), "{refusal}");
         Ok(())
     })
-    .await?;
-    ship.plugin("peer revoke hub --yes").await?;
-    ensure!(ship.kubectl(&["get", "secret/hub-pairing", "--ignore-not-found"]).await?.is_empty());
-
-    pair_with_values(hub, ship).await?;
-    within(60, talk(&mut alice, &mut bob, "paired again")).await
+    .await
 }
 
 async fn pair_with_values(hub: &World, ship: &World) -> Result<()> {
@@ -77,7 +88,9 @@ async fn pair_with_values(hub: &World, ship: &World) -> Result<()> {
     let code = find_code(&hub.plugin(&format!("{} > ~/peer.yaml", documented(&invite)?)).await?)?;
     let join = documented("peer join CODE --print=values")?.replace("CODE", &code);
     let remarks = ship.plugin(&format!("{join} > ~/peer.yaml")).await?;
-    ship.shell(remarks.lines().find(|line| line.contains("kubectl create secret ")).context("no Secret")?).await?;
+    let create = remarks.lines().find(|line| line.contains("kubectl create secret ")).context("no Secret")?;
+    ship.shell(create).await?;
+    ship.shell(create).await.context("the printed command cannot be repeated")?;
     for site in [hub, ship] {
         site.shell(&format!("helm upgrade chat '{SITE_CHART}' --reuse-values -f ~/peer.yaml")).await?;
         site.kubectl(&["wait", "fpeer", "--all", "--for=condition=Ready"]).await?;
@@ -85,13 +98,22 @@ async fn pair_with_values(hub: &World, ship: &World) -> Result<()> {
     Ok(())
 }
 
-/// Installs the page's values for `domain`, and logs in as `user`.
-async fn install(site: &World, domain: &str, user: &str) -> Result<DirectClient> {
+/// The page's values for `domain`.
+pub fn values(domain: &str) -> Result<&'static str> {
     let mut blocks = PAGE.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
-    let values = blocks.find(|block| block.starts_with(&format!("domain: {domain}"))).context("no such values")?;
+    blocks.find(|block| block.starts_with(&format!("domain: {domain}"))).context("no such values")
+}
+
+/// Installs the page's values for `domain`, and logs in as `user`.
+pub async fn install(site: &World, domain: &str, user: &str) -> Result<DirectClient> {
     // The test's clients connect to a node port.
     let set = format!("{LOCAL_DATABASE},serviceType=NodePort");
-    site.helm_with(&["install", "chat", SITE_CHART, "--set", &set, "-f", "-"], values).await?;
+    site.helm_with(&["install", "chat", SITE_CHART, "--set", &set, "-f", "-"], values(domain)?).await?;
+    log_in(site, domain, user).await
+}
+
+/// Waits until the site is ready, and logs in with the generated password.
+pub async fn log_in(site: &World, domain: &str, user: &str) -> Result<DirectClient> {
     site.shell(PAGE.lines().find(|line| line.starts_with("kubectl wait ")).context("no wait command")?).await?;
     let read = format!(r#"go-template={{{{index .data "password.{user}" | base64decode}}}}"#);
     let password = site.kubectl(&["get", "secret/chat-clients", "-o", &read]).await?;
@@ -111,7 +133,7 @@ async fn provide_load_balancer(hub: &World) -> Result<()> {
 }
 
 /// Waits until the ship lists the hub's room, and sends a message in each direction.
-async fn talk(alice: &mut DirectClient, bob: &mut DirectClient, text: &str) -> Result<()> {
+pub async fn talk(alice: &mut DirectClient, bob: &mut DirectClient, text: &str) -> Result<()> {
     const LIST: &str = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
     while !String::from(&bob.iq("get", Some("rooms.ship.example.org"), LIST).await?).contains(SHIP_ROOM)
         || bob.join(SHIP_ROOM, "Bob").await.is_err()
@@ -132,7 +154,7 @@ fn documented(args: &str) -> Result<&str> {
     Ok(args)
 }
 
-fn find_code(output: &str) -> Result<String> {
+pub fn find_code(output: &str) -> Result<String> {
     let code = output.split_whitespace().find(|word| word.starts_with("warren1."));
     code.map(str::to_owned).with_context(|| format!("no pairing code in {output}"))
 }

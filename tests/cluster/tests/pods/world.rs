@@ -26,6 +26,7 @@ pub const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warre
 pub const SITE_CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warren-site");
 pub const INSTALL_DOC: &str = include_str!("../../../../docs/install.md");
 const PROSODY: &str = include_str!("../../../../examples/kubernetes/prosody.yaml");
+const RESTRICTED: &str = "pod-security.kubernetes.io/enforce=restricted";
 pub const ROOM: &str = "lobby@rooms.example.org";
 pub const XMPP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Added to the test timeout, for the startup of the cluster and for rollouts that are slow by design.
@@ -33,12 +34,17 @@ const EXTRA_TIME: Duration = Duration::from_mins(5);
 
 /// Runs a test on the shared cluster, one test at a time. Its timeout starts after the previous test has finished.
 pub fn scenario(test: impl AsyncFnOnce(&'static Cluster) -> Result<()>) {
+    scenario_longer(EXTRA_TIME, test);
+}
+
+/// Like [`scenario`], with `extra_time` added to the default timeout.
+pub fn scenario_longer(extra_time: Duration, test: impl AsyncFnOnce(&'static Cluster) -> Result<()>) {
     static CLUSTER: OnceCell<Cluster> = OnceCell::const_new();
     static SERIAL: Mutex<()> = Mutex::new(());
     let _guard = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
     // The first test starts the cluster, under a separate timeout.
     run_longer(EXTRA_TIME, async { CLUSTER.get_or_try_init(Cluster::with_pods).await.map(drop) });
-    run_longer(EXTRA_TIME, async { test(CLUSTER.get().context("the cluster was not started")?).await });
+    run_longer(extra_time, async { test(CLUSTER.get().context("the cluster was not started")?).await });
 }
 
 pub struct World {
@@ -57,8 +63,7 @@ pub struct World {
 impl World {
     pub async fn new(cluster: &'static Cluster, tag: &str) -> Result<Self> {
         let namespace = cluster.namespace(tag).await?;
-        let restricted = "pod-security.kubernetes.io/enforce=restricted";
-        cluster.kubectl().run(&["label", "namespace", namespace.name(), restricted]).await?;
+        cluster.kubectl().run(&["label", "namespace", namespace.name(), RESTRICTED]).await?;
         let (dir, domain) = (tempfile::tempdir()?, "example.org".to_owned());
         let world =
             Self { cluster, namespace, kubeconfig: PathBuf::new(), dir, server: None, domain, accounts: String::new() };
@@ -293,6 +298,12 @@ impl World {
         let mut user = User::login(*addr, &format!("{jid}/desk"), password, XMPP_TIMEOUT).await?;
         user.send_initial_presence(XMPP_TIMEOUT).await?;
         Ok(user)
+    }
+
+    /// Replaces the namespace with an empty one of the same name.
+    pub async fn recreate_namespace(&self) -> Result<()> {
+        self.shell(&format!("kubectl delete namespace {0} && kubectl create namespace {0}", self.name())).await?;
+        self.kubectl(&["label", "namespace", self.name(), RESTRICTED]).await.map(drop)
     }
 
     /// Deletes the namespace. While it has pods, Kubernetes checks again only after half of their grace period, so this
