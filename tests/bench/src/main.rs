@@ -6,6 +6,7 @@
 mod cluster;
 mod codec;
 mod crowd;
+mod digest;
 mod direct;
 mod fleet;
 mod hidden_joins;

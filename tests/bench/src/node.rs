@@ -13,7 +13,7 @@ use warren_testkit::peers::Ca;
 
 use crate::server::{HOME_DOMAIN, Tls, loopback_nanos};
 use crate::site::{DOMAIN, Rooms, Site, Transport};
-use crate::{Bound, Limit, codec, time};
+use crate::{Bound, Limit, codec, digest, time};
 
 /// The number of rounds. Each round measures the node and then a baseline, such as plain socket writes. Alternating
 /// keeps the two comparable while their costs and the kernel's CPU accounting vary over time.
@@ -28,7 +28,7 @@ pub fn bounds() -> Result<Vec<Bound>> {
     let (ratio, message, row) = median_round(
         (ROUNDS, 30),
         |numbers| Ok((small_rooms.flood(numbers)?, sqlite_row_nanos()?)),
-        |message, row| message / (codec::decode_nanos() + row),
+        |message, row| message / (codec::decode_nanos() + digest::hmac_nanos() + row),
     )?;
     drop(small_rooms);
     Ok(vec![
@@ -36,7 +36,7 @@ pub fn bounds() -> Result<Vec<Bound>> {
         fan_out("1 room x 1,000, S2S, deliveries/CPU s : TLS loopback", one_room, Some(&tls), 0.25)?,
         fan_out("100 rooms x 50, S2S, deliveries/CPU s : TLS loopback", medium_rooms, Some(&tls), 0.12)?,
         Bound {
-            label: "1,000 rooms x 5, CPU per message : 1 decode + 1 SQLite row",
+            label: "1,000 rooms x 5, CPU per message : decode + HMAC + SQLite row",
             ratio,
             limit: Limit::AtMost(5.0),
             figures: format!("{message:.0} ns : {:.0} ns (row {row:.0} ns)", message / ratio),

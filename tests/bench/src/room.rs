@@ -13,8 +13,7 @@ use warren_room::{Effect, Input, NewRoom, Room, Site};
 use warren_xmpp::Stanza;
 
 use crate::codec::{self, MESSAGE};
-use crate::time;
-use crate::{Bound, Limit};
+use crate::{Bound, Limit, digest, time};
 
 /// Enough for all rounds of both measurements.
 const MESSAGES: u32 = 40_000;
@@ -31,14 +30,15 @@ pub fn bounds() -> Vec<Bound> {
         || handle_message(&mut large, &mut for_large, &mut effects),
         || handle_message(&mut small, &mut for_small, &mut other_effects),
     );
-    let (ratio, handle, decode) =
+    let (_, handle, decode) =
         time::ratio(2000, || handle_message(&mut small, &mut for_small, &mut other_effects), codec::decode_one());
+    let hmac = digest::hmac_nanos();
     vec![
         Bound {
-            label: "Room::handle of a message : decoding it",
-            ratio,
+            label: "Room::handle of a message : 1 decode + 1 HMAC",
+            ratio: handle / (decode + hmac),
             limit: Limit::AtMost(1.0),
-            figures: format!("{handle:.0} ns : {decode:.0} ns"),
+            figures: format!("{handle:.0} ns : {decode:.0} ns + {hmac:.0} ns"),
         },
         Bound {
             label: "Room::handle, 10,000 : 10 occupants on one path",
