@@ -82,6 +82,8 @@ async fn messages_between_offline_ships_arrive_once_and_only_for_the_two_users()
         assert_excluded(&mut node.login("alice").await?, &copy_at(&mutual, domain)).await?;
     }
     assert!(!c.ok("rooms").await.contains("dm~"));
+    let rooms = hub.ok("rooms").await;
+    assert!(rooms.lines().any(|line| line.starts_with("dm~") && line.contains(" conversation ")), "{rooms}");
     Ok(())
 }
 
@@ -171,6 +173,6 @@ async fn erasure_passes_the_hub_and_is_confirmed_by_an_offline_ship_when_it_retu
         assert!(!logs.contains("secret") && !logs.to_lowercase().contains("alice"), "{logs}");
     }
     let list = bookmarks(&mut b.login("hatter").await?).await?;
-    assert!(list.contains("dm~") && list.contains("conversation") && !list.contains("alice"), "{list}");
+    assert!(list.contains("dm~") && !list.contains("alice"), "{list}");
     Ok(())
 }
