@@ -65,7 +65,7 @@ async fn forward(gateway: &Gateway, user: &UserInfo, call: &Call, out: &mpsc::Se
     if call.request == Request::Status {
         let reported = async { nodes?.status().await }.await;
         let status = status::complete(reported, &service, status::refused_resources(&gateway.stores, &key))?;
-        return send(out, Frame::Reply(Reply::Status(Box::new(status)))).await;
+        return send(out, Frame::Reply(Box::new(Reply::Status(Box::new(status))))).await;
     }
     let hide_creators = call.request == Request::Rooms
         && !access::allows(&gateway.client, user, call, Access::ReadPersonalData).await?;
@@ -74,7 +74,7 @@ async fn forward(gateway: &Gateway, user: &UserInfo, call: &Call, out: &mpsc::Se
         if hide_creators && let Reply::Room(room) = &mut reply {
             room.creator = None;
         }
-        send(out, Frame::Reply(reply)).await?;
+        send(out, Frame::Reply(Box::new(reply))).await?;
     }
     Ok(())
 }

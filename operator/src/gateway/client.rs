@@ -114,7 +114,7 @@ impl OpenCall {
     async fn next_reply(mut self) -> Result<Option<(Reply, Self)>, Error> {
         loop {
             match read_frame(&mut self.frames).await? {
-                Frame::Reply(reply) => return Ok(Some((reply, self))),
+                Frame::Reply(reply) => return Ok(Some((*reply, self))),
                 Frame::Challenge(name) => self.client.create_ticket(&name, &self.digest).await?,
                 Frame::Heartbeat => {}
                 Frame::Error(error) => return Err(error),
@@ -155,7 +155,8 @@ mod tests {
             let text = format!("\"heartbeat\"\n{{\"reply\":{{\"record\":{{\"a\":1}}}}}}\n{rest}");
             let mut frames = text.as_bytes();
             assert!(matches!(read_frame(&mut frames).await, Ok(Frame::Heartbeat)));
-            assert!(matches!(read_frame(&mut frames).await, Ok(Frame::Reply(Reply::Record(_)))));
+            let frame = read_frame(&mut frames).await;
+            assert!(matches!(frame, Ok(Frame::Reply(reply)) if matches!(*reply, Reply::Record(_))));
             assert_eq!(read_frame(&mut frames).await.unwrap_err().kind, ErrorKind::Unavailable, "{rest}");
         }
     }

@@ -26,7 +26,7 @@ pub(super) struct Call {
 pub(super) enum Frame {
     /// The name under which the caller must create an AdminTicket.
     Challenge(String),
-    Reply(Reply),
+    Reply(Box<Reply>),
     /// Keeps proxies from closing an idle call.
     Heartbeat,
     /// The last frame of a failed call.

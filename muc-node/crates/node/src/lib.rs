@@ -479,7 +479,7 @@ impl Node {
             }
             Frame::Pong(stanza) => drop(self.egress.handle_stanza(&stanza, now)),
             Frame::Service(stanza) if fleet::accepts(&stanza, self.config.site()) => {
-                fleet::handle_stanza(self, &stanza, now)
+                fleet::handle_stanza(self, &stanza, now);
             }
             Frame::Service(stanza) => {
                 if !service::quiet_peerings::handle_stanza(self, &stanza, now) {

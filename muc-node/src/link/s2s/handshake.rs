@@ -308,7 +308,7 @@ impl<N: Network> Handshake<'_, N> {
         if let Some(pairing) = &peer.pairing {
             self.is_committed.store(true, Ordering::Relaxed);
             let dialling = compact::dial_hub(shared, domain, pairing, secured.io, secured.compact, timer.meter());
-            return timer.limit(dialling).await?;
+            return timer.limit(Box::pin(dialling)).await?;
         }
         let is_valid = secured.certificate;
         *proof = method(peer, is_valid);
