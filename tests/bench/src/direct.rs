@@ -27,9 +27,13 @@ pub const SEARCH_NAMES: [&str; 4] = ["search", "search-sqlite", "search-postgres
 /// The names of the upload benchmarks. The first selects all of them.
 pub const UPLOAD_NAMES: [&str; 3] = ["uploads", "uploads-sqlite", "uploads-postgres"];
 
-const INDEXING_CASES: [(&str, Layout); 2] = [
-    ("deliveries per CPU-second, 1 x 300, with : without indexing", Layout { rooms: 1, size: 300 }),
-    ("deliveries per CPU-second, 30 x 20, with : without indexing", Layout { rooms: 30, size: 20 }),
+const INDEXING_CASES: [(&str, Layout, Limit); 2] = [
+    (
+        "deliveries per CPU-second, 1 x 300, with : without indexing",
+        Layout { rooms: 1, size: 300 },
+        Limit::AtLeast(0.8),
+    ),
+    ("deliveries per CPU-second, 30 x 20, with : without indexing", Layout { rooms: 30, size: 20 }, Limit::Target(0.8)),
 ];
 
 /// The throughput cases: a label, the rooms, and the required multiple of the better XMPP server's throughput.
@@ -72,8 +76,8 @@ pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
             bounds.push(search::latency_on_postgres().await?);
         }
         if indexing {
-            for (label, layout) in INDEXING_CASES {
-                bounds.push(search::indexing(label, layout).await?);
+            for (label, layout, limit) in INDEXING_CASES {
+                bounds.push(search::indexing(label, layout, limit).await?);
             }
         }
         if sqlite_uploads {

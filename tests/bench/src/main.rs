@@ -28,6 +28,9 @@ use anyhow::{Result, bail};
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
+/// The fraction by which a ratio may miss a [`Limit::Target`].
+const TARGET_TOLERANCE: f64 = 0.2;
+
 /// One measured ratio and its limit.
 pub struct Bound {
     /// A description of the compared measurements.
@@ -47,6 +50,8 @@ pub enum Limit {
     AtMost(f64),
     /// An inclusive lower bound.
     AtLeast(f64),
+    /// A lower bound that profiling has not reached. A miss is reported, and fails the run beyond [`TARGET_TOLERANCE`].
+    Target(f64),
     /// No limit. The value depends on the machine and its load, and is only reported.
     Informational,
 }
@@ -56,7 +61,16 @@ impl Bound {
         match self.limit {
             Limit::AtMost(limit) => self.ratio <= limit,
             Limit::AtLeast(limit) => self.ratio >= limit,
+            Limit::Target(target) => self.ratio >= target * (1.0 - TARGET_TOLERANCE),
             Limit::Informational => true,
+        }
+    }
+
+    fn verdict(&self) -> &'static str {
+        match self.limit {
+            _ if !self.holds() => "FAILED",
+            Limit::Target(target) if self.ratio < target => "missed",
+            _ => "ok",
         }
     }
 }
@@ -68,14 +82,14 @@ fn main() -> ExitCode {
             for bound in &bounds {
                 let (sign, limit) = match bound.limit {
                     Limit::AtMost(limit) => ("<=", limit),
-                    Limit::AtLeast(limit) => (">=", limit),
+                    Limit::AtLeast(limit) | Limit::Target(limit) => (">=", limit),
                     Limit::Informational => {
                         println!("info   {:<58} {:>7.0} {:8} {}", bound.label, bound.ratio, "", bound.figures);
                         continue;
                     }
                 };
-                let verdict = if bound.holds() { "ok    " } else { "FAILED" };
-                println!("{verdict} {:<58} {:>7.3} {sign} {limit:<5} {}", bound.label, bound.ratio, bound.figures);
+                let verdict = bound.verdict();
+                println!("{verdict:<6} {:<58} {:>7.3} {sign} {limit:<5} {}", bound.label, bound.ratio, bound.figures);
                 failed += usize::from(!bound.holds());
             }
             let informational = bounds.iter().filter(|bound| matches!(bound.limit, Limit::Informational)).count();

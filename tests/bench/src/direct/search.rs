@@ -47,7 +47,7 @@ pub fn text(seed: u64) -> String {
 }
 
 /// Compares the node's CPU time without and with that of its indexing thread, until the index has caught up.
-pub async fn indexing(label: &'static str, layout: Layout) -> Result<Bound> {
+pub async fn indexing(label: &'static str, layout: Layout, limit: Limit) -> Result<Bound> {
     let server = Server::start(Product::Warren).await?;
     let mut users = Users::join(&server, layout).await?;
     users.text = text;
@@ -61,7 +61,7 @@ pub async fn indexing(label: &'static str, layout: Layout) -> Result<Bound> {
     ensure!(without < with, "the node has no indexing thread");
     let rate = |time: Duration| f64::from(users.deliveries()) / time.as_secs_f64();
     let figures = format!("{:.0} : {:.0}", rate(with), rate(without));
-    Ok(Bound { label, ratio: without.div_duration_f64(with), limit: Limit::AtLeast(0.8), figures })
+    Ok(Bound { label, ratio: without.div_duration_f64(with), limit, figures })
 }
 
 pub async fn latency_on_sqlite() -> Result<Bound> {
