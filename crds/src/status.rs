@@ -48,7 +48,7 @@ pub struct MucServiceStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rooms: Option<RoomCounts>,
     /// The number of copies of other sites' rooms, which have no FederatedRoom. Absent if there are none.
-    #[schemars(range(min = 0))]
+    #[schemars(range(min = 0, max = 100_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copies: Option<i32>,
     /// Deprecated and never set: use the metric warren_shards_owned.

@@ -1727,6 +1727,7 @@ spec:
                   The number of copies of other sites' rooms, which have no FederatedRoom. Absent
                   if there are none.
                 format: int32
+                maximum: 100000000.0
                 minimum: 0.0
                 nullable: true
                 type: integer
