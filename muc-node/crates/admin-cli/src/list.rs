@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use warren_admin::{Ban, Encoding, Occupant, Peering, Request, Room, RoomOrigin, Service, SiteDelivery};
+use warren_admin::{Ban, Encoding, Occupant, Peering, PeeringState, Request, Room, RoomOrigin, Service, SiteDelivery};
 
 use crate::address::shown;
 use crate::args::{BansArgs, DeliveryArgs, OccupantsArgs, Output, OverviewArgs};
@@ -29,7 +29,10 @@ pub async fn peers(
     // The status is sampled once a second, so it can be older than the peerings.
     for site in sites.iter_mut().filter(|site| site.is_untested()) {
         let of_site = peerings.iter().filter(|peering| peering.peer.domain().as_str() == site.domain);
-        site.state = of_site.map(|peering| peering.state).max().unwrap_or_default();
+        let states = of_site.map(|peering| peering.state);
+        site.peerings = states.clone().count() as u64;
+        site.joined = states.clone().filter(|state| *state == PeeringState::Joined).count() as u64;
+        site.state = states.max().unwrap_or_default();
     }
     let now = Timestamp::now();
     if !all && sites.len() > fleet::MAX_LISTED_SITES {
@@ -255,6 +258,7 @@ mod tests {
         let status = json!({"status": {"peers": [{"domain": "ship"}, {"domain": "office"}]}});
         let output = Fixture::replying([peering, status]).run("peers").await.output;
         assert!(output.contains("\nship     Joined ") && output.contains("\noffice   Untested "), "{output}");
+        assert!(output.contains(" 1/1 "), "{output}");
     }
 
     #[tokio::test]
