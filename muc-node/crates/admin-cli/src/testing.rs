@@ -100,7 +100,11 @@ impl Fixture {
 
 impl Service for Fixture {
     fn call(&self, request: Request) -> Replies {
+        let has_replies = request != Request::RecordBackup;
         self.requests.lock().unwrap().push(request);
+        if !has_replies {
+            return futures::stream::empty().boxed();
+        }
         let hook = self.before_each_reply.clone();
         futures::stream::iter(self.replies.clone()).inspect(move |_| hook.iter().for_each(|hook| hook())).boxed()
     }

@@ -59,10 +59,12 @@ async fn use_every_connection(site: &Site, nick: usize) -> Result<()> {
     let room = site.room("ops");
     let mut client = site.login("alice").await?;
     client.join(&room, &nick.to_string()).await?;
-    let url = client.upload("chart.bin", &files::noise(300_000, 1)).await?;
+    // The search expects a stable result, so it must not match the files that the other clients post meanwhile.
+    let name = format!("chart{nick}");
+    let url = client.upload(&format!("{name}.bin"), &files::noise(300_000, 1)).await?;
     client.post_file(&room, &url).await?;
     files::download(&url, TIMEOUT).await?;
-    search_in(&mut client, &room, "chart", "").await?;
+    search_in(&mut client, &room, &name, "").await?;
     for command in ["log ops", "account list", "reload"] {
         site.ok(command).await;
     }
