@@ -1,9 +1,9 @@
 //! Simulates the keys of a hub and its ships through rotations, revocations, reverted manifests, lost stores and cut links.
 //!
-//! The checker tracks by itself which store has heard of which revocation and rotation. It requires that:
+//! The checker independently tracks the revocations and rotations that each store has received. It requires that:
 //!
 //! - a ship in good standing is always accepted;
-//! - a hub never accepts a code or a key of whose end it has heard, even through a ship;
+//! - a hub never accepts a code or a key after receiving its revocation or replacement, even through a ship;
 //! - a hub that was rebuilt does not redeem a used code;
 //! - a ship displaces the holder of its replaced key, however often that holder has rotated;
 //! - the exchange of statements ends, and a further connection then carries none.

@@ -298,7 +298,7 @@ impl SiteState {
     }
 }
 
-/// What a site has told its hub about itself.
+/// The version and problems that a site has reported to its hub.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct SiteReport {

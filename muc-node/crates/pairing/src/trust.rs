@@ -189,7 +189,7 @@ impl Trust {
         is_known
     }
 
-    /// Learns what has happened to the objects' keys since the last transaction: a deletion, or a handshake on a node of
+    /// Applies the changes to the objects' keys since the last transaction: a deletion, or a handshake on a node of
     /// release 0.2.0. The caller must then bring [`Declared::object_key`] up to date.
     pub fn observe(&mut self, peers: &[Declared], now: UnixMs) {
         let mut intact = BTreeSet::new();

@@ -77,7 +77,7 @@ impl Backups {
     }
 }
 
-/// Stores the time of a backup. This is a call of its own, because only the client knows that the file is on its disk.
+/// Stores the time of a backup. This is a separate call, because only the client knows that the file is on its disk.
 pub(super) async fn record(context: &Context) -> Result<(), Error> {
     context.domain()?;
     let url = context.store().clone();

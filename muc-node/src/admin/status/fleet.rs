@@ -19,7 +19,7 @@ use crate::admin::api::Context;
 use crate::clock;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// A hub observes these problems of its own link itself. Reporting them would cost two reports for each outage.
+/// The hub detects these link problems directly. Reporting them would cost two reports for each outage.
 const LINK_PROBLEMS: [Reason; 5] = [
     Reason::PeerUnreachable,
     Reason::PeerAuthenticationFailed,
