@@ -37,7 +37,7 @@ impl CallHandler<'_> {
     /// this.
     pub(super) fn remove(&mut self, caller: Caller, name: ObjectName, uid: &str) {
         let Some(object) = self.config.registry.get(uid).filter(|object| object.name == name) else {
-            return self.complete(caller, Outcome::Done(Applied::Unchanged));
+            return self.complete(caller, self.config.writes.outcome_if_absent(&name));
         };
         let Address::Room(jid) = &object.address else { return self.delete_object(caller, name, uid) };
         let Some(owner) = self.cluster.owner(Shard::of(jid)).node.filter(|node| self.cluster.is_reachable(*node))

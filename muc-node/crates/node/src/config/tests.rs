@@ -257,3 +257,23 @@ fn node_uses_the_stored_version_after_some_overlapping_writes_fail() {
         }
     }
 }
+
+#[test]
+fn repeated_removal_is_not_confirmed_before_the_first_is_stored() {
+    let name = ObjectName { kind: ObjectKind::FederationPeer, namespace: "n".into(), name: "peer".into() };
+    let mut store = Memory::new();
+    let own = store.take_over(Incarnation(1), NOW.wall).unwrap();
+    let mut node = node(&mut store, own, &mut Vec::new());
+    let body = Body::Peer(PeerConfig { domain: "a.lit".into(), ..PeerConfig::default() });
+    let object = Object { name: name.clone(), uid: "u".into(), generation: Generation(1), digest: "a".into(), body };
+    settle(&mut node, &mut store, own.lane, Input::Change { call: 1, change: Change::Apply(Box::new(object)) }, NOW);
+    let mut requests = Vec::new();
+    for call in [2, 3] {
+        let change = Change::Remove { name: name.clone(), uid: "u".into() };
+        node.handle(Input::Change { call, change }, NOW, &mut requests);
+    }
+    assert!(
+        matches!(requests[..], [Request::Write(_), Request::CallResult { call: 3, outcome: Outcome::Failed(_) }]),
+        "{requests:?}"
+    );
+}

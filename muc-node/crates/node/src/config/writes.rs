@@ -86,10 +86,19 @@ impl PendingWrites {
         uid: &str,
         registry: &mut Registry,
     ) -> Result<Work, Outcome> {
-        let gone = registry.remove(&name, uid).ok_or(Outcome::Done(Applied::Unchanged))?;
+        let gone = registry.remove(&name, uid).ok_or_else(|| self.outcome_if_absent(&name))?;
         let before = Some(Box::new(ObjectSummary::clone(&gone)));
         let call = PendingCall { caller, applied: Applied::Changed, change: PendingChange::Remove { gone }, before };
         Ok(Work::ObjectGone { write_id: self.insert(call), name })
+    }
+
+    /// The outcome of removing an object that the registry lacks. A pending write may still fail and bring it back.
+    pub(super) fn outcome_if_absent(&self, name: &ObjectName) -> Outcome {
+        if self.names().any(|pending| pending == name) {
+            Outcome::failed("an earlier change of this object is still being stored: try again")
+        } else {
+            Outcome::Done(Applied::Unchanged)
+        }
     }
 
     /// The names of the objects that are being written or deleted.
