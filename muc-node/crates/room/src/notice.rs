@@ -44,10 +44,14 @@ pub(crate) enum NoticeKind {
     Detached,
     /// The source of this copy has returned.
     Reattached,
+    /// This copy has joined the hub's standby.
+    Standby,
     /// The combined outages and late messages of a room with many sites.
     Sites,
     /// Messages are missing, or may be missing, here or on another site.
     Gap,
+    /// Lost messages have been fetched from other sites.
+    Recovered,
     /// Another site has not shown the recipient's messages, or has shown them after all.
     Unheard,
     /// Another site does not admit a user who is in this room.
@@ -73,8 +77,10 @@ impl NoticeKind {
             Self::Closed => "closed",
             Self::Detached => "detached",
             Self::Reattached => "reattached",
+            Self::Standby => "standby",
             Self::Sites => "sites",
             Self::Gap => "gap",
+            Self::Recovered => "recovered",
             Self::Unheard => "unheard",
             Self::Blocked => "blocked",
             Self::Shared => "shared",

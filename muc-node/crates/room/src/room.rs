@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
+use warren_model::archive_order::ArchiveOrder;
 use warren_model::{
     Affiliation, Direction, Epoch, Generation, LogKind, Now, PeeringStatus, Role, RoomConfig, RoomId, RoomRows, Seq,
     Undelivered, UnixMs,
@@ -96,6 +97,7 @@ impl Room {
         let config = stored_config(&rows.room.config).unwrap_or_default();
         let keys = Keys::of(&rows).with_imported_salt(config.owners.occupant_id_salt.clone());
         let head = rows.room.head;
+        let order = ArchiveOrder::from_records(&rows.records, rows.room.low);
         let mut info = RoomInfo::new(rows.room, keys, config, site, epoch);
         info.set_shares(Shares::from_records(&rows.records));
         let last_at = rows.history.last().map(|row| row.at).unwrap_or_default();
@@ -103,7 +105,7 @@ impl Room {
         federation.record_rows(&rows.history, head);
         let messages: Vec<_> = rows.history.into_iter().filter_map(DecodedRow::decode).collect();
         let mut room = Self {
-            log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, &info),
+            log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, order, &info),
             affiliations: Affiliations::restore(rows.affiliations),
             federation,
             peer_features: PeerFeatures::restore(&rows.records),
@@ -123,6 +125,9 @@ impl Room {
         room.federation().resume();
         room.federation().maintain_sharing();
         retract::resume(&mut room, &messages);
+        if !room.log.order().runs().is_empty() && retract::may_have_older_messages(&room.info, &messages) {
+            room.federation().reload_join_history();
+        }
         room.federation().continue_background_work();
         room.federation().sender().review_reconnections(first_effect);
         room.federation().sender().update_health(first_effect);
@@ -329,6 +334,7 @@ impl Room {
             .flat_map(|occupant| occupant.sessions.iter().map(|session| session.jid.domain().as_str()))
             .chain(self.federation.peers().map(|peer| peer.domain().as_str()))
             .chain(self.peer_features.offers.domains())
+            .chain(self.info.standby().map(|standby| standby.domain().as_str()))
     }
 
     /// Lists each session's nick, real JID, role and whether it is local. Intended for tests and diagnostics.
@@ -472,6 +478,9 @@ impl Room {
     /// Passes a stanza from a federated room to the federation code. Offers any other stanza to each feature in turn.
     pub(crate) fn handle_stanza(&mut self, stanza: &Stanza) {
         let Some(from) = stanza.head.from.clone() else { return };
+        if self.federation().intercept_for_recovery(stanza, &from) {
+            return;
+        }
         if self.federation().intercept_for_conversation(stanza, &from) {
             return;
         }

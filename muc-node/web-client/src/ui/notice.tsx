@@ -6,7 +6,7 @@ import { wordNotice } from "../text/notices";
 import { Icon } from "./icon";
 import { StyledLine } from "./styled";
 
-const GOOD_NEWS = ["restored", "reattached", "late", "published"];
+const GOOD_NEWS = ["restored", "reattached", "recovered", "standby", "late", "published"];
 /** The notices whose first fact decides whether they are good news. */
 const MIXED_NEWS = ["sites", "unheard"];
 

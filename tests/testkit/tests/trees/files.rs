@@ -1,7 +1,7 @@
 //! The replication of files between in-memory sites.
 
 mod faults;
-mod fleet;
+pub mod fleet;
 mod slow_link;
 
 use std::time::Duration;

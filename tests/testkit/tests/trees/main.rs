@@ -16,6 +16,7 @@ mod overtaking;
 mod recall;
 mod reconnect;
 mod sharing;
+mod standby;
 mod summary;
 mod syncs;
 mod world;

@@ -78,8 +78,10 @@ pub(super) fn handle_request(node: &mut Node, stanza: &Stanza, now: Now) -> bool
         return true;
     };
     let registry = node.config.registry();
-    let rooms: Vec<_> =
-        registry.rooms().map(|(room, _)| room).filter(|room| registry.admits(peer, room)).cloned().collect();
+    let is_affected = |room: &&BareJid| {
+        if peer.is_standby() { is_offered(room, registry, node.config.site()) } else { registry.admits(peer, room) }
+    };
+    let rooms: Vec<_> = registry.rooms().map(|(room, _)| room).filter(is_affected).cloned().collect();
     let content = Content::empty().with(El::ns("fmuc", ns::FMUC).child(El::ns("subscribe", ns::WARREN_FMUC)));
     for room in rooms {
         let head = Head { from: head.from.clone(), to: Some(room.into()), ..Head::new(PresenceType::Available) };

@@ -172,7 +172,12 @@ fn admit(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
     };
     let affiliation = room.affiliation(&user);
     if affiliation == Affiliation::Outcast {
-        return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, "you are banned from this room");
+        let text = if room.info.shares().is_closed_to_users() {
+            "this site keeps the room only as a standby: ask the hub's administrator to share it with this site"
+        } else {
+            "you are banned from this room"
+        };
+        return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, text);
     }
     if let Some(text) = room.federation().sender().check_remote_ban(&user) {
         return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, &text);

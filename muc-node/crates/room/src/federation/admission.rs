@@ -125,9 +125,12 @@ pub(super) fn remote_privileges(
     claimed: Privileges,
 ) -> Result<Privileges, Cause> {
     let affiliation = view.affiliations.listed_unless_banned(&user.to_bare(), view.info);
+    if view.info.shares().delegation().is_some_and(|it| !view.info.follows(peer) && it.bans(&user.to_bare())) {
+        return Err(Cause::Banned);
+    }
     // A copy's source enforces its own bans. Its backlog may contain messages from before such a ban.
     let is_peers_own_ban = || {
-        view.info.shares().source() == Some(peer)
+        view.info.follows(peer)
             && view.info.site().bans.covering(user).is_none()
             && view.affiliations.entry_for(&user.to_bare()).is_some_and(|row| row.managed)
     };

@@ -24,6 +24,7 @@ pub(super) enum Topic {
     Total,
     Away,
     Unreachable,
+    Serving,
 }
 
 impl Topic {
@@ -34,11 +35,14 @@ impl Topic {
             Self::Total => "total",
             Self::Away => "away",
             Self::Unreachable => "unreachable",
+            Self::Serving => "serving",
         }
     }
 
     fn parse(name: &str) -> Option<Self> {
-        [Self::Path, Self::Total, Self::Away, Self::Unreachable].into_iter().find(|topic| topic.name() == name)
+        [Self::Path, Self::Total, Self::Away, Self::Unreachable, Self::Serving]
+            .into_iter()
+            .find(|topic| topic.name() == name)
     }
 }
 
@@ -52,6 +56,8 @@ pub(super) enum Announcement {
     Away(UnixMs),
     /// The rooms that the sender cannot reach, directly or through its other peers.
     Unreachable(Vec<BareJid>),
+    /// The rooms that are joined to the sender, which is the receiver's standby.
+    Serving(Vec<BareJid>),
 }
 
 impl Announcement {
@@ -60,6 +66,7 @@ impl Announcement {
             Topic::Path => Self::Path(wire::parse_rooms(&element.text(), MAX_PATH_ROOMS)),
             Topic::Total => Self::Total(element.attr("n")?.parse().ok()?),
             Topic::Away => Self::Away(element.attr("until")?.parse().ok()?),
+            Topic::Serving => Self::Serving(wire::parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
             Topic::Unreachable => Self::Unreachable(wire::parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
         })
     }
@@ -70,6 +77,7 @@ impl Announcement {
             Self::Total(_) => Topic::Total,
             Self::Away(_) => Topic::Away,
             Self::Unreachable(_) => Topic::Unreachable,
+            Self::Serving(_) => Topic::Serving,
         }
     }
 
@@ -81,7 +89,7 @@ impl Announcement {
             Self::Path(rooms) => element.text(&list(&rooms[..rooms.len().min(MAX_PATH_ROOMS)])),
             Self::Total(total) => element.attr("n", total.to_string()),
             Self::Away(until) => element.attr("until", until.to_string()),
-            Self::Unreachable(rooms) => element.text(&list(rooms)),
+            Self::Unreachable(rooms) | Self::Serving(rooms) => element.text(&list(rooms)),
         }
     }
 }

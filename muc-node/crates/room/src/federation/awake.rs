@@ -15,7 +15,9 @@ impl Federation<'_> {
         self.end_overflowing_peerings();
         self.maintain_conversation();
         self.maintain_sharing();
+        self.maintain_standby();
         self.continue_erasures();
+        self.continue_recovery();
         self.forget_early_arrivals();
         self.files().continue_transfers();
         let progressed = self.room.peer_features.transfers.take_progressed();

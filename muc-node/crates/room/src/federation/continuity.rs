@@ -63,7 +63,7 @@ impl Continuity {
 
 impl FederationState {
     /// When the room started to follow an upstream room, if it ever has.
-    fn joined_at(&self) -> Option<UnixMs> {
+    pub(super) fn joined_at(&self) -> Option<UnixMs> {
         let has_synced = || self.uplinks().any(|peering| !peering.is_unsynced_uplink());
         self.continuity.joined_at.or_else(|| has_synced().then(UnixMs::default))
     }
@@ -111,6 +111,10 @@ impl Federation<'_> {
     /// Checks whether the response of the upstream room `peer` continues where this room stopped. `resumed` is `None`
     /// for a peer without Warren's extensions. It must be called before the response changes any peering.
     pub(super) fn check_response(&mut self, peer: &BareJid, resumed: Option<&Resumed>) {
+        if self.room.federation.conversation.is_some() {
+            // The other member's site sends all messages again to a new neighbour.
+            return;
+        }
         let Some(joined_at) = self.room.federation.joined_at() else { return };
         if self.room.federation.continuity.joined_at.replace(joined_at).is_none() {
             // The peering that proved it may now be closed.
@@ -118,7 +122,11 @@ impl Federation<'_> {
         }
         let Some(resumed) = resumed else { return self.handle_missing(peer, None) };
         if self.room.federation.peering(peer).is_some_and(|peering| peering.has_lost_its_data(resumed.session)) {
-            self.handle_missing(peer, Some(self.possible_gap(GapCause::Rebuilt)));
+            // A hub that recovers from its standby gets back what the other sites have.
+            let is_recovered = self.room.info.shares().follows_recovered_hub() && self.policy().is_in_standby_fleet();
+            if !is_recovered {
+                self.handle_missing(peer, Some(self.possible_gap(GapCause::Rebuilt)));
+            }
         } else if resumed.p.is_none() && resumed.is_complete != Some(true) {
             self.handle_missing(peer, resumed.is_complete.map(|_| self.possible_gap(GapCause::Unsupplied)));
         }
@@ -166,6 +174,7 @@ impl Federation<'_> {
             && lineage.is_new_cut(cut)
         {
             lineage.on_append(&room.info, &room.log, &mut room.outbox);
+            room.outbox.push(crate::Effect::LossDetected);
             self.record_gap(peer, GapDirection::Inbound, Gap { cause: GapCause::Restored, ..Gap::default() });
         }
     }

@@ -1,5 +1,7 @@
 //! The control stanzas between rooms. Each is a presence whose `<fmuc/>` has one of these children.
 
+use std::time::Duration;
+
 use jid::Jid;
 use warren_model::RoomInstance;
 use warren_xmpp::broadcast::Precedence;
@@ -13,6 +15,7 @@ use super::files::FileSignal;
 use super::gap::Missed;
 use super::reconnect::parse_waiting;
 use super::sharing::signal::Signal as SharingSignal;
+use super::standby::Signal as StandbySignal;
 use super::status::signal::Signal as StatusSignal;
 use super::unheard::Unheard;
 use super::versioned::Version;
@@ -53,6 +56,7 @@ pub(super) enum Control {
     Status(Box<StatusSignal>),
     Unheard(Unheard),
     File(FileSignal),
+    Standby(StandbySignal),
     Sharing(SharingSignal),
 }
 
@@ -68,6 +72,8 @@ pub(super) struct Resumed {
     pub is_complete: Option<bool>,
     /// The upstream room has synced with the downstream room before, but has none of its messages.
     pub has_nothing: bool,
+    /// A standby that names no message of a room has received none for this long, or ever if it is `None`.
+    pub remembers: Option<Duration>,
 }
 
 impl Control {
@@ -88,6 +94,7 @@ impl Control {
                     p: text("p"),
                     is_complete,
                     has_nothing,
+                    remembers: child.attr("remembers").and_then(|value| value.parse().ok()).map(Duration::from_secs),
                 })
             }
             ("missed", ns::WARREN_FMUC) => Self::Missed(Box::new(Missed::parse(child))),
@@ -99,9 +106,10 @@ impl Control {
             ("waiting", ns::WARREN_FMUC) => Self::Waiting(parse_waiting(child)),
             ("clock", ns::WARREN_FMUC) => Self::Clock(ClockSignal::parse(child)?),
             ("received", ns::WARREN_FMUC) => Self::Receipt(child.attr("n")?.parse().ok()?),
-            ("path" | "total" | "away" | "unreachable", ns::WARREN_FMUC) => {
+            ("path" | "total" | "away" | "unreachable" | "serving", ns::WARREN_FMUC) => {
                 Self::Announcement(Announcement::parse(child)?, child.attr("v").and_then(|v| v.parse().ok()))
             }
+            ("probe" | "ready", ns::WARREN_FMUC) => Self::Standby(StandbySignal::parse(child)?),
             ("known", ns::WARREN_FMUC) => Self::Known(Known::parse(child)?),
             ("erase" | "erased", ns::WARREN_FMUC) => Self::Erase(EraseSignal::parse(child)?),
             ("early", ns::WARREN_FMUC) => Self::EarlyReceipt(EarlyReceipt::parse(child)?),

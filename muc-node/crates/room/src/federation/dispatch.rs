@@ -170,6 +170,7 @@ impl Federation<'_> {
             Control::Clock(signal) => self.sender().handle_clock(peer, *signal),
             Control::Receipt(number) => self.room.federation.receipts.confirm(peer, *number),
             Control::Announcement(announcement, version) => self.handle_announcement(peer, announcement, *version),
+            Control::Standby(signal) => self.handle_standby_signal(peer, signal),
             Control::Known(known) => self.announcements().handle_known(peer, *known),
             Control::Erase(signal) => self.erasures().handle_erase_signal(peer, signal, fmuc.p.as_deref()),
             Control::EarlyReceipt(receipt) => self.sender().handle_early_receipt(peer, &receipt.id, receipt.is_stored),
@@ -188,6 +189,7 @@ impl Federation<'_> {
         match announcement {
             Announcement::Path(path) => self.handle_upstream_path(peer, path),
             Announcement::Total(total) => self.sender().handle_total(peer, Some(*total)),
+            Announcement::Serving(ships) => self.handle_serving(peer, ships),
             Announcement::Away(until) => self.sender().handle_peer_maintenance(peer, *until),
             Announcement::Unreachable(rooms) => self.handle_outage_report(peer, rooms),
         }

@@ -23,6 +23,9 @@ impl Federation<'_> {
     /// Sends this room's join to the upstream room `peer` (XEP-0289 listing 2). Extension elements state what this room
     /// has already received, so that a Warren peer can resume instead of starting over.
     pub(super) fn send_join_to_peer(&mut self, peer: &BareJid) {
+        if self.probe_instead_of_join(peer) {
+            return;
+        }
         let rejoining = self.room.federation.peering(peer).is_some_and(Peering::is_rejoining);
         self.sender().flush_pending_leaves(peer, rejoining);
         let downstream_occupant = self
@@ -77,11 +80,16 @@ impl Federation<'_> {
             // The list is needed if this room has no `h` (the last id received from this peer). It is also needed if a
             // standby upstream room is configured, because messages may have arrived through that room, and `h` does
             // not cover them.
-            if has_no_position || self.policy().has_standby_uplink() {
+            if self.is_moving_to(peer) {
+                fmuc = self.add_newest_messages(peer, fmuc);
+            } else if has_no_position || self.policy().has_standby_uplink() {
                 fmuc = seen::add_seen_ids(&self.room.info, &self.room.federation, fmuc, |_| true);
             }
             fmuc = fmuc.child(sync).children(long_position).children(self.conversation_offer(peer));
             fmuc = fmuc.children(self.topology().stored_offer_element(peer));
+            if self.room.info.standby() == Some(peer) {
+                fmuc = fmuc.child(self.room.info.shares().enforced_element());
+            }
             if is_only_join && !self.topology().expects_summary_from(peer) {
                 fmuc = self.sender().add_occupant_sketch(peer, fmuc);
             }
@@ -124,14 +132,21 @@ impl Federation<'_> {
             Some(Some(unchanged)) => unchanged,
             None => BTreeSet::new(),
         };
+        if !self.begin_failover(peer, resumed.session) {
+            return;
+        }
         self.check_response(peer, Some(resumed));
         self.check_for_lost_entries(peer, resumed.h.as_deref());
         self.switch_uplink(peer);
         let mut stale = self.room.occupants.nicks_of_peer(peer);
         stale.retain(|nick| !unchanged.contains(nick));
-        let position = self.positions(peer).for_response(resumed, &fmuc.seen);
+        let covered = self.covered_by(peer, fmuc);
+        let position = self
+            .position_for_standby(peer, resumed, &covered)
+            .or_else(|| self.positions(peer).for_response(resumed, &fmuc.seen));
         let now = self.now;
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        peering.covered = covered;
         let resume_point = (resumed.session, resumed.p.as_deref());
         if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
             if let Some(position) = position {
@@ -315,6 +330,7 @@ impl Topology<'_> {
         self.state.peering_state(peer) == Some(PeeringState::Joining)
             && error.head.kind() == Kind::Presence
             && !refuses_one_user
+            && error.head.id.as_deref() != Some(super::standby::PROBE_ID)
     }
 }
 

@@ -65,6 +65,12 @@ impl Erasures {
         self.tasks.insert(key, task);
     }
 
+    /// Whether a known erasure of `user` covers a message that was sent at this time.
+    pub(super) fn covers(&self, user: &BareJid, sent_at: UnixMs) -> bool {
+        let mut later = self.tasks.values().filter(|task| sent_at <= task.until && task.own != SiteState::Failed);
+        later.any(|task| task.id == Task::new(user, task.until, None, sent_at).id)
+    }
+
     pub(super) fn is_scanning(&self) -> bool {
         self.scan.is_some()
     }
@@ -90,6 +96,11 @@ impl PeerFeature<'_, Erasures> {
                 for (_, retry) in self.state.retries.iter_mut().filter(|(peer, _)| peer.domain().as_str() == site) {
                     retry.hurry(self.now.mono);
                 }
+            }
+            PeerEvent::SyncStarted(peer, _) if self.policy().is_reserve(peer) => self.ask_during_failover(peer),
+            // The hub asks the same sites.
+            PeerEvent::Removed(peer) if self.policy().is_reserve(peer) => {
+                self.update_erasures(peer, |_| true, |task| drop(task.peers.remove(peer)));
             }
             PeerEvent::SyncStarted(..)
             | PeerEvent::Disconnected(_)
@@ -117,12 +128,37 @@ impl PeerFeature<'_, Erasures> {
         }
     }
 
+    /// Adds a new peering between a ship and the standby to the open tasks.
+    fn ask_during_failover(&mut self, peer: &BareJid) {
+        let lacks_peer = |task: &Task| {
+            task.is_open()
+                && task.own == SiteState::Confirmed
+                && !task.peers.contains_key(peer)
+                && !self.leads_to_requester(task, peer)
+        };
+        let tasks = self.state.tasks.iter().filter(|(_, task)| lacks_peer(task));
+        for (key, mut task) in tasks.map(|(key, task)| (key.clone(), task.clone())).collect::<Vec<_>>() {
+            task.peers.insert(peer.clone(), only(peer, SiteState::Pending));
+            self.store_erasure(key, task);
+        }
+    }
+
+    /// A hub, its standby and a ship form a triangle, in which a request must not return to where it came from.
+    fn leads_to_requester(&self, task: &Task, peer: &BareJid) -> bool {
+        let policy = self.policy();
+        self.room.federation.came_from(task.source.as_ref(), peer)
+            || task.source.as_ref().is_some_and(|source| policy.is_standby_pair(source))
+                && task.user.as_ref().is_some_and(|user| policy.is_site_of(peer, user))
+    }
+
     fn pass_erasure_on(&mut self, key: BareJid, mut task: Task) {
         // A copy on a suspended site has no peering, but must appear in the report.
         for copy in self.room.federation.conversation_copies().filter(|copy| Some(*copy) != task.source.as_ref()) {
             task.peers.insert(copy.clone(), only(copy, SiteState::Failed));
         }
-        task.add_peers(self.room.federation.peerings().map(|(_, peering)| peering.row()));
+        let others = self.room.federation.peerings().filter(|(peer, _)| !self.leads_to_requester(&task, peer));
+        let others: Vec<_> = others.map(|(_, peering)| peering.row()).collect();
+        task.add_peers(others);
         for peer in task.peers.keys().filter(|peer| task.awaits(peer)) {
             self.state.retries.remove(peer);
         }
@@ -229,7 +265,13 @@ impl PeerFeature<'_, Erasures> {
     fn finish_scan(&mut self, key: BareJid, own: SiteState) {
         let Some(task) = self.state.tasks.remove(&key) else { return };
         // After a failover, idle peerings can form a cycle. A request is therefore passed on only once.
-        if self.state.tasks.values().any(|other| other.id == task.id && other.own == SiteState::Confirmed) {
+        // The exception is one that a hub's standby has overtaken, because the ship needs the state of every site.
+        let is_passed_on = |other: &Task| {
+            other.id == task.id
+                && other.own == SiteState::Confirmed
+                && !other.source.as_ref().is_some_and(|source| self.policy().is_own_standby(source))
+        };
+        if self.state.tasks.values().any(is_passed_on) {
             self.store_erasure(key, Task { own, ..task });
         } else {
             self.pass_erasure_on(key, Task { own, ..task });

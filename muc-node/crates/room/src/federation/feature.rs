@@ -15,6 +15,7 @@ use super::erasures::Erasures;
 use super::extensions::Extensions;
 use super::files::Transfers;
 use super::policy::Policy;
+use super::recovery::Recoveries;
 use super::sender::SenderParts;
 use super::sharing::Offers;
 use super::status::DeliveryStatus;
@@ -56,6 +57,7 @@ pub(crate) struct PeerFeatures {
     pub(super) status: DeliveryStatus,
     pub(super) transfers: Transfers,
     pub(super) erasures: Erasures,
+    pub(super) recoveries: Recoveries,
     pub(super) announcements: Announcements,
     pub(crate) offers: Offers,
 }
@@ -66,6 +68,7 @@ impl PeerFeatures {
             status: DeliveryStatus::restore(records),
             transfers: Transfers::restore(records),
             erasures: Erasures::restore(records),
+            recoveries: Recoveries::restore(records),
             announcements: Announcements::default(),
             offers: Offers::restore(records),
         }
@@ -76,6 +79,7 @@ impl PeerFeatures {
             self.status.deadline(),
             self.transfers.deadline(),
             self.erasures.deadline(),
+            self.recoveries.deadline(),
             self.announcements.deadline(),
             self.offers.deadline(),
         ]
@@ -86,12 +90,15 @@ impl PeerFeatures {
 
     /// Whether a feature waits for the result of a store read.
     pub(crate) fn is_reading(&self) -> bool {
-        self.status.is_reading() || self.transfers.is_reading() || self.erasures.is_scanning()
+        self.status.is_reading()
+            || self.transfers.is_reading()
+            || self.erasures.is_scanning()
+            || self.recoveries.is_reading()
     }
 
     /// Whether a feature has work that must continue after a restart, even in an empty room.
     pub(super) fn is_busy(&self) -> bool {
-        self.transfers.is_busy() || self.erasures.is_busy()
+        self.transfers.is_busy() || self.erasures.is_busy() || self.recoveries.is_busy()
     }
 }
 
@@ -171,6 +178,7 @@ impl Federation<'_> {
     /// Passes an event to everything that keeps state about peers.
     pub(super) fn notify_features(&mut self, event: PeerEvent<'_>) {
         self.offers().on_peer_event(event);
+        self.notify_standby(event);
         match event {
             PeerEvent::SyncStarted(peer, sync) => {
                 self.sender().recall_sequence(peer);
@@ -184,6 +192,7 @@ impl Federation<'_> {
         self.status().on_peer_event(event);
         self.files().on_peer_event(event);
         self.erasures().on_peer_event(event);
+        self.room.peer_features.recoveries.on_peer_event(event);
         self.announcements().on_peer_event(event);
     }
 }

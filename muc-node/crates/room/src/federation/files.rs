@@ -6,7 +6,7 @@
 //! - `pending`: the files that this room lacks
 //! - `download`: the state and the verification of one such file
 //! - `failure`: why a transfer has failed
-//! - `origin`: the search for another supplier if two sites wait for each other
+//! - `suppliers`: which peer is asked, and when the room gives up
 //! - `fetch`: sends requests, and handles their responses
 //! - `window`: the outstanding requests to one peer, and loss detection
 //! - `pace`: the size of requests
@@ -17,11 +17,11 @@ mod access;
 mod download;
 mod failure;
 mod fetch;
-mod origin;
 mod pace;
 mod pending;
 mod serve;
 mod signal;
+mod suppliers;
 mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,6 +53,8 @@ enum Purpose {
     Check(FileId),
     /// A user has asked for a file.
     Demand(FileId),
+    /// This standby's hub has a file that was available only on request.
+    Mirror(FileId),
     /// The log entry of a file's message.
     Origin(FileId),
     /// The first request in a peer's queue.
@@ -205,8 +207,7 @@ impl PeerFeature<'_, Transfers> {
             FileSignal::Request(request) => self.queue_file_request(peer, request),
             FileSignal::Response(number, response) => self.handle_file_response(peer, number, response),
             FileSignal::Ready(id) => {
-                self.state.pending.on_ready(peer, id, self.now.mono);
-                self.state.invalidate();
+                self.handle_ready(peer, id);
             }
         }
     }
@@ -220,6 +221,11 @@ impl PeerFeature<'_, Transfers> {
         };
         files.retain(|file| file.room == Some(self.room.info.id()));
         match purpose {
+            Purpose::Mirror(_) => {
+                if let Some(file) = files.pop().filter(|file| file.state == warren_model::files::FileState::OnRequest) {
+                    self.demand_download(file, Demand::Automatic);
+                }
+            }
             Purpose::List => self.add_listed_files(files, &changed),
             Purpose::Origin(file) => self.finish_origin_read(file, answer),
             Purpose::Check(file) => self.finish_file_check(file, id, files.first()),

@@ -144,6 +144,7 @@ impl Federation<'_> {
             self.handle_peer_subject(peer, from, stanza, fmuc, syncing);
             if syncing {
                 self.sender().on_caught_up(peer);
+                self.finish_upstream_response(peer);
             }
             if state == Some(PeeringState::Syncing) {
                 self.with_bulk_transfer(peer, |this| this.end_upstream_sync(peer, fmuc));

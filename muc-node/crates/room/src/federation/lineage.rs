@@ -7,17 +7,33 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::{Epoch, RecordRow, Seq, UnixMs};
 
+use super::holding::is_gone;
 use super::records::Record;
-use crate::state::{Outbox, RoomInfo, RoomLog};
+use crate::io::Site;
+use crate::state::{Outbox, RoomInfo, RoomLog, RoomView};
 
 /// A restore is recognised until the room has been written in this many later epochs.
 const MAX_EPOCHS: usize = 64;
+/// Beyond this, the oldest periods are merged.
+const MAX_WITHDRAWALS: usize = 16;
 
 /// The end of the log at the moment when a site was permitted to take part.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Admission {
     pub head: Seq,
     pub last_at: UnixMs,
+    /// The position before the join history of that moment.
+    #[serde(default)]
+    pub history: Option<Seq>,
+    #[serde(default)]
+    pub since: Option<UnixMs>,
+}
+
+impl Admission {
+    /// The time of the oldest message that the site was permitted to get. Unlike a position, it outlasts the log.
+    pub(super) fn since(self) -> UnixMs {
+        self.since.unwrap_or(self.last_at)
+    }
 }
 
 /// The meaning of a sequence id that this room has issued.
@@ -33,10 +49,19 @@ pub(super) enum Located {
 pub(super) struct Lineage {
     /// Keyed by the domain of each site that is permitted now.
     admissions: BTreeMap<Box<str>, Admission>,
+    /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
+    #[serde(default)]
+    hubs: BTreeMap<Box<str>, bool>,
+    /// The earliest admission of a hub that has since stopped being a peer.
+    #[serde(default)]
+    departed: Option<Admission>,
     /// The recent ownership epochs, oldest first, each with the last position that was logged before it.
     epochs: Vec<(Epoch, Seq)>,
     /// The position of the latest cut that the room has announced.
     announced_cut: Option<Seq>,
+    /// The first position of each period in which this copy was withdrawn, and the first one after it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    withdrawn: Vec<(Seq, Option<Seq>)>,
     #[serde(skip)]
     has_changed: bool,
 }
@@ -51,14 +76,89 @@ impl Lineage {
     }
 
     /// Replaces the permitted sites. A site that was excluded in between starts afresh.
-    pub(super) fn set_permitted(&mut self, sites: &BTreeSet<Box<str>>, log: &RoomLog) {
+    pub(super) fn set_permitted(&mut self, sites: &BTreeSet<Box<str>>, room: RoomView<'_>) {
+        self.update_hubs(sites, room.info.site());
         if self.admissions.keys().eq(sites) {
             return;
         }
-        let new = Admission { head: log.head(), last_at: log.last_at() };
+        let RoomView { info, log, now, .. } = room;
+        let new = Admission {
+            head: log.head(),
+            last_at: log.last_at(),
+            history: Some(log.position_before_history(info, now)),
+            since: Some(log.history_start(info, now)),
+        };
+        let gone = self.admissions.iter().filter(|(site, _)| self.hubs.get(*site) == Some(&true));
+        self.departed = gone.map(|(_, admission)| *admission).chain(self.departed).min_by_key(|it| it.head);
         let admission = |site: &str| self.admissions.get(site).copied().unwrap_or(new);
         self.admissions = sites.iter().map(|site| (site.clone(), admission(site))).collect();
         self.has_changed = true;
+    }
+
+    pub(super) fn admission_times(&self) -> BTreeMap<Box<str>, UnixMs> {
+        self.admissions.iter().map(|(site, admission)| (site.clone(), admission.since())).collect()
+    }
+
+    /// Records that a site was already permitted at the time `since`, which a loss of data has made the room forget.
+    pub(super) fn backdate(&mut self, site: &str, since: UnixMs) {
+        if let Some(admission) = self.admissions.get_mut(site).filter(|admission| since < admission.since()) {
+            admission.since = Some(since);
+            self.has_changed = true;
+        }
+    }
+
+    /// On a standby: records that the hub has admitted a site to the messages from the time `since`.
+    pub(super) fn adopt_admission(&mut self, site: &str, since: UnixMs, log: &RoomLog) {
+        if let Some(admission) = self.admissions.get_mut(site) {
+            let first = log.history().iter().find(|logged| logged.written_at() >= since);
+            let history = first.map(|logged| Seq(logged.row.seq.0.saturating_sub(1)));
+            *admission = Admission { head: log.head(), last_at: log.last_at(), history, since: Some(since) };
+            self.has_changed = true;
+        }
+    }
+
+    /// On a standby: moves admissions past the message at `seq` if it is older, and follows the last one that they exclude.
+    /// The hub's offer passes its backlog, so the standby can learn of a site before it has the earlier messages.
+    pub(super) fn exclude_older(&mut self, seq: Seq, written_at: UnixMs, previous: Seq) {
+        for admission in self.admissions.values_mut().filter(|it| previous <= it.head && written_at < it.since()) {
+            admission.head = seq;
+            admission.history = None;
+            self.has_changed = true;
+        }
+    }
+
+    fn update_hubs(&mut self, permitted: &BTreeSet<Box<str>>, site: &Site) {
+        let hubs = site.peers.values().filter(|peer| peer.subscribe || peer.standby_of().is_some());
+        for hub in hubs.filter(|hub| permitted.contains(&hub.domain)) {
+            self.has_changed |= self.hubs.insert(hub.domain.clone(), false).is_none();
+        }
+        for (hub, has_departed) in &mut self.hubs {
+            *has_departed = is_gone(hub, site);
+        }
+    }
+
+    pub(super) fn is_former_hub(&self, room: &BareJid) -> bool {
+        self.hubs.get(room.domain().as_str()) == Some(&true)
+    }
+
+    /// Whether `new` is on a hub, and `old` on a former one.
+    pub(super) fn replaces_hub(&self, new: &BareJid, old: &BareJid) -> bool {
+        self.is_former_hub(old) && self.hubs.contains_key(new.domain().as_str())
+    }
+
+    /// Gives `site` the admission of the departed hub, whose place it has taken on the route to a room's members.
+    pub(super) fn inherit(&mut self, site: &str) {
+        if let Some(departed) = self.departed {
+            self.readmit(site, departed);
+        }
+    }
+
+    /// Records that a permitted site has taken part since `earlier`, by another route.
+    pub(super) fn readmit(&mut self, site: &str, earlier: Admission) {
+        if let Some(admission) = self.admissions.get_mut(site).filter(|admission| earlier.head < admission.head) {
+            *admission = earlier;
+            self.has_changed = true;
+        }
     }
 
     pub(super) fn admission(&self, peer: &BareJid) -> Option<Admission> {
@@ -75,9 +175,28 @@ impl Lineage {
             self.epochs.push((info.epoch(), log.loaded_head()));
             self.has_changed = true;
         }
+        self.track_withdrawal(info.shares().is_copy() && info.shares().source().is_none(), log.head());
         if std::mem::take(&mut self.has_changed) {
             self.save(info.jid(), outbox);
         }
+    }
+
+    fn track_withdrawal(&mut self, is_withdrawn: bool, head: Seq) {
+        match (self.withdrawn.last_mut().filter(|(_, end)| end.is_none()), is_withdrawn) {
+            (None, true) => self.withdrawn.push((head, None)),
+            (Some((_, end)), false) => *end = Some(head),
+            _ => return,
+        }
+        if self.withdrawn.len() > MAX_WITHDRAWALS {
+            let (first, _) = self.withdrawn.remove(0);
+            self.withdrawn[0].0 = first;
+        }
+        self.has_changed = true;
+    }
+
+    /// The positions that this copy has logged while it was withdrawn, which its source never gets.
+    pub(super) fn withdrawn_positions(&self) -> Vec<std::ops::Range<Seq>> {
+        self.withdrawn.iter().map(|(first, end)| *first..end.unwrap_or(Seq(u64::MAX))).collect()
     }
 
     /// Decodes a sequence id. Returns `None` if it belongs to another room, or to a destroyed room of the same address.

@@ -26,6 +26,7 @@
 //! - `extensions`: negotiation in a join
 //! - `clock`: the offset of a peer's clock
 //! - `uplinks`: selection of the upstream room, and failover
+//! - `standby`: the standby hub of a fleet
 //! - `tree`: cycle detection, and occupants whose route changes
 //! - `outbound`, `inbound`, `ingest`: sending, receiving and logging entries
 //! - `position`, `lineage`: where a sync starts
@@ -54,6 +55,7 @@
 //! - `records`: storage for the state of `remote_bans`, `held`, `outage` and `disclosure`
 //! - `conversation`: private conversations between users of different sites
 //! - `erasures`: the erasure of a user on the other sites
+//! - `recovery`: fetches the messages that a site has lost from its peers
 //! - `files`: the replication of files
 //! - `awake`: the mark of a room that must be loaded although it is empty
 //! - `announcements`: values of which a connected peer should have the latest
@@ -61,6 +63,7 @@
 //! - `on_demand`: local rooms that are created to join a peer's room
 //! - `shared`: the form fields that list and configure federated rooms
 //! - `sharing`: offers, with which a room creates its copies on other sites
+//! - `holding`: the rooms that a site holds for a recovering peer
 //! - `versioned`: state of which a peer should have the latest value
 //! - `stored_copy`: recognises a copy without loading it
 //! - `health`, `reason`: the state of each peering and its cause, for administrators
@@ -87,6 +90,7 @@ mod files;
 mod gap;
 mod health;
 mod held;
+pub mod holding;
 mod inbound;
 mod ingest;
 mod lineage;
@@ -107,6 +111,7 @@ mod receipts;
 mod reconcile;
 pub mod reconnect;
 mod records;
+mod recovery;
 mod remote_bans;
 mod remote_occupants;
 mod render;
@@ -117,6 +122,7 @@ mod sender;
 pub(crate) mod shared;
 pub(crate) mod sharing;
 mod sketch;
+mod standby;
 mod state;
 pub(crate) mod status;
 pub mod stored_copy;
@@ -183,6 +189,7 @@ impl<'a> Federation<'a> {
     /// Applies a change of the site's configuration or its list of peers.
     pub(crate) fn on_site_change(&mut self, old: &Site) {
         self.sender().forbid_pauses_after_change(old);
+        self.reroute_conversation();
         if old.maintenance_until != self.room.info.site().maintenance_until {
             self.sender().announce_maintenance();
         }
@@ -287,6 +294,7 @@ impl<'a> Federation<'a> {
         self.send_due_signals();
         self.sender().send_due_totals();
         self.announcements().on_tick();
+        self.probe_standby_if_due();
         self.select_uplink();
     }
 
@@ -294,6 +302,7 @@ impl<'a> Federation<'a> {
     /// this room is a replica, it also recovers the messages that it had sent to its primary room and that still await
     /// confirmation.
     pub(crate) fn resume(&mut self) {
+        self.reroute_conversation();
         if self.room.federation.has_peers() {
             for logged in self.room.log.history().iter() {
                 self.room.federation.outages.outgoing.record(logged);
@@ -378,19 +387,21 @@ impl<'a> Federation<'a> {
                 self.resume_paused_peerings(remote);
                 Event::Reachable
             }
-            PathState::Suspect => return,
-            PathState::Down => {
+            // A standby must not offer its ships a route to the hub that has probably failed.
+            PathState::Suspect if self.room.info.primary().is_none_or(|hub| hub.domain().as_str() != remote) => return,
+            PathState::Suspect | PathState::Down => {
                 self.pause_quiet_peerings(remote);
                 Event::Lost(Loss::DomainUnreachable)
             }
         };
         // A domain that becomes reachable normally triggers an immediate retry. Skip that for upstream rooms if this
         // room is already joined to one. Otherwise a flapping connection would make this room switch its upstream room
-        // again and again.
+        // again and again. A ship only probes its hub.
         let keeps_backoff = |peer: &BareJid| {
             state == PathState::Up
                 && self.room.federation.has_uplink_to(peer)
                 && !self.topology().path_to_root().is_empty()
+                && self.room.info.standby().is_none()
         };
         let on_path =
             self.room.federation.peers().filter(|peer| peer.domain().as_str() == remote && !keeps_backoff(peer));

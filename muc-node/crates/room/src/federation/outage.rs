@@ -191,6 +191,16 @@ impl Federation<'_> {
         let has_session =
             |it: &Peering| it.is_paused() || matches!(it.state(), PeeringState::Syncing | PeeringState::Up);
         outages.sessions.retain(|peer, _| federation.peering(peer).is_some_and(has_session));
+        // The hub and its standby report on the same sites.
+        if self.room.info.standby().is_some()
+            && let Some(upstream) = self.topology().warren_upstream()
+        {
+            for tracker in outages.trackers.values_mut() {
+                if tracker.episode().via.as_ref().is_some_and(|via| via != upstream && self.room.info.follows(via)) {
+                    tracker.report_through(upstream);
+                }
+            }
+        }
         for (peer, peering) in federation.peerings() {
             let known = outages.trackers.get(peer).map(Tracker::episode);
             // A room that was known only from reports can become a peer, after a failover.
@@ -221,7 +231,9 @@ impl Federation<'_> {
             let Some(tracker) = outages.trackers.get_mut(peer) else { continue };
             let position = peering.row().tx_acked.max(tracker.episode().counted_through);
             settled = settled.min(position);
-            if peering.state() != PeeringState::Up {
+            if self.topology().is_reached_through_standby(peer) {
+                tracker.skip_outgoing(outages.outgoing.after(position));
+            } else if peering.state() != PeeringState::Up {
                 tracker.record_outgoing(outages.outgoing.after(position));
             }
         }
@@ -255,6 +267,12 @@ impl Federation<'_> {
         }
         let mut connection = connection_of(self.room, peering, awaits_synced, self.now);
         let is_reported = tracker.episode().via.is_some();
+        if !tracker.episode().unreachable
+            && matches!(connection, Connection::Down(..))
+            && self.topology().is_unused_standby(remote)
+        {
+            connection = Connection::Unused;
+        }
         if is_reported {
             // The peer has already waited for the outage to last.
             timing.announce_after = Duration::ZERO;
@@ -304,6 +322,8 @@ impl Federation<'_> {
             replica: self.room.info.outage_policy().filter(|_| self.topology().is_primary(remote)),
             maintenance_until: peering.map(|peering| peering.row().away_until).filter(|until| *until > self.now.wall),
             outgoing: episode.outgoing,
+            lacks_standby: self.room.info.standby().is_none()
+                && self.room.info.site().peers.values().any(|peer| peer.standby_of() == Some(remote.domain().as_str())),
             is_sending: self.room.delivery.is_syncing(remote),
             now: self.now.wall,
         };
@@ -406,6 +426,9 @@ fn awaits_rejoin(room: &Room) -> bool {
 /// Derives the state of the connection to a peer from the peering's health.
 fn connection_of(room: &Room, peering: &Peering, awaits_synced: bool, now: Now) -> Connection {
     let health = peering.health(room.info.jid());
+    if room.topology().is_reached_through_standby(health.peer) {
+        return Connection::Up;
+    }
     match (health.state, health.reason) {
         (PeeringStatus::Unreachable, _) => {
             // The outage began no later than the oldest unacknowledged stanza was sent.

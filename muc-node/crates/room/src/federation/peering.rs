@@ -41,6 +41,7 @@ use crate::federation::early::EarlyCopies;
 use crate::federation::extensions::Extensions;
 use crate::federation::reason::Loss;
 use crate::federation::reconnect::SyncPrecedence;
+use crate::federation::standby::Covered;
 use crate::federation::summary::Summary;
 use crate::payload::Cause;
 use crate::state::has_elapsed;
@@ -80,6 +81,7 @@ pub(super) struct Peering {
     pause: Pause,
     pub(super) precedence: SyncPrecedence,
     pub(super) summary: Summary,
+    pub(super) covered: Covered,
     pub(super) early: EarlyCopies,
     pub(super) extensions: Extensions,
     /// The site's offer of files has changed while a join was unanswered.
@@ -133,6 +135,7 @@ impl Peering {
             pause: Pause::None,
             precedence: SyncPrecedence::default(),
             summary: Summary::default(),
+            covered: Covered::default(),
             early: EarlyCopies::default(),
             extensions: Extensions::default(),
             has_outdated_offer: false,

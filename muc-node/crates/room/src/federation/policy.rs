@@ -12,7 +12,7 @@ use crate::state::RoomInfo;
 /// The federation rules that follow from the configuration of a room and its site.
 #[derive(Clone, Copy)]
 pub(super) struct Policy<'a> {
-    info: &'a RoomInfo,
+    pub(super) info: &'a RoomInfo,
 }
 
 impl<'a> Policy<'a> {
@@ -40,7 +40,7 @@ impl<'a> Policy<'a> {
 
     /// Whether the peer is configured as Warren.
     pub(super) fn expects_warren(self, peer: &BareJid) -> bool {
-        self.flavour_hint(peer) == FlavourHint::Warren || self.info.shares().source() == Some(peer)
+        self.flavour_hint(peer) == FlavourHint::Warren || self.info.follows(peer)
     }
 
     /// Whether the peer may use Warren's extensions: it is configured as Warren, or its software is left to automatic
@@ -73,12 +73,18 @@ impl<'a> Policy<'a> {
         let Some(config) = self.info.site().peers.get(domain).filter(|config| self.is_usable(config)) else {
             return false;
         };
-        self.is_shared_by_configuration(config) || self.info.shares().admits(config)
+        let is_offered_to = |ship: &PeerConfig| ship.offers_rooms && self.is_shared_by_configuration(ship);
+        let is_offered = || self.info.config().password.is_none() && self.info.site().peers.values().any(is_offered_to);
+        self.is_shared_by_configuration(config)
+            || self.info.shares().admits(config)
+            || self.info.site_terms(domain).is_some()
+            || config.is_standby() && is_offered()
     }
 
-    /// Whether the configuration shares this room with a peer. It cannot share a room of another site's users.
+    /// Whether the configuration shares this room with a peer. It cannot share a room of another site's users,
+    /// and only the hub decides with whom its standby shares a room.
     pub(super) fn is_shared_by_configuration(self, config: &PeerConfig) -> bool {
-        if self.info.shares().is_invited_copy() {
+        if self.info.shares().is_invited_copy() || self.info.shares().delegation().is_some() || config.is_reserve() {
             return false;
         }
         let domain = &*config.domain;
@@ -154,7 +160,7 @@ impl<'a> Policy<'a> {
 
     /// The configured upstream rooms, in order of preference.
     pub(super) fn uplink_candidates(self) -> impl Iterator<Item = &'a BareJid> {
-        self.info.config().uplink().into_iter().flat_map(Uplink::candidates)
+        self.info.config().uplink().into_iter().flat_map(Uplink::candidates).chain(self.info.standby())
     }
 
     pub(super) fn is_uplink_candidate(self, peer: &BareJid) -> bool {

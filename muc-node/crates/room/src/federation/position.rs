@@ -69,7 +69,7 @@ impl Positions<'_> {
         let is_full = self.grants_full_archive(join);
         let oldest = is_full.then(|| Seq(self.log.head().0.saturating_sub(MAX_FULL_ARCHIVE_ENTRIES)));
         // A replica needs its own users' messages sent back, and so does a room that recovers its archive.
-        let claims = self.claims(&join.seen, join.replica || is_full);
+        let claims = self.claims(&join.seen, join.replica || is_full).with_hashes(join.newest.as_deref());
         if let Some(base) = confirmed.max(oldest) {
             let position = base.max(claims.position(base));
             return Start { position: Some(position), continues: confirmed.is_some(), ..Start::default() };
@@ -114,6 +114,10 @@ impl Positions<'_> {
 
     /// Downstream side: the position up to which the upstream room has this room's entries, if its response tells.
     pub(super) fn for_response(self, resumed: &Resumed, seen: &BTreeMap<BareJid, Box<str>>) -> Option<Seq> {
+        if self.topology.state.conversation.is_some() && resumed.h.is_none() {
+            // The neighbour's predecessor may have acknowledged any message without passing it on.
+            return Some(Seq(0));
+        }
         if let Some(start) = self.before_loss_of_standby(resumed) {
             return Some(self.claims(seen, false).position(start));
         }

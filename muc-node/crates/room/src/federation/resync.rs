@@ -100,12 +100,21 @@ impl Federation<'_> {
     /// The peer received the current occupant list before the missed entries. A join or leave that was logged before
     /// that list was sent is skipped, because the list already reflects it.
     fn send_resync_row(&mut self, peer: &BareJid, catchup: &Catchup, logged: &Arc<DecodedRow>) {
+        // A peer pulls the recovered messages that it lacks.
+        if logged.is_recovered() {
+            return;
+        }
         if catchup.is_throttled_output {
             return self.send_row_to_peer(peer, logged);
         }
         let after_list = logged.row.seq > catchup.head_at_start;
         let include_own = !after_list && self.room.federation.peering(peer).is_some_and(Peering::wants_full_archive);
-        let is_skipped = !after_list && self.room.federation.peering(peer).is_some_and(|it| it.skips(&logged.row));
+        let is_skipped = !after_list
+            && self
+                .room
+                .federation
+                .peering(peer)
+                .is_some_and(|it| it.skips(&logged.row) || it.covered.contains(logged, self.room.info.jid()));
         if is_skipped || self.room.federation.peer_already_has(peer, logged) && !include_own {
             return;
         }

@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
+use data_encoding::BASE64;
 use jid::BareJid;
+use sha2::{Digest, Sha256};
 use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::{FmucKeyRow, LogRow, Seq, UnixMs};
 use warren_xmpp::{El, ns};
@@ -17,6 +19,17 @@ use crate::state::{RoomInfo, RoomLog};
 /// originating room, and a peer can invent any number of such rooms. Without a limit, the stanza could exceed the
 /// recipient's size limit.
 const MAX_SEEN_BYTES: usize = 16 << 10;
+
+/// The maximum number of originating rooms in a `<newest/>`.
+const MAX_HASHED_ORIGINS: usize = 512;
+
+/// The short form of a `<seen/>`: the hashes of the room and of the id.
+pub(super) type Hashes = [[u8; 4]; 2];
+
+fn short_hash(text: &str) -> [u8; 4] {
+    let hash = Sha256::digest(text);
+    [hash[0], hash[1], hash[2], hash[3]]
+}
 
 /// What is known about a message id.
 #[derive(Clone, Debug)]
@@ -122,6 +135,16 @@ impl SeenMessages {
         self.iter().rfind(|(_, entry)| entry.origin != *room).map(|(_, entry)| entry.at)
     }
 
+    /// The time until which ids may have been evicted.
+    pub(super) fn evicted_until(&self) -> Option<UnixMs> {
+        if self.is_full() { self.iter().next().map(|(_, entry)| entry.at) } else { None }
+    }
+
+    /// The origin, the position and the time of each message.
+    pub(super) fn arrivals(&self) -> impl DoubleEndedIterator<Item = (&BareJid, Seq, UnixMs)> {
+        self.iter().map(|(_, entry)| (&entry.origin, entry.seq, entry.at))
+    }
+
     /// The ids and their entries, in the order of insertion.
     fn iter(&self) -> impl DoubleEndedIterator<Item = (&str, &Entry)> {
         self.order.iter().filter_map(|id| Some((&**id, self.ids.get(id)?)))
@@ -156,6 +179,22 @@ pub(super) fn add_seen_ids(
         .fold(fmuc, |fmuc, (by, id)| fmuc.child(El::ns("seen", ns::WARREN_FMUC).attr("by", by.as_str()).attr("id", id)))
 }
 
+/// Builds `<newest/>`, which says the same as [`add_seen_ids`] about other sites, in eight bytes for each.
+pub(super) fn newest_element(federation: &FederationState, is_wanted: impl Fn(&BareJid) -> bool) -> El {
+    let mut origins = BTreeSet::new();
+    let newest = federation.seen.iter().rev().filter(|(_, entry)| {
+        !federation.continuity.has_hole() && origins.insert(&entry.origin) && is_wanted(&entry.origin)
+    });
+    let hashes = newest.take(MAX_HASHED_ORIGINS).flat_map(|(id, entry)| [entry.origin.as_str(), id]);
+    El::ns("newest", ns::WARREN_FMUC).text(&BASE64.encode(&hashes.flat_map(short_hash).collect::<Vec<_>>()))
+}
+
+/// Malformed text claims nothing.
+pub(super) fn parse_newest(text: &str) -> Vec<Hashes> {
+    let bytes = BASE64.decode(text.as_bytes()).unwrap_or_default();
+    bytes.as_chunks::<4>().0.as_chunks::<2>().0.iter().take(MAX_HASHED_ORIGINS).copied().collect()
+}
+
 /// A peer's `<seen/>` elements, matched against this room's log. The peer has the newest message that it names from
 /// each originating room, and all earlier ones from that room.
 pub(super) struct Claims<'a> {
@@ -186,6 +225,27 @@ impl<'a> Claims<'a> {
         };
         let newest = seen.iter().map(|(by, id)| (by, locate(by, id))).collect();
         Self { messages: &federation.seen, log, room: info.jid(), peer, needs_own, newest }
+    }
+
+    /// Adds the claims of a `<newest/>` that name a message which this room has.
+    pub(super) fn with_hashes(mut self, hashes: Option<&[Hashes]>) -> Self {
+        let Some(hashes) = hashes else { return self };
+        let id_by_origin: BTreeMap<_, _> = hashes.iter().map(|[origin, id]| (*origin, *id)).collect();
+        let mut wanted = BTreeMap::new();
+        for (id, entry) in self.messages.iter().rev() {
+            let origin = &entry.origin;
+            let wanted =
+                wanted.entry(origin).or_insert_with(|| id_by_origin.get(&short_hash(origin.as_str())).copied());
+            if wanted.take_if(|hash| *hash == short_hash(id)).is_some() {
+                self.newest.entry(origin).or_insert(Some(entry.seq));
+            }
+        }
+        self
+    }
+
+    /// The position of each named message that this room has.
+    pub(super) fn positions(self) -> impl Iterator<Item = (BareJid, Seq)> {
+        self.newest.into_iter().filter_map(|(origin, seq)| Some((origin.clone(), seq?)))
     }
 
     /// Drops the claims that name a message which this room does not have.

@@ -6,19 +6,29 @@
 //! - `access`: the order of a loss of access and the later messages
 //! - `ending`: withdrawn and detached copies
 //! - `restore`: what a restored source adopts from its copies
+//! - `delegation`, `restriction`: the offer to a standby hub, and what that passes on to the ships
+//! - `snapshot`, `state_recovery`, `adoption`: how a recovering source gets its identity, members and settings back
+//! - `hub_change`: copies that move to another hub, or become the original room
 //! - `invitations`: invitations for users of other sites, and the routes to them
 //! - `terms`, `signal`: the content of an offer, and the XML forms
 
 mod access;
+mod adoption;
 mod checks;
 pub mod copy;
+mod delegation;
 mod ending;
+mod hub_change;
 mod invitations;
 mod offers;
 mod restore;
+mod restriction;
 pub(super) mod signal;
+mod snapshot;
+mod state_recovery;
 mod terms;
 
+pub(crate) use delegation::{Delegation, SiteTerms};
 pub(crate) use offers::Offers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +43,7 @@ use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter};
 
 use self::ending::{Detachment, LocalAccess};
 use self::signal::{Header, MAX_ID_CHARS, Signal, element, version_of};
+use self::snapshot::{Notes, SavedSnapshot};
 use super::control::Control;
 use super::feature::PeerFeature;
 use super::records::Record;
@@ -83,6 +94,14 @@ struct Source {
     last_invitation: u64,
     /// The invitees whom this site cannot reach, with the reasons, until the source has acknowledged them.
     undelivered: BTreeMap<BareJid, String>,
+    #[serde(default)]
+    notes: Notes,
+    /// The source seems to have lost data, so its next offer may lack something that the copy knows.
+    #[serde(default)]
+    is_disputed: bool,
+    /// The room on a hub that this site has given up, until another hub's offer has arrived.
+    #[serde(default)]
+    former: Option<BareJid>,
 }
 
 impl Source {
@@ -118,6 +137,12 @@ pub(crate) struct Shares {
     /// An invitation has shared the room, and it still has members on other sites, even if no route leads to them.
     #[serde(default)]
     follows_members: bool,
+    /// Set in the copy on a standby hub.
+    #[serde(default)]
+    delegation: Option<Delegation>,
+    /// The version of the last restriction from the source's standby.
+    #[serde(default)]
+    restricted_at: Version,
 }
 
 impl Record for Shares {
@@ -163,6 +188,11 @@ impl Shares {
         self.source.as_ref()?.confirmed_through
     }
 
+    /// Whether the source is an original room that no manifest declares.
+    pub(super) fn follows_created_room(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.notes.is_created)
+    }
+
     /// Whether an invitation lets `peer` join.
     pub(super) fn admits(&self, peer: &PeerConfig) -> bool {
         peer.shares_user_rooms && self.invited.contains(&peer.domain)
@@ -182,6 +212,7 @@ pub(crate) struct Sharing {
     is_current: bool,
     /// The parts of the source's offer that have arrived so far.
     incoming: Option<terms::Assembly>,
+    incoming_restriction: Option<terms::Assembly>,
     /// Repeats [`Source::undelivered`].
     reports: Retry,
     /// Asks for a new offer while the source is lost.
@@ -189,9 +220,14 @@ pub(crate) struct Sharing {
     /// Whether the source has confirmed this copy's offer since the room was loaded, so that no restore lies between.
     has_heard_source: bool,
     has_announced_restore: bool,
+    saved: Option<Box<SavedSnapshot>>,
 }
 
 impl Sharing {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        Self { saved: SavedSnapshot::restore(rows).next().map(|(_, saved)| Box::new(saved)), ..Self::default() }
+    }
+
     /// Makes the room compare its offers with its state after the current input.
     pub(crate) fn invalidate(&mut self) {
         self.is_current = false;
@@ -225,6 +261,10 @@ impl Federation<'_> {
             return false;
         }
         if let Some(stored) = fmuc.stored_offer {
+            if self.offers().defers_to_recovery(peer, stored) {
+                return true;
+            }
+            self.offers().handle_enforced_version(peer, stored);
             self.offers().handle_versioned_copy(peer);
             self.offers().handle_report(peer, stored);
         }
@@ -256,6 +296,10 @@ impl Federation<'_> {
             Signal::Check => self.report_stored_offer(peer),
             Signal::Offer(part) => self.handle_offer(peer, stanza, id.unwrap_or_default(), part),
             Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
+            Signal::Describe(header) => self.send_state(peer, id, header),
+            Signal::State(part) => self.handle_state(peer, id.unwrap_or_default(), part),
+            Signal::Accepted { has_versions: true }
+                if id.is_some() && self.offers().defers_to_recovery(peer, version) => {}
             Signal::Accepted { .. } if !self.room.peer_features.offers.by_copy.contains_key(peer) => {
                 if id.is_some() {
                     self.offers().send_signal(peer, id, element("unknown"));
@@ -268,6 +312,7 @@ impl Federation<'_> {
                 self.offers().handle_report(peer, version);
             }
             Signal::Newer(objection) => self.handle_objection(peer, version, objection),
+            Signal::Restrict(part) => self.handle_restriction(peer, version, part),
             Signal::Unknown => self.handle_unknown(peer, id),
             Signal::Undelivered { invitee, reason } => self.handle_undelivered(peer, invitee, reason),
             Signal::Noted(invitee) => self.handle_noted(peer, invitee),
@@ -283,6 +328,9 @@ impl Federation<'_> {
             // A FederatedRoom has taken over the address, and alone decides with whom the room is shared.
             self.change_shares(|shares| *shares = Shares::default());
         }
+        self.store_journal();
+        self.expire_snapshot();
+        self.maintain_hub_change();
         self.maintain_detachment();
         self.update_routes();
         self.offers().update_offers();

@@ -25,10 +25,12 @@ use super::peering::{Gaps, Peering};
 use super::policy::Policy;
 use super::receipts::Receipts;
 use super::records::Record;
+use super::recovery::RecoveredIds;
 use super::remote_bans::RemoteBans;
 use super::replica::ReplicaQueue;
 use super::seen::SeenMessages;
 use super::sharing::Sharing;
+use super::standby::StandbyState;
 use super::unheard::RecentReports;
 use super::wire::{self, Fmuc};
 use crate::payload::Payload;
@@ -40,8 +42,10 @@ pub(crate) struct FederationState {
     peerings: BTreeMap<BareJid, Peering>,
     /// The ids of recently logged messages, for deduplication.
     pub(super) seen: SeenMessages,
+    pub(super) recovered: RecoveredIds,
     pub(super) lineage: Lineage,
     pub(super) continuity: Continuity,
+    pub(super) standby: StandbyState,
     /// The messages that this room, as a replica, has sent to its primary and that await confirmation.
     pub(super) replica: ReplicaQueue,
     pub(super) early: Overtaking,
@@ -67,8 +71,10 @@ impl FederationState {
         let peerings = peerings.into_iter().map(|row| (row.peer.clone(), Peering::from_row(row, now))).collect();
         let mut state = Self {
             peerings,
+            recovered: RecoveredIds::restore(records),
             lineage: Lineage::from_records(records),
             continuity: Continuity::from_records(records),
+            standby: StandbyState::restore(records),
             replica: ReplicaQueue::restore(records),
             early: Overtaking::restore(records),
             outages: Outages::restore(records, now),
@@ -77,6 +83,7 @@ impl FederationState {
             held: HeldMessages::restore(records),
             disclosure: Disclosure::restore(records),
             conversation: Conversation::restore(records),
+            sharing: Sharing::restore(records),
             is_awake: records.iter().any(|record| &*record.key == RecordRow::AWAKE),
             ..Self::default()
         };
@@ -191,7 +198,9 @@ impl FederationState {
     /// Returns the key under which the store finds the message with this stanza-id. The id may have been issued by this
     /// room or by a room of another site.
     pub(crate) fn lookup_key(&self, id: &str, info: &RoomInfo) -> ArchiveRef {
-        if let Some((epoch, seq)) = info.keys().decode(id) {
+        if let Some((epoch, seq)) = info.keys().decode(id)
+            && !self.recovered.has_moved(epoch, seq)
+        {
             return ArchiveRef::Row(epoch, seq);
         }
         ArchiveRef::Id(self.seen.stored_form(id, self.peers()).into())
@@ -268,7 +277,10 @@ impl FederationState {
     pub(super) fn peer_already_has(&self, peer: &BareJid, logged: &DecodedRow) -> bool {
         let is_message = || matches!(logged.payload, Payload::Message(_));
         let awaits_reflection = || is_message() && self.peering(peer).is_some_and(Peering::is_replica);
-        logged.row.ingress.as_ref() == Some(peer) && !awaits_reflection()
+        // A new neighbour would refuse the entries that its predecessor had relayed to this room.
+        let is_predecessor = |ingress| self.is_conversation_end() || self.lineage.replaces_hub(peer, ingress);
+        logged.row.ingress.as_ref().is_some_and(is_predecessor)
+            || self.came_from(logged.row.ingress.as_ref(), peer) && !awaits_reflection()
     }
 
     /// The peers, other than `except`, that receive new events immediately: their peering is up, and no missed entries

@@ -78,7 +78,8 @@ impl<'a> Topology<'a> {
 
     /// Whether there is a reason to be joined to `peer`.
     pub(super) fn needs_uplink_to(self, peer: &BareJid) -> bool {
-        !self.info.shares().is_cut_off() && (self.has_occupants_in_subtree() || self.policy().always_joins(peer))
+        (!self.info.shares().is_cut_off() || self.info.standby() == Some(peer))
+            && (self.has_occupants_in_subtree() || self.policy().always_joins(peer))
     }
 
     /// Whether to request the whole archive when joining `peer`. A room requests it only if it has never completed a
@@ -208,6 +209,7 @@ impl<'a> Topology<'a> {
             self.state.upstream_deadline(),
             self.state.conversation.as_ref().and_then(|conversation| conversation.deadline()),
             self.state.sharing.deadline(),
+            self.state.standby.deadline(),
             self.state.totals_due,
             self.state.receipts.deadline(self),
             self.state.outages.deadline(),

@@ -130,7 +130,7 @@ impl Sender<'_> {
 
     /// Like [`Self::send_gone`], but a Warren peer ignores it unless `sync` is `None` or the number of its current sync.
     pub(super) fn send_gone_from(&mut self, peer: &BareJid, sync: Option<u64>) {
-        if self.room.federation.is_warren(peer) {
+        if self.room.federation.is_warren(peer) || self.room.info.standby() == Some(peer) {
             let gone = wire::control_element().child(El::ns("gone", ns::WARREN_FMUC));
             return self.send_control(peer, gone.children(sync.map(Peering::number_element)));
         }

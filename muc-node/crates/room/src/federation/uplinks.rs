@@ -35,7 +35,12 @@ impl Federation<'_> {
     /// If this room needs an upstream room, joins the most preferred configured one that has not failed.
     pub(super) fn select_uplink(&mut self) {
         let failover_after = self.room.info.config().uplink().map(|uplink| uplink.failover_after).unwrap_or_default();
-        let wanted = |room: &&BareJid| self.topology().needs_uplink_to(room) && self.policy().is_allowed_peer(room);
+        // A fleet's standby is joined only after it has responded to a probe.
+        let wanted = |room: &&BareJid| {
+            self.room.info.standby() != Some(*room)
+                && self.topology().needs_uplink_to(room)
+                && self.policy().is_allowed_peer(room)
+        };
         let rooms: Vec<_> = self.policy().uplink_candidates().filter(wanted).cloned().collect();
         for room in rooms {
             let (resync_after, now, flavour) = (

@@ -69,11 +69,13 @@ impl Federation<'_> {
         let join = self.build_join_request(peer, fmuc, start);
         let (head, now) = (self.room.log.head(), self.now);
         let (flavour, wants_full_archive, h) = (join.flavour, join.wants_full_archive, join.h.clone());
+        let covered = self.covered_by(peer, fmuc);
         let fresh = || Peering::new(peer, Direction::Downlink, flavour, head, now);
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         if let Some(position) = position {
             peering.rewind(position, &mut self.room.outbox);
         }
+        peering.covered = covered;
         let rx_last = peering.accept_join(join, now);
         let warren = peering.is_warren();
         let extensions = fmuc.extensions;
@@ -98,6 +100,7 @@ impl Federation<'_> {
                 .attr("session", self.room.info.instance().to_string())
                 .attr_opt("h", rx_last.as_deref())
                 .attr_opt("p", h)
+                .attr_opt("remembers", self.remembered_period().map(|period| period.as_secs().to_string()))
                 .attr_opt("none", has_nothing.then_some("true"))
                 .attr_opt("complete", start.is_complete.map(|is_complete| is_complete.to_string()));
             self.sender().send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
@@ -197,7 +200,8 @@ impl Federation<'_> {
         if !self.topology().is_uplink_or_candidate(peer) {
             return;
         }
-        if !self.topology().needs_uplink_to(peer) || !self.topology().is_eligible_upstream(peer) {
+        let has_left = self.room.info.standby() == Some(peer) && !self.room.federation.is_peer(peer);
+        if has_left || !self.topology().needs_uplink_to(peer) || !self.topology().is_eligible_upstream(peer) {
             // This room is empty or uses another upstream room, so it does not join again, and the peer may remove this
             // room's users. Any messages that the peer has missed are sent after the next join.
             return self.sender().send_gone_from(peer, sync);
@@ -231,9 +235,9 @@ impl Sender<'_> {
         let path = self.topology().path_to_root();
         let mut element =
             wire::control_element().child(resumed).child(Announcement::Path(path.clone()).to_element(None));
-        if !fmuc.seen.is_empty() {
+        if !fmuc.seen.is_empty() || fmuc.newest.is_some() {
             // The peer can resend only messages of the rooms that it has named, so a summary omits all other sites.
-            let lists_all = !self.room.federation.summarises_for(peer);
+            let lists_all = !self.room.federation.summarises_for(peer) && fmuc.newest.is_none();
             let is_wanted = |origin: &BareJid| lists_all || origin == peer || fmuc.seen.contains_key(origin);
             element = seen::add_seen_ids(self.room.info, self.room.federation, element, is_wanted);
         }

@@ -12,7 +12,7 @@ use warren_model::{Affiliation, Role, RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
 use super::control::{Control, Resumed};
-use super::conversation::signal::{Delivery, parse_members};
+use super::conversation::signal::{Delivery, Offer};
 use super::early::EarlySignal;
 use super::extensions::Extensions;
 use super::gap::Gap;
@@ -40,6 +40,8 @@ pub(super) struct Fmuc {
     pub proof: Proof,
     /// For each originating room, the stanza-id of the newest message that the sender has from it.
     pub seen: BTreeMap<BareJid, Box<str>>,
+    /// In the join of a ship that moves between its hub and the standby: the same for further rooms, as hashes.
+    pub newest: Option<Vec<super::seen::Hashes>>,
     /// In a join: the sender has the messages from upstream that are older than this.
     pub behind: Option<Duration>,
     /// In a first join: for how long the sender has been trying to join.
@@ -95,7 +97,7 @@ pub(super) struct Fmuc {
     /// The version of the offer that the receiver must apply before this message.
     pub required_offer: Version,
     /// The members of a private conversation whose copy the receiver may create.
-    pub conversation: Option<Box<[BareJid; 2]>>,
+    pub conversation: Option<Box<Offer>>,
     pub delivery: Option<Delivery>,
     /// A compact summary of which of the receiving room's occupants the sending room already knows.
     pub sketch: Option<OccupantSketch>,
@@ -174,6 +176,7 @@ impl Fmuc {
                     let by = child.attr("by").and_then(|by| BareJid::new(&by).ok());
                     parsed.seen.extend(by.zip(text("id")));
                 }
+                ("newest", ns::WARREN_FMUC) => parsed.newest = Some(super::seen::parse_newest(&child.text())),
                 ("path", ns::WARREN_FMUC) => parsed.path = Some(parse_rooms(&child.text(), MAX_PATH_ROOMS)),
                 ("ban", ns::WARREN_FMUC) => {
                     let jid = child.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
@@ -181,7 +184,9 @@ impl Fmuc {
                 }
                 ("copy", ns::WARREN_FMUC) => parsed.stored_offer = Some(read_offer(&child)),
                 ("requires", ns::WARREN_FMUC) => parsed.required_offer = read_offer(&child),
-                ("conversation", ns::WARREN_FMUC) => parsed.conversation = parse_members(&child),
+                ("conversation" | "continued", ns::WARREN_FMUC) => {
+                    parsed.conversation = Offer::parse(&child).map(Box::new)
+                }
                 ("delivery", ns::WARREN_FMUC) => parsed.delivery = Some(Delivery::parse(&child)),
                 ("early", ns::WARREN_FMUC) => parsed.early = EarlySignal::parse(&child),
                 ("file", ns::WARREN_FILES) if parsed.attachments.len() < MAX_FILES => {

@@ -99,6 +99,9 @@ impl Affiliations {
         if info.site().staff.admins.contains(user) && !is_conversation(info.jid()) && !info.shares().is_invited_copy() {
             return Affiliation::Owner;
         }
+        if info.shares().delegation().is_some_and(|delegation| !delegation.admits_users || delegation.bans(user)) {
+            return Affiliation::Outcast;
+        }
         self.listed_unless_banned(user, info)
     }
 

@@ -10,7 +10,7 @@ use warren_model::{
 };
 
 use super::{Occupant, Outbox, RoomLog};
-use crate::federation::sharing::Shares;
+use crate::federation::sharing::{Shares, SiteTerms};
 use crate::ids::Keys;
 use crate::io::{Effect, Site};
 use crate::store_tools::config_to_store;
@@ -25,13 +25,24 @@ pub(crate) struct RoomInfo {
     site: Arc<Site>,
     epoch: Epoch,
     shares: Shares,
+    /// Derived from `shares` and `site`.
+    standby: Option<BareJid>,
     /// The room is a conversation in which one member blocks the other.
     conceals_members: bool,
 }
 
 impl RoomInfo {
     pub(crate) fn new(row: RoomRow, keys: Keys, config: RoomConfig, site: Arc<Site>, epoch: Epoch) -> Self {
-        Self { row, keys, config: Arc::new(config), site, epoch, shares: Shares::default(), conceals_members: false }
+        Self {
+            row,
+            keys,
+            config: Arc::new(config),
+            site,
+            epoch,
+            shares: Shares::default(),
+            standby: None,
+            conceals_members: false,
+        }
     }
 
     pub(crate) fn shares(&self) -> &Shares {
@@ -39,7 +50,28 @@ impl RoomInfo {
     }
 
     pub(crate) fn set_shares(&mut self, shares: Shares) {
+        self.standby = shares.standby(&self.site);
         self.shares = shares;
+    }
+
+    /// The copy on the hub's standby, if this is a ship's copy of a hub's room.
+    pub(crate) fn standby(&self) -> Option<&BareJid> {
+        self.standby.as_ref()
+    }
+
+    /// The hub's room, if this is the copy on that hub's standby.
+    pub(crate) fn primary(&self) -> Option<&BareJid> {
+        self.shares.primary(&self.site)
+    }
+
+    /// Whether `peer` is this copy's source, or stands by for it.
+    pub(crate) fn follows(&self, peer: &BareJid) -> bool {
+        self.shares.source() == Some(peer) || self.standby() == Some(peer)
+    }
+
+    /// The terms on which the site `domain` may join this standby's copy.
+    pub(crate) fn site_terms(&self, domain: &str) -> Option<&SiteTerms> {
+        self.primary().and(self.shares.delegation())?.sites.get(domain)
     }
 
     /// The room's key in the store.
@@ -76,6 +108,7 @@ impl RoomInfo {
 
     /// Replaces the site's configuration, and returns the previous one.
     pub(crate) fn replace_site(&mut self, site: Arc<Site>) -> Arc<Site> {
+        self.standby = self.shares.standby(&site);
         std::mem::replace(&mut self.site, site)
     }
 
@@ -255,9 +288,12 @@ impl RoomInfo {
         }
     }
 
-    /// Like [`Self::trusts_peers`], but a copy trusts only its source.
+    /// Like [`Self::trusts_peers`], but a copy trusts only the rooms that it follows, and a standby whom its hub does.
     pub(crate) fn trusts(&self, peer: &BareJid) -> bool {
-        self.trusts_peers() && self.shares.source().is_none_or(|source| source == peer)
+        self.trusts_peers()
+            && (self.shares.source().is_none()
+                || self.follows(peer)
+                || self.shares.delegation().is_some_and(|delegation| delegation.trusts_sites))
     }
 
     pub(crate) fn is_replica(&self) -> bool {
@@ -281,7 +317,11 @@ impl RoomInfo {
     pub(crate) fn remote_policy(&self, peer: &BareJid) -> RemotePolicy {
         let domain = peer.domain().as_str();
         let for_room = self.config.federation.as_ref().and_then(|federation| federation.remote.get(domain));
-        for_room.or_else(|| self.site.peers.get(domain).map(|config| &config.remote)).copied().unwrap_or_default()
+        for_room
+            .or_else(|| self.site_terms(domain).map(|terms| &terms.remote))
+            .or_else(|| self.site.peers.get(domain).map(|config| &config.remote))
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Whether all occupants may see real JIDs. In presences to federated rooms, this affects only `<item/>`: the

@@ -185,8 +185,9 @@ impl Sender<'_> {
         let is_syncing = peering.state() == PeeringState::Syncing;
         let position =
             peering.row().tx_acked.max(if is_syncing { peering.resync_after() } else { copies.backlog_after });
-        let is_delivered =
-            |it: &Candidate| it.ingress.as_ref() == Some(peer) || it.turn.is_some_and(|at| at <= position);
+        let is_delivered = |it: &Candidate| {
+            self.room.federation.came_from(it.ingress.as_ref(), peer) || it.turn.is_some_and(|at| at <= position)
+        };
         let peer_has = |seq: Seq| copies.is_stored(seq) || early.candidates.get(seq).is_some_and(is_delivered);
         let is_live_first = self.is_live_first(peer);
         let would_wait = |seq: Seq, candidate: &Candidate| {

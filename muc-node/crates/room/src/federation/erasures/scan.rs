@@ -8,6 +8,7 @@ use crate::erasure::Erasure;
 use crate::feature::erase::{self, PAGE_ROWS, Pass};
 use crate::federation::{Federation, Topology};
 use crate::io::ReadId;
+use crate::payload::Payload;
 use crate::reader::Reader;
 use crate::store_tools::Author;
 
@@ -112,7 +113,21 @@ impl Topology<'_> {
     /// Upstream rooms stand in for each other, and a replica receives all messages from upstream.
     fn came_from_requester(self, task: &Task, row: &LogRow) -> bool {
         let (Some(source), Some(ingress)) = (&task.source, &row.ingress) else { return false };
+        // A ship's entries reach the hub and the standby either directly or through the other.
+        let is_route = |room| {
+            self.policy().is_standby_pair(room)
+                || task.user.as_ref().is_some_and(|user| self.policy().is_site_of(room, user))
+        };
+        let is_other_route =
+            ingress != source && is_route(source) && is_route(ingress) || self.state.lineage.is_former_hub(ingress);
+        // The source of a recovered message is not on its author's route.
+        if let Some(Payload::Message(message)) = Payload::decode(&row.payload)
+            && message.recovered
+            && message.origin.is_some_and(|origin| self.source_speaks_for(source, &origin, row.jid.as_ref()))
+        {
+            return true;
+        }
         let is_upstream = |room| self.policy().is_uplink_candidate(room);
-        ingress == source || is_upstream(ingress) && (is_upstream(source) || self.info.is_replica())
+        ingress == source || is_upstream(ingress) && (is_upstream(source) || self.info.is_replica()) || is_other_route
     }
 }

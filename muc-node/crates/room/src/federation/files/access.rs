@@ -6,7 +6,7 @@ use warren_model::files::FileRow;
 use warren_model::{Direction, PeeringState, Seq};
 
 use super::Transfers;
-use super::download::{Download, Limits};
+use super::download::Limits;
 use crate::federation::admission;
 use crate::federation::feature::PeerFeature;
 use crate::federation::records::Record;
@@ -18,6 +18,9 @@ pub(super) struct Grant {
     after: Seq,
     /// Whether the last sync has negotiated files.
     is_active: bool,
+    /// A recovery has passed messages, whose files need no peering.
+    #[serde(default)]
+    is_for_recovery: bool,
 }
 
 impl Record for Grant {
@@ -37,6 +40,10 @@ impl PeerFeature<'_, Transfers> {
             _ => position,
         };
         let is_active = self.topology().shares_files_with(peer);
+        let position = position.into_iter().chain(self.position_on_other_route(peer)).min();
+        if self.policy().is_reserve(peer) {
+            self.state.pending.retry_polling();
+        }
         let site = site_of(peer);
         let transfers = &mut *self.state;
         let old = transfers.grants.get(&site).copied();
@@ -45,12 +52,35 @@ impl PeerFeature<'_, Transfers> {
         }
         let history = self.room.log.position_before_history(self.room.info, self.now);
         let after = position.into_iter().chain(old.map(|old| old.after)).fold(history, Seq::min);
-        let grant = Grant { after, is_active };
+        let grant = Grant { after, is_active, is_for_recovery: old.is_some_and(|old| old.is_for_recovery) };
         if old != Some(grant) {
             grant.save(&site, self.outbox);
             transfers.grants.insert(site, grant);
         }
         transfers.recover(peer.domain().as_str(), self.now.mono);
+    }
+
+    /// The position after which `peer` may have received messages through the hub or its standby, without their files.
+    fn position_on_other_route(&self, peer: &BareJid) -> Option<Seq> {
+        let info = self.room.info;
+        if info.standby() == Some(peer) {
+            return Some(self.state.grants.get(&site_of(info.shares().source()?))?.after);
+        }
+        let admission = self.room.federation.lineage.admission(peer)?;
+        self.policy().is_in_standby_fleet().then_some(admission.head)
+    }
+
+    /// Lets the room fetch files from `peer`, and serve it those after the position `after`.
+    pub(in crate::federation) fn grant_for_recovery(&mut self, peer: &BareJid, after: Seq) {
+        let site = site_of(peer);
+        let old = self.state.grants.get(&site).copied();
+        let grant =
+            Grant { after: old.map_or(after, |old| old.after.min(after)), is_active: true, is_for_recovery: true };
+        if old != Some(grant) && self.room.info.site().files.is_some() {
+            grant.save(&site, self.outbox);
+            self.state.grants.insert(site, grant);
+            self.state.invalidate();
+        }
     }
 
     /// The grant of a peer that has joined, and that could join again.
@@ -59,7 +89,7 @@ impl PeerFeature<'_, Transfers> {
         let grant = self.state.grants.get(&site_of(peer)).filter(|grant| grant.is_active)?;
         let policy = self.policy();
         let is_downstream = || {
-            state.is_peer(peer)
+            (state.is_peer(peer) || grant.is_for_recovery || policy.is_reserve(peer))
                 && policy.allows_downlink_from(peer)
                 && admission::admits_any_user_of(self.room.info, self.room.affiliations, peer)
         };
@@ -78,41 +108,25 @@ impl PeerFeature<'_, Transfers> {
 
     /// Whether a request to `peer` can be expected to arrive.
     pub(super) fn can_fetch_from(&self, peer: &BareJid) -> bool {
-        let state = self.room.federation.peering_state(peer);
-        !matches!(state, Some(PeeringState::Down | PeeringState::Joining | PeeringState::Rejected))
-            && self.exchanges_files_with(peer)
-    }
-
-    /// The peer to ask for a file. After a failover, the new upstream room and the source take turns.
-    pub(super) fn supplier_of(&self, download: &Download) -> Option<BareJid> {
-        let state = self.room.federation;
-        let source = &download.source;
-        if let Some(origin) = &download.origin {
-            return self.supplier_towards(origin, download);
-        }
-        let mut candidates = [None, Some(source)];
-        if self.policy().is_uplink_candidate(source) {
-            candidates[0] =
-                self.policy().uplink_candidates().find(|room| state.has_uplink_to(room) && state.is_up(room));
-        }
-        if download.attempts % 2 == 1 {
-            candidates.reverse();
-        }
-        candidates.into_iter().flatten().find(|peer| self.can_fetch_from(peer)).cloned()
-    }
-
-    /// Whether the room has stopped exchanging files with every peer that could supply this one.
-    pub(super) fn is_orphaned(&self, download: &Download) -> bool {
-        let site = self.room.info.site();
-        let is_paused = site.peers.get(download.source.domain().as_str()).is_some_and(|peer| peer.suspended);
-        !is_paused && !self.exchanges_files_with(&download.source) && self.supplier_of(download).is_none()
+        let is_reachable = match self.room.federation.peering_state(peer) {
+            Some(state) => !matches!(state, PeeringState::Down | PeeringState::Joining | PeeringState::Rejected),
+            // A standby cannot dial a ship that has returned to the hub.
+            None => self.room.info.primary().is_none() && self.room.delivery.path_is_up(peer.domain().as_str()),
+        };
+        is_reachable && self.exchanges_files_with(peer)
     }
 
     pub(super) fn file_limits(&self, peer: &BareJid) -> Option<Limits> {
         let site = self.room.info.site();
         let files = site.files.as_ref()?;
         let peer = site.peers.get(peer.domain().as_str())?;
-        let quota = files.peer_quota(peer);
-        Some(Limits { automatic_bytes: files.auto_fetch_bytes(peer), max_bytes: files.max_file_bytes, quota })
+        let mut quota = files.peer_quota(peer);
+        let mut automatic_bytes = files.auto_fetch_bytes(peer);
+        if peer.is_standby() || peer.is_primary() {
+            // Each of the two holds all files of the other, unless an administrator has set a limit.
+            quota.owner_bytes = peer.files.quota_bytes.unwrap_or(quota.site_bytes);
+            automatic_bytes = peer.files.auto_fetch_bytes.unwrap_or(files.max_file_bytes);
+        }
+        Some(Limits { automatic_bytes, max_bytes: files.max_file_bytes, quota })
     }
 }

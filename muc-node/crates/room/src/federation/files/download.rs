@@ -10,6 +10,7 @@ use warren_model::files::{FileChange, FileRow, FileState, Manifest, Quota, Store
 
 use super::TransferFailure;
 use super::signal::Demand;
+use super::suppliers::Search;
 use super::window::Wanted;
 use crate::io::ReadId;
 use crate::state::Outbox;
@@ -41,8 +42,7 @@ pub(super) struct Download {
     pub source: BareJid,
     /// The peer that was asked last.
     pub supplier: BareJid,
-    /// The room in which the file's message was written. Set only if `source` waits for this site.
-    pub origin: Option<BareJid>,
+    pub search: Search,
     pub demand: Demand,
     /// The read that shows whether the last reservation has succeeded.
     pub reservation: Option<ReadId>,
@@ -51,7 +51,6 @@ pub(super) struct Download {
     pub is_polling: bool,
     /// The number of postponements so far.
     pub attempts: u32,
-    pub unknown_responses: u32,
     pub corrupt_transfers: u32,
 }
 
@@ -64,12 +63,11 @@ impl Download {
             row,
             supplier: source.clone(),
             source,
-            origin: None,
+            search: Search::default(),
             reservation: None,
             retry_at: None,
             is_polling: false,
             attempts: 0,
-            unknown_responses: 0,
             corrupt_transfers: 0,
         })
     }

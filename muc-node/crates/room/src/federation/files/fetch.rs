@@ -5,7 +5,7 @@ use std::time::Duration;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
 use warren_model::fault::injected;
-use warren_model::files::{FileId, FileState, Manifest, Variant};
+use warren_model::files::{FileId, Manifest, Variant};
 
 use super::download::Step;
 use super::pace::Pace;
@@ -15,8 +15,6 @@ use super::{TransferFailure, Transfers};
 use crate::federation::feature::PeerFeature;
 use crate::federation::peering::Peering;
 
-/// A replica or a standby hub may learn of a file later than this room, so one such response is not final.
-const MAX_UNKNOWN_RESPONSES: u32 = 5;
 const MAX_CORRUPT_TRANSFERS: u32 = 2;
 
 impl PeerFeature<'_, Transfers> {
@@ -54,6 +52,7 @@ impl PeerFeature<'_, Transfers> {
         match download.next_step(self.file_limits(supplier.as_ref().unwrap_or(&download.source))?) {
             Step::End(state) => self.end_download(id, state),
             Step::Fail(failure) => self.fail_download(id, failure),
+            _ if supplier.is_none() => self.end_round(id),
             Step::Reserve(variant) => self.reserve_variant(&supplier?, id, variant),
             Step::Fetch(wanted) => {
                 let peer = supplier?;
@@ -176,8 +175,14 @@ impl PeerFeature<'_, Transfers> {
 
     fn discard_variant(&mut self, id: FileId, variant: Variant) {
         self.state.cancel(id);
+        let download = self.state.pending.downloads.get(&id);
+        let is_relay = download.is_some_and(|it| self.relays_of(it).any(|relay| *relay == it.supplier));
         let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
         download.restart(variant, self.outbox);
+        if !is_relay {
+            download.search.corrupt.insert(download.supplier.clone());
+            return;
+        }
         download.corrupt_transfers += 1;
         if download.corrupt_transfers >= MAX_CORRUPT_TRANSFERS {
             self.fail_download(id, TransferFailure::Corrupt);
@@ -194,7 +199,6 @@ impl PeerFeature<'_, Transfers> {
     }
 
     fn handle_absence(&mut self, peer: &BareJid, get: &Get, absence: Absence) {
-        let retry = self.policy().peer_timers(peer).retry;
         // A replica attaches a file when its message comes back, which a backlog delays.
         let may_be_early = self.room.delivery.is_syncing(peer);
         let transfers = &mut *self.state;
@@ -205,17 +209,7 @@ impl PeerFeature<'_, Transfers> {
             return;
         }
         download.demand = download.demand.min(Demand::User);
-        download.unknown_responses += u32::from(absence == Absence::Unknown && !may_be_early);
-        if absence == Absence::Unavailable {
-            self.fail_download(get.id, TransferFailure::FailedAtPeer);
-        } else if download.unknown_responses >= MAX_UNKNOWN_RESPONSES {
-            self.fail_download(get.id, TransferFailure::UnknownToPeer);
-        } else if absence == Absence::OnRequest {
-            self.end_download(get.id, FileState::OnRequest);
-        } else {
-            download.is_polling = true;
-            download.postpone(retry, self.now.mono);
-            self.check_file(get.id);
-        }
+        let absence = if absence == Absence::Unknown && may_be_early { Absence::Waiting } else { absence };
+        download.search.absences.insert(peer.clone(), absence);
     }
 }

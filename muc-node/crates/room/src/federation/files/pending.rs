@@ -81,21 +81,32 @@ impl Pending {
         self.retry(|download| download.row().state == FileState::OverQuota);
     }
 
-    pub(super) fn on_ready(&mut self, peer: &BareJid, id: FileId, now: Duration) {
-        match self.downloads.get_mut(&id) {
-            Some(download) if download.supplier == *peer && download.is_polling => {
-                download.is_polling = false;
-                download.retry_at = None;
-                // The attempt has not failed, so the same peer is asked again.
-                download.attempts = download.attempts.saturating_sub(1);
-            }
-            Some(_) => {}
-            None => self.hurry_audit(now),
-        }
+    pub(super) fn retry_polling(&mut self) {
+        self.retry(|download| download.is_polling);
     }
 }
 
 impl PeerFeature<'_, Transfers> {
+    pub(super) fn handle_ready(&mut self, peer: &BareJid, id: FileId) {
+        self.state.invalidate();
+        let Some(download) = self.state.pending.downloads.get(&id) else {
+            if self.room.info.primary() == Some(peer) && self.state.reads.len() < MAX_DOWNLOADS {
+                self.read_files(Purpose::Mirror(id), FileQuery::Get(id));
+            }
+            return self.state.pending.hurry_audit(self.now.mono);
+        };
+        if self.relays_of(download).any(|relay| relay == peer)
+            && let Some(download) = self.state.pending.downloads.get_mut(&id)
+        {
+            download.search.absences.remove(peer);
+            if std::mem::take(&mut download.is_polling) {
+                download.retry_at = None;
+                // The attempt has not failed, so it does not lengthen the backoff.
+                download.attempts = download.attempts.saturating_sub(1);
+            }
+        }
+    }
+
     /// Fetches a file for a user, although it exceeds a link's size limit or an earlier transfer has failed.
     pub(crate) fn fetch_file(&mut self, id: FileId) -> Result<Impact, Error> {
         let reads = self.state.reads.values();
@@ -118,10 +129,11 @@ impl PeerFeature<'_, Transfers> {
         // A repetition must not cause traffic on the link.
         if download.demand == Demand::Automatic || is_over_quota && demand == Demand::Retry {
             download.demand = demand;
+            download.search.absences.clear();
             download.is_polling = false;
             download.retry_at = None;
         }
-        let has_changed = !is_over_quota && download.set_state(FileState::Requested, self.outbox);
+        let has_changed = !is_over_quota && download.set_state(download.active_state(), self.outbox);
         if downloads.len() < MAX_DOWNLOADS {
             downloads.insert(id, download);
         } else {
@@ -255,5 +267,13 @@ impl PeerFeature<'_, Transfers> {
         download.set_state(state, self.outbox);
         transfers.cancel(id);
         self.publish_file_change(id);
+        let policy = self.policy();
+        if state == FileState::Complete
+            && download.demand != Demand::Automatic
+            && let Some(standby) = self.room.federation.peers().find(|peer| policy.is_own_standby(peer))
+            && self.exchanges_files_with(standby)
+        {
+            self.send_file_signal(standby, Lane::Preview, &super::FileSignal::Ready(id));
+        }
     }
 }

@@ -93,7 +93,9 @@ impl PeerFeature<'_, Transfers> {
         let Some(requester) = requester.filter(|requester| requester.read == Some(read)) else { return };
         requester.read = None;
         let Some(Request::Get(get)) = requester.queue.pop_front() else { return };
-        match file.as_ref().map_or(Some(Absence::Unknown), |file| absence(file, &get)) {
+        // A site that is recovering may still get the file's message.
+        let missing = if self.room.info.site().recovery.is_some() { Absence::Waiting } else { Absence::Unknown };
+        match file.as_ref().map_or(Some(missing), |file| absence(file, &get)) {
             None => self.send_block(peer, &get, file, data),
             Some(_) if changed.contains(&get.id) => requester.queue.push_front(Request::Get(get)),
             Some(absence) => {
@@ -103,7 +105,7 @@ impl PeerFeature<'_, Transfers> {
                     }
                     requester.awaited.insert(get.id);
                     if file.source.as_ref() == Some(peer) {
-                        self.read_origin(&file);
+                        self.handle_mutual_wait(file.id);
                     }
                     if get.demand != Demand::Automatic {
                         self.demand_download(file, get.demand);

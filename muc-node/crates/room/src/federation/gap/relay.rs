@@ -70,6 +70,10 @@ impl Federation<'_> {
         if !self.accept_report(peer, fmuc) {
             return;
         }
+        if missed.gap.cause == GapCause::Rebuilt && self.room.info.standby() == Some(peer) {
+            // The hub cannot fill this gap, and the ship announces it when it returns there.
+            return;
+        }
         if missed.unreached.is_empty() {
             let cause = if missed.gap.cause.is_certain() { GapCause::Relayed } else { GapCause::Inherited };
             return self.handle_missing(peer, Some(Gap { cause, ..missed.gap }));

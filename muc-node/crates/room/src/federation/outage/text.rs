@@ -25,6 +25,8 @@ pub(super) struct Context<'a> {
     pub outgoing: Option<LateMessages>,
     /// This room is still sending its backlog.
     pub is_sending: bool,
+    /// The remote site is a hub with a standby, which does not carry this room.
+    pub lacks_standby: bool,
     pub now: UnixMs,
 }
 
@@ -94,6 +96,9 @@ impl Context<'_> {
             text.and("Meanwhile, this room accepts no messages.", Fact::new("read-only"))
         } else if self.is_lossy {
             add_possible_loss(text)
+        } else if self.lacks_standby {
+            let sentence = "The standby hub does not carry this chat, so messages to and from other sites wait.";
+            text.and(sentence, Fact::new("no-standby"))
         } else {
             add_waiting(text)
         }

@@ -229,6 +229,17 @@ impl Tracker {
         }
     }
 
+    /// Passes over messages that take another route.
+    pub(super) fn skip_outgoing(&mut self, messages: impl Iterator<Item = (Seq, UnixMs)>) {
+        if let Some((seq, _)) = messages.last() {
+            self.edit().counted_through = seq;
+        }
+    }
+
+    pub(super) fn report_through(&mut self, peer: &BareJid) {
+        self.edit().via = Some(peer.clone());
+    }
+
     /// Forgets the outgoing messages after their notice, or after an outage that was too short for one.
     pub(super) fn forget_outgoing_if_calm(&mut self) {
         if self.episode.outgoing.is_some() && !self.is_disturbed() {

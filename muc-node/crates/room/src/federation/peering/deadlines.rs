@@ -59,6 +59,16 @@ impl Peering {
         self.receive.catch_up_at = now;
     }
 
+    /// When the peer's catch-up has started, or last delivered a message.
+    pub(in crate::federation) fn last_catch_up_at(&self) -> Duration {
+        self.receive.catch_up_at.max(self.state_entered_at)
+    }
+
+    /// Whether the peering has been lost for so long that its occupants are removed.
+    pub(in crate::federation) fn has_outlasted_grace(&self, timers: PeerTimers, now: Duration) -> bool {
+        self.occupant_removal_deadline(timers).is_some_and(|at| at <= now)
+    }
+
     /// Records that a current message has arrived from the peer.
     pub(in crate::federation) fn record_live_message(&mut self, now: Duration) {
         self.roster.live_since.get_or_insert(now);

@@ -11,6 +11,7 @@ use warren_model::fault::injected;
 use warren_model::{Affiliation, AffiliationRow, PeeringState};
 use warren_xmpp::El;
 
+use super::delegation::Delegation;
 use super::signal::{element, id_of};
 use crate::federation::feature::PeerFeature;
 use crate::federation::peering::Event;
@@ -25,7 +26,11 @@ pub(super) type Key = u64;
 pub(super) const EVERYBODY: Key = 0;
 
 pub(super) fn key_of(user: &BareJid) -> Key {
-    Sha256::digest(user.as_str()).iter().take(8).fold(0, |key, byte| (key << 8) | Key::from(*byte))
+    hash(user.as_str())
+}
+
+fn hash(text: &str) -> Key {
+    Sha256::digest(text).iter().take(8).fold(0, |key, byte| (key << 8) | Key::from(*byte))
 }
 
 /// The members and the bans that an offer contains.
@@ -36,6 +41,17 @@ impl Access {
     pub(super) fn new(entries: &[&AffiliationRow], is_members_only: bool) -> Self {
         let entries = entries.iter().map(|row| (key_of(&row.jid), row.value.min(Affiliation::Member)));
         Self(entries.chain(is_members_only.then_some((EVERYBODY, Affiliation::Outcast))).collect())
+    }
+
+    /// Counts each site as a member who leaves whenever its own offer narrows. The standby thus learns of that before
+    /// it can relay a later message.
+    pub(super) fn with_delegation(mut self, delegation: Option<&Delegation>) -> Self {
+        let Some(delegation) = delegation else { return self };
+        let sites = delegation.sites.iter().map(|(site, terms)| format!("{site} {}", terms.requires));
+        let admitted = sites.chain(delegation.admits_users.then(String::new));
+        self.0.extend(admitted.map(|name| (hash(&name), Affiliation::Member)));
+        self.0.extend(delegation.bans.iter().map(|user| (hash(&format!("{user} service")), Affiliation::Outcast)));
+        self
     }
 
     pub(super) fn get(&self, key: Key) -> Affiliation {
@@ -52,10 +68,10 @@ impl Access {
 impl Federation<'_> {
     /// Whether this room may handle a message from `peer` that requires this version of the offer.
     pub(super) fn admits_message_of(&mut self, peer: &BareJid, required: Version) -> bool {
-        let Some(source) = self.room.info.shares().active_source().filter(|source| source.room == *peer) else {
-            return true;
-        };
-        if source.version() >= required {
+        let shares = self.room.info.shares();
+        let Some(source) = shares.active_source().filter(|_| self.room.info.follows(peer)) else { return true };
+        let stored = if source.room == *peer { source.version() } else { shares.enforced_version() };
+        if stored >= required {
             self.room.federation.sharing.has_heard_source |= self.room.federation.has_active_uplink_to(peer);
             return true;
         }
@@ -71,6 +87,9 @@ impl PeerFeature<'_, Offers> {
     pub(in crate::federation) fn require_offer(&mut self, peer: &BareJid) -> Option<El> {
         if injected(self.room.hooks.faults().offer_not_required) {
             return None;
+        }
+        if self.room.info.primary().is_some() {
+            return self.require_restriction(peer);
         }
         let version = self.required_version(peer)?;
         let timers = self.policy().peer_timers(peer);

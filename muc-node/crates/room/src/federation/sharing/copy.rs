@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
 use warren_model::{
@@ -13,6 +14,7 @@ use warren_xmpp::{Condition, El, ErrorType, PresenceType, Stanza, ns};
 use super::ending::Detachment;
 pub use super::ending::response_from_tombstone;
 use super::signal::{self, Objection, Part, Signal, element, id_of, version_of};
+use super::snapshot::Notes;
 use super::terms::Assembly;
 use super::{CopyKind, Source};
 use crate::feature::{affiliation, config};
@@ -20,10 +22,13 @@ use crate::federation::control::Control;
 use crate::federation::on_demand::{on_demand_upstream, split_on_demand_name};
 use crate::federation::peering::Event;
 use crate::federation::wire::Fmuc;
-use crate::federation::{Federation, JoinRefusal, PeeringEvent, Topology};
+use crate::federation::{Federation, JoinRefusal, PeeringEvent, Topology, holding, wire};
 use crate::io::{Effect, Site};
 
 const NAME_IN_USE: &str = "another room already has this name; destroy it, or rename one of the two";
+const OTHER_ORIGIN: &str = "another room already has this name: the copy of an earlier room, which may hold its only \
+                            archive; to continue that room, run `recover` on the offering site, and `recover \
+                            --former-hub OLD` on both sites if the hub has a new name";
 const RESTRICTED: &str = "the withdrawn copy is restricted to fewer people than the offer admits; lift that \
                           restriction, or destroy the copy";
 
@@ -71,7 +76,7 @@ pub fn authorize(copy: &BareJid, source: &BareJid, site: &Site) -> Result<CopyKi
         let origin = on_demand_upstream(copy, site).ok_or("a copy cannot have this address")?;
         let domain = origin.domain().as_str();
         let is_relayed = *domain != *site.domain
-            && !site.peers.contains_key(domain)
+            && site.peers.get(domain).is_none_or(warren_model::PeerConfig::is_reserve)
             && with_parents(domain).any(|domain| peer.vouch.covers(domain));
         if origin != *source && !is_relayed {
             return Err("it does not accept that site's rooms by this route");
@@ -101,13 +106,25 @@ pub fn initial_config(source: &BareJid, site: &Site) -> RoomConfig {
     }
 }
 
+/// Tells `source` that this site has none of its offers for `copy`.
+pub(in crate::federation) fn report_of_absence(copy: &BareJid, source: &BareJid) -> Bytes {
+    super::presence(copy, source, None, wire::control_element().child(signal::accepted()))
+}
+
 impl Federation<'_> {
-    /// Makes a new room a copy, if the stanza that has created it is an offer. No other room ever becomes one.
+    /// Gives a new room the role that follows from the stanza that has created it. An offer makes it a copy.
     pub(crate) fn start_copy(&mut self, stanza: &Stanza) {
+        if holding::recreator(stanza, self.room.info.site()).is_some() {
+            return self.store_identity(|identity| identity.is_recreated = true);
+        }
         let Some(from) = stanza.head.from.as_ref().filter(|_| is_offer(stanza)) else { return };
         let Ok(kind) = authorize(self.room.info.jid(), &from.to_bare(), self.room.info.site()) else { return };
+        self.become_copy(from.to_bare(), kind);
+    }
+
+    fn become_copy(&mut self, room: BareJid, kind: CopyKind) {
         let source = Source {
-            room: from.to_bare(),
+            room,
             kind,
             session: None,
             origin: None,
@@ -118,6 +135,9 @@ impl Federation<'_> {
             confirmed_through: None,
             last_invitation: 0,
             undelivered: BTreeMap::new(),
+            notes: Notes::default(),
+            is_disputed: false,
+            former: None,
         };
         self.change_shares(|shares| shares.source = Some(source));
     }
@@ -143,18 +163,27 @@ impl Federation<'_> {
             return Ok(());
         }
         let kind = authorize(info.jid(), peer, info.site())?;
-        let source = info.shares().source.clone().ok_or(NAME_IN_USE)?;
+        if self.is_restored_from(peer) {
+            let config = initial_config(peer, info.site());
+            config::change(self.room, config);
+            self.become_copy(peer.clone(), kind);
+        }
+        self.follow_new_hub(peer, &part.header);
+        let source = self.room.info.shares().source.clone().ok_or(NAME_IN_USE)?;
         let is_same_room = source.is_same_room(&part.header);
         let is_new_relay = source.room != *peer;
         let may_change_relay = kind == CopyKind::Invited && source.detachment.is_some() && !part.is_detached;
         if is_new_relay && !(may_change_relay && is_same_room) {
-            return Err(NAME_IN_USE);
+            return Err(OTHER_ORIGIN);
         }
         let Some(offer) = Assembly::extend(self.room.federation.sharing.incoming.take(), id, part)? else {
             return Ok(());
         };
         if !part.is_last {
             self.room.federation.sharing.incoming = Some(offer);
+            return Ok(());
+        }
+        if !is_new_relay && self.informs_recovering_source(peer, Some(id), &part.header) {
             return Ok(());
         }
         if !is_new_relay && version_of(id).is_some_and(|version| part.header.may_predate(version, source.version())) {
@@ -164,7 +193,7 @@ impl Federation<'_> {
         // The members of a new room at the source's address must not inherit a private archive.
         if !is_same_room && self.room.info.config().members_only {
             self.detach(Detachment::Lost);
-            return Err(NAME_IN_USE);
+            return Err(OTHER_ORIGIN);
         }
         if self.lifts_local_restriction(&source, &offer) {
             return Err(RESTRICTED);
@@ -177,6 +206,13 @@ impl Federation<'_> {
     fn accept_offer(&mut self, peer: &BareJid, id: &str, part: &Part, old: &Source, offer: Assembly) {
         let header = &part.header;
         let is_new_session = old.session.is_some() && old.session != header.session;
+        if old.is_disputed || old.is_replaced_by(header) {
+            self.save_snapshot();
+        }
+        let is_new_hub = old.former.as_ref().is_some_and(|former| former != peer);
+        if !old.is_withdrawn && (is_new_hub || !old.is_same_room(header)) {
+            self.keep_forgotten_bans(&offer.entries);
+        }
         if is_new_session && old.kind == CopyKind::Invited && !old.is_withdrawn {
             self.leave_lost_relay(&old.room, peer);
         }
@@ -189,6 +225,9 @@ impl Federation<'_> {
             source.offer = Some(id.to_owned());
             source.is_withdrawn = false;
             source.local_access = None;
+            source.notes.clone_from(&offer.notes);
+            source.is_disputed = false;
+            source.former = None;
             source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });
         self.room.federation.sharing.has_heard_source = true;
@@ -197,7 +236,14 @@ impl Federation<'_> {
             self.offers().keep_copies();
             self.room.federation.sharing.invalidate();
         }
-        self.apply_offer(peer, old.kind, &offer);
+        self.store_delegation(offer.delegation.as_ref(), is_new_session);
+        if !is_new_session && version_of(id).is_some_and(|version| version < self.room.info.shares().restricted_at) {
+            // The standby has already passed on the removals of a later offer.
+            self.narrow_access(&offer);
+        } else {
+            self.apply_offer(peer, old.kind, &offer);
+        }
+        self.enforce_delegation();
         if old.is_withdrawn {
             self.remove_entries(|row| !row.managed && row.value >= Affiliation::Member);
         }
@@ -206,9 +252,18 @@ impl Federation<'_> {
         for invitation in offer.invitations.into_iter().filter(|invitation| invitation.serial > old.last_invitation) {
             self.pass_on_invitation(peer, invitation);
         }
+        if old.room != *peer || is_new_hub {
+            // Either room may have messages that the old hub had not passed on.
+            self.pull_archive(peer);
+            self.announce_archive();
+        }
         let state = self.room.federation.peering_state(peer);
         let is_one_sided = part.needs_join && state == Some(PeeringState::Up);
-        if is_one_sided || matches!(state, Some(PeeringState::Rejected | PeeringState::Idle | PeeringState::Down)) {
+        let is_ignored = old.is_disputed && state == Some(PeeringState::Joining);
+        if is_one_sided
+            || is_ignored
+            || matches!(state, Some(PeeringState::Rejected | PeeringState::Idle | PeeringState::Down))
+        {
             self.drive_peering(peer, Event::RejoinRequested);
         }
     }
@@ -229,6 +284,7 @@ impl Federation<'_> {
         let Some(source) = &self.room.info.shares().source else { return };
         let id = id_of(source.version());
         let objection = offered.map_or_else(Objection::default, |offered| self.objection_to(offered));
+        self.store_source(|source| source.is_disputed = true);
         self.offers().send_signal(peer, Some(&id), objection.to_element());
     }
 
@@ -242,7 +298,7 @@ impl Federation<'_> {
             config.title = crate::display_name(&origin, "").into_owned();
         }
         config.members_only |= kind == CopyKind::Invited;
-        config.owners.hidden |= kind == CopyKind::Invited;
+        config.owners.hidden |= kind == CopyKind::Invited || self.room.info.shares().is_closed_to_users();
         config.history.max_age = config.history.max_age.into_iter().chain(config.retention.max_age).min();
         if let Some(creation) = &mut config.owners.user_created {
             creation.archive_disabled_by_service = site.archive_disabled && !config.archive_disabled;

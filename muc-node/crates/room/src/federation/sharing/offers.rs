@@ -15,9 +15,13 @@ use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, El, ErrorType, Stanza, StanzaError};
 
 use super::access::{Access, key_of};
+use super::delegation::Delegation;
 use super::invitations::next_site;
 use super::restore::Decisions;
+use super::restriction::Restricted;
 use super::signal::{Header, Withdrawal, element, id_of, version_of};
+use super::snapshot::Entry;
+use super::state_recovery::StateRecovery;
 use super::terms::{self, Invitation};
 use super::{CopyKind, MAX_REASON_CHARS, Shares, Source, copy, presence, truncate};
 use crate::federation::feature::{PeerEvent, PeerFeature};
@@ -30,11 +34,18 @@ use crate::state::Outbox;
 #[derive(Debug, Default)]
 pub(crate) struct Offers {
     pub(super) by_copy: BTreeMap<BareJid, Offer>,
+    pub(super) state_recovery: StateRecovery,
+    /// On a standby, by the domain of each ship.
+    pub(super) restricted: BTreeMap<Box<str>, Restricted>,
 }
 
 impl Offers {
     pub(in crate::federation) fn restore(rows: &[RecordRow]) -> Self {
-        Self { by_copy: Offer::restore(rows).collect() }
+        Self {
+            by_copy: Offer::restore(rows).collect(),
+            state_recovery: StateRecovery::restore(rows),
+            ..Self::default()
+        }
     }
 
     pub(in crate::federation) fn deadline(&self) -> Option<Duration> {
@@ -44,6 +55,12 @@ impl Offers {
     /// The domains to which the room offers itself.
     pub(crate) fn domains(&self) -> impl Iterator<Item = &str> {
         self.by_copy.keys().map(|copy| copy.domain().as_str())
+    }
+
+    /// The address under which the room is offered to the site `domain`.
+    pub(in crate::federation) fn copy_at(&self, domain: &str) -> Option<&BareJid> {
+        let current = self.by_copy.iter().filter(|(_, offer)| !offer.is_withdrawn);
+        current.map(|(copy, _)| copy).find(|copy| copy.domain().as_str() == domain)
     }
 
     /// Whether the room must stay loaded. It has to notice changes of the peers, and each load costs a resync per site.
@@ -71,7 +88,7 @@ pub(super) struct Offer {
     /// The copy stays members-only although the room is open, because a restore has lost that setting.
     pub is_members_only: bool,
     /// The latest version that has taken access from somebody.
-    narrowed_at: Version,
+    pub narrowed_at: Version,
     pub decisions: Decisions,
     /// The invitations that the site has not confirmed.
     pub invitations: Vec<Invitation>,
@@ -102,6 +119,10 @@ impl Offer {
     /// Whether the site has confirmed a withdrawal.
     pub(super) fn has_ended(&self) -> bool {
         self.is_withdrawn && self.state.is_acknowledged()
+    }
+
+    pub(super) fn is_current(&self) -> bool {
+        !self.is_withdrawn
     }
 
     pub(super) fn is_accepted(&self) -> bool {
@@ -187,13 +208,14 @@ struct Terms<'a> {
     entries: Vec<&'a AffiliationRow>,
     is_members_only: bool,
     withdrawal: Option<Withdrawal>,
+    delegation: Option<Delegation>,
 }
 
 impl Terms<'_> {
     fn items(&self, config: &RoomConfig) -> Vec<El> {
         let settings = terms::settings_element(config, self.is_members_only);
-        let entries = self.entries.iter().map(|row| terms::entry_element(&row.jid, row.value));
-        std::iter::once(settings).chain(entries).collect()
+        let entries = self.entries.iter().map(|row| Entry::of(row, config).to_element(&row.jid));
+        std::iter::once(settings).chain(entries).chain(self.delegation.iter().flat_map(Delegation::items)).collect()
     }
 }
 
@@ -277,7 +299,7 @@ impl PeerFeature<'_, Offers> {
     }
 
     /// Returns `None` if an administrator has paused the sharing. The site then keeps what it has.
-    fn terms_for<'a>(&self, copy: &BareJid, entries: &[&'a AffiliationRow]) -> Option<Terms<'a>> {
+    fn terms_for<'a>(&'a self, copy: &BareJid, entries: &[&'a AffiliationRow]) -> Option<Terms<'a>> {
         let info = self.room.info;
         let site = info.site();
         let peer = site.peers.get(copy.domain().as_str()).filter(|peer| !peer.suspended)?;
@@ -290,6 +312,9 @@ impl PeerFeature<'_, Offers> {
             };
         if is_shared && is_invited && !peer.shares_user_rooms {
             return None;
+        }
+        if self.needs_delegation(copy) {
+            return Some(self.terms_for_standby(copy));
         }
         let belongs = |user: &BareJid| {
             peer.vouch.covers(user.domain().as_str())
@@ -305,7 +330,28 @@ impl PeerFeature<'_, Offers> {
         } else {
             Some(Withdrawal::Unshared)
         };
-        Some(Terms { entries, is_members_only, withdrawal })
+        Some(Terms { entries, is_members_only, withdrawal, delegation: None })
+    }
+
+    /// The standby gets every room that a ship has, with all members.
+    fn terms_for_standby(&self, copy: &BareJid) -> Terms<'_> {
+        let info = self.room.info;
+        let delegation = self.delegation_for(copy);
+        let entries: Vec<_> = self.room.affiliations.iter().filter(|row| row.value != Affiliation::None).collect();
+        let is_members_only =
+            info.config().members_only || self.state.by_copy.get(copy).is_some_and(|offer| offer.is_members_only);
+        let is_own_member = |row: &&AffiliationRow| {
+            row.value >= Affiliation::Member
+                && next_site(info.site(), &row.jid).is_some_and(warren_model::PeerConfig::is_standby)
+        };
+        let withdrawal = if self.offers_to_ships().next().is_some() {
+            None
+        } else if !delegation.admits_users || info.config().password.is_some() {
+            Some(Withdrawal::Unshared)
+        } else {
+            (is_members_only && !entries.iter().any(is_own_member)).then_some(Withdrawal::NoMember)
+        };
+        Terms { entries, is_members_only, withdrawal, delegation: Some(delegation) }
     }
 
     /// Schedules each offer that has changed or is unconfirmed. It is not sent at once, so a room that has just been
@@ -324,6 +370,13 @@ impl PeerFeature<'_, Offers> {
         if copies.is_empty() || is_conversation(info.jid()) {
             return;
         }
+        // The standby's offer depends on the others.
+        let (standbys, ships): (Vec<_>, Vec<_>) = copies.into_iter().partition(|copy| self.needs_delegation(copy));
+        self.update_offers_to(&ships);
+        self.update_offers_to(&standbys);
+    }
+
+    fn update_offers_to(&mut self, copies: &[BareJid]) {
         let entries = self.shared_entries();
         let updates: Vec<_> = copies.iter().map(|copy| self.derive_offer(copy, &entries)).collect();
         for (copy, update) in copies.iter().zip(updates) {
@@ -340,9 +393,10 @@ impl PeerFeature<'_, Offers> {
     fn derive_offer(&self, copy: &BareJid, entries: &[&AffiliationRow]) -> Option<Update> {
         let info = self.room.info;
         let terms = self.terms_for(copy, entries)?;
-        let access = Access::new(&terms.entries, terms.is_members_only);
+        let access = Access::new(&terms.entries, terms.is_members_only).with_delegation(terms.delegation.as_ref());
         let Some(withdrawal) = terms.withdrawal else {
             let mut items = terms.items(info.config());
+            items.extend(self.snapshot_items(copy));
             items.extend(info.shares().is_detached().then(|| element("detach")));
             return Some(Update { digest: digest(&items), access, is_withdrawn: false, has_lost_route: false });
         };
@@ -384,9 +438,9 @@ impl PeerFeature<'_, Offers> {
     }
 
     /// The attributes that identify this room.
-    fn header(&self) -> Header {
+    pub(super) fn header(&self) -> Header {
         let origin = self.room.info.shares().source.as_ref().and_then(Source::original).cloned();
-        Header { session: Some(self.room.info.instance().to_string()), origin, unseen: None }
+        Header { session: Some(self.room.info.instance().to_string()), origin, ..Header::default() }
     }
 
     pub(super) fn send_offer(&mut self, copy: &BareJid) {
@@ -395,7 +449,7 @@ impl PeerFeature<'_, Offers> {
             return self.state.by_copy.entry(copy.clone()).or_default().state.pause();
         };
         let version = offer.state.version();
-        let header = Header { unseen: offer.decisions.unseen(version), ..self.header() };
+        let header = self.header_for(copy);
         let mut class = PeerClass::Ordered;
         let parts = match terms.withdrawal {
             // The room has changed during the current input, and will publish a new version after it.
@@ -411,7 +465,10 @@ impl PeerFeature<'_, Offers> {
                 let is_joined = self.room.federation.peering_state(copy).is_some_and(|it| it != PeeringState::Idle);
                 let join = (!is_joined).then_some("true");
                 let items = terms.items(self.room.info.config());
-                let items = items.into_iter().chain(offer.invitations.iter().map(Invitation::to_element));
+                let items = items
+                    .into_iter()
+                    .chain(self.snapshot_items(copy))
+                    .chain(offer.invitations.iter().map(Invitation::to_element));
                 let incomplete = offer.keeps_copy.then_some("true");
                 let start = || header.add_to(element("offer")).attr_opt("detached", detached).attr_opt("join", join);
                 terms::split(|| start().attr_opt("incomplete", incomplete), items)

@@ -18,12 +18,16 @@ pub(in crate::federation) enum Signal {
     Subscribe,
     Check,
     Offer(Box<Part>),
+    Restrict(Box<Part>),
     Withdraw(Box<Header>, Withdrawal),
     /// The copy has this version. `has_versions` is false if it applies offers in the order of their arrival.
     Accepted {
         has_versions: bool,
     },
     Newer(Objection),
+    /// A recovering source asks for the copy's state.
+    Describe(Box<Header>),
+    State(Box<Part>),
     /// The source has no record of the copy.
     Unknown,
     Undelivered {
@@ -40,21 +44,16 @@ impl Signal {
         Some(match child.name {
             "subscribe" => Self::Subscribe,
             "check" => Self::Check,
-            "offer" => Self::Offer(Box::new(Part {
-                header: Header::read(child),
-                index: child.attr("part").map_or(Ok(0), |index| index.parse()).ok()?,
-                is_last: !flag("more"),
-                is_detached: flag("detached"),
-                needs_join: flag("join"),
-                is_incomplete: flag("incomplete"),
-                items: child.children(),
-            })),
+            "offer" => Self::Offer(Part::read(child)?.into()),
+            "restrict" => Self::Restrict(Part::read(child)?.into()),
             "withdraw" if flag("members-only") => withdraw(Withdrawal::NoMember),
             "withdraw" if flag("destroyed") => withdraw(Withdrawal::Destroyed),
             "withdraw" => withdraw(Withdrawal::Unshared),
             "detach" => withdraw(Withdrawal::Detach),
             "accepted" => Self::Accepted { has_versions: flag("versions") },
             "newer" => Self::Newer(Objection::read(child)),
+            "describe" => Self::Describe(Header::read(child).into()),
+            "state" => Self::State(Part::read(child)?.into()),
             "unknown" => Self::Unknown,
             "undelivered" => {
                 Self::Undelivered { invitee: address(child, "jid")?, reason: truncate(&child.text(), MAX_REASON_CHARS) }
@@ -88,10 +87,12 @@ pub(in crate::federation) fn version_of(id: &str) -> Option<Version> {
 pub(in crate::federation) struct Header {
     /// The instance of the sending room.
     pub(super) session: Option<String>,
-    /// The instance of the original room, if the sender is itself a copy.
+    /// The instance of the original room, if the sender is a copy of it or has recovered it.
     pub(super) origin: Option<String>,
     /// The sender may have issued the versions between these two before a restore, and no longer know them.
     pub(super) unseen: Option<(Version, Version)>,
+    /// The sender's site is recovering, and the sender has not received the copy's state yet.
+    pub(super) is_recovering: bool,
 }
 
 impl Header {
@@ -101,13 +102,19 @@ impl Header {
             let (after, before) = range.split_once(' ')?;
             Some((after.parse().ok()?, before.parse().ok()?))
         });
-        Self { session: id("session"), origin: id("origin"), unseen }
+        Self {
+            session: id("session"),
+            origin: id("origin"),
+            unseen,
+            is_recovering: element.attr("recovering").is_some(),
+        }
     }
 
     pub(super) fn add_to(&self, element: El) -> El {
         element
             .attr_opt("session", self.session.as_deref())
             .attr_opt("origin", self.origin.as_deref())
+            .attr_opt("recovering", self.is_recovering.then_some("true"))
             .attr_opt("unseen", self.unseen.map(|(after, before)| format!("{after} {before}")))
     }
 
@@ -131,6 +138,21 @@ pub(in crate::federation) struct Part {
     /// The sender has forgotten members, so their absence is no decision.
     pub(super) is_incomplete: bool,
     pub(super) items: Content,
+}
+
+impl Part {
+    fn read(child: &ChildRef<'_>) -> Option<Self> {
+        let flag = |name| child.attr(name).is_some();
+        Some(Self {
+            header: Header::read(child),
+            index: child.attr("part").map_or(Ok(0), |index| index.parse()).ok()?,
+            is_last: !flag("more"),
+            is_detached: flag("detached"),
+            needs_join: flag("join"),
+            is_incomplete: flag("incomplete"),
+            items: child.children(),
+        })
+    }
 }
 
 /// Why a source ends its offer.

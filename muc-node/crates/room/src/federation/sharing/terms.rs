@@ -8,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, Anonymity, History, PrivateMessages, Role, RoomConfig, UrgentPolicy, UrgentSenders};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
+use super::delegation::Delegation;
 use super::signal::Part;
+use super::snapshot::Notes;
 use super::{MAX_REASON_CHARS, truncate};
 use crate::feature::affiliation::MAX_AFFILIATION_BYTES;
 use crate::state::entry_bytes;
@@ -91,7 +93,7 @@ pub(super) fn settings_element(config: &RoomConfig, is_members_only: bool) -> El
         .text(&truncate(&config.description, MAX_DESCRIPTION_CHARS))
 }
 
-fn apply_settings(settings: &ChildRef<'_>, config: &mut RoomConfig) {
+pub(super) fn apply_settings(settings: &ChildRef<'_>, config: &mut RoomConfig) {
     let flag = |name| settings.attr(name).is_some();
     let number = |name| settings.attr(name)?.parse::<u32>().ok();
     let roles = |name| settings.attr(name).map(|roles| roles.split(' ').filter_map(Role::parse).collect());
@@ -146,6 +148,8 @@ pub(super) struct Assembly {
     first_part: Content,
     pub entries: BTreeMap<BareJid, Affiliation>,
     pub invitations: Vec<Invitation>,
+    pub notes: Notes,
+    pub delegation: Option<Delegation>,
 }
 
 impl Assembly {
@@ -161,11 +165,16 @@ impl Assembly {
         };
         assembly.parts += 1;
         for item in items.iter() {
+            assembly.notes.read(&item);
             match item.name {
+                "local" => assembly.bytes += entry_bytes(&address(&item, "jid").ok_or(MALFORMED)?, None, None),
                 "member" | "outcast" => {
                     let user = address(&item, "jid").ok_or(MALFORMED)?;
                     assembly.bytes += entry_bytes(&user, None, None);
                     assembly.entries.insert(user, Affiliation::parse(item.name).ok_or(MALFORMED)?);
+                }
+                "delegation" | "site" | "service-ban" => {
+                    assembly.delegation.get_or_insert_default().read_item(&item).ok_or(MALFORMED)?;
                 }
                 "invite" => assembly.invitations.push(Invitation::read(&item).ok_or(MALFORMED)?),
                 _ => {}

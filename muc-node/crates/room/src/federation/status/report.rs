@@ -287,8 +287,10 @@ impl<'a> Routes<'a> {
         let state = room.federation;
         let connected = state.peers().filter(|peer| state.is_up(peer)).chain([room.info.jid()]);
         let connected = connected.map(|room| room.domain().as_str()).collect();
+        let topology = crate::federation::Topology::new(room.info, state, room.occupants);
         let all = state
             .peerings()
+            .filter(|(peer, _)| state.is_up(peer) || !topology.is_unused_standby(peer))
             .map(|(peer, peering)| Route::new(room, peering, status.peers.get(peer), &connected))
             .collect();
         Self { status, all }

@@ -1,0 +1,148 @@
+//! Decides which entries a site may obtain: those that it was permitted to have. Also decides which entries it
+//! may supply.
+
+use jid::{BareJid, Jid};
+use warren_model::{LogKind, PeeringState, Seq, UnixMs};
+
+use super::Gate;
+use super::index::{Item, Point, site_hash};
+use crate::federation::lineage::Admission;
+use crate::federation::peering::Peering;
+use crate::federation::{Federation, Topology, admission};
+
+const MAX_PROOFS: usize = 4;
+
+/// The part of the log that one site may read.
+#[derive(Default)]
+pub(super) struct Readable {
+    site: u64,
+    after: Seq,
+    /// Applies to recovered entries, whose positions say nothing about their age.
+    since: UnixMs,
+    subject: Option<Seq>,
+    withheld: Vec<std::ops::Range<Seq>>,
+}
+
+impl Readable {
+    pub(super) fn covers(&self, (time, _): Point, item: &Item) -> bool {
+        if !item.is_recovered && self.withheld.iter().any(|range| range.contains(&item.seq)) {
+            return false;
+        }
+        let is_after_admission = if item.is_recovered { time >= self.since } else { item.seq > self.after };
+        is_after_admission || item.site == self.site || Some(item.seq) == self.subject
+    }
+}
+
+/// Only a site that has received a message knows both its id and its exact time.
+fn proof((time, key): Point) -> u64 {
+    key ^ time.0
+}
+
+/// Every site gets the subject however old it is, and can give its own messages any time.
+fn is_evidence(item: &Item, site: u64) -> bool {
+    item.kind == LogKind::Message && item.site != site
+}
+
+impl Topology<'_> {
+    /// Whether other sites' messages normally arrive through `source`.
+    pub(super) fn is_relaying_source(self, source: &BareJid) -> bool {
+        self.policy().is_uplink_candidate(source) || self.policy().is_standby_pair(source)
+    }
+
+    /// Whether a source without special trust may supply or remove an entry of the room `by`.
+    pub(in crate::federation) fn source_speaks_for(self, source: &BareJid, by: &BareJid, author: Option<&Jid>) -> bool {
+        let has_own_link = by.domain() != source.domain() && self.info.site().peers.contains_key(by.domain().as_str());
+        self.policy().may_relay_ids_of(source, by)
+            && author.is_none_or(|author| self.policy().may_vouch(source, author))
+            && (!has_own_link || self.is_relaying_source(source))
+    }
+}
+
+impl Federation<'_> {
+    /// Whether a sync is about to deliver messages, which the occupants should get as usual.
+    pub(super) fn expects_sync_with(&self, peer: &BareJid) -> bool {
+        let state = self.room.federation.peering_state(peer);
+        matches!(state, Some(PeeringState::Joining | PeeringState::Syncing | PeeringState::Down))
+    }
+
+    pub(super) fn serving_gate(&mut self, peer: &BareJid) -> Gate {
+        let gate = self.recovery_gate(peer);
+        if gate != Gate::Open {
+            return gate;
+        }
+        let policy = self.policy();
+        let may_join = policy.allows_downlink_from(peer)
+            && (self.policy().is_standby_pair(peer)
+                || admission::admits_any_user_of(&self.room.info, &self.room.affiliations, peer));
+        if !policy.is_allowed_peer(peer) || !may_join && !policy.is_uplink_candidate(peer) {
+            Gate::Closed("the room is not shared with this site")
+        } else if self.room.delivery.is_syncing(peer) || self.offers().require_offer(peer).is_some() {
+            Gate::Wait
+        } else {
+            Gate::Open
+        }
+    }
+
+    pub(super) fn readable_by(&self, peer: &BareJid) -> Readable {
+        let info = &self.room.info;
+        let log = &self.room.log;
+        let state = &self.room.federation;
+        let is_upstream = self.policy().is_uplink_candidate(peer);
+        let withheld = if is_upstream { state.lineage.withdrawn_positions() } else { Vec::new() };
+        if self.policy().is_standby_pair(peer)
+            || state.conversation.is_some()
+            || is_upstream && info.shares().is_copy()
+            || !is_upstream && self.policy().shares_archive(peer) && !info.config().archive_disabled
+        {
+            return Readable { withheld, ..Readable::default() };
+        }
+        let mut readable = Readable {
+            withheld,
+            site: site_hash(peer),
+            after: if is_upstream { log.head() } else { log.position_before_history(info, self.now) },
+            since: if is_upstream { UnixMs(0) } else { log.history_start(info, self.now) },
+            subject: log.subject().map(|subject| subject.row.seq),
+        };
+        // A room that hides its past shows a site only what was said while that site was joined.
+        let hides_past = info.config().archive_disabled || info.config().history.max_messages == 0;
+        if let Some(admission) = state.lineage.admission(peer)
+            && (!hides_past || is_upstream || state.peering(peer).is_some_and(Peering::is_always_joined))
+        {
+            let history = if is_upstream { None } else { admission.history };
+            readable.after = readable.after.min(history.unwrap_or(admission.head));
+            readable.since = readable.since.min(admission.since());
+        }
+        readable
+    }
+
+    /// Evidence of how far back this room's archive goes. The source may lack some of the messages.
+    pub(super) fn archive_proofs(&self) -> Vec<u64> {
+        let site = site_hash(self.room.info.jid());
+        let mut evidence = self.archive_index().iter().filter(|(_, item)| is_evidence(item, site));
+        let skips: [usize; MAX_PROOFS] = [0, 2, 30, 500];
+        skips.into_iter().filter_map(|skip| evidence.nth(skip)).map(|(point, _)| proof(*point)).collect()
+    }
+
+    /// A rebuilt room does not know when it first admitted a site. The site's oldest message shows that.
+    pub(super) fn accept_archive_proofs(&mut self, peer: &BareJid, proofs: &[u64]) {
+        let Some(admission) = self.room.federation.lineage.admission(peer) else { return };
+        let site = site_hash(peer);
+        let proofs = &proofs[..proofs.len().min(MAX_PROOFS)];
+        let older = self.archive_index().iter().take_while(|((time, _), _)| *time < admission.since());
+        let proven = older
+            .filter(|(_, item)| (item.seq > admission.head || self.is_promoted()) && is_evidence(item, site))
+            .find_map(|(point, item)| proofs.contains(&proof(*point)).then_some((point.0, item.seq)));
+        if let Some((time, head)) = proven {
+            let earlier = Admission { head, last_at: time, ..Admission::default() };
+            self.room.federation.lineage.readmit(peer.domain().as_str(), earlier);
+            self.backdate_admissions([(peer.domain().as_str(), time)]);
+        }
+    }
+
+    pub(super) fn backdate_admissions<'s>(&mut self, sites: impl IntoIterator<Item = (&'s str, UnixMs)>) {
+        for (site, since) in sites {
+            self.room.federation.lineage.backdate(site, since);
+        }
+        self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
+    }
+}

@@ -1,0 +1,323 @@
+//! What a room still wants from one source, and what it reports to the site's recovery.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+use warren_model::files::{FileQuery, FileRow, FileState};
+use warren_model::recovery::RoomProgress;
+use warren_model::{Query, Seq, UnixMs};
+
+use super::allowance::Allowance;
+use super::index::{Key, Range};
+use super::session::Session;
+use super::signal::Signal;
+use super::{Gate, Purpose};
+use crate::federation::Federation;
+use crate::federation::records::Record;
+use crate::federation::versioned::Version;
+use crate::io::Effect;
+use crate::recovery_call::Call;
+
+/// Further refused entries are only counted, and stay counted if another source supplies them.
+const MAX_REFUSED_KEYS: usize = 2048;
+/// The number of log positions whose files one read covers.
+const FILE_PAGE_POSITIONS: u64 = 1024;
+/// Outlasts the re-creation of the resources after a restore.
+const CLOSED_GRACE: Duration = Duration::from_secs(30);
+/// A burst of messages can have times that are this far ahead of the clock.
+const TIME_MARGIN: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Pull {
+    /// The range that remains to be compared.
+    wanted: Option<Range>,
+    /// The latest change that the source has reported.
+    version: Version,
+    pub report: Option<Report>,
+    pub allowance: Allowance,
+    #[serde(skip)]
+    pub session: Option<Session>,
+    /// The running session may have passed a change.
+    #[serde(skip)]
+    is_outdated: bool,
+    #[serde(skip)]
+    needs_review: bool,
+    #[serde(skip)]
+    closed_at: Option<Duration>,
+}
+
+impl Record for Pull {
+    const KIND: &str = "recovery";
+}
+
+/// The results for one recovery of the site.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Report {
+    id: Box<str>,
+    has_messages: bool,
+    pub messages: u64,
+    /// The files between these positions, the first exclusive, have not been counted yet.
+    pub uncounted: Option<(Seq, Seq)>,
+    files: u64,
+    lost_files: u64,
+    refused: BTreeSet<Key>,
+    more_refused: u64,
+    failure: Option<String>,
+}
+
+impl Pull {
+    pub(super) fn is_busy(&self) -> bool {
+        self.wanted.is_some()
+    }
+
+    /// Whether the site's recovery waits for the messages.
+    fn is_called(&self) -> bool {
+        self.report.as_ref().is_some_and(|report| !report.has_messages)
+    }
+
+    /// Makes the room check whether it still needs the record.
+    pub(super) fn review(&mut self) {
+        self.needs_review = true;
+    }
+
+    fn want(&mut self, range: Range) {
+        self.wanted = Some(range.union(self.wanted));
+        self.is_outdated = self.session.is_some();
+    }
+
+    /// Counts an entry that the source has, but may not supply.
+    pub(super) fn refuse(&mut self, key: Key) {
+        let Some(report) = self.report.as_mut().filter(|report| !report.has_messages) else { return };
+        if report.refused.len() < MAX_REFUSED_KEYS {
+            report.refused.insert(key);
+        } else {
+            report.more_refused += u64::from(!report.refused.contains(&key));
+        }
+    }
+
+    /// Records why the recovery from this source is incomplete.
+    pub(super) fn fail(&mut self, cause: &str) {
+        if let Some(report) = self.report.as_mut().filter(|report| !report.has_messages) {
+            report.failure = Some(cause.into());
+        }
+    }
+}
+
+impl Report {
+    fn progress(&self, unconfirmed_members: u64) -> RoomProgress {
+        let is_done = self.has_messages && self.uncounted.is_none();
+        RoomProgress {
+            messages: self.messages,
+            files: self.files,
+            untrusted: self.refused.len() as u64 + self.more_refused + unconfirmed_members,
+            lost_files: self.lost_files,
+            is_done,
+            failure: if is_done { self.failure.clone() } else { None },
+        }
+    }
+}
+
+impl Federation<'_> {
+    /// Whether the site is recovering, and this room does not have the messages of `source` yet.
+    pub(in crate::federation) fn is_recovering_from(&self, source: &BareJid) -> bool {
+        let Some(recovery) = &self.room.info.site().recovery else { return false };
+        let report = self.room.peer_features.recoveries.pulls.get(source).and_then(|pull| pull.report.as_ref());
+        !report.is_some_and(|report| report.id == recovery.id && report.has_messages)
+    }
+
+    /// Fetches the messages up to now that `source` has and this room lacks, while their peering is up.
+    pub(in crate::federation) fn pull_archive(&mut self, source: &BareJid) {
+        let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
+        pull.want(Range::of_times(UnixMs(0), self.now.wall.plus(TIME_MARGIN)));
+        pull.save(source, &mut self.room.outbox);
+    }
+
+    pub(super) fn is_trusted_source(&self, source: &BareJid) -> bool {
+        self.room.info.site().recovery.as_ref().is_some_and(|it| it.trusted.contains(source.domain().as_str()))
+    }
+
+    pub(super) fn is_limited_source(&self, source: &BareJid) -> bool {
+        !self.is_trusted_source(source) && !self.topology().is_relaying_source(source)
+    }
+
+    pub(super) fn handle_recovery_call(&mut self, call: &Call) {
+        let Some(recovery) = &self.room.info.site().recovery else { return };
+        let pull = self.room.peer_features.recoveries.pulls.entry(call.source.clone()).or_default();
+        if pull.report.as_ref().is_none_or(|report| report.id != recovery.id) {
+            pull.report = Some(Report { id: recovery.id.clone(), ..Report::default() });
+            pull.session = None;
+            pull.want(Range::of_times(UnixMs(0), recovery.started.plus(TIME_MARGIN)));
+            pull.save(&call.source, &mut self.room.outbox);
+        }
+        self.report_recovery(&call.source);
+    }
+
+    pub(super) fn handle_changed_archive(&mut self, source: &BareJid, version: Version, range: Range) {
+        if !self.room.federation.is_peer(source) || self.room.federation.conversation.is_some() {
+            return;
+        }
+        let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
+        if std::mem::replace(&mut pull.version, version) != version {
+            pull.want(range);
+            pull.save(source, &mut self.room.outbox);
+        }
+        self.send_recovery_signal(source, &Signal::Noted(version));
+    }
+
+    pub(super) fn continue_pulls(&mut self) {
+        let recovery = self.room.info.site().recovery.as_ref().map(|recovery| &recovery.id);
+        let pulls = self.room.peer_features.recoveries.pulls.iter();
+        let open = pulls.filter(|(_, pull)| {
+            pull.is_busy() || pull.needs_review || pull.report.as_ref().is_some_and(|it| Some(&it.id) != recovery)
+        });
+        let sources: Vec<_> = open.map(|(source, _)| source.clone()).collect();
+        for source in sources {
+            let Some(mut pull) = self.recoveries().pulls.remove(&source) else { continue };
+            let site = self.room.info.site();
+            let has_ended = |report: &mut Report| site.recovery.as_ref().is_none_or(|it| it.id != report.id);
+            if let Some(report) = pull.report.take_if(has_ended) {
+                if !report.has_messages {
+                    pull.wanted = None;
+                    pull.session = None;
+                }
+                pull.save(&source, &mut self.room.outbox);
+            }
+            pull.needs_review = false;
+            let has_finished = self.advance_pull(&source, &mut pull);
+            if pull.report.is_none() && !self.room.federation.is_peer(&source) {
+                Pull::delete(&source, &mut self.room.outbox);
+            } else {
+                self.recoveries().pulls.insert(source.clone(), pull);
+            }
+            if has_finished {
+                self.review_refusals();
+                self.report_recovery(&source);
+            }
+        }
+    }
+
+    /// Returns true if a session has ended.
+    fn advance_pull(&mut self, source: &BareJid, pull: &mut Pull) -> bool {
+        let Some(mut wanted) = pull.wanted else { return false };
+        if self.room.info.site().has_older_nodes || !pull.is_called() && !self.may_pull_uncalled(source) {
+            return false;
+        }
+        if !pull.is_called()
+            && self.is_limited_source(source)
+            && let Some(delay) = pull.allowance.delay(self.now.wall)
+        {
+            self.room.peer_features.recoveries.wake_at(self.now.mono + delay);
+            return false;
+        }
+        let gate = match self.recovery_gate(source) {
+            Gate::Open if !self.policy().is_allowed_peer(source) => {
+                Gate::Closed("this site does not share the room with it")
+            }
+            gate => gate,
+        };
+        let closed_at = pull.closed_at.take().unwrap_or(self.now.mono);
+        match gate {
+            Gate::Wait => return false,
+            Gate::Closed(_) if self.now.mono < closed_at + CLOSED_GRACE => {
+                pull.closed_at = Some(closed_at);
+                self.room.peer_features.recoveries.wake_at(closed_at + CLOSED_GRACE);
+                return false;
+            }
+            Gate::Closed(cause) => pull.fail(cause),
+            Gate::Open => {
+                let mut session = pull.session.take().unwrap_or_else(|| {
+                    if let Some(report) = pull.report.as_mut().filter(|report| !report.has_messages) {
+                        report.more_refused = 0;
+                    }
+                    // A first join brings only the join history, however long the recovery has been running.
+                    if pull.is_called() && self.room.federation.is_peer(source) {
+                        wanted = Range::of_times(UnixMs(0), self.now.wall.plus(TIME_MARGIN)).union(Some(wanted));
+                    }
+                    Session::new(wanted, self.is_trusted_source(source) && self.policy().is_standby_pair(source))
+                });
+                if !self.advance_session(source, pull, &mut session) {
+                    pull.session = Some(session);
+                    return false;
+                }
+            }
+        }
+        pull.session = None;
+        pull.allowance.count_pull();
+        if std::mem::take(&mut pull.is_outdated) {
+            self.room.peer_features.recoveries.wake_at(self.now.mono);
+        } else {
+            pull.wanted = None;
+        }
+        // Lost messages may have returned through a sync, and still be missing elsewhere.
+        let is_first = self.recoveries().pulls.values().all(|other| other.report.is_none() || other.is_called());
+        if pull.is_called() && (is_first || self.is_trusted_source(source)) {
+            self.schedule_recovery_announcement(source);
+        }
+        if let Some(report) = &mut pull.report {
+            report.has_messages = true;
+        }
+        pull.save(source, &mut self.room.outbox);
+        true
+    }
+
+    /// The trusted sources go first, because they know which messages were removed.
+    fn may_pull_uncalled(&self, source: &BareJid) -> bool {
+        let mut others = self.room.peer_features.recoveries.pulls.iter();
+        self.room.federation.is_up(source)
+            && (self.is_trusted_source(source)
+                || !others.any(|(other, pull)| pull.is_called() && self.is_trusted_source(other)))
+    }
+
+    /// Stops counting the refused entries that have arrived in another way.
+    fn review_refusals(&mut self) {
+        let recoveries = &mut self.room.peer_features.recoveries;
+        let mut changed = Vec::new();
+        for (source, pull) in &mut recoveries.pulls {
+            let Some(report) = &mut pull.report else { continue };
+            if report.refused.extract_if(.., |key| recoveries.index.get(*key).is_some()).count() > 0 {
+                pull.save(source, &mut self.room.outbox);
+                changed.push(source.clone());
+            }
+        }
+        for source in changed {
+            self.report_recovery(&source);
+        }
+    }
+
+    /// Reports the progress, and checks on the files. The site repeats its call until they are counted.
+    fn report_recovery(&mut self, source: &BareJid) {
+        let Some(Pull { report: Some(report), .. }) = self.room.peer_features.recoveries.pulls.get(source) else {
+            return;
+        };
+        let progress = report.progress(self.unconfirmed_members(source));
+        self.room.outbox.push(Effect::Recovery(source.clone(), progress));
+        if let Some((after, last)) = report.uncounted {
+            let through = last.min(Seq(after.0 + FILE_PAGE_POSITIONS));
+            let query = FileQuery::Posted { room: self.room.info.id(), after, through };
+            self.read_for_recovery(Purpose::Files(source.clone(), through), Query::File(query));
+        }
+    }
+
+    pub(super) fn count_recovered_files(&mut self, source: &BareJid, through: Seq, files: &[FileRow]) {
+        let Some(pull) = self.room.peer_features.recoveries.pulls.get_mut(source) else { return };
+        let Some(report) = &mut pull.report else { return };
+        let Some((after, last)) = report.uncounted else { return };
+        let files = files.iter().filter(|file| file.source.as_ref() == Some(source));
+        let files = files.filter_map(|file| Some((file.seq?, file.state)));
+        let files: Vec<_> =
+            files.filter(|(seq, _)| *seq > after && self.room.log.order().anchor_of(*seq) != *seq).collect();
+        let settled = files.iter().find(|(_, state)| state.is_pending()).map_or(through, |(seq, _)| Seq(seq.0 - 1));
+        if settled <= after {
+            return;
+        }
+        for (_, state) in files.iter().filter(|(seq, _)| *seq <= settled) {
+            report.files += u64::from(*state == FileState::Complete);
+            report.lost_files += u64::from(matches!(state, FileState::Unavailable | FileState::OverQuota));
+        }
+        report.uncounted = (settled < last).then_some((settled, last));
+        pull.save(source, &mut self.room.outbox);
+        self.report_recovery(source);
+    }
+}

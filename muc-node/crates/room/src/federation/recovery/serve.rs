@@ -1,0 +1,218 @@
+//! The source's side of a recovery. It keeps nothing between two requests.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::gcra::Rate;
+use warren_model::{LogKind, LogRow, Seq, UnixMs};
+
+use super::index::{Key, Point, Range, State, digest};
+use super::signal::{Archived, MAX_KEYS, MAX_PARTS, Request, Response, Signal};
+use super::{Gate, Purpose};
+use crate::federation::Federation;
+use crate::payload::Payload;
+use crate::state::{DecodedRow, RoomInfo};
+
+/// A range is listed if it has no more entries than this, or if the peer lacks most of them.
+const MAX_LISTED_IF_SIMILAR: usize = 24;
+/// A page ends with the entry that reaches this size, before compression.
+const PAGE_BYTES: usize = 64 << 10;
+const SLOW_PAGE_BYTES: usize = 8 << 10;
+
+/// The entries that one site can have the room compare. That takes a few milliseconds in each second.
+const COMPARISON_RATE: Rate = Rate::per_second(100_000).with_burst(Duration::from_secs(1));
+
+/// A request that waits for the index or for the store.
+#[derive(Debug)]
+pub(super) struct Job {
+    peer: BareJid,
+    number: u64,
+    request: Request,
+    page: Option<Page>,
+}
+
+#[derive(Debug, Default)]
+struct Page {
+    /// The position for each remaining key, if the peer may have the entry.
+    wanted: VecDeque<Option<Seq>>,
+    handled: usize,
+    entries: Vec<Archived>,
+    bytes: usize,
+    first_with_files: Option<Seq>,
+    /// The value of [`crate::state::RoomLog::rewrites`] for which `entries` is valid.
+    rewrites: u64,
+}
+
+impl Federation<'_> {
+    pub(super) fn queue_archive_request(&mut self, peer: &BareJid, number: u64, request: Request) {
+        let site: Box<str> = peer.domain().as_str().into();
+        // The peer repeats a request that it still needs.
+        if !self.recoveries().awaits(&Purpose::Serve(site.clone())) {
+            self.recoveries().jobs.insert(site, Job { peer: peer.clone(), number, request, page: None });
+        }
+    }
+
+    pub(super) fn continue_serving(&mut self) {
+        for (site, mut job) in std::mem::take(&mut self.recoveries().jobs) {
+            if let Some(response) = self.advance_job(&mut job) {
+                // Only the first response has the time, so that the pieces of repeated pages fit together.
+                let is_first = matches!(job.request, Request::Compare { proofs: Some(_), .. });
+                let time = if is_first { self.now.wall } else { UnixMs(0) };
+                self.send_recovery_signal(&job.peer, &Signal::Response(job.number, time, response));
+            } else {
+                self.recoveries().jobs.insert(site, job);
+            }
+        }
+    }
+
+    fn advance_job(&mut self, job: &mut Job) -> Option<Response> {
+        let peer = &job.peer;
+        let purpose = Purpose::Serve(peer.domain().as_str().into());
+        if self.recoveries().awaits(&purpose) {
+            return None;
+        }
+        match self.serving_gate(peer) {
+            Gate::Open => {}
+            Gate::Wait => return Some(Response::Wait),
+            Gate::Closed(cause) => return Some(Response::Refused(cause.into())),
+        }
+        match &job.request {
+            Request::Compare { no_wait: false, .. } if self.expects_sync_with(peer) => Some(Response::Wait),
+            Request::Admissions if self.policy().is_standby_pair(peer) => {
+                Some(Response::Admissions(self.room.federation.lineage.admission_times()))
+            }
+            Request::Admissions => Some(Response::Equal),
+            _ if !self.prepare_index() => None,
+            Request::Compare { range, digest, count, proofs, .. } => {
+                let recoveries = &mut self.room.peer_features.recoveries;
+                let limiter = recoveries.comparisons.entry(peer.domain().as_str().into()).or_default();
+                let ready_at = limiter.ready_at(COMPARISON_RATE);
+                if ready_at > self.now.mono {
+                    recoveries.wake_at(ready_at);
+                    return None;
+                }
+                let scanned = if proofs.is_some() {
+                    recoveries.index.iter().count()
+                } else {
+                    recoveries.index.range(*range).count()
+                };
+                limiter.charge(scanned, COMPARISON_RATE, self.now.mono);
+                if let Some(proofs) = proofs {
+                    self.accept_archive_proofs(peer, proofs);
+                }
+                Some(self.describe_range(peer, *range, (*digest, *count)))
+            }
+            Request::Fetch(keys) => {
+                let current = job.page.take().filter(|page| page.rewrites == self.room.log.rewrites());
+                let mut page = current.unwrap_or_else(|| self.plan_page(peer, keys));
+                while page.wanted.front() == Some(&None) {
+                    page.wanted.pop_front();
+                    page.handled += 1;
+                }
+                if let Some(&Some(next)) = page.wanted.front() {
+                    let last = page.wanted.iter().flatten().copied().fold(next, Seq::max);
+                    self.read_archive(purpose, next, last, page.wanted.len());
+                    job.page = Some(page);
+                    return None;
+                }
+                if let Some(seq) = page.first_with_files {
+                    self.files().grant_for_recovery(peer, Seq(seq.0.saturating_sub(1)));
+                }
+                Some(Response::Entries(page.handled, page.entries))
+            }
+        }
+    }
+
+    /// `theirs` is the digest and the number of the peer's entries in the range.
+    fn describe_range(&self, peer: &BareJid, range: Range, theirs: (u64, usize)) -> Response {
+        let readable = self.readable_by(peer);
+        let index = self.archive_index();
+        let items: Vec<_> = index.range(range).filter(|(point, item)| readable.covers(**point, item)).collect();
+        if digest(items.iter().copied()) == theirs {
+            return Response::Equal;
+        }
+        let max_listed = if theirs.1 <= items.len() / 2 { MAX_KEYS } else { MAX_LISTED_IF_SIMILAR };
+        if items.len() <= max_listed {
+            let is_upstream = self.policy().is_uplink_candidate(peer);
+            let keys = items.iter().map(|((_, key), item)| (*key, item.state, is_upstream && item.is_from_upstream));
+            return Response::Keys(keys.collect());
+        }
+        let size = items.len().div_ceil(MAX_PARTS).max(max_listed);
+        // A bound needs a key only between two entries of the same millisecond.
+        let bound = |at: usize| -> Point {
+            match (at.checked_sub(1).and_then(|before| items.get(before)), items.get(at)) {
+                (Some((before, _)), Some((point, _))) if before.0 == point.0 => **point,
+                (_, Some((point, _))) => range.0.max((point.0, 0)),
+                (Some((last, _)), None) => range.1.min(Range::of_times(last.0, last.0).1),
+                (None, None) => range.1,
+            }
+        };
+        let parts = items.chunks(size).enumerate().map(|(number, part)| {
+            (Range(bound(number * size), bound(number * size + part.len())), digest(part.iter().copied()).0)
+        });
+        let lacks_older = index.is_partial && index.iter().next().is_some_and(|(oldest, _)| oldest == items[0].0);
+        Response::Parts(parts.collect(), lacks_older)
+    }
+
+    fn plan_page(&self, peer: &BareJid, keys: &[Key]) -> Page {
+        let readable = self.readable_by(peer);
+        let position = |key: &Key| {
+            let (point, item) = self.archive_index().get(*key)?;
+            readable.covers(point, &item).then_some(item.seq)
+        };
+        Page {
+            wanted: keys.iter().take(MAX_KEYS).map(position).collect(),
+            rewrites: self.room.log.rewrites(),
+            ..Page::default()
+        }
+    }
+
+    pub(super) fn on_entries_read(&mut self, site: &str, rows: &[LogRow]) {
+        let info = &self.room.info;
+        let Some(Job { peer, page: Some(page), .. }) = self.room.peer_features.recoveries.jobs.get_mut(site) else {
+            return;
+        };
+        let max_bytes = if info.has_slow_link(peer) { SLOW_PAGE_BYTES } else { PAGE_BYTES };
+        let first = page.handled;
+        while let Some(&Some(seq)) = page.wanted.front() {
+            let row = rows.iter().find(|row| row.seq == seq);
+            // If the first entry is absent, retention has deleted it. A later one needs another read.
+            if row.is_none() && page.handled > first {
+                return;
+            }
+            page.wanted.pop_front();
+            page.handled += 1;
+            let Some(row) = row else { continue };
+            let Some(entry) = archived(info, row) else { continue };
+            if !entry.files.is_empty() {
+                page.first_with_files = Some(page.first_with_files.map_or(seq, |other| other.min(seq)));
+            }
+            page.entries.push(entry);
+            page.bytes += row.payload.len();
+            if page.bytes >= max_bytes {
+                page.wanted.clear();
+            }
+        }
+    }
+}
+
+fn archived(info: &RoomInfo, row: &LogRow) -> Option<Archived> {
+    let logged = DecodedRow::decode(row.clone())?;
+    let Payload::Message(message) = &logged.payload else { return None };
+    let state = State::of(&logged, message);
+    Some(Archived {
+        id: info.id_of(row),
+        by: message.origin.as_ref().unwrap_or(info.jid()).clone(),
+        time: row.sent_at,
+        written: message.written_at,
+        subject: row.kind == LogKind::Subject,
+        author: row.jid.clone(),
+        nick: row.nick.clone(),
+        client_id: message.id.clone(),
+        lang: message.lang.clone(),
+        state,
+        xml: message.retracted.as_ref().unwrap_or(&message.content).clone(),
+        files: if state == State::Intact { message.files.clone() } else { Vec::new() },
+    })
+}

@@ -1,0 +1,162 @@
+//! The standby hub in a room (docs/protocol-standby.md). A *ship* is any other site that follows the hub.
+//!
+//! - `failover`: when a ship's copy joins the standby, and when it returns
+//! - `failback`: how the hub and the standby respond to a ship
+//! - `position`: what the sync after such a move omits
+//!
+//! The standby's offer is in `sharing/delegation.rs`, and its effect on a ship's members in `sharing/restriction.rs`.
+
+mod failback;
+mod failover;
+mod position;
+
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{PeerConfig, RecordRow};
+use warren_xmpp::ChildRef;
+
+use self::failback::Failback;
+use self::failover::Failover;
+pub(super) use self::failover::PROBE_ID;
+pub(super) use self::position::Covered;
+use super::feature::PeerEvent;
+use super::policy::Policy;
+use super::{Federation, FederationState, Topology};
+
+/// The exchange that precedes a ship's move to another upstream room. It is far smaller than a join, and leaves no state.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Signal {
+    Probe,
+    /// A standby names the session of the original room.
+    Ready {
+        origin: Option<String>,
+    },
+}
+
+impl Signal {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        match element.name {
+            "probe" => Some(Self::Probe),
+            "ready" => Some(Self::Ready { origin: element.attr("origin").map(String::from) }),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct StandbyState {
+    failover: Failover,
+    failback: Failback,
+}
+
+impl StandbyState {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        Self { failover: Failover::restore(rows), failback: Failback::default() }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.failover.deadline().into_iter().chain(self.failback.deadline()).min()
+    }
+}
+
+impl Federation<'_> {
+    /// Called after each input.
+    pub(super) fn maintain_standby(&mut self) {
+        self.release_waiting_ships();
+        if self.room.info.shares().is_copy() || self.room.federation.standby.failover.has_standby() {
+            self.maintain_failover();
+            self.maintain_served_ships();
+        }
+    }
+
+    /// Called when the whole response of the upstream room `peer` has arrived.
+    pub(super) fn finish_upstream_response(&mut self, peer: &BareJid) {
+        self.end_failover(peer);
+        // A sync starts with the join history at most. Comparing equal archives costs one round trip.
+        if self.room.info.primary() == Some(peer) {
+            self.pull_archive(peer);
+        }
+    }
+
+    pub(super) fn handle_standby_signal(&mut self, peer: &BareJid, signal: &Signal) {
+        match signal {
+            Signal::Probe => self.handle_probe(peer),
+            Signal::Ready { origin } => self.handle_ready(peer, origin.as_deref()),
+        }
+    }
+
+    pub(super) fn notify_standby(&mut self, event: PeerEvent<'_>) {
+        match event {
+            PeerEvent::Reachable(site) => self.room.federation.standby.failover.on_reachable(site),
+            PeerEvent::SyncStarted(peer, _) if self.policy().is_standby_pair(peer) => {
+                self.room.federation.standby.failback.forget_served();
+            }
+            _ => {}
+        }
+    }
+}
+
+impl FederationState {
+    /// Whether an entry with this ingress came from `peer`. To a ship, the hub and its standby are one source, because
+    /// neither accepts other sites' messages from it.
+    pub(super) fn came_from(&self, ingress: Option<&BareJid>, peer: &BareJid) -> bool {
+        let failover = &self.standby.failover;
+        ingress.is_some_and(|ingress| ingress == peer || failover.is_upstream(ingress) && failover.is_upstream(peer))
+    }
+}
+
+impl<'a> Policy<'a> {
+    /// Whether `peer` is on this hub's standby.
+    pub(super) fn is_own_standby(self, peer: &BareJid) -> bool {
+        self.config_of(peer).is_some_and(PeerConfig::is_standby)
+    }
+
+    /// Whether this site and that of `peer` are a hub and its standby, in either order.
+    pub(super) fn is_standby_pair(self, peer: &BareJid) -> bool {
+        self.config_of(peer).is_some_and(|config| config.is_standby() || config.is_primary())
+    }
+
+    /// Whether this site and that of `peer` are a ship and the standby, in either order.
+    pub(super) fn is_reserve(self, peer: &BareJid) -> bool {
+        self.info.standby() == Some(peer) || self.info.primary().is_some_and(|hub| hub != peer)
+    }
+
+    /// Whether this site is a standby, has one, or follows a hub that has one.
+    pub(super) fn is_in_standby_fleet(self) -> bool {
+        self.info.site().peers.values().any(|peer| peer.standby.is_some())
+    }
+
+    /// Whether the site of `peer` vouches for `user` more specifically than any other, apart from a hub's standby.
+    pub(super) fn is_site_of(self, peer: &BareJid, user: &BareJid) -> bool {
+        let rank = |config: &PeerConfig| config.vouch.specificity(user.domain().as_str());
+        let Some(own) = self.config_of(peer) else { return false };
+        let mut others = self.info.site().peers.values().filter(|it| it.domain != own.domain && !it.is_standby());
+        rank(own).is_some() && others.all(|other| rank(other) < rank(own))
+    }
+
+    fn config_of(self, peer: &BareJid) -> Option<&'a PeerConfig> {
+        self.info.site().peers.get(peer.domain().as_str())
+    }
+}
+
+impl Topology<'_> {
+    /// Whether `peer` is this hub's standby, and nobody takes part through it.
+    pub(super) fn is_unused_standby(self, peer: &BareJid) -> bool {
+        self.policy().is_own_standby(peer) && !self.occupants.any_of_peer(peer)
+    }
+
+    /// Whether the standby carries the messages between this room and `peer`, which are a hub and a ship.
+    pub(super) fn is_reached_through_standby(self, peer: &BareJid) -> bool {
+        if self.state.is_up(peer) {
+            return false;
+        }
+        match self.info.standby() {
+            Some(standby) => {
+                self.state.is_up(standby)
+                    && self.state.peering(standby).is_some_and(|it| it.path_to_root().contains(peer))
+            }
+            None => self.state.standby.failback.standby_of(peer).is_some_and(|standby| self.state.is_up(standby)),
+        }
+    }
+}

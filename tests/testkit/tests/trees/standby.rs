@@ -1,0 +1,6 @@
+//! A fleet whose hub has a standby.
+
+mod access;
+mod features;
+mod fleet;
+mod messages;
