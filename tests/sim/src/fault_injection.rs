@@ -49,11 +49,21 @@ pub enum FaultInjection {
     OfferNotRequired,
     /// A hub that has restarted does not ask its sites for their reports. It needs `--swarm`.
     ReportsNotRequested,
+    /// A ship never moves to the standby hub. It needs `--swarm`.
+    StandbyNotUsed,
+    /// A recovery leaves out the site's own messages. It needs `--swarm`.
+    OwnMessagesNotRecovered,
+    /// A room does not fetch the files of recovered messages. It needs `--swarm`.
+    FilesNotRecovered,
+    /// A restored room keeps a message that was removed after the backup. It needs `--swarm`.
+    RemovalsNotRecovered,
+    /// A recovered message gets a new id. It needs `--swarm`.
+    RecoveredIdsReplaced,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 26] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -75,6 +85,11 @@ impl FaultInjection {
         Self::FailoverSkipsBacklog,
         Self::OfferNotRequired,
         Self::ReportsNotRequested,
+        Self::StandbyNotUsed,
+        Self::OwnMessagesNotRecovered,
+        Self::FilesNotRecovered,
+        Self::RemovalsNotRecovered,
+        Self::RecoveredIdsReplaced,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -101,6 +116,11 @@ impl FaultInjection {
             Self::FailoverSkipsBacklog => "failover-skips-backlog",
             Self::OfferNotRequired => "offer-not-required",
             Self::ReportsNotRequested => "reports-not-requested",
+            Self::StandbyNotUsed => "standby-not-used",
+            Self::OwnMessagesNotRecovered => "own-messages-not-recovered",
+            Self::FilesNotRecovered => "files-not-recovered",
+            Self::RemovalsNotRecovered => "removals-not-recovered",
+            Self::RecoveredIdsReplaced => "recovered-ids-replaced",
         }
     }
 
@@ -127,6 +147,11 @@ impl FaultInjection {
                 silence_ends_copy: injection == Some(Self::SilenceEndsCopy),
                 failover_skips_backlog: injection == Some(Self::FailoverSkipsBacklog),
                 offer_not_required: injection == Some(Self::OfferNotRequired),
+                standby_not_used: injection == Some(Self::StandbyNotUsed),
+                own_messages_not_recovered: injection == Some(Self::OwnMessagesNotRecovered),
+                files_not_recovered: injection == Some(Self::FilesNotRecovered),
+                removals_not_recovered: injection == Some(Self::RemovalsNotRecovered),
+                recovered_ids_replaced: injection == Some(Self::RecoveredIdsReplaced),
             },
         }
     }

@@ -2,6 +2,7 @@
 //! writes this plain data, and the checker (`check`) reads it.
 
 pub mod direct;
+pub mod fleet;
 pub mod shared;
 
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use warren_model::{OutagePolicy, PeerTimers};
 use crate::names::{Domain, MAX_SITES, Micros};
 use crate::tree::Tree;
 use direct::{DirectHistory, DirectToken};
+use fleet::{FinalRecovery, FleetHistory};
 use shared::SharedRoom;
 
 /// The serial number of a message that a client sent. The message has `m<token>` as its id and its text.
@@ -334,6 +336,8 @@ pub struct History {
     /// The messages that a site got only for its archive, because they preceded the join history of its first sync. Each
     /// is identified by the site and the message's id.
     pub archive_only: BTreeSet<(usize, Box<str>)>,
+    /// The rows that a recovery has added, each as its site and its position. They are history instead of live chat.
+    pub recovered: BTreeSet<(usize, u64)>,
     /// The private messages that clients received.
     pub private_receipts: Vec<PrivateReceipt>,
     /// Messages that a server resent (XEP-0198), and that may therefore have arrived twice.
@@ -344,6 +348,12 @@ pub struct History {
     pub direct: DirectHistory,
     /// The rooms that the sites share beside the main room. The other fields do not list their users or messages.
     pub shared: Vec<SharedRoom>,
+    /// Set if the sites form a fleet.
+    pub fleet: Option<FleetHistory>,
+    /// The recoveries that administrators have requested.
+    pub recoveries: Vec<FinalRecovery>,
+    /// Sites 0 and 1 federate over the compact link.
+    pub has_compact_link: bool,
     /// The final state of each site. Sites that are not in the tree keep the default.
     pub sites: [FinalSite; MAX_SITES],
     /// When the run ended.

@@ -19,9 +19,11 @@
 //! - `pairing`: a separate simulation of the keys of paired sites, which each seed of `--swarm` also runs
 //! - `history`: the externally observable record of a run, as plain data
 //! - `check`: the invariants, as pure functions of the history
+//! - `coverage`: the situations of failover and recovery that the runs have met
 
 pub mod ceilings;
 pub mod check;
+pub mod coverage;
 pub mod fault;
 pub mod fault_injection;
 pub mod history;

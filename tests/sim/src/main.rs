@@ -8,6 +8,7 @@ use std::time::Instant;
 use clap::{Parser, ValueEnum};
 use warren_model::LinkProfile;
 use warren_sim::ceilings::Excused;
+use warren_sim::coverage::Coverage;
 use warren_sim::fault::{CutCounts, FaultCounts};
 use warren_sim::history::direct::DirectCounts;
 use warren_sim::plan::Plan;
@@ -26,6 +27,8 @@ const MIN_OVERTAKINGS: usize = 100;
 const MIN_FILE_COPIES: usize = 1000;
 /// Minimum number of cuts inside a frame in a run of 1,000 seeds or more over the compact link.
 const MIN_CUTS_INSIDE_FRAME: u64 = 500;
+/// A swarm run of this many seeds must meet each situation of failover and recovery.
+const MIN_SEEDS_FOR_SITUATIONS: u64 = 500;
 
 /// The profile of the link between the sites.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -91,6 +94,9 @@ struct Args {
     /// Let each seed draw its features, sites, links and kinds of fault.
     #[arg(long, conflicts_with_all = ["tree", "link", "direct", "reconfigure", "delivery", "files"])]
     swarm: bool,
+    /// With --swarm, skip the seeds that draw neither a standby hub nor a recovery.
+    #[arg(long, requires = "swarm")]
+    only_recovery: bool,
     /// With --seed, print the full trace.
     #[arg(long)]
     verbose: bool,
@@ -144,6 +150,7 @@ struct Totals {
     action_counts: ActionCounts,
     cuts: CutCounts,
     direct: DirectCounts,
+    coverage: Coverage,
 }
 
 impl Totals {
@@ -164,6 +171,7 @@ impl Totals {
         self.action_counts.add(&outcome.action_counts);
         self.cuts.add(outcome.cuts);
         self.direct.add(outcome.direct);
+        self.coverage.add(&outcome.coverage);
     }
 }
 
@@ -206,6 +214,7 @@ fn run_one_seed(seed: u64, injection: Option<FaultInjection>, args: &Args) -> Ex
     );
     if args.swarm {
         print!("{}", Configuration(&args.plan(seed)));
+        println!("standby and recovery: {}", outcome.coverage);
     }
     for violation in &outcome.violations {
         println!("VIOLATION {violation}");
@@ -226,6 +235,9 @@ fn run_seed_range(injection: Option<FaultInjection>, args: &Args) -> ExitCode {
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
+                    if seed < end && args.only_recovery && !args.plan(seed).has_standby_or_recovery() {
+                        continue;
+                    }
                     if seed >= end || send.send(run_seed(seed, injection, args, false)).is_err() {
                         return;
                     }
@@ -311,6 +323,14 @@ fn summarize(totals: &Totals, args: &Args, seconds: f64) -> ExitCode {
         println!("files: {} copies reached other sites", totals.file_copies);
         if args.seeds >= 1000 && totals.file_copies < MIN_FILE_COPIES {
             println!("error: insufficient coverage: fewer than {MIN_FILE_COPIES} copies of files");
+            return ExitCode::FAILURE;
+        }
+    }
+    if args.swarm {
+        println!("standby and recovery: {}", totals.coverage);
+        let missing = totals.coverage.missing();
+        if args.seeds >= MIN_SEEDS_FOR_SITUATIONS && totals.failed == 0 && !missing.is_empty() {
+            println!("error: insufficient coverage: no seed met {missing:?}");
             return ExitCode::FAILURE;
         }
     }

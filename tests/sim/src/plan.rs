@@ -7,7 +7,7 @@ use warren_model::{ClientsConfig, LinkProfile, OutagePolicy};
 use crate::fault::{ScheduledFault, Step, schedule_faults};
 use crate::names::{Domain, MAX_SITES, MS, Micros, SEC, SERVERS, direct_domain};
 use crate::rng::Rng;
-use crate::swarm::{RoomPlan, Swarm};
+use crate::swarm::{FleetPlan, RoomKind, RoomPlan, StoreLoss, Swarm};
 use crate::tree::Tree;
 
 /// The XMPP server implementation whose failure behaviour is modelled.
@@ -120,6 +120,8 @@ pub struct CompactPlan {
     pub bits_per_second: u64,
     /// The round-trip time, without the time for transmission.
     pub round_trip: Micros,
+    /// A connection that opens before this time is not cut at random.
+    pub cuts_start: Micros,
     /// Until this time, each connection is cut at a random byte. It is later than [`Plan::faults_end`], so that the
     /// cuts also interrupt the catch-up after the other faults.
     pub cuts_end: Micros,
@@ -196,6 +198,7 @@ impl Plan {
             profile,
             bits_per_second: rates[rng.index(rates.len())],
             round_trip: round_trips[rng.index(round_trips.len())],
+            cuts_start: 0,
             cuts_end: self.faults_end + cuts_for,
             settle_time,
         });
@@ -240,13 +243,34 @@ impl Plan {
     /// The value of `spec.clients` on a site.
     pub fn clients_config(&self, site: usize) -> Option<ClientsConfig> {
         let reconnect_grace = Duration::from_micros(RECONNECT_GRACE);
-        (!self.direct_users.is_empty())
+        let has_conversation = self.shared_rooms().iter().any(|room| room.kind == RoomKind::Conversation);
+        (has_conversation || !self.direct_users.is_empty())
             .then(|| ClientsConfig { reconnect_grace, ..ClientsConfig::new(direct_domain(site)) })
     }
 
     /// Whether a site loses commits during the run.
     pub fn loses_commits(&self) -> bool {
-        self.tail_loss.is_some() || self.swarm.as_ref().is_some_and(|swarm| !swarm.store_losses.is_empty())
+        self.tail_loss.is_some() || !self.store_losses().is_empty()
+    }
+
+    /// The stores that are lost or restored.
+    pub fn store_losses(&self) -> &[StoreLoss] {
+        self.swarm.as_ref().map_or(&[], |swarm| &swarm.store_losses)
+    }
+
+    /// The roles of the sites, if they form a fleet.
+    pub fn fleet(&self) -> Option<&FleetPlan> {
+        self.swarm.as_ref()?.fleet.as_ref()
+    }
+
+    /// The peers of `site` in its tree or its fleet.
+    pub fn peers(&self, site: usize) -> Vec<usize> {
+        self.fleet().map_or_else(|| self.tree.peers(site), |fleet| fleet.peers(site))
+    }
+
+    /// Whether the run has a standby hub or a recovery.
+    pub fn has_standby_or_recovery(&self) -> bool {
+        self.fleet().is_some() || self.store_losses().iter().any(|loss| loss.recovery.is_some())
     }
 
     /// The rooms that the sites share beside the main room.

@@ -7,6 +7,7 @@ use std::sync::Once;
 use warren_model::LinkProfile;
 
 use crate::check::{Findings, Violation, check};
+use crate::coverage::Coverage;
 use crate::fault::{CutCounts, FaultCounts};
 use crate::fault_injection::FaultInjection;
 use crate::history::direct::DirectCounts;
@@ -48,6 +49,8 @@ pub struct Outcome {
     pub cuts: CutCounts,
     /// The situations that the direct users met.
     pub direct: DirectCounts,
+    /// The situations of failover and recovery.
+    pub coverage: Coverage,
     /// A hash of the run. Equal hashes indicate identical runs.
     pub hash: u64,
     /// The trace, which is empty unless the run was verbose.
@@ -75,6 +78,7 @@ pub fn run_plan(plan: Plan, injection: Option<FaultInjection>, verbose: bool) ->
         Err(panic) => Some(vec![Violation { rule: "panic", details: panic_message(&*panic) }]),
     };
     let findings = if violations.is_some() { Findings::default() } else { check(&world.history) };
+    world.coverage.add(&findings.coverage);
     Outcome {
         seed,
         violations: violations.unwrap_or(findings.violations),
@@ -92,6 +96,7 @@ pub fn run_plan(plan: Plan, injection: Option<FaultInjection>, verbose: bool) ->
         lines: world.trace.lines().to_vec(),
         fault_counts: world.fault_counts,
         action_counts: world.action_counts,
+        coverage: world.coverage,
     }
 }
 

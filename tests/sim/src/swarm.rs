@@ -3,6 +3,7 @@
 //! Each run omits most of them. Those that remain occur often enough to interact, and no fault that ends a race early
 //! is present in every run.
 
+mod fleet;
 mod rooms;
 
 use std::fmt;
@@ -14,6 +15,7 @@ use crate::fault::{Fault, schedule_faults};
 use crate::names::{MS, Micros, SEC};
 use crate::plan::{FAULTS_PER_SEED, Plan};
 use crate::rng::Rng;
+pub use fleet::{Drill, FleetPlan};
 pub use rooms::{MemberPlan, RoomKind, RoomPlan};
 
 /// What a swarm run has in addition to the other fields of its [`Plan`].
@@ -29,6 +31,8 @@ pub struct Swarm {
     pub store_losses: Vec<StoreLoss>,
     /// A wall clock that is far off for a while.
     pub wrong_clock: Option<WrongClock>,
+    /// Set if the sites form a fleet instead of a random tree.
+    pub fleet: Option<FleetPlan>,
 }
 
 /// The chances, in percent, that a control stanza is dropped, delayed or repeated.
@@ -68,6 +72,19 @@ pub struct StoreLoss {
     pub backup_at: Option<Micros>,
     /// How long the site is down.
     pub downtime: Micros,
+    /// Set if the site then recovers from its peers.
+    pub recovery: Option<RecoveryPlan>,
+}
+
+/// An administrator's request for a recovery.
+#[derive(Clone, Copy, Debug)]
+pub struct RecoveryPlan {
+    /// When it is made.
+    pub at: Micros,
+    /// It is a field of the MucService instead of a command.
+    pub is_declared: bool,
+    /// It names all peers as trusted.
+    pub trusts_all: bool,
 }
 
 /// A period in which the wall clocks of a site are far ahead.
@@ -88,6 +105,28 @@ const MAX_POSTPONED_RETRY: Micros = 600 * SEC;
 impl Plan {
     /// Derives a plan with all of its options from `seed`.
     pub fn swarm(seed: u64) -> Self {
+        // These choices have a generator of their own, so that they leave the other choices of a tree as they are.
+        let rng = &mut Rng::new(seed ^ 0xf1ee_700b);
+        match rng.below(100) {
+            0..35 => Self::swarm_of_fleet(seed),
+            35..50 => Self::swarm_of_tree(seed).with_recoveries(rng),
+            _ => Self::swarm_of_tree(seed),
+        }
+    }
+
+    /// Lets each site that loses its store recover. The malicious peer would never respond, and replicas are frozen.
+    fn with_recoveries(mut self, rng: &mut Rng) -> Self {
+        for loss in self.swarm.iter_mut().flat_map(|swarm| &mut swarm.store_losses) {
+            if self.forgery_target != Some(loss.site) && (self.replica.is_none() || loss.site != 1) {
+                loss.recovery =
+                    Some(RecoveryPlan { trusts_all: true, ..RecoveryPlan::draw(loss.at + loss.downtime, rng) });
+            }
+        }
+        self
+    }
+
+    /// Like [`Self::swarm`], but never draws a fleet or a recovery.
+    pub fn swarm_of_tree(seed: u64) -> Self {
         let rng = &mut Rng::new(seed ^ 0x5a_a2a1);
         let mut plan = if rng.percent(90) { Self::with_tree(seed) } else { Self::new(seed) };
         plan.faults_end = plan.faults_start + rng.range(45, 180) * SEC;
@@ -177,7 +216,8 @@ impl Swarm {
                 4..6 => Some(at - rng.range(500 * MS, 3 * SEC)),
                 _ => Some(rng.range(plan.faults_start, at - SEC)),
             };
-            self.store_losses.push(StoreLoss { site, at, backup_at, downtime: rng.range(SEC, 15 * SEC) });
+            let downtime = rng.range(SEC, 15 * SEC);
+            self.store_losses.push(StoreLoss { site, at, backup_at, downtime, recovery: None });
         }
     }
 }
@@ -195,6 +235,13 @@ impl ControlFaults {
         let [drop, delay, repeat] = std::array::from_fn(|_| [0, 10, 30][rng.index(3)]);
         let kinds = [30, 60, 100][rng.index(3)];
         Self { kinds, drop, delay, repeat, max_delay: [2, 15, 45][rng.index(3)] * SEC }
+    }
+}
+
+impl RecoveryPlan {
+    fn draw(restart: Micros, rng: &mut Rng) -> Self {
+        let delay = if rng.percent(60) { 0 } else { rng.range(5, 80) * SEC };
+        Self { at: restart + delay, is_declared: rng.percent(60), trusts_all: rng.percent(30) }
     }
 }
 
@@ -234,6 +281,9 @@ impl fmt::Display for Configuration<'_> {
         let faults: Vec<_> = plan.faults.iter().map(|it| format!("{:?} on site {}", it.fault, it.site)).collect();
         writeln!(f, "faults until {} s: {}", plan.faults_end / SEC, faults.join(", "))?;
         let Some(swarm) = &plan.swarm else { return Ok(()) };
+        if let Some(fleet) = &swarm.fleet {
+            writeln!(f, "{fleet:?}")?;
+        }
         for room in &swarm.rooms {
             writeln!(f, "room {room}")?;
         }
@@ -243,9 +293,14 @@ impl fmt::Display for Configuration<'_> {
         for Partition { sites: [one, other], period, .. } in &swarm.partitions {
             writeln!(f, "sites {one} and {other} are cut from {} to {} s", period.start / SEC, period.end / SEC)?;
         }
-        for StoreLoss { site, at, backup_at, .. } in &swarm.store_losses {
+        for StoreLoss { site, at, backup_at, recovery, .. } in &swarm.store_losses {
             let backup = backup_at.map_or_else(|| "no backup".to_owned(), |at| format!("a backup of {} s", at / SEC));
             writeln!(f, "site {site} loses its store at {} s, and has {backup}", at / SEC)?;
+            if let Some(RecoveryPlan { at, is_declared, trusts_all }) = recovery {
+                let means = if *is_declared { "field" } else { "command" };
+                let trusted = if *trusts_all { "all" } else { "the default" };
+                writeln!(f, "site {site} recovers at {} s by a {means}, and trusts {trusted} peers", at / SEC)?;
+            }
         }
         if let Some(WrongClock { site, period, offset_ms }) = &swarm.wrong_clock {
             let minutes = offset_ms / MINUTE_MS;
@@ -278,6 +333,9 @@ mod tests {
                 swarm.store_losses.iter().any(|loss| loss.backup_at.is_some()),
                 swarm.store_losses.iter().any(|loss| loss.backup_at.is_none()),
                 swarm.wrong_clock.is_some(),
+                swarm.fleet.as_ref().is_some_and(|fleet| fleet.standby.is_some()),
+                swarm.store_losses.iter().any(|loss| loss.recovery.is_some()),
+                swarm.store_losses.iter().any(|loss| loss.recovery.is_none()),
             ]
         };
         let drawn: Vec<_> = (0..200).map(|seed| options(Plan::swarm(seed))).collect();

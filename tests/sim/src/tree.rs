@@ -6,7 +6,7 @@ use std::ops::Range;
 use crate::names::{Domain, MAX_SITES, OUTSIDE_SERVER, ROOM_NAMES};
 use crate::rng::Rng;
 
-/// A tree of sites, in which site 1 always joins site 0. The default has only those two.
+/// A tree of sites, in which site 1 joins site 0 unless they form a fleet. The default has only those two.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Tree {
     /// The upstream site of each site. The root has none.
@@ -49,6 +49,16 @@ impl Tree {
             }
         }
         tree
+    }
+
+    /// Returns `sites` sites that all subscribe to one of them.
+    pub(crate) fn star(hub: usize, sites: usize, rng: &mut Rng) -> Self {
+        let subscribers: BTreeSet<_> = (0..sites).filter(|site| *site != hub).collect();
+        Self {
+            upstream: (0..sites).map(|site| (site != hub).then_some(hub)).collect(),
+            summarised: subscribers.iter().copied().filter(|_| rng.percent(30)).collect(),
+            subscribers,
+        }
     }
 
     /// Whether `site` follows the room that its upstream site offers.

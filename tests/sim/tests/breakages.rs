@@ -147,14 +147,14 @@ fn assert_detected_by_swarm(injection: FaultInjection, rule: &str, is_suitable: 
         run_plan(plan.clone(), Some(injection), false).violations.iter().any(|violation| violation.rule == rule)
             && run_plan(plan, None, false).violations.is_empty()
     };
-    let mut plans = (0..10 * MAX_SEEDS).map(Plan::swarm).filter(has_suitable_room).take(40);
+    let mut plans = (0..10 * MAX_SEEDS).map(Plan::swarm_of_tree).filter(has_suitable_room).take(40);
     assert!(plans.any(is_detected), "{} was not detected", injection.name());
 }
 
 #[test]
 fn detects_hub_that_lacks_a_report_after_a_restart() {
     let lacks_report = |seed, injection| {
-        let outcome = run_plan(Plan::swarm(seed), injection, false);
+        let outcome = run_plan(Plan::swarm_of_tree(seed), injection, false);
         outcome.violations.iter().any(|violation| violation.details.starts_with("fleet: "))
     };
     let seed = (0..MAX_SEEDS).find(|seed| lacks_report(*seed, Some(FaultInjection::ReportsNotRequested)));

@@ -252,7 +252,7 @@ fn swarm_seeds_pass() {
         (38, "an empty store recovers its own users' messages"),
         (1_798_628_020_023, "a standby loses messages that it has not passed on"),
     ] {
-        let violations = run_plan(Plan::swarm(seed), None, false).violations;
+        let violations = run_plan(Plan::swarm_of_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "seed {seed} with --swarm, in which {situation}: {violations:?}");
     }
 }

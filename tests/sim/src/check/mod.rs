@@ -6,10 +6,12 @@
 
 mod direct;
 mod federation;
+mod fleet;
 mod messages;
 mod notices;
 mod occupants;
 mod receipts;
+mod recovery;
 mod shared;
 mod subjects;
 #[cfg(test)]
@@ -20,6 +22,7 @@ mod visits;
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::coverage::Coverage;
 use crate::history::{Entry, EntryKind, History, Token};
 use crate::names::Domain;
 
@@ -52,6 +55,8 @@ pub struct Findings {
     pub late_deliveries: usize,
     /// Number of times that a site logged a message before an older one of the same origin, where that is allowed.
     pub overtakings: usize,
+    /// The situations of failover and recovery that were checked.
+    pub coverage: Coverage,
 }
 
 impl Findings {
@@ -66,6 +71,8 @@ pub fn check(history: &History) -> Findings {
     for error in &history.errors {
         findings.add("error during the run", error.clone());
     }
+    recovery::check(history, &mut findings);
+    fleet::check(history, &mut findings);
     shared::check(history, &mut findings);
     messages::check(history, &mut findings);
     federation::check(history, &mut findings);

@@ -23,7 +23,7 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
             let EntryKind::Notice(notice) = &entry.kind else { continue };
             if entry.remote || !entry.jid.is_empty() {
                 findings.add("notice not written by the room", format!("row {} of {}", entry.seq, site_name(site)));
-            } else if !["gap", "detached", "reattached", "announcement"].contains(&&*notice.type_) {
+            } else if !["gap", "detached", "reattached", "recovered", "announcement"].contains(&&*notice.type_) {
                 by_peer.entry(&notice.peer).or_default().push((entry, notice));
             }
         }
@@ -119,7 +119,9 @@ fn check_completeness(
         let written_at = entry.written_at.unwrap_or(entry.sent_at);
         // A new message can be the first sign that a clock has jumped. The room measures the jump after logging it.
         let jump = if entry.is_resent { 0 } else { clock_range(history, site) + clock_range(history, peer) };
-        written_at > since && entry.at > UnixMs(written_at).plus(threshold).0 + LATE_MARGIN_MS + jump
+        !history.recovered.contains(&(site, entry.seq))
+            && written_at > since
+            && entry.at > UnixMs(written_at).plus(threshold).0 + LATE_MARGIN_MS + jump
     };
     if let Some(entry) = remote_messages().filter(is_late).find(|entry| entry.seq > announced.max(first_row)) {
         findings.add("late message not announced", format!("row {} of {}", entry.seq, site_name(site)));

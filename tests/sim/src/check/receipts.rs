@@ -83,6 +83,7 @@ fn check_logged_messages_are_received(
         let (EntryKind::Message(token) | EntryKind::Subject(token)) = entry.kind else { continue };
         if seen.contains(&(&*entry.id, token))
             || history.ignored.contains(&(session, token))
+            || history.recovered.contains(&(client.site, entry.seq))
             || history.archive_only.contains(&(client.site, entry.id.clone()))
         {
             continue;

@@ -48,7 +48,8 @@ impl Checker<'_> {
     fn is_shared_with(self, site: usize, at: Micros) -> bool {
         let is_member = |member| self.room.access_at(member, at).is_some_and(|it| it.access == Access::Granted);
         site == self.room.plan.source
-            || matches!(self.room.plan.kind, RoomKind::Standby { .. })
+            || self.room.plan.standby_hub == Some(site)
+            || matches!(self.room.plan.kind, RoomKind::Standby { .. } | RoomKind::Open | RoomKind::Conversation)
             || (0..self.room.plan.members.len()).any(|member| self.is_behind(member, site) && is_member(member))
     }
 
@@ -66,7 +67,8 @@ impl Checker<'_> {
     fn relayed_at(self, token: SharedToken, site: usize) -> Option<Micros> {
         let origin = self.room.origin(token);
         let source = self.room.plan.source;
-        if origin != source && !self.tree.route(origin, site).contains(&source) {
+        let has_bypassed = self.room.detoured.contains(&token) || !self.tree.route(origin, site).contains(&source);
+        if origin != source && has_bypassed {
             return None;
         }
         self.room.accepted.get(&token).copied()

@@ -66,6 +66,13 @@ fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: 
         let peer = peer.filter(|peer| !history.is_replica(*peer));
         let origin = peer.and_then(|peer| history.sites[peer].log.iter().find(|other| other.id == entry.id));
         let nick_matches = match (nick, origin) {
+            // A recovered message has the nick under which some site had logged it live.
+            _ if history.recovered.contains(&(site, entry.seq)) => {
+                history.sites.iter().enumerate().any(|(other, state)| {
+                    let live = state.log.iter().filter(|it| !history.recovered.contains(&(other, it.seq)));
+                    live.chain(&state.lost_tail).any(|it| it.id == entry.id && entry.nick.starts_with(&it.nick))
+                })
+            }
             (Some(nick), _) => entry.nick == nick || has_nick_from_lost_tail(&history.sites[site].lost_tail, entry),
             // The author has left this room. The logged nick must be the author's nick on the originating site,
             // possibly with a suffix. Either site may also have relayed an entry that its database then lost, and a

@@ -18,6 +18,8 @@ pub struct SharedRoom {
     pub authors: Vec<usize>,
     /// When the source first stored each message.
     pub accepted: BTreeMap<SharedToken, Micros>,
+    /// The messages that the standby hub did not get from the source.
+    pub detoured: BTreeSet<SharedToken>,
     /// The changes of access on the source, in order.
     pub access: Vec<AccessChange>,
     /// The messages that reached the members.
@@ -39,6 +41,7 @@ impl SharedRoom {
             plan,
             authors: Vec::new(),
             accepted: BTreeMap::new(),
+            detoured: BTreeSet::new(),
             access: Vec::new(),
             showings: Vec::new(),
             refused_at: BTreeMap::new(),

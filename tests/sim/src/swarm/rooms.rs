@@ -5,8 +5,9 @@ use std::fmt;
 
 use jid::BareJid;
 use warren_model::LinkProfile;
+use warren_room::conversation;
 
-use crate::names::{Domain, MS, Micros, bare, is_compact_route};
+use crate::names::{Domain, MS, Micros, bare, direct_domain, is_compact_route};
 use crate::plan::Plan;
 use crate::rng::Rng;
 use crate::tree::Tree;
@@ -21,6 +22,10 @@ pub enum RoomKind {
     },
     /// A hub declares it as members-only, and offers it to its subscribers.
     Followed,
+    /// A hub declares it as open, and offers it to its ships. Its owner bans users instead of removing them.
+    Open,
+    /// A private conversation between two direct users.
+    Conversation,
     /// Three sites declare it. Both others join the source, and the ship fails over to the standby.
     Standby {
         /// The site with two uplink candidates.
@@ -54,6 +59,10 @@ pub struct RoomPlan {
     pub members: Vec<MemberPlan>,
     /// The mean time between two actions in the room.
     pub action_interval: Micros,
+    /// The standby of the fleet whose hub declares the room.
+    pub standby_hub: Option<usize>,
+    /// The member who is erased during the run.
+    pub erased: Option<usize>,
 }
 
 impl RoomPlan {
@@ -62,6 +71,8 @@ impl RoomPlan {
         match self.kind {
             RoomKind::Invited { .. } => "galley",
             RoomKind::Followed => "orders",
+            RoomKind::Open => "bridge",
+            RoomKind::Conversation => "secret",
             RoomKind::Standby { .. } => "watch",
         }
     }
@@ -69,6 +80,10 @@ impl RoomPlan {
     /// The address of the room or its copy on `site`.
     pub fn address(&self, site: usize) -> BareJid {
         let domain = Domain::rooms(site).name();
+        if self.kind == RoomKind::Conversation {
+            let first = conversation::addresses([&self.account(0), &self.account(1)], domain).next();
+            return first.unwrap_or_else(|| unreachable!("the domain is valid"));
+        }
         if matches!(self.kind, RoomKind::Invited { .. }) && site != self.source {
             return bare(&format!("{}%{}@{domain}", self.name(), Domain::rooms(self.source).name()));
         }
@@ -77,12 +92,24 @@ impl RoomPlan {
 
     /// The account of a member.
     pub fn account(&self, member: usize) -> BareJid {
-        bare(&format!("{}{member}@{}", self.name(), Domain::users(self.members[member].site).name()))
+        let site = self.members[member].site;
+        let domain = if self.kind == RoomKind::Conversation { direct_domain(site) } else { Domain::users(site).name() };
+        bare(&format!("{}{member}@{domain}", self.name()))
     }
 
-    /// The source, the members' sites and the sites between them.
+    /// The source, its standby hub, the members' sites and the sites between them.
     pub fn sites(&self, tree: &Tree) -> BTreeSet<usize> {
-        self.members.iter().flat_map(|member| tree.route(self.source, member.site)).chain([self.source]).collect()
+        self.sites_of(self.members.iter(), tree)
+    }
+
+    /// Like [`Self::sites`], for the members who are never removed.
+    pub fn permanent_sites(&self, tree: &Tree) -> BTreeSet<usize> {
+        self.sites_of(self.members.iter().filter(|member| member.is_permanent), tree)
+    }
+
+    fn sites_of<'a>(&self, members: impl Iterator<Item = &'a MemberPlan>, tree: &Tree) -> BTreeSet<usize> {
+        let routes = members.flat_map(|member| tree.route(self.source, member.site));
+        routes.chain([self.source]).chain(self.standby_hub).collect()
     }
 
     /// The ship and its standby.
@@ -93,12 +120,13 @@ impl RoomPlan {
         }
     }
 
-    fn new(kind: RoomKind, source: usize, rng: &mut Rng) -> Self {
+    pub(super) fn new(kind: RoomKind, source: usize, rng: &mut Rng) -> Self {
         let owner = MemberPlan { site: source, is_permanent: true, writes: true };
-        Self { kind, source, members: vec![owner], action_interval: rng.range(500, 2000) * MS }
+        let action_interval = rng.range(500, 2000) * MS;
+        Self { kind, source, members: vec![owner], action_interval, standby_hub: None, erased: None }
     }
 
-    fn add_member(&mut self, site: usize, is_permanent: bool, rng: &mut Rng) {
+    pub(super) fn add_member(&mut self, site: usize, is_permanent: bool, rng: &mut Rng) {
         self.members.push(MemberPlan { site, is_permanent, writes: rng.percent(65) });
     }
 }

@@ -140,7 +140,8 @@ impl World {
             return self.deliver_input(dialler, Input::Unreachable(peer_of(dialler.at).into()));
         }
         let acceptor = acceptors[link.rng.index(acceptors.len())];
-        let lifetime_bytes = (now < link.plan.cuts_end).then(|| link.rng.range(1, MAX_BYTES_BEFORE_CUT));
+        let is_cut = (link.plan.cuts_start..link.plan.cuts_end).contains(&now);
+        let lifetime_bytes = is_cut.then(|| link.rng.range(1, MAX_BYTES_BEFORE_CUT));
         let tie_breaker = u32::try_from(link.rng.bits() >> u32::BITS).unwrap_or_default();
         let generation = self.node_relay(acceptor).map_or(0, |node| node.next_generation());
         let rank = Rank::new(generation, tie_breaker);

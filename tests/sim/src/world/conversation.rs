@@ -6,7 +6,7 @@
 use jid::BareJid;
 use warren_model::{LoadLimits, LogKind, RoomRows, Seq};
 use warren_node::Input;
-use warren_node::admin::{Command, EraseStep, Response, RoomCommand};
+use warren_node::admin::{EraseStep, RoomCommand};
 use warren_room::conversation::{Arrival, Verdict, addresses, creation_request};
 use warren_room::erasure::{SiteState, stored_site_states};
 use warren_room::payload::Payload;
@@ -31,6 +31,10 @@ pub(super) struct Conversation {
 
 impl Conversation {
     pub(super) fn plan(plan: &Plan) -> Option<Self> {
+        // A fleet has a conversation among its shared rooms.
+        if plan.fleet().is_some() {
+            return None;
+        }
         let mut rng = Rng::new(plan.seed ^ 0xc0_4e25);
         let mut sites: Vec<_> = plan.tree.sites().filter(|site| plan.clients_config(*site).is_some()).collect();
         if plan.tree.sites().len() < 3 || sites.len() < 2 || plan.loses_commits() || plan.compact.is_some() {
@@ -83,7 +87,7 @@ impl World {
             "<message type='groupchat' id='{}' from='{session}' to='{room}'><body>psst</body></message>",
             self.now
         );
-        if let Some(pid) = self.talk_owner(talk, from) {
+        if let Some(pid) = self.room_owner(from, &room) {
             self.send_as_account(pid, &creation_request(&session, &room, &user(to)).to_bytes());
             self.send_as_account(pid, xml.as_bytes());
         }
@@ -95,10 +99,8 @@ impl World {
         let [origin, target] = talk.ends;
         let states =
             self.talk_rows(talk, origin).map(|rows| stored_site_states(&rows, &user(origin))).unwrap_or_default();
-        if states.is_empty()
-            && let Some(pid) = self.talk_owner(talk, origin)
-        {
-            self.continue_erasure(pid, Response::Erasing(Box::new(EraseStep::first(user(origin)))));
+        if states.is_empty() {
+            self.command_room(origin, talk.room(origin), RoomCommand::Erase(Box::new(EraseStep::first(user(origin)))));
         }
         let has_confirmed = |site: &usize| states.get(Domain::rooms(*site).name()) == Some(&SiteState::Confirmed);
         for site in route.iter().copied().filter(has_confirmed) {
@@ -108,14 +110,6 @@ impl World {
             }
         }
         route.iter().all(has_confirmed)
-    }
-
-    /// Submits the next step of the erasure, as the command would.
-    pub(super) fn continue_erasure(&mut self, pid: Pid, response: Response) {
-        if let (Some(talk), Response::Erasing(step)) = (self.conversation, response) {
-            let command = Box::new(Command::Room(talk.room(pid.at.site), RoomCommand::Erase(step)));
-            self.schedule_in(MS, Event::Input(pid, Box::new(Input::Admin { call: self.events, command })));
-        }
     }
 
     /// Accepts the messages about which a room asks an account.
@@ -131,19 +125,11 @@ impl World {
         }
     }
 
-    fn send_as_account(&mut self, pid: Pid, xml: &[u8]) {
+    pub(super) fn send_as_account(&mut self, pid: Pid, xml: &[u8]) {
         match Stanza::parse(xml) {
             Ok(stanza) => self.schedule_in(MS, Event::Input(pid, Box::new(Input::Gateway(NodeEvent::Reply(stanza))))),
             Err(error) => self.history.errors.push(format!("an account's stanza is malformed: {error}")),
         }
-    }
-
-    fn talk_owner(&mut self, talk: Conversation, site: usize) -> Option<Pid> {
-        if !self.sites[site].is_shared() {
-            return self.owner(site).map(|process| process.pid);
-        }
-        let owner = self.owner_of(site, &talk.room(site))?;
-        self.sites[site].by_incarnation(owner).map(|process| process.pid)
     }
 
     fn talk_rows(&self, talk: Conversation, site: usize) -> Option<RoomRows> {

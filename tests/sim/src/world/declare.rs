@@ -6,14 +6,14 @@ use warren_model::config::{ComponentConfig, S2sConfig};
 use warren_model::{
     Affiliation, Anonymity, Body, FederationConfig, FlavourHint, Generation, History, LinkProfile, Object, ObjectKind,
     ObjectName, PeerConfig, PeerLimits, PeerRooms, PeerTimers, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits,
-    ServiceTimers, Transport, Uplink, Vouch, WriteId,
+    ServiceTimers, StandbyRole, Transport, Uplink, Vouch, WriteId,
 };
 use warren_store::{Incarnation, Model, Work};
 
 use super::World;
 use crate::fault_injection::FaultInjection;
 use crate::names::{Domain, Location, ROOM_NAMES, bare, direct_domain, is_compact_route, room};
-use crate::swarm::{RoomKind, RoomPlan, other_end};
+use crate::swarm::{FleetPlan, RoomKind, RoomPlan, other_end};
 
 /// The join history of a declared shared room. It is short, so that it does not hide a gap.
 const SHARED_HISTORY_MESSAGES: u32 = 3;
@@ -33,7 +33,7 @@ fn object(kind: ObjectKind, name: &str, body: Body) -> Work {
 fn shared_room_config(room: &RoomPlan, site: usize) -> Option<RoomConfig> {
     let to_source = Uplink { always: true, ..Uplink::to(room.address(room.source)) };
     let uplink = match room.kind {
-        RoomKind::Followed | RoomKind::Standby { .. } if site == room.source => None,
+        RoomKind::Followed | RoomKind::Open | RoomKind::Standby { .. } if site == room.source => None,
         RoomKind::Standby { standby, .. } if site == standby => Some(to_source),
         RoomKind::Standby { ship, standby, always } if site == ship => Some(Uplink {
             standby: vec![room.address(standby)],
@@ -80,6 +80,7 @@ impl World {
             staff: warren_model::Staff::default(),
             maintenance_until: None,
             backup_max_age: None,
+            recovery: self.declared_recovery(site),
             identity: None,
             files: self.files_config(site),
             clients,
@@ -105,17 +106,17 @@ impl World {
             config.anonymity = Anonymity::NonAnonymous;
         }
         let mut objects = vec![object(ObjectKind::MucService, "service", Body::Service(service))];
-        if !self.plan.tree.subscribes(site) {
+        if self.plan.fleet().is_none() && !self.plan.tree.subscribes(site) {
             let body = Body::Room { jid: room(site), config, destroy_on_delete: false };
             objects.push(object(ObjectKind::FederatedRoom, "room", body));
         }
-        for peer in self.plan.tree.peers(site) {
+        for peer in self.plan.peers(site) {
             self.history.live_first.extend(self.plan.is_live_first(site, peer).then_some((site, peer)));
-            objects.push(object(
-                ObjectKind::FederationPeer,
-                &format!("peer{peer}"),
-                Body::Peer(self.peer_config(site, peer)),
-            ));
+            let config = match self.plan.fleet() {
+                Some(fleet) => self.fleet_peer_config(fleet, site, peer),
+                None => self.peer_config(site, peer),
+            };
+            objects.push(object(ObjectKind::FederationPeer, &format!("peer{peer}"), Body::Peer(config)));
         }
         if self.plan.forgery_target == Some(site) {
             let malicious_peer = PeerConfig {
@@ -173,6 +174,37 @@ impl World {
         let behind = tree.others(site).filter(|other| tree.route(site, *other).first() == Some(&peer));
         let domains = behind.flat_map(|other| [Domain::users(other).name(), direct_domain(other)]);
         Vouch::Domains(domains.chain(["*.lit", "*.glass"]).map(Box::from).collect())
+    }
+
+    /// A peer as the node derives it from the manifests that pairing writes.
+    fn fleet_peer_config(&self, fleet: &FleetPlan, site: usize, peer: usize) -> PeerConfig {
+        let users_of = |sites: &[usize]| {
+            let domains = sites.iter().flat_map(|site| [Domain::users(*site).name(), direct_domain(*site)]);
+            Vouch::Domains(domains.map(Box::from).collect())
+        };
+        let base = PeerConfig {
+            vouch: Vouch::Any,
+            rooms: PeerRooms::Listed,
+            offers_rooms: site == fleet.hub,
+            shares_user_rooms: !fleet.is_reserve_link([site, peer]),
+            presence_summary: fleet.ships.contains(&site) && self.plan.tree.summarises(fleet.hub, site),
+            flavour: FlavourHint::Auto,
+            ..self.peer_config(site, peer)
+        };
+        let is_standby = fleet.standby == Some(site);
+        if peer == fleet.hub {
+            PeerConfig { standby: is_standby.then_some(StandbyRole::Primary), ..base }
+        } else if fleet.ships.contains(&peer) {
+            let rooms = self.rooms_for_peer(fleet.hub, peer);
+            PeerConfig { vouch: users_of(&[peer]), rooms, standby: is_standby.then_some(StandbyRole::Ship), ..base }
+        } else if site == fleet.hub {
+            let standby = Some(StandbyRole::Standby { addresses: Vec::new() });
+            let has_users = self.plan.shared_rooms().iter().flat_map(|room| &room.members).any(|it| it.site == peer);
+            let rooms = if has_users { self.rooms_for_peer(site, peer) } else { PeerRooms::Listed };
+            PeerConfig { vouch: users_of(&fleet.peers(site)), rooms, standby, ..base }
+        } else {
+            PeerConfig { standby: Some(StandbyRole::StandbyOf { hub: Domain::rooms(fleet.hub).name().into() }), ..base }
+        }
     }
 
     /// The FederationPeer that `site` has for `peer`.

@@ -4,8 +4,12 @@ use warren_store::Model;
 
 use super::World;
 use super::queue::Event;
-use crate::names::{Location, Micros};
+use crate::names::{Location, Micros, SEC, is_compact_route};
 use crate::swarm::{Partition, StoreLoss};
+
+/// How soon the keepalives of a fleet's transport end a silent connection.
+const KEEPALIVE_TIMEOUT: Micros = 30 * SEC;
+const SLOW_KEEPALIVE_TIMEOUT: Micros = 90 * SEC;
 
 #[derive(Debug)]
 pub(crate) enum Disaster {
@@ -14,6 +18,7 @@ pub(crate) enum Disaster {
     Backup(StoreLoss),
     /// Holds the backup, if there is one.
     StoreLoss(StoreLoss, Option<Box<Model>>),
+    Recovery(StoreLoss),
     /// Moves the wall clocks of a site by this many milliseconds.
     ClockJump(usize, i64),
 }
@@ -46,9 +51,15 @@ impl World {
             }
             Disaster::StoreLoss(loss, backup) => {
                 self.stop_site(loss.site, loss.downtime);
+                self.observe_access_before_loss(loss.site);
                 let store = backup.map_or_else(|| self.configured_store(loss.site), |backup| *backup);
                 self.replace_store(loss.site, store, loss.backup_at.unwrap_or_default());
+                self.observe_fleet_after_loss();
+                if let Some(recovery) = loss.recovery {
+                    self.queue.push(recovery.at, Event::Disaster(Disaster::Recovery(loss)));
+                }
             }
+            Disaster::Recovery(loss) => self.request_recovery(loss),
             Disaster::ClockJump(site, jump_ms) => {
                 self.trace.line(self.now, || format!("site {site}: the CLOCK JUMPS by {jump_ms} ms"));
                 for at in Location::all_of(site) {
@@ -63,11 +74,16 @@ impl World {
         let end = partition.period.end;
         self.trace.line(self.now, || format!("sites {one} and {other} are PARTITIONED"));
         self.mark_route_disturbed(one, other);
+        let is_slow = self.compact.is_some() && is_compact_route(one, other);
+        let noticed_at = self.now + if is_slow { SLOW_KEEPALIVE_TIMEOUT } else { KEEPALIVE_TIMEOUT };
         for (from, to) in [(one, other), (other, one)] {
             let route = self.routes.between(from, to);
             if partition.is_silent {
                 route.blackout_until = route.blackout_until.max(end);
                 self.queue.push(end, Event::ResetStreams(from, to, false));
+                if self.plan.fleet().is_some() && noticed_at < end {
+                    self.queue.push(noticed_at, Event::ResetStreams(from, to, false));
+                }
             } else {
                 route.refused_until = route.refused_until.max(end);
                 self.reset_streams(from, to, false);

@@ -51,7 +51,7 @@ impl World {
     }
 
     /// The slowest link of each profile carries all files before the run ends.
-    fn auto_fetch_bytes(&self) -> u64 {
+    pub(super) fn auto_fetch_bytes(&self) -> u64 {
         match self.plan.compact.map(|compact| compact.profile) {
             None | Some(LinkProfile::Normal) => 60_000,
             Some(LinkProfile::Slow) => 5000,
@@ -102,7 +102,7 @@ impl World {
         children.iter().any(|child| child.ns == ns::WARREN_FILES) && self.files.rng.percent(15)
     }
 
-    fn read_file(&self, site: usize, id: FileId, variant: Variant) -> Option<(FileRow, Vec<u8>)> {
+    pub(super) fn read_file(&self, site: usize, id: FileId, variant: Variant) -> Option<(FileRow, Vec<u8>)> {
         let query = Query::File(FileQuery::Read { room: None, id, variant, offset: 0, max: usize::MAX });
         match self.sites[site].store.durable().run_query(&query) {
             QueryResult::FileData { file, data } => Some((*file?, data)),

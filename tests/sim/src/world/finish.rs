@@ -97,6 +97,7 @@ impl World {
             for entry in &self.history.sites[site].log {
                 self.trace.line(end, || format!("log of site {site}: {entry:?}"));
             }
+            self.record_recovered_rows(site);
             self.history.sites[site].banned = read_bans(self.sites[site].store.durable(), site);
             self.history.sites[site].quiescent = self.check_quiescent(site);
             let owner = self.owner(site);
@@ -112,6 +113,8 @@ impl World {
         }
         self.record_direct_users();
         self.observe_final_logs();
+        self.observe_final_fleet();
+        self.record_recoveries();
         let mut undetectable_losses = vec![BTreeSet::new(); self.clients.len()];
         for ledger in self.ledgers.values() {
             for lost in ledger.undetectable_losses() {
@@ -170,7 +173,7 @@ impl World {
         let Some(owner) = owner.and_then(|owner| state.by_incarnation(owner)) else {
             return Err("the room has no owner".into());
         };
-        if owner.node.room(&room(site)).is_none() {
+        if self.plan.fleet().is_none() && owner.node.room(&room(site)).is_none() {
             return Err("the room is not loaded".into());
         }
         for process in state.nodes.iter().filter_map(|slot| slot.process.as_ref()) {
@@ -203,7 +206,10 @@ pub(super) fn read_entries(store: &Model, site: usize, filter: impl Fn(&LogRow) 
     let entry = |row: LogRow| {
         let payload = Payload::decode(&row.payload);
         let message = if let Some(Payload::Message(message)) = &payload { Some(message) } else { None };
-        let returned = row.ingress.is_some() && message.is_some_and(|it| it.origin.as_ref() == Some(&rows.room.jid));
+        let returned = message.is_some_and(|it| match row.ingress {
+            Some(_) => it.origin.as_ref() == Some(&rows.room.jid),
+            None => it.recovered,
+        });
         Entry {
             written_at: message.and_then(|message| message.written_at).map(|at| at.0),
             is_resent: message.is_some_and(|it| String::from_utf8_lossy(&it.content).contains("<delay ")),

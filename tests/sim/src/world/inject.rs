@@ -137,7 +137,7 @@ impl World {
     }
 
     fn inject_s2s_fault(&mut self, site: usize, fault: Fault) {
-        let peers = self.plan.tree.peers(site);
+        let peers = self.plan.peers(site);
         let other = match peers[..] {
             [peer] => [peer, OUTSIDE_SERVER][usize::from(self.rng.percent(50))],
             _ => peers.get(self.rng.index(peers.len() + 1)).copied().unwrap_or(OUTSIDE_SERVER),

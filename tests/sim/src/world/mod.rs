@@ -4,6 +4,7 @@
 mod actions;
 mod client;
 mod clock;
+mod command;
 mod compact;
 mod control;
 mod conversation;
@@ -26,6 +27,8 @@ mod moves;
 mod process;
 mod queue;
 mod reconfigure;
+mod recovery;
+mod reports;
 mod s2s;
 mod s2s_mode;
 mod server;
@@ -41,8 +44,10 @@ use warren_node::Request;
 use warren_store::FaultyStore;
 use warren_xmpp::Stanza;
 
+use crate::coverage::Coverage;
 use crate::fault::{CutCounts, FaultCounts, ScheduledFault};
 use crate::fault_injection::FaultInjection;
+use crate::history::fleet::{FleetHistory, FleetRoom};
 use crate::history::shared::SharedRoom;
 use crate::history::{History, Token};
 use crate::names::{Domain, Location, MS, Micros, SEC};
@@ -55,6 +60,7 @@ use compact::CompactLink;
 use conversation::Conversation;
 use direct::DirectWorld;
 use files::Files;
+use fleet::FleetState;
 use invitation::Invitation;
 use ledger::Ledger;
 use queue::{ChannelId, Event, Queue};
@@ -106,6 +112,12 @@ pub struct World {
     conversation: Option<Conversation>,
     invitation: Option<Invitation>,
     shared: Vec<SharedState>,
+    /// Parallel to `shared` in a fleet, and otherwise empty.
+    fleet: Vec<FleetState>,
+    /// The room of each call of `command_room`.
+    commanded_rooms: BTreeMap<u64, jid::BareJid>,
+    /// The situations that the history does not show.
+    pub coverage: Coverage,
     status: StatusProbe,
     files: Files,
     /// Number of files that have reached another site, counted once for each site.
@@ -139,6 +151,7 @@ impl World {
     pub fn new(plan: Plan, injection: Option<FaultInjection>, trace: Trace) -> Self {
         let rng = Rng::new(plan.seed);
         let scheduled_faults = plan.faults.clone();
+        let fleet_rooms = if plan.fleet().is_some() { plan.shared_rooms() } else { &[] };
         Self {
             injection,
             now: 0,
@@ -154,12 +167,20 @@ impl World {
             conversation: Conversation::plan(&plan),
             invitation: Invitation::plan(&plan),
             shared: plan.shared_rooms().iter().map(|room| SharedState::new(&plan, room)).collect(),
+            fleet: fleet_rooms.iter().map(|room| FleetState::new(&plan, room)).collect(),
+            commanded_rooms: BTreeMap::new(),
+            coverage: Coverage::default(),
             status: StatusProbe::new(&plan),
             files: Files::new(&plan),
             file_copies: 0,
             history: History {
                 tree: plan.tree.clone(),
                 shared: plan.shared_rooms().iter().cloned().map(SharedRoom::new).collect(),
+                fleet: plan
+                    .fleet()
+                    .cloned()
+                    .map(|plan| FleetHistory { plan, rooms: vec![FleetRoom::default(); fleet_rooms.len()] }),
+                has_compact_link: plan.compact.is_some(),
                 ..History::default()
             },
             arrivals: 0,
@@ -262,7 +283,7 @@ impl World {
             self.schedule_in(0, Event::PollCompactLink);
         }
         for room in 0..self.shared.len() {
-            self.queue.push(self.plan.faults_start / 2, Event::SharedRoom(room));
+            self.queue.push(4 * SEC, Event::SharedRoom(room));
         }
         if self.plan.swarm.is_some() {
             self.schedule_in(0, Event::FleetViews);

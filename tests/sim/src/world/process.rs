@@ -122,6 +122,7 @@ impl World {
         }
         if let Input::Stanza(stanza) = &input {
             self.check_fleet_silence(at.site, stanza);
+            self.check_reserve_silence(at.site, stanza);
         }
 
         let now = self.clock(at);
@@ -156,11 +157,11 @@ impl World {
                 }
                 Request::Trim { released, awaited } => process.trim = Some((released, awaited)),
                 Request::CallResult { .. } | Request::Reports { .. } => {}
-                Request::AdminResult { result, .. } => match *result {
+                Request::AdminResult { call, result } => match *result {
                     Ok(Response::Delivery { id, report: Some(report) }) => {
                         self.check_delivery_report(pid.at.site, &id, report);
                     }
-                    Ok(response) => self.continue_erasure(pid, response),
+                    Ok(response) => self.continue_erasure(pid, call, response),
                     Err(_) => {}
                 },
                 Request::Frame(to, frame) => self.send_frame(pid, to, frame),

@@ -67,7 +67,7 @@ impl World {
         }
     }
 
-    fn stored_objects(&self, site: usize) -> Vec<Object> {
+    pub(super) fn stored_objects(&self, site: usize) -> Vec<Object> {
         let store = self.sites[site].store.durable();
         let mut objects = Vec::new();
         if let QueryResult::Objects(summaries) = store.run_query(&Query::Objects) {

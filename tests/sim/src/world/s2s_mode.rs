@@ -12,7 +12,9 @@ use crate::plan::Flavour;
 impl World {
     /// Whether the site runs in S2S mode rather than component mode.
     pub(super) fn uses_s2s(&self, site: usize) -> bool {
-        self.plan.compact.is_some() || (self.plan.s2s_mode && self.sites[site].is_shared())
+        self.plan.compact.is_some()
+            || self.plan.fleet().is_some()
+            || (self.plan.s2s_mode && self.sites[site].is_shared())
     }
 
     /// Whether `domain` belongs to a site in S2S mode, so that its streams end at nodes instead of an XMPP server.

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::{BareJid, Jid};
 use warren_model::{LoadLimits, RoomId, RoomRows, Seq};
+use warren_room::conversation::creation_request;
 use warren_room::stored_config;
 use warren_xmpp::{Stanza, ns};
 
@@ -61,12 +62,24 @@ impl World {
     /// Performs the next action in a shared room, and schedules the one after it.
     pub(super) fn act_in_shared_room(&mut self, room: usize) {
         let plan = self.history.shared[room].plan.clone();
-        let is_set_up = self.set_up_shared_room(room, &plan);
+        let is_private = plan.kind == RoomKind::Conversation;
+        let is_set_up = !is_private && self.set_up_shared_room(room, &plan);
+        if self.plan.fleet().is_some() {
+            if !self.connect_fleet_room(room, &plan) {
+                return self.schedule_in(SEC, Event::SharedRoom(room));
+            }
+            self.act_in_fleet_room(room, &plan);
+        }
         if !self.faults_enabled {
             for member in 0..plan.members.len() {
                 self.take_part(room, member);
             }
-            if self.now + CALM_INTERVAL + QUIET_TIME < self.end_time() {
+            let last_rounds = self.end_time() - QUIET_TIME - CALM_INTERVAL - SEC;
+            if self.plan.fleet().is_some() && self.now < last_rounds {
+                // Steady chat would hide a recovery or a return that waits for the next message.
+                let wait = CALM_INTERVAL.max(4 * (self.now - self.plan.faults_end));
+                self.queue.push(last_rounds.min(self.now + wait), Event::SharedRoom(room));
+            } else if self.now + CALM_INTERVAL + QUIET_TIME < self.end_time() {
                 self.schedule_in(CALM_INTERVAL, Event::SharedRoom(room));
             }
             return;
@@ -76,7 +89,7 @@ impl World {
         let wait = state.rng.range(plan.action_interval / 4, plan.action_interval * 7 / 4);
         match state.rng.below(100) {
             0..20 if is_set_up && !plan.members[member].is_permanent => self.change_access(room, member),
-            20..23 if member != OWNER => self.leave_shared_room(room, member),
+            20..23 if member != OWNER && !is_private => self.leave_shared_room(room, member),
             23..45 => self.take_part(room, OWNER),
             _ => self.take_part(room, member),
         }
@@ -86,6 +99,14 @@ impl World {
     /// Creates the room and adds its permanent members. Returns true if the owner is in the room.
     fn set_up_shared_room(&mut self, room: usize, plan: &RoomPlan) -> bool {
         let rows = self.shared_rows(room, plan.source);
+        // The owner waits for the room to be recovered, because a join would create another one.
+        if rows.is_none()
+            && matches!(plan.kind, RoomKind::Invited { .. })
+            && self.plan.fleet().is_some()
+            && !self.history.shared[room].logs.is_empty()
+        {
+            return false;
+        }
         let Some(rows) = rows.filter(|rows| self.is_present(room, OWNER, rows)) else {
             self.join_shared_room(room, OWNER);
             return false;
@@ -99,7 +120,11 @@ impl World {
             self.send_as_owner(room, "iq", "set", &query);
         }
         for (member, user) in plan.members.iter().enumerate().skip(1) {
-            if user.is_permanent && plan.standby_link().is_none() && !self.shared[room].listed.contains(&member) {
+            if user.is_permanent
+                && plan.standby_link().is_none()
+                && !self.shared[room].listed.contains(&member)
+                && !self.is_access_frozen(room, member)
+            {
                 self.grant_access(room, member);
             }
         }
@@ -108,9 +133,13 @@ impl World {
 
     /// Removes a member, or invites a user. The owner sometimes invites a member again.
     fn change_access(&mut self, room: usize, member: usize) {
+        if self.is_access_frozen(room, member) {
+            return;
+        }
+        let is_open = self.history.shared[room].plan.kind == RoomKind::Open;
         let state = &mut self.shared[room];
         if state.listed.contains(&member) && state.rng.percent(75) {
-            self.set_affiliation(room, member, "none");
+            self.set_affiliation(room, member, if is_open { "outcast" } else { "none" });
         } else {
             self.grant_access(room, member);
         }
@@ -121,8 +150,10 @@ impl World {
         if self.shared[room].listed.contains(&member) {
             self.record_access(room, member, Access::Granted);
         }
-        if self.history.shared[room].plan.kind == RoomKind::Followed {
-            return self.set_affiliation(room, member, "member");
+        match self.history.shared[room].plan.kind {
+            RoomKind::Followed => return self.set_affiliation(room, member, "member"),
+            RoomKind::Open => return self.set_affiliation(room, member, "none"),
+            _ => {}
         }
         let x = format!("<x xmlns='{}'><invite to='{}'/></x>", ns::MUC_USER, self.shared[room].accounts[member]);
         self.send_as_owner(room, "message", "normal", &x);
@@ -140,6 +171,16 @@ impl World {
         let plan = &self.history.shared[room].plan;
         let user = plan.members[member];
         let is_declared = plan.standby_link().is_some();
+        if plan.kind == RoomKind::Conversation {
+            // On a site that has lost the conversation, a message would start another one.
+            if !self.history.sites[user.site].tail_lost || self.shared_rows(room, user.site).is_some() {
+                self.write_to_shared_room(room, member);
+            }
+            return;
+        }
+        if plan.erased == Some(member) {
+            return;
+        }
         if self.faults_enabled && self.shared[room].absent_until.get(&member).is_some_and(|until| *until > self.now) {
             return;
         }
@@ -155,14 +196,19 @@ impl World {
         let authors = &mut self.history.shared[room].authors;
         let text = format!("s{}", authors.len());
         authors.push(member);
+        self.send_text(room, member, &text);
+    }
+
+    pub(super) fn send_text(&mut self, room: usize, member: usize, text: &str) {
+        let file = self.prepare_fleet_message(room, member, text).unwrap_or_default();
         let is_urgent = self.plan.delivery && self.shared[room].rng.percent(20);
         let head = format!("message type='groupchat' id='{text}'");
-        if let Some(stanza) = self.build_stanza(room, member, &head, &format!("<body>{text}</body></message>")) {
+        if let Some(stanza) = self.build_stanza(room, member, &head, &format!("<body>{text}</body>{file}</message>")) {
             self.send_as_member(room, member, if is_urgent { mark_urgent(stanza) } else { stanza });
         }
     }
 
-    fn join_shared_room(&mut self, room: usize, member: usize) {
+    pub(super) fn join_shared_room(&mut self, room: usize, member: usize) {
         let (session, address) = self.session_and_room(room, member);
         self.send_as_member(room, member, join(&session, &address, &format!("n{member}")));
     }
@@ -174,7 +220,7 @@ impl World {
         self.send_as_member(room, member, leave(&session, &address, &format!("n{member}")));
     }
 
-    fn send_as_owner(&mut self, room: usize, kind: &str, type_: &str, content: &str) {
+    pub(super) fn send_as_owner(&mut self, room: usize, kind: &str, type_: &str, content: &str) {
         let head = format!("{kind} type='{type_}' id='owner{}'", self.now);
         if let Some(stanza) = self.build_stanza(room, OWNER, &head, &format!("{content}</{kind}>")) {
             self.send_as_member(room, OWNER, stanza);
@@ -188,7 +234,17 @@ impl World {
     }
 
     fn send_as_member(&mut self, room: usize, member: usize, stanza: Stanza) {
-        self.route(self.history.shared[room].plan.members[member].site, Envelope::new(stanza));
+        let plan = &self.history.shared[room].plan;
+        let site = plan.members[member].site;
+        if plan.kind != RoomKind::Conversation {
+            return self.route(site, Envelope::new(stanza));
+        }
+        let (session, address) = self.session_and_room(room, member);
+        if let Some(pid) = self.room_owner(site, &address) {
+            let request = creation_request(&session, &address, &self.shared[room].accounts[1 - member]);
+            self.send_as_account(pid, &request.to_bytes());
+            self.send_as_account(pid, &stanza.to_bytes());
+        }
     }
 
     fn session_and_room(&self, room: usize, member: usize) -> (Jid, BareJid) {
@@ -197,13 +253,13 @@ impl World {
         (crate::stanza::occupant(&state.accounts[member], "r"), state.addresses[site].clone())
     }
 
-    fn is_present(&self, room: usize, member: usize, rows: &RoomRows) -> bool {
+    pub(super) fn is_present(&self, room: usize, member: usize, rows: &RoomRows) -> bool {
         rows.occupants
             .iter()
             .any(|row| row.peering.is_none() && row.jid.to_bare() == self.shared[room].accounts[member])
     }
 
-    fn shared_rows(&self, room: usize, site: usize) -> Option<RoomRows> {
+    pub(super) fn shared_rows(&self, room: usize, site: usize) -> Option<RoomRows> {
         let limits = LoadLimits { messages: 0, bytes: 0, keys: 0 };
         self.sites[site].store.durable().load_room(&self.shared[room].addresses[site], limits)
     }
@@ -227,9 +283,9 @@ impl World {
     }
 }
 
-/// Whether a stanza tells an occupant that it is no longer a member, or that another site has dropped its message.
+/// Whether a stanza tells an occupant that it is banned or no longer a member, or that another site has dropped its message.
 fn is_refusal(stanza: &Stanza) -> bool {
     let (codes, _) = status_codes(&stanza.content);
-    codes.contains(&110) && codes.contains(&321)
+    codes.contains(&110) && (codes.contains(&321) || codes.contains(&301))
         || parse_notice(&stanza.content).is_some_and(|it| it.type_ == "unheard")
 }

@@ -9,6 +9,7 @@ use warren_xmpp::stanza::Content;
 use crate::history::shared::{Access, AccessChange, Deletion, SharedLog, parse_shared_token};
 use crate::names::Micros;
 use crate::stanza::parse_notice;
+use crate::swarm::RoomKind;
 use crate::world::World;
 use crate::world::finish::rows_after;
 
@@ -26,6 +27,9 @@ impl World {
             }
             let Some((id, head)) = head else { continue };
             self.shared[room].cursors.insert(site, (id, head));
+            if self.plan.fleet().is_some() {
+                self.observe_fleet_commit(room, site, id, cursor.map_or(Seq(0), |it| it.1));
+            }
             let record = &mut self.history.shared[room];
             let log = record.logs.entry(site).or_default();
             let known = log.messages.len();
@@ -115,8 +119,11 @@ impl World {
         Some(self.lists(room, member, &rows))
     }
 
-    fn lists(&self, room: usize, member: usize, rows: &RoomRows) -> bool {
+    pub(in crate::world) fn lists(&self, room: usize, member: usize, rows: &RoomRows) -> bool {
         let account = &self.shared[room].accounts[member];
+        if self.history.shared[room].plan.kind == RoomKind::Open {
+            return !rows.affiliations.iter().any(|row| row.jid == *account && row.value == Affiliation::Outcast);
+        }
         rows.affiliations.iter().any(|row| row.jid == *account && row.value >= Affiliation::Member)
     }
 

@@ -1,0 +1,88 @@
+//! The administrator of a site that has lost its store, who starts its recovery.
+
+use warren_control::Change;
+use warren_model::recovery::RecoveryRecord;
+use warren_model::{Body, Generation, LogRow, Query, QueryResult, RecoveryRequest};
+use warren_node::Input;
+use warren_node::admin::Command;
+use warren_room::payload::Payload;
+
+use super::World;
+use super::disaster::Disaster;
+use super::finish::read_entries;
+use super::queue::Event;
+use crate::history::fleet::FinalRecovery;
+use crate::names::{Domain, MS, Micros, SEC};
+use crate::swarm::{RecoveryPlan, StoreLoss};
+
+const RETRY_INTERVAL: Micros = 2 * SEC;
+
+impl World {
+    /// The value of `spec.recovery` in the manifests from which a site is rebuilt.
+    pub(super) fn declared_recovery(&self, site: usize) -> Option<RecoveryRequest> {
+        let loss = self.plan.store_losses().iter().find(|loss| loss.site == site && loss.at <= self.now)?;
+        let recovery = loss.recovery.filter(|it| it.is_declared && it.at == loss.at + loss.downtime)?;
+        Some(self.recovery_request(site, recovery))
+    }
+
+    fn recovery_request(&self, site: usize, recovery: RecoveryPlan) -> RecoveryRequest {
+        let trusted = if recovery.trusts_all { self.plan.tree.peers(site) } else { Vec::new() };
+        let trust = trusted.into_iter().map(|peer| Domain::rooms(peer).name().into()).collect();
+        RecoveryRequest { id: "loss".into(), trust, former_hub: None }
+    }
+
+    /// Repeats the request until the store has it.
+    pub(super) fn request_recovery(&mut self, loss: StoreLoss) {
+        let Some(recovery) = loss.recovery else { return };
+        if !self.stored_recoveries(loss.site).is_empty() {
+            return self.trace.line(self.now, || format!("site {}: the RECOVERY has started", loss.site));
+        }
+        self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::Recovery(loss)));
+        let mut processes = self.sites[loss.site].nodes.iter().filter_map(|slot| slot.process.as_ref());
+        let Some(leader) = processes.find(|process| process.node.is_leader()).map(|process| process.pid) else {
+            return;
+        };
+        let request = self.recovery_request(loss.site, recovery);
+        if !recovery.is_declared {
+            let input = Input::Admin { call: self.events, command: Box::new(Command::Recover(request)) };
+            return self.schedule_in(MS, Event::Input(leader, Box::new(input)));
+        }
+        for mut object in self.stored_objects(loss.site) {
+            if let Body::Service(service) = &mut object.body
+                && service.recovery.replace(request.clone()).is_none()
+            {
+                object.generation = Generation(object.generation.0 + 1);
+                object.digest.push_str("recovery");
+                let input = Input::Change { call: self.events, change: Change::Apply(Box::new(object)) };
+                self.schedule_in(MS, Event::Input(leader, Box::new(input)));
+            }
+        }
+    }
+
+    fn stored_recoveries(&self, site: usize) -> Vec<RecoveryRecord> {
+        match self.sites[site].store.durable().run_query(&Query::Recoveries) {
+            QueryResult::Recoveries(records) => records,
+            _ => Vec::new(),
+        }
+    }
+
+    /// Notes the recovered rows of the main room. Without a recovery, every row must follow the rules of live chat.
+    pub(super) fn record_recovered_rows(&mut self, site: usize) {
+        let is_recovered =
+            |row: &LogRow| matches!(Payload::decode(&row.payload), Some(Payload::Message(it)) if it.recovered);
+        if self.plan.has_standby_or_recovery() {
+            let entries = read_entries(self.sites[site].store.durable(), site, is_recovered);
+            self.history.recovered.extend(entries.iter().map(|entry| (site, entry.seq)));
+        }
+    }
+
+    pub(super) fn record_recoveries(&mut self) {
+        for loss in self.plan.store_losses().iter().filter(|loss| loss.recovery.is_some()) {
+            let mut processes = self.sites[loss.site].nodes.iter().filter_map(|slot| slot.process.as_ref());
+            let is_open = processes.any(|process| process.node.site().recovery.is_some());
+            let recovery = FinalRecovery { loss: *loss, records: self.stored_recoveries(loss.site), is_open };
+            self.trace.line(self.now, || format!("{recovery:?}"));
+            self.history.recoveries.push(recovery);
+        }
+    }
+}
