@@ -143,6 +143,11 @@ pub struct MucServiceSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity_secret_ref: Option<SecretKeyRef>,
 
+    /// Gets back the rooms, messages and files that the peers hold for this site, after a rebuild or a restore. A store
+    /// runs each id once, so the field can stay. Deleting it does not end a recovery: run the command recover --end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoverySpec>,
+
     /// The certificate for mutual TLS between the operator and the pods, and among the pods. If unset and store is set,
     /// the operator issues and renews the certificates. If both are unset, the operator connects only to loopback
     /// addresses, and only if it is configured to allow that.
@@ -181,6 +186,26 @@ pub struct MucServiceSpec {
     /// FederatedRooms in place, as Orphan did. Cascade is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<ServiceDeletion>,
+}
+
+/// A request to recover from the peers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecoverySpec {
+    /// A name for the request, of 1 to 64 letters, digits, dots, dashes and underscores. A backup contains the ids that
+    /// have run, so choose a new one after a restore.
+    #[schemars(length(min = 1, max = 64), regex(pattern = "^[A-Za-z0-9._-]+$"))]
+    pub id: String,
+    /// The room domains of further peers that may supply other sites' messages, and could thus forge them. The site's
+    /// hub and standby always may. Other peers supply only their own users' messages. At most 256 entries.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256), inner(length(min = 1, max = 253), regex(pattern = DOMAIN)))]
+    #[x_kube(merge_strategy = ListMerge::Set)]
+    pub trust: Vec<String>,
+    /// The room domain of a lost hub that a hub with another name replaces.
+    #[schemars(length(min = 1, max = 253), regex(pattern = DOMAIN))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub former_hub: Option<String>,
 }
 
 /// How recent the last backup of the store must be.

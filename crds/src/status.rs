@@ -51,6 +51,9 @@ pub struct MucServiceStatus {
     #[schemars(range(min = 0, max = 100_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copies: Option<i32>,
+    /// The latest recovery from the peers. The problems name what is missing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoveryStatus>,
     /// Deprecated and never set: use the metric warren_shards_owned.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<ShardCounts>,
@@ -81,6 +84,24 @@ impl MucServiceStatus {
     pub const MAX_PROBLEMS: usize = 16;
     /// The maximum length of `store_id`.
     pub const MAX_STORE_ID_CHARS: usize = 64;
+}
+
+/// The progress of a recovery.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecoveryStatus {
+    /// The id from spec.recovery, or the one that the command recover has chosen.
+    #[schemars(length(max = 64))]
+    pub id: String,
+    /// Running, Complete or Incomplete.
+    #[schemars(length(max = 64))]
+    pub state: String,
+    /// The number of peers that are asked.
+    #[schemars(range(min = 0, max = 100_000))]
+    pub sources: i32,
+    /// The number of those that have finished.
+    #[schemars(range(min = 0, max = 100_000))]
+    pub sources_done: i32,
 }
 
 /// A fault that affects users, or soon will.

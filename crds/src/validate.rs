@@ -10,9 +10,11 @@ mod deprecated;
 mod files;
 mod pairing;
 mod peer;
+mod recovery;
 mod room;
 mod room_list;
 mod service;
+mod standby;
 #[cfg(test)]
 #[allow(clippy::needless_pass_by_value, reason = "callers pass json! literals")]
 mod tests;
@@ -218,7 +220,7 @@ impl<'a> RoomValidator<'a> {
         let warnings = |peer: &FederationPeer| {
             let mut check = RoomListCheck::default();
             check.update(peer, &localparts[namespace(&peer.metadata)], &BTreeSet::new());
-            check.warnings(peer, &declared.services)
+            check.warnings(peer, declared)
         };
         peers().flat_map(warnings).collect()
     }

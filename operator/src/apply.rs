@@ -144,6 +144,7 @@ fn not_current(ctx: &Context, service: &ServiceKey, name: &ObjectName) -> Option
 async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Programmed {
     let view = ctx.pods.view(service, object);
     if view.current {
+        ctx.pods.witness(service, object);
         return Programmed::Yes;
     }
     let requirement = match recovery_field(object) {
@@ -173,6 +174,11 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
             // The pods refused because they have another object with the same name or address. That other object has
             // been deleted from Kubernetes, so remove it from the pods too.
             Some((name, uid)) if is_deleted(ctx, name, uid).await.unwrap_or_default() => {
+                if *name == object.name
+                    && let Some(obstacle) = retain_restored_room(ctx, service, object, uid).await
+                {
+                    return obstacle;
+                }
                 tracing::info!(%name, uid, "removing a conflicting object that is no longer declared");
                 ctx.metrics.record_call("remove");
                 drop(ctx.pods.remove(service, name, uid).await);
@@ -187,6 +193,33 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
             tracing::info!(object = %object.name, %failed, "cannot apply an object to the pods");
             Programmed::Pending("the pods have not acknowledged the change; retrying".to_owned())
         }
+    }
+}
+
+/// Gives the pods' earlier FederatedRoom of the same name and address `deletionPolicy: Retain`, if it was already deleted
+/// when the operator connected to them. A restore leaves such objects behind, because re-created resources have new uids.
+/// Returns the reason why the earlier object cannot be removed yet.
+async fn retain_restored_room(
+    ctx: &Context,
+    service: &ServiceKey,
+    successor: &Object,
+    uid: &str,
+) -> Option<Programmed> {
+    let Body::Room { jid, config, .. } = &successor.body else { return None };
+    let retained = Object {
+        name: successor.name.clone(),
+        uid: uid.to_owned(),
+        generation: ctx.pods.leftover_generation(service, &successor.name, uid)?,
+        digest: "retained".to_owned(),
+        body: Body::Room { jid: jid.clone(), config: config.clone(), destroy_on_delete: false },
+    };
+    ctx.metrics.record_call("apply");
+    match ctx.pods.apply(service, &retained).await {
+        Some(Ok(ApplyOutcome::Done(_))) => None,
+        // The successor declares another room.
+        Some(Ok(ApplyOutcome::Refused(refusal))) if refusal.reason == "AddressChanged" => None,
+        Some(Ok(ApplyOutcome::Refused(refusal))) => Some(Programmed::Rejected(refusal)),
+        _ => Some(Programmed::Pending("the pods have not confirmed that they keep the room; retrying".to_owned())),
     }
 }
 
@@ -209,6 +242,10 @@ fn recovery_field(object: &Object) -> Option<&'static str> {
     match &object.body {
         Body::Service(service) if service.identity.is_some() => Some("spec.identitySecretRef"),
         Body::Service(service) if service.backup_max_age.is_some() => Some("spec.backup"),
+        Body::Service(service) if service.recovery.is_some() => Some("spec.recovery"),
+        Body::Peer(peer) if peer.is_standby() => Some("spec.standby"),
+        Body::Peer(peer) if peer.is_primary() => Some("spec.standsBy"),
+        Body::Peer(peer) if peer.accepts_standby => Some("spec.acceptsStandby"),
         Body::Peer(peer) if peer.streams.compact => Some("spec.compactLink"),
         Body::Peer(peer) if peer.streams.pairing.as_ref().is_some_and(|pairing| !pairing.policy.is_unset()) => {
             Some("deletionPolicy, revoked or rebuildId in spec.auth.pairing")

@@ -8,8 +8,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
-use warren_admin::{ErrorKind, PeerSite, Problem, Severity, SiteState, Status};
-use warren_crds::status::{MucServiceStatus, ProblemSeverity, ServiceProblem, SiteStatus};
+use warren_admin::{ErrorKind, PeerSite, Problem, Recovery, Severity, SiteState, SourceState, Status};
+use warren_crds::status::{MucServiceStatus, ProblemSeverity, RecoveryStatus, ServiceProblem, SiteStatus};
 
 use crate::build::ServiceKey;
 use crate::engine::random;
@@ -49,6 +49,7 @@ struct Health {
     /// By the domain of the peer.
     sites: Sites,
     copies: Option<u64>,
+    recovery: Option<RecoveryStatus>,
     supports_fleets: Option<bool>,
     supports_recovery: Option<bool>,
 }
@@ -102,6 +103,12 @@ impl NodeHealth {
         monitors.get(service)?.health.borrow().copies
     }
 
+    /// Returns the latest recovery. It is unknown while [`Self::copies`] is.
+    pub fn recovery(&self, service: &ServiceKey) -> Option<RecoveryStatus> {
+        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
+        monitors.get(service)?.health.borrow().recovery.clone()
+    }
+
     /// Returns the identity of the store that the nodes of `service` last reported. Earlier releases report none.
     pub fn store_id(&self, service: &ServiceKey) -> Option<String> {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
@@ -144,6 +151,9 @@ async fn poll(
                 if std::mem::replace(&mut previous_copies, copies) == copies {
                     health.copies = copies.or(health.copies);
                 }
+                if copies.is_some() {
+                    health.recovery = status.recovery.as_ref().map(convert_recovery);
+                }
                 Some(status.problems)
             }
             Err(error) if error.kind == ErrorKind::Unsupported || current.is_empty() => {
@@ -180,6 +190,15 @@ fn confirm_sites(status: &Status, previous: &mut Sites, confirmed: &mut Sites) {
         }
     }
     *previous = current;
+}
+
+fn convert_recovery(recovery: &Recovery) -> RecoveryStatus {
+    RecoveryStatus {
+        id: recovery.id.chars().take(64).collect(),
+        state: format!("{:?}", recovery.state),
+        sources: recovery.sources.len().try_into().unwrap_or_default(),
+        sources_done: recovery.count(SourceState::Done).try_into().unwrap_or_default(),
+    }
 }
 
 fn convert_site(site: &PeerSite) -> SiteStatus {

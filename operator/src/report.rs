@@ -91,6 +91,8 @@ pub struct Observed<'a> {
     pub store_id: Option<String>,
     /// For services: the number of copies of other sites' rooms, or `None` while it is unknown.
     pub copies: Option<u64>,
+    /// For services: the latest recovery. It is unknown while `copies` is.
+    pub recovery: Option<warren_crds::status::RecoveryStatus>,
     /// For peers: the state of the site, or `None` while it is unknown.
     pub site: Option<SiteStatus>,
     /// For services: the Service through which `kubectl warren` reaches this operator.

@@ -97,6 +97,7 @@ pub(super) fn check(
         clients,
         files,
         backup_max_age,
+        recovery: super::recovery::check(object, context, finding),
         identity: super::pairing::identity(object, context, finding),
     })
 }

@@ -7,6 +7,7 @@
 mod calls;
 mod erase;
 mod execute;
+mod recover;
 mod reload;
 mod rooms;
 mod service;
@@ -23,12 +24,15 @@ pub(crate) use self::reload::reload;
 pub(crate) use self::rooms::{fetch_file, post};
 use super::api::{Context, Sink};
 
-/// Handles `Occupants`, `Delivery`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce` and `Erase`.
+/// Handles `Occupants`, `Delivery`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce`, `Erase`, `Recover` and
+/// `EndRecovery`.
 pub(crate) async fn handle(context: &Arc<Context>, request: Request, out: &Sink) -> Result<(), Error> {
     let given = |reason: Option<String>| reason.filter(|reason| !reason.is_empty());
     let outcome = match request {
         Request::Occupants { room } => return rooms::list_occupants(context, &room, out).await,
         Request::Delivery { room, id } => return rooms::show_delivery(context, &room, id, out).await,
+        Request::Recover { trust, former_hub } => recover::start(context, trust, former_hub).await,
+        Request::EndRecovery => recover::end(context).await,
         Request::Bans { room } => {
             let bans = match &room {
                 Some(room) => rooms::bans(context, room).await?,

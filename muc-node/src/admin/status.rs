@@ -11,9 +11,11 @@ pub(crate) mod monitor;
 mod node;
 mod peers;
 mod problems;
+mod recovery;
 mod sample;
 mod site_identity;
 mod site_state;
+pub(crate) mod standby;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -135,7 +137,8 @@ impl Snapshot {
         if let (Some(times), Some(max_age)) = (backup, sample.backup_max_age) {
             findings.extend(backup::diagnose(times, max_age, now.wall));
         }
-        findings.extend(sample.identity_findings.iter().cloned());
+        findings.extend(sample.pairing_findings.iter().cloned());
+        findings.extend(sample.recovery_findings.iter().cloned());
         observations.web.diagnose(&mut findings);
         findings.extend(observations.web.diagnose_passwords());
         findings.extend(sample.clients.as_ref().and_then(|clients| observations.web.diagnose_web_client(clients)));
@@ -208,6 +211,7 @@ pub(crate) fn local(health: &Health, name: &str, store_location: &str) -> Status
         peers,
         removed_peers: sample.removed_peers.clone(),
         files: snapshot.files,
+        recovery: sample.recovery.clone(),
         problems: snapshot.problems.into_iter().map(reported_here).collect(),
     }
 }

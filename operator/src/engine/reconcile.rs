@@ -179,6 +179,10 @@ where
             (Details::Service { .. }, [service]) => ctx.node_health.store_id(service),
             _ => None,
         },
+        recovery: match (&item.details, &item.services[..]) {
+            (Details::Service { .. }, [service]) => ctx.node_health.recovery(service),
+            _ => None,
+        },
         copies: match (&item.details, &item.services[..]) {
             (Details::Service { .. }, [service]) => ctx.node_health.copies(service),
             _ => None,

@@ -108,8 +108,8 @@ pub(super) fn cause(problems: &[ServiceProblem]) -> Option<(&str, String)> {
 
 /// Whether `problem` only reports a refused join from an unknown, suspended or revoked site. The configuration demands
 /// that refusal, and any remote server can trigger it, so it does not count as degradation. Neither does a detached
-/// copy, which a site may keep for good, or an invitation that was not used.
+/// copy, which a site may keep for good, an invitation that was not used, or a recovery that is running.
 fn is_intended(problem: &ServiceProblem) -> bool {
-    matches!(&*problem.reason, "JoinRefused" | "CopyDetached" | "PeerRevoked" | "InvitationExpired")
+    matches!(&*problem.reason, "JoinRefused" | "CopyDetached" | "PeerRevoked" | "InvitationExpired" | "RecoveryRunning")
         && problem.severity == ProblemSeverity::Warning
 }

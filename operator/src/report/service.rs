@@ -34,6 +34,7 @@ impl Kind for MucService {
         new.rooms = Some(observed.room_counts.clone());
         if let Some(copies) = observed.copies {
             new.copies = i32::try_from(copies).ok().filter(|copies| *copies > 0);
+            new.recovery.clone_from(&observed.recovery);
         }
         new.selector.clone_from(selector);
         if database.is_some() && matches!(observed.item.verdict, Verdict::Accepted(_)) {

@@ -88,6 +88,7 @@ fn observe(item: &Item, state: Option<PeeringStatus>, now: i64) -> Observed<'_> 
         problems: None,
         store_id: None,
         copies: None,
+        recovery: None,
         site: None,
         gateway: None,
         now: time(now),

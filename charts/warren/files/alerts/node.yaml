@@ -312,6 +312,27 @@ groups:
     annotations:
       summary: Two running sites have the same identity.
       runbook_url: docs/troubleshooting.md#identityinuse
+  - alert: WarrenRecoveryNeeded
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="RecoveryNeeded"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The site has lost data that its peers may still hold.
+      runbook_url: docs/troubleshooting.md#recoveryneeded
+  - alert: WarrenRecoveryRunning
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="RecoveryRunning"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The site is recovering from its peers.
+      runbook_url: docs/troubleshooting.md#recoveryrunning
+  - alert: WarrenRecoveryIncomplete
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="RecoveryIncomplete"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A recovery could not get everything that a peer holds.
+      runbook_url: docs/troubleshooting.md#recoveryincomplete
 
   # ---- Certificates ----
   - alert: WarrenCertificateNameMismatch

@@ -7,7 +7,21 @@ export interface Status {
   nodes: NodeStatus[];
   peers: PeerSummary[];
   files?: { usedBytes: number; quotaBytes: number; peers: { waiting: number }[] };
+  recovery?: { ended?: string; sources: RecoverySource[] };
   problems: Problem[];
+}
+
+export interface RecoverySource {
+  domain: string;
+  trusted: boolean;
+  state: "Waiting" | "Running" | "Done" | "Unable" | "Unknown";
+  rooms: number;
+  roomsDone: number;
+  messages: number;
+  files: number;
+  untrusted: number;
+  lostFiles: number;
+  failedRooms: number;
 }
 
 export interface NodeStatus {

@@ -5,7 +5,7 @@ import { byId, html, icon, update } from "./dom.js";
 import { time } from "./format.js";
 import { rankedPeers, renderHealth, renderVerdict } from "./health.js";
 import { renderSites } from "./sites.js";
-import { nodes, peerings, peers, rooms } from "./tables.js";
+import { nodes, peerings, peers, recovery, rooms } from "./tables.js";
 
 /**
  * @typedef {object} Timing
@@ -19,6 +19,8 @@ const STATUS_TIMING = { intervalMillis: 2_000, slowdown: 1, timeoutMillis: 15_00
 /** @type {Timing} */
 const LIST_TIMING = { intervalMillis: 3_000, slowdown: 10, timeoutMillis: 70_000 };
 const MAX_PAUSE_MILLIS = 30_000;
+/** How long the page shows a recovery after its end. */
+const RECOVERY_SHOWN_MILLIS = 7 * 24 * 3_600_000;
 
 /** @type {Date | undefined} */
 let lastUpdate;
@@ -72,6 +74,9 @@ function showStatus(replies) {
   if (!status) throw new Error("The service sent no status.");
   renderHealth(status);
   renderSites(status);
+  const ended = status.recovery?.ended;
+  byId("recovery").hidden = !status.recovery || (ended !== undefined && Date.now() - Date.parse(ended) > RECOVERY_SHOWN_MILLIS);
+  recovery.setRows(status.recovery?.sources.map((source) => ({ ...source, hasEnded: ended !== undefined })) ?? []);
   peers.setRows(rankedPeers(status));
   nodes.setRows(status.nodes.map((node) => ({ status, node })));
   lastUpdate = new Date();

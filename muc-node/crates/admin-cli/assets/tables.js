@@ -1,7 +1,7 @@
 // The tables of nodes, peer sites, peerings and rooms. Only one page of rows is in the document, so a table can hold very many.
 
-/** @import { NodeStatus, PeerSummary, Peering, Room, Status } from "./api.js" */
-/** @import { Child } from "./dom.js" */
+/** @import { NodeStatus, PeerSummary, Peering, RecoverySource, Room, Status } from "./api.js" */
+/** @import { Child, Level } from "./dom.js" */
 /** @import { RankedPeer } from "./health.js" */
 import { badge, byId, html, update } from "./dom.js";
 import { PEERING_LEVELS, bytes, counted, duration, number, rank, time } from "./format.js";
@@ -235,6 +235,50 @@ export const peers = new Table("peers", "Peer sites", 1, [
   { title: "Rooms joined", value: ({ peer }) => peer.joined, cell: ({ peer }) => `${peer.joined} of ${peer.peerings}`, numeric: true },
   { title: "Backlog", value: ({ peer }) => peer.backlog, numeric: true },
   { title: "Lag", value: ({ peer }) => peer.lagMillis, cell: ({ peer }) => duration(peer.lagMillis), numeric: true },
+]);
+
+/** @typedef {RecoverySource & { hasEnded: boolean }} SourceRow */
+
+/**
+ * @param {SourceRow} source
+ * @returns {string}
+ */
+function losses({ failedRooms, untrusted, lostFiles }) {
+  const parts = [
+    failedRooms > 0 && `${counted(failedRooms, "room")} failed`,
+    untrusted > 0 && `${counted(untrusted, "item")} left out`,
+    lostFiles > 0 && `${counted(lostFiles, "file")} missing`,
+  ];
+  return parts.filter(Boolean).join(", ");
+}
+
+/**
+ * @param {SourceRow} source
+ * @returns {[Level, string]}
+ */
+function sourceState(source) {
+  if (source.state === "Done") return losses(source) ? ["warning", "Incomplete"] : ["ok", "Complete"];
+  if (source.state === "Unable") return ["warning", "Unsupported"];
+  return source.hasEnded ? ["warning", "Not finished"] : ["idle", source.state];
+}
+
+/** @type {Table<SourceRow>} */
+export const recovery = new Table("recovery", "Recovery from peers", 1, [
+  { title: "Site", value: (source) => source.domain },
+  {
+    title: "State",
+    value: (source) => `${rank(sourceState(source)[0])} ${sourceState(source)[1]}`,
+    cell: (source) => html("div", {}, badge(...sourceState(source)), html("small", {}, losses(source))),
+  },
+  { title: "Trusted for", value: (source) => (source.trusted ? "All sites" : "Its own users") },
+  {
+    title: "Rooms",
+    value: (source) => source.rooms,
+    cell: ({ rooms, roomsDone }) => (rooms > 0 ? `${number(roomsDone)} of ${number(rooms)}` : "–"),
+    numeric: true,
+  },
+  { title: "Messages", value: (source) => source.messages, numeric: true },
+  { title: "Files", value: (source) => source.files, numeric: true },
 ]);
 
 /** @type {Table<Peering>} */

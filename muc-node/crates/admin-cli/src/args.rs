@@ -48,6 +48,11 @@ pub enum Command {
     Export(ExportArgs),
     /// Erase a user's messages and identity from all rooms
     Erase(EraseArgs),
+    /// Get back the rooms, messages and files that the peers hold, after a rebuild or a restore
+    ///
+    /// The recovery runs behind live chat, and `status` shows its progress. It ends when every peer has finished, or
+    /// after 14 days. Running the command again replaces the recovery, and duplicates no message.
+    Recover(RecoverArgs),
     /// Confirm that the clock is right after it has jumped, so that deletion by age resumes
     ///
     /// Retention then deletes everything that is too old at that time.
@@ -216,6 +221,24 @@ pub struct AnnounceArgs {
     pub text: String,
     #[command(flatten)]
     pub scope: Scope,
+    #[command(flatten)]
+    pub output: Output,
+}
+
+/// The arguments of `recover`.
+#[derive(Clone, Debug, Args)]
+pub struct RecoverArgs {
+    /// Name or room domain of a peer that may supply other sites' messages, and could thus forge them. This site's hub
+    /// and standby always may. Can be repeated
+    #[arg(long, value_name = "SITE")]
+    pub trust: Vec<String>,
+    /// Room domain of a lost hub that a hub with another name replaces
+    #[arg(long, value_name = "DOMAIN")]
+    pub former_hub: Option<String>,
+    /// Stop waiting for the remaining peers, and accept the result
+    #[arg(long, conflicts_with_all = ["trust", "former_hub"])]
+    pub end: bool,
+    /// The output format.
     #[command(flatten)]
     pub output: Output,
 }

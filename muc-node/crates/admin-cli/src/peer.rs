@@ -6,13 +6,14 @@ mod args;
 mod code;
 mod identity;
 mod manifests;
+mod standby;
 
 use std::process::ExitCode;
 
 use anyhow::{Context, anyhow, bail, ensure};
 use data_encoding::BASE64URL_NOPAD;
 use jiff::Timestamp;
-use warren_admin::{CheckResult, Error, ErrorKind, Request, Service, Site};
+use warren_admin::{CheckResult, DeclaredPeer, Error, ErrorKind, Request, Service, Site};
 use warren_crds::pairing::overlap;
 
 pub use self::args::{InviteArgs, JoinArgs, PeerArgs, PeerCommand};
@@ -47,8 +48,8 @@ pub trait Resources {
         false
     }
 
-    /// Whether the definition of FederationPeer has `spec.auth.pairing.deletionPolicy`, which `manifests` set.
-    async fn can_retain(&self, _manifests: &Manifests) -> bool {
+    /// Whether the definition of FederationPeer has the fields in `manifests` that release 0.2.0 lacks.
+    async fn knows_fields(&self, _manifests: &Manifests) -> bool {
         true
     }
 
@@ -97,6 +98,7 @@ async fn invite(
     let domain = args.domain.clone().unwrap_or_else(|| format!("rooms.{}", users[0]));
     parse_domain(&domain).map_err(|_| anyhow!("name the domain of the site's rooms with --domain"))?;
     let site = describe(service, console).await?;
+    standby::ensure_may_invite(&site, args)?;
     ensure_vacant(&site, name, &domain, &args.options)?;
     ensure_no_overlap(&site, name, &users)?;
     ensure_jid_exposure(&site, args, console)?;
@@ -127,12 +129,14 @@ async fn invite(
         users,
         profile: args.profile,
         user_rooms: !args.options.no_user_rooms,
+        standby: args.standby.clone(),
     };
     let mut manifests = Manifests::for_hub(&site.namespace, args, &code);
     let retained = manifests.retained(site.rebuild_id.as_deref());
-    if site.retains_pairings && resources.can_retain(&retained).await {
+    if site.retains_pairings && resources.knows_fields(&retained).await {
         manifests = retained;
     } else {
+        ensure!(code.standby.is_empty(), standby::NEEDS_UPGRADE);
         console.note(
             "warning: deleting this FederationPeer will end the pairing, because a part of this site runs an earlier \
              release. After the upgrade, add spec.auth.pairing.deletionPolicy: Retain",
@@ -140,10 +144,11 @@ async fn invite(
     }
     remind_to_save(&site, console)?;
     let instructions = format!(
-        "{} may relay the users of {}. {}\nRun `peer join CODE` there before {}. The code works once; keep it secret.",
+        "{} may relay the users of {}. {}\n{}Run `peer join CODE` there before {}. The code works once; keep it secret.",
         code.site,
         code.users.join(", "),
         user_rooms_remark(code.user_rooms),
+        standby::invitation_remark(&site, &code),
         code.expires
     );
     if let Some(format) = args.options.print {
@@ -168,7 +173,9 @@ async fn join(
     };
     code.ensure_valid_at(Timestamp::now())?;
     code.user_rooms &= !args.options.no_user_rooms;
-    let trust = format!(
+    ensure!(code.standby.is_empty() || !args.no_standby, "this code makes the site a standby: omit --no-standby");
+    let remark = standby::join_remark(&code, !args.no_standby);
+    let mut trust = format!(
         "This site trusts {} to relay the users of all other sites, and follows the rooms that it offers.\n{}",
         code.hub,
         user_rooms_remark(code.user_rooms)
@@ -176,13 +183,22 @@ async fn join(
     let site = describe(service, console).await;
     if let (Err(error), Some(format)) = (&site, args.options.print) {
         // The output may be meant for a site that is not installed yet.
-        print(&Manifests::for_site(&resources.default_namespace(), &args.name, &code), format, console)?;
-        return console.note(format_args!("Cannot check that this site is {}: {error:#}\n{trust}", code.site));
+        let manifests = Manifests::for_site(&resources.default_namespace(), &args.name, &code);
+        print(&manifests.with_standby(&code, !args.no_standby), format, console)?;
+        return console.note(format_args!("Cannot check that this site is {}: {error:#}\n{trust}{remark}", code.site));
     }
-    let site = site?;
+    let mut site = site?;
     ensure_invited(&site, &code, console)?;
-    let manifests = Manifests::for_site(&site.namespace, &args.name, &code);
+    let mut manifests = Manifests::for_site(&site.namespace, &args.name, &code);
     ensure!(site.obstacle.is_none(), "{}", site.obstacle.unwrap_or_default());
+    let extended = manifests.with_standby(&code, !args.no_standby);
+    if site.retains_pairings && resources.knows_fields(&extended).await {
+        manifests = extended;
+        trust += &remark;
+    } else if !args.no_standby {
+        ensure!(code.standby.is_empty(), standby::NEEDS_UPGRADE);
+        console.note(format_args!("warning: {}. Then add spec.acceptsStandby: true", standby::NEEDS_UPGRADE))?;
+    }
     if let Some(format) = args.options.print {
         print(&manifests, format, console)?;
         return console.note(format_args!("Nothing is applied yet. Keep the Secret out of version control.\n{trust}"));
@@ -190,10 +206,21 @@ async fn join(
     if !args.options.replace && site.peers.iter().any(|peer| peer.code == Some(code.pin())) {
         return console.line("This site has already joined with this code. Nothing has changed.");
     }
+    let is_replaced = |peer: &mut DeclaredPeer| {
+        args.options.replace && peer.is_hub && peer.name == args.name && peer.domain != code.hub
+    };
+    let former_hub = site.peers.extract_if(.., is_replaced).next();
     ensure_vacant(&site, &args.name, &code.hub, &args.options)?;
+    site.peers.extend(former_hub.clone());
     console.line(resources.apply(&site, &manifests).await?)?;
     trust.lines().try_for_each(|line| console.line(line))?;
     console.line(format_args!("It connects as soon as it can. Test that with `peer check {}`.", args.name))?;
+    if let Some(DeclaredPeer { domain, .. }) = former_hub {
+        console.line(format_args!(
+            "If {} replaces {domain}, run `recover --former-hub {domain}` to attach this site's copies to it.",
+            code.hub
+        ))?;
+    }
     remind_to_save(&site, console)
 }
 

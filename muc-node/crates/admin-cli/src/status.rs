@@ -51,6 +51,7 @@ impl Report<'_> {
             ("Connections", self.connections()),
             ("Certificates", self.certificates()),
             ("Peers", self.peers()),
+            ("Recovery", crate::recovery::checks(self.status.recovery.as_ref(), self.is_summary, self.now)),
         ];
         for (title, checks) in sections.into_iter().filter(|(_, checks)| !checks.is_empty()) {
             console.line(title)?;

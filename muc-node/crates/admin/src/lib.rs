@@ -10,6 +10,7 @@ mod accounts;
 mod error;
 pub mod grpc;
 mod pairing;
+mod recovery;
 mod reply;
 mod request;
 mod size;
@@ -19,7 +20,8 @@ use futures::stream::BoxStream;
 
 pub use self::accounts::{Account, AccountRequest, AppPassword, GuestLink, Secret};
 pub use self::error::{Error, ErrorKind};
-pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site};
+pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site, StandbyPart};
+pub use self::recovery::{Recovery, RecoverySource, RecoveryState, SourceState};
 pub use self::reply::{
     Ban, Delivery, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteDelivery, SiteErasure,
 };

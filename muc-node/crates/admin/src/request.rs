@@ -43,6 +43,15 @@ pub enum Request {
         /// A text that contains the result of `SaveIdentity`.
         identity: Secret,
     },
+    /// Starts a recovery from the peers, which replaces an open one. Yields one `Outcome`.
+    Recover {
+        /// The names or domains of the peers to trust in addition to the site's hub and standby.
+        trust: Vec<String>,
+        /// The room domain of a lost hub that a hub with another name replaces.
+        former_hub: Option<String>,
+    },
+    /// Ends the latest recovery, and accepts its result. Yields one `Outcome`.
+    EndRecovery,
     /// Ends the pause of deletion by age after a jump of the clock. Yields one `Outcome`.
     ConfirmClock {
         /// The current time. The node refuses the call if its clock disagrees.
@@ -185,6 +194,8 @@ impl Request {
             Self::RevokePeer { .. } => "peer revoke",
             Self::SaveIdentity | Self::RecordIdentity { .. } => "peer save-identity",
             Self::RestoreIdentity { .. } => "peer restore-identity",
+            Self::Recover { .. } => "recover",
+            Self::EndRecovery => "recover --end",
             Self::ConfirmClock { .. } => "confirm-clock",
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
@@ -228,6 +239,8 @@ impl Request {
             | Self::RotateKey
             | Self::RevokePeer { .. }
             | Self::ConfirmClock { .. }
+            | Self::Recover { .. }
+            | Self::EndRecovery
             | Self::Reload => Access::Change,
             // The site key lets its holder speak for every user of the site.
             Self::SaveIdentity | Self::RecordIdentity { .. } | Self::RestoreIdentity { .. } => Access::ManageAccounts,

@@ -4,7 +4,7 @@ use jid::BareJid;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::Authentication;
+use crate::{Authentication, Recovery};
 
 /// The health of a whole service. One node reports its own share in the same form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +22,9 @@ pub struct Status {
     /// The site's files. Absent if files are off, and for a moment after the nodes have started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub files: Option<FileStatus>,
+    /// The site's latest recovery from its peers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<Recovery>,
     /// Everything that is degraded, the most severe first.
     pub problems: Vec<Problem>,
 }
@@ -196,6 +199,9 @@ pub struct PeerSummary {
     pub link: Option<PeerLink>,
     /// The peer as a whole, whichever rooms it shares.
     pub site: PeerSite,
+    /// The peer's part in a fleet with a standby hub.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<crate::StandbyPart>,
 }
 
 impl PeerSummary {
@@ -218,7 +224,11 @@ impl PeerSummary {
     pub fn is_untested(&self) -> bool {
         let has_authenticated = self.link.is_some_and(|link| link.authentication.is_some());
         let is_known = self.site.state.is_absent() || self.site.state == SiteState::Connected;
-        self.state == PeeringState::Idle && self.bytes_received == 0 && !has_authenticated && !is_known
+        self.standby.is_none()
+            && self.state == PeeringState::Idle
+            && self.bytes_received == 0
+            && !has_authenticated
+            && !is_known
     }
 }
 

@@ -3,6 +3,7 @@
 //! `crds` builds the configuration, `control` distributes it, `room` produces the rows and `store` persists them. This
 //! crate depends on no other Warren crate and performs no I/O.
 
+pub mod archive_order;
 pub mod backlog;
 pub mod backoff;
 pub mod ban;
@@ -22,6 +23,7 @@ pub mod network;
 pub mod object;
 pub mod peer;
 pub mod query;
+pub mod recovery;
 pub mod rows;
 pub mod search;
 pub mod sharing;
@@ -47,10 +49,11 @@ pub use object::{
     Address, Body, BodySummary, ClientRoom, ClientSettings, Kind as ObjectKind, Object, ObjectName, ObjectSummary,
 };
 pub use peer::{
-    AuthMethod, Endpoint, FlavourHint, LinkProfile, Pairing, PairingPolicy, PairingRole, PeerConfig, PeerRooms,
-    PeerStreams, PeerTimers, RemoteKick, RemoteModeration, RemotePolicy, SavedIdentity, Vouch,
+    AuthMethod, Endpoint, FlavourHint, LinkProfile, NamedStandby, Pairing, PairingPolicy, PairingRole, PeerConfig,
+    PeerRooms, PeerStreams, PeerTimers, RemoteKick, RemoteModeration, RemotePolicy, SavedIdentity, StandbyRole, Vouch,
 };
 pub use query::{ArchiveRef, Backlog, LaneRow, LoadLimits, Query, QueryResult, RoomSummary, RowSize, WrittenRange};
+pub use recovery::{Recovery, RecoveryRequest};
 pub use rows::{
     AffiliationRow, Direction, Flavour, FmucKeyRow, LogKind, LogRow, Notify, OccupantRow, PeeringRow, PeeringState,
     PeeringStatus, RecordRow, Role, RoomRow, RoomRows, Routed, Row, Undelivered,

@@ -146,6 +146,20 @@ pub enum Query {
     Defaults,
     /// The bans that apply to all rooms. Returns [`QueryResult::ServiceBans`].
     ServiceBans,
+    /// The site's recoveries. Returns [`QueryResult::Recoveries`].
+    Recoveries,
+    /// The rooms that may hold data of other sites, ordered bytewise by localpart: those with a peering or a record for
+    /// a room of these sites, and those that are copies or shared by invitation. Returns [`QueryResult::SharedRooms`].
+    SharedRooms {
+        /// The domain of the rooms.
+        domain: String,
+        /// The room domains of the other sites. If the two differ, all conversations across sites match too.
+        sites: [Box<str>; 2],
+        /// The last localpart of the previous page, or an empty string.
+        after: String,
+        /// Maximum number of rooms.
+        max: usize,
+    },
     /// Files and their data.
     File(FileQuery),
 }
@@ -195,6 +209,10 @@ pub enum QueryResult {
     Defaults(crate::Defaults),
     /// The bans that apply to all rooms.
     ServiceBans(crate::ServiceBans),
+    /// The site's recoveries, in any order.
+    Recoveries(Vec<crate::recovery::RecoveryRecord>),
+    /// The addresses of one page of shared rooms.
+    SharedRooms(Vec<BareJid>),
     /// The records of files.
     Files(Vec<FileRow>),
     /// A file with a part of its data.

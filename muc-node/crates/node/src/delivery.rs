@@ -12,7 +12,7 @@ use warren_xmpp::broadcast::PathState;
 use crate::cluster::ownership;
 use crate::host::Out;
 use crate::router::Finished;
-use crate::{Node, Request, admin, inbound, service};
+use crate::{Node, Request, admin, inbound, recovery, service};
 
 /// Drains room outputs, egress events and the stanzas that the node sends for direct users, until none are left.
 pub(crate) fn drain(node: &mut Node, now: Now) {
@@ -63,6 +63,7 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
         Out::Read { read, query } => node.requests.push(Request::Read(read, query)),
         Out::Absent(room) => {
             node.service.forget_room(&room);
+            recovery::report_absence(node, &room, now);
             node.egress.close_missing_room(&room, now);
         }
         Out::Write(write) => node.requests.push(Request::Write(Work::Room(write))),
@@ -78,6 +79,11 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
                 match effect {
                     Effect::Out(output) => node.egress.release(room, &jid, at, output, now),
                     Effect::LimitExceeded(limit) => node.admission.count_refusal(limit),
+                    Effect::RecoveredBans(users) => recovery::bans::restore(node, users),
+                    Effect::Recovery(source, progress) => recovery::report_progress(node, &jid, source, progress, now),
+                    Effect::LossDetected | Effect::RestoreDetected(_) => {
+                        node.recovery.has_detected_loss = node.config.site().recovery.is_none();
+                    }
                     _ => {}
                 }
             }
@@ -133,6 +139,7 @@ fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
 
 fn recover_peer(node: &mut Node, remote: &str, now: Now) {
     node.host.recover_peer(remote, &node.egress, now);
+    node.recovery.hurry(remote, now);
     if let Some(fleet) = &mut node.fleet {
         fleet.hurry(remote, now);
     }

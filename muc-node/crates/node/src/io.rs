@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
 use warren_model::{
-    Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, ObjectName, Path, Query, QueryResult, Shard,
-    UnixMs,
+    Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, NamedStandby, ObjectName, Path, Query,
+    QueryResult, Shard, UnixMs,
 };
 use warren_room::ReadId;
 use warren_store::Work;
@@ -19,6 +19,8 @@ use crate::{Frame, Outcome, admin};
 pub(crate) const FIRST_NODE_WRITE_ID: u64 = 1 << 62;
 /// The lowest id for the writes of administration calls. Configuration objects stay below it.
 pub(crate) const FIRST_ADMIN_WRITE_ID: u64 = 3 << 61;
+/// The lowest id for the writes of recoveries. Administration calls stay below it.
+pub(crate) const FIRST_RECOVERY_WRITE_ID: u64 = 7 << 60;
 // Fixed ids for the store reads that no room issues, one per purpose. Reads for rooms have ids that start at 1.
 pub(crate) const READ_OBJECTS: ReadId = ReadId(u64::MAX - 1);
 pub(crate) const READ_OCCUPIED: ReadId = ReadId(u64::MAX - 2);
@@ -26,6 +28,9 @@ pub(crate) const READ_ROOM_LIST: ReadId = ReadId(u64::MAX - 3);
 pub(crate) const READ_ANNOUNCEMENT_ROOMS: ReadId = ReadId(u64::MAX - 4);
 pub(crate) const READ_DECLARATION: ReadId = ReadId(u64::MAX - 5);
 pub(crate) const READ_SERVICE_BANS: ReadId = ReadId(u64::MAX - 6);
+pub(crate) const READ_RECOVERIES: ReadId = ReadId(u64::MAX - 7);
+/// The ids of the reads that list the rooms for a recovering peer.
+pub(crate) const HOLDINGS_READ_IDS: Range<u64> = 3 << 62..7 << 61;
 /// The ids of the reads of administration calls.
 pub(crate) const ADMIN_READ_IDS: Range<u64> = 1 << 63..3 << 62;
 /// The ids of the reads that fetch a stored room in order to check a change to its configuration. Several of them may
@@ -113,6 +118,8 @@ pub enum Input {
     Groups(Arc<Groups>),
     /// The blocklists of the direct users have changed, or are known for the first time.
     Blocklists(Arc<Blocklists>),
+    /// The standbys that the site's hubs have named.
+    Standbys(Vec<NamedStandby>),
     /// Deletion by age has paused at this time, or with `None` has resumed (see [`warren_model::clock_guard`]). It must
     /// be the first input after a jump of the clock.
     ExpiryPause(Option<UnixMs>),

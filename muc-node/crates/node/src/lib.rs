@@ -21,6 +21,7 @@ mod inbound;
 mod io;
 mod link;
 pub mod monitor;
+mod recovery;
 pub mod relay;
 mod router;
 mod service;
@@ -33,6 +34,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::Registry;
 use warren_egress::Egress;
+use warren_model::recovery::RecoveryRecord;
 use warren_model::{Batch, Completion, Incarnation, Now, QueryResult, Routed, Shard};
 use warren_room::{PeeringHealth, ReadId, Room, Site};
 use warren_xmpp::direct::{Delivery, GatewayId};
@@ -57,11 +59,12 @@ use fleet::FleetState;
 use host::{Epochs, RoomHost};
 use inbound::Source;
 use io::{
-    ADMIN_READ_IDS, FIRST_NODE_WRITE_ID, READ_ANNOUNCEMENT_ROOMS, READ_DECLARATION, READ_OBJECTS, READ_OCCUPIED,
-    READ_ROOM_LIST, READ_SERVICE_BANS, REVIEW_READ_IDS,
+    ADMIN_READ_IDS, FIRST_NODE_WRITE_ID, HOLDINGS_READ_IDS, READ_ANNOUNCEMENT_ROOMS, READ_DECLARATION, READ_OBJECTS,
+    READ_OCCUPIED, READ_RECOVERIES, READ_ROOM_LIST, READ_SERVICE_BANS, REVIEW_READ_IDS,
 };
 use link::LinkState;
 use monitor::Monitor;
+use recovery::RecoveryState;
 use router::{Forwarded, Router};
 use service::ServiceState;
 
@@ -78,6 +81,7 @@ pub struct Node {
     service: ServiceState,
     /// `None` unless this node is the leader and has had an [`Input::Fleet`].
     fleet: Option<FleetState>,
+    recovery: RecoveryState,
     admin: AdminState,
     checkpoint: Checkpoint,
     entropy: Entropy,
@@ -91,7 +95,10 @@ impl Node {
     /// Creates a node for `domain`. Rooms are partitioned into shards. A standalone node owns all shards from the
     /// start. A cluster member owns none until an [`Input::View`] assigns them.
     pub fn new(domain: &str, settings: Settings, stored: StoredState, now: Now, requests: &mut Vec<Request>) -> Self {
-        let config = ConfigState::new(domain, stored.registry, stored.defaults, stored.bans, stored.file_key);
+        let mut config =
+            ConfigState::new(domain, stored.registry, stored.defaults, stored.standbys, stored.bans, stored.file_key);
+        let mut recovery = RecoveryState::new(stored.recoveries);
+        config.resolve_recovery(&mut recovery, now);
         let cluster = ClusterState::new(domain, &settings, now);
         let epochs = if settings.standalone { settings.epochs } else { Epochs::none() };
         let (timers, incarnation) = (config.site().timers, cluster::ping_tag(settings.me));
@@ -106,6 +113,7 @@ impl Node {
             config,
             service: ServiceState::new(settings.standalone),
             fleet: None,
+            recovery,
             admin: AdminState::new(settings.standalone, now),
             checkpoint: Checkpoint::new(settings.lane, now),
             entropy: Entropy::new(settings.seed),
@@ -154,6 +162,7 @@ impl Node {
             Input::Admin { call, command } => admin::submit(self, call, *command, now),
             Input::Groups(groups) => config::set_groups(self, groups, now),
             Input::Blocklists(lists) => config::set_blocklists(self, lists, now),
+            Input::Standbys(standbys) => config::set_standbys(self, standbys, now),
             Input::ExpiryPause(paused_at) => config::set_expiry_pause(self, paused_at, now),
             Input::Fleet(view) => fleet::handle_view(self, &view, now),
             Input::View(view) => ownership::handle_view(self, &view, now),
@@ -330,6 +339,16 @@ impl Node {
         self.fleet.iter().flat_map(FleetState::reports)
     }
 
+    /// The site's latest recovery. While it is open, only the leader has its current progress.
+    pub fn recovery(&self) -> Option<&RecoveryRecord> {
+        self.recovery.latest()
+    }
+
+    /// Whether a peer has shown this node, since the last recovery, that the site has lost data.
+    pub fn has_detected_loss(&self) -> bool {
+        self.recovery.has_detected_loss
+    }
+
     /// Whether this node acts for the whole site.
     pub fn is_leader(&self) -> bool {
         self.cluster.is_leader()
@@ -412,6 +431,10 @@ impl Node {
             }
             (READ_DECLARATION, _) => {}
             (READ_SERVICE_BANS, result) => admin::handle_bans_read(self, result, now),
+            (READ_RECOVERIES, result) => recovery::handle_records_read(self, result, now),
+            (read, result) if HOLDINGS_READ_IDS.contains(&read.0) => {
+                recovery::holdings::handle_read_result(self, read, result, now);
+            }
             (read, result) if ADMIN_READ_IDS.contains(&read.0) => admin::handle_read_result(self, read, result, now),
             (read, result) if REVIEW_READ_IDS.contains(&read.0) => self.calls(now).handle_review_read(read, result),
             (read, Ok(Room { rows, object, tombstone })) => {
@@ -431,6 +454,7 @@ impl Node {
         let mut newest = Batch(0);
         for completion in completions {
             match completion {
+                _ if recovery::writes::handle_completion(self, &completion, now) => {}
                 _ if admin::handle_completion(self, &completion) => {}
                 Completion::Done { write_id, lane, batch } => {
                     debug_assert_eq!(lane, self.checkpoint.lane(), "a node writes to one lane");
@@ -482,7 +506,9 @@ impl Node {
                 fleet::handle_stanza(self, &stanza, now);
             }
             Frame::Service(stanza) => {
-                if !service::quiet_peerings::handle_stanza(self, &stanza, now) {
+                if !recovery::handle_frame(self, &stanza, now)
+                    && !service::quiet_peerings::handle_stanza(self, &stanza, now)
+                {
                     let reply = self.service.handle_shared(&stanza, self.config.site(), now);
                     delivery::send_reply(&mut self.egress, reply);
                 }
@@ -549,6 +575,7 @@ impl Node {
         self.config.retry_refresh(now, &mut self.requests);
         self.monitor.tick(self.config.site(), now);
         admin::poll_bans(self, now);
+        recovery::poll(self, now);
         self.cluster.preloader().tick(self.config.registry(), &mut self.host, now, &mut self.requests);
         self.checkpoint.write(&mut self.egress, now, &mut self.requests);
     }

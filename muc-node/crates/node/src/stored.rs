@@ -2,7 +2,8 @@
 
 use jid::BareJid;
 use warren_control::Registry;
-use warren_model::{Defaults, ObjectSummary, Secret, ServiceBans};
+use warren_model::recovery::RecoveryRecord;
+use warren_model::{Defaults, NamedStandby, ObjectSummary, Secret, ServiceBans};
 use warren_store::{Reader, StoreError};
 
 /// The state that is read from the store before a node starts. Empty rooms are not included, because they are loaded on
@@ -19,6 +20,10 @@ pub struct StoredState {
     pub bans: ServiceBans,
     /// The key for the ids of uploads.
     pub file_key: Secret,
+    /// The site's recoveries from its peers.
+    pub recoveries: Vec<RecoveryRecord>,
+    /// The standbys that the site's hubs have named. The caller reads them with the site's keys.
+    pub standbys: Vec<NamedStandby>,
 }
 
 impl StoredState {
@@ -34,7 +39,9 @@ impl StoredState {
             defaults: store.defaults()?,
             bans: store.service_bans()?,
             file_key: store.file_key()?,
+            recoveries: store.recoveries()?,
             occupied: Vec::new(),
+            standbys: Vec::new(),
         })
     }
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::config::ServiceTimers;
+use warren_model::recovery::{Recovery, RoomProgress};
 use warren_model::{
     Ban, Blocklists, FilesConfig, GUEST_PREFIX, Generation, Groups, PeerConfig, Query, QueryResult, Retention,
     RoomConfig, RoomCreation, Row, Secret, Seq, ServiceBans, ServiceLimits, Staff, UnixMs,
@@ -54,6 +55,8 @@ pub struct Site {
     pub has_older_nodes: bool,
     /// The last trusted time, while deletion by age is paused after a jump of the clock.
     pub expiry_paused_at: Option<UnixMs>,
+    /// The open recovery from the peers.
+    pub recovery: Option<Recovery>,
 }
 
 impl Site {
@@ -214,6 +217,12 @@ pub enum Effect {
     Deleted(Deletion),
     /// This copy of the room has a newer state than the room itself. The node logs a warning.
     RestoreDetected(BareJid),
+    /// A peer has shown that this site once had more than it has now. The status then advises a recovery.
+    LossDetected,
+    /// The standby has returned the service-wide bans of the lost hub. The node stores those that it lacks.
+    RecoveredBans(BTreeSet<BareJid>),
+    /// How far the recovery from this room of a peer has got. It answers a [`crate::recovery_call::Call`].
+    Recovery(BareJid, RoomProgress),
     /// Something happened to the federation with this remote room. The node logs it and shows it in its status.
     Peering(BareJid, PeeringEvent),
     /// The input was a message from a peer, and it was logged. The node measures the federation lag from this.

@@ -41,6 +41,7 @@
 use jid::BareJid;
 use warren_model::backlog::Owed;
 use warren_model::files::{FileId, FileQuery, FileRow, Usage, Variant};
+use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, PeeringRow, RoomId, RoomRows, Secret, Seq, ServiceBans,
     UnixMs,
@@ -181,6 +182,11 @@ pub trait Reader: Send {
     /// Reads the manifest defaults that were recorded when the store was created ([`Query::Defaults`]).
     fn defaults(&mut self) -> Result<Defaults, StoreError> {
         answer!(self, Query::Defaults, QueryResult::Defaults(defaults) => defaults)
+    }
+
+    /// Reads the site's recoveries ([`Query::Recoveries`]).
+    fn recoveries(&mut self) -> Result<Vec<RecoveryRecord>, StoreError> {
+        answer!(self, Query::Recoveries, QueryResult::Recoveries(records) => records)
     }
 
     /// Reads the bans that apply to all rooms ([`Query::ServiceBans`]).

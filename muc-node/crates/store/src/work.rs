@@ -2,6 +2,7 @@
 
 use jid::BareJid;
 use warren_model::files::FileChange;
+use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     Ban, Batch, Epoch, Lane, Object, ObjectName, Path, RoomId, RoomWrite, Routed, Row, Seq, Shard, WriteId,
 };
@@ -80,6 +81,13 @@ pub enum Work {
         /// The object to delete.
         name: ObjectName,
     },
+    /// Inserts or replaces a recovery, unless the stored one has a higher [`RecoveryRecord::stage`].
+    Recovery {
+        /// Identifies this write when its outcome is reported.
+        write_id: WriteId,
+        /// The recovery to store.
+        record: Box<RecoveryRecord>,
+    },
     /// Inserts or replaces a ban that applies to all rooms.
     ServiceBan {
         /// Identifies this write when its outcome is reported.
@@ -103,6 +111,7 @@ impl Work {
             Self::Room(RoomWrite { write_id, .. })
             | Self::Object { write_id, .. }
             | Self::ObjectGone { write_id, .. }
+            | Self::Recovery { write_id, .. }
             | Self::ServiceBan { write_id, .. }
             | Self::ServiceBanGone { write_id, .. } => Some(*write_id),
             Self::Trim { .. } | Self::Purge { .. } | Self::Watermark { .. } => None,
@@ -146,7 +155,7 @@ impl Work {
             | Self::Watermark { .. }
             | Self::ObjectGone { .. }
             | Self::ServiceBanGone { .. } => 128,
-            Self::Object { .. } | Self::ServiceBan { .. } => 1024,
+            Self::Object { .. } | Self::Recovery { .. } | Self::ServiceBan { .. } => 1024,
         }
     }
 

@@ -5,7 +5,7 @@
 
 use jid::BareJid;
 use warren_model::files::FileId;
-use warren_model::{Ban, RoomId};
+use warren_model::{Ban, RecoveryRequest, RoomId};
 use warren_node::admin::{Command, EraseStep, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand};
 use warren_room::command::DeliveryReport;
 use warren_room::erasure::Report;
@@ -104,6 +104,14 @@ pub(super) fn ban_from_service(user: &BareJid, reason: Option<String>) -> NodeCa
 
 pub(super) fn unban_from_service(user: &BareJid) -> NodeCall<Impact> {
     change(Command::UnbanFromService(user.clone()))
+}
+
+pub(super) fn recover(request: RecoveryRequest) -> NodeCall<Impact> {
+    change(Command::Recover(request))
+}
+
+pub(super) fn end_recovery() -> NodeCall<Impact> {
+    change(Command::EndRecovery)
 }
 
 pub(super) fn reload_bans() -> NodeCall<Impact> {

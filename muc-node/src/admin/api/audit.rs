@@ -121,6 +121,8 @@ impl<'a> Arguments<'a> {
             | Request::RotateKey
             | Request::SaveIdentity
             | Request::RestoreIdentity { .. }
+            | Request::Recover { .. }
+            | Request::EndRecovery
             | Request::ConfirmClock { .. }
             | Request::Rooms
             | Request::Backup

@@ -107,6 +107,8 @@ impl Handlers {
             | Request::Unban { .. }
             | Request::Destroy { .. }
             | Request::Announce { .. }
+            | Request::Recover { .. }
+            | Request::EndRecovery
             | Request::Erase { .. } => actions::handle(context, request, out).await,
         }
     }

@@ -10,10 +10,14 @@ use warren_node::Node;
 use warren_pairing::{Identity, IdentityError, Standing, Trust};
 
 use super::{Context, Sink, Task};
+use crate::admin::status::standby;
 use crate::link::s2s::pairing::stored;
 use crate::{clock, entropy};
 
 const NODE_TIMEOUT: Duration = Duration::from_secs(4);
+/// How long `peer revoke` waits for the standby. The link notices the revocation within 2 s.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(8);
+const CONFIRMATION_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A task without any work. A node of an earlier release refuses it as unknown.
 #[derive(Clone, Serialize, Deserialize)]
@@ -38,6 +42,19 @@ impl Task for RetainsPairings {
 
     fn run(self, _: &Arc<Context>) -> impl Future<Output = Result<(), Error>> {
         std::future::ready(Ok(()))
+    }
+}
+
+impl Context {
+    /// Fails if a node runs a release whose rooms would ignore a recovery.
+    pub async fn check_recovery_support(self: &Arc<Self>) -> Result<(), Error> {
+        for (node, result) in self.on_all(RetainsPairings {}, NODE_TIMEOUT).await {
+            if result.is_err_and(|error| error.kind == ErrorKind::Unsupported) {
+                let message = format!("the node {node} runs a release without recovery: finish the upgrade first");
+                return Err(Error::new(ErrorKind::Unsupported, message));
+            }
+        }
+        Ok(())
     }
 }
 
@@ -84,6 +101,7 @@ pub(super) fn describe(node: &Node) -> Site {
                 },
                 code: peer.streams.pairing.as_ref().map(|pairing| pairing.code.to_string()),
                 is_hub: peer.streams.pairing.as_ref().is_some_and(Pairing::is_hub),
+                standby: standby::part(peer),
             }),
             BodySummary::Room { shareability, .. } => {
                 if let Address::Room(room) = &object.address
@@ -106,7 +124,18 @@ pub(super) async fn rotate_key(context: &Context, out: &Sink) -> Result<(), Erro
     };
     let trust = update(context, rotate).await?;
     for (domain, peer) in &site.peers {
+        if let Some(hub) = peer.standby_of() {
+            out.send(Reply::Note(format!(
+                "The standby {domain} accepts the old key until {hub} has passed on the new one. Once this site has \
+                 reconnected, `status` on the hub reports StandbyNotReady for as long as that is pending."
+            )))
+            .await;
+        } else if peer.is_primary() {
+            out.send(Reply::Note(format!("Each ship accepts the old key until {domain} has passed on the new one.")))
+                .await;
+        }
         if let Some(pairing) = &peer.streams.pairing
+            && !trust.stands_by()
             && trust.standing(domain, pairing, clock::wall()) == Standing::Awaited
         {
             out.send(Reply::Note(format!(
@@ -132,9 +161,33 @@ pub(super) async fn revoke(context: &Context, domain: String, out: &Sink) -> Res
         let message = format!("{domain} is not paired with this site: the command `peers` lists the sites");
         return Err(Error::new(ErrorKind::NotFound, message));
     }
+    if let Some(note) = await_standby(context).await? {
+        out.send(Reply::Note(note)).await;
+    }
     let message = format!("The pairing with {domain} has ended.");
     out.send(Reply::Outcome(Outcome { changed: true, message, ..Outcome::default() })).await;
     Ok(())
+}
+
+/// Says whether a revocation applies on both the hub and its standby.
+async fn await_standby(context: &Context) -> Result<Option<String>, Error> {
+    let deadline = tokio::time::Instant::now() + CONFIRMATION_TIMEOUT;
+    loop {
+        let trust = update(context, |trust| trust.clone()).await?;
+        return Ok(Some(match trust.standby_confirmation() {
+            _ if trust.stands_by() => "warning: this site is a standby: run `peer revoke` on the hub too".to_owned(),
+            None => return Ok(None),
+            Some((standby, true)) => format!("The standby {standby} has confirmed the revocation."),
+            Some((standby, false)) if tokio::time::Instant::now() >= deadline => format!(
+                "warning: the standby {standby} has not confirmed the revocation, and may accept the site until it does. \
+                 `status` reports that as StandbyNotReady. To be sure now, run `peer revoke` there too"
+            ),
+            Some(_) => {
+                tokio::time::sleep(CONFIRMATION_POLL_INTERVAL).await;
+                continue;
+            }
+        }));
+    }
 }
 
 pub(super) async fn save_identity(context: &Context, out: &Sink) -> Result<(), Error> {
@@ -164,7 +217,7 @@ pub(super) async fn restore_identity(context: &Context, text: &str, out: &Sink) 
     };
     let changed = update(context, restore).await?.map_err(refused)?;
     let message = if changed {
-        format!("Restored the identity of {domain}. Its paired sites reconnect by themselves.")
+        format!("Restored the identity of {domain}. Its paired sites reconnect by themselves. Now run `recover`.")
     } else {
         format!("{domain} already has this key or a later one, and now also knows the pairings in the file.")
     };

@@ -91,6 +91,7 @@ fn merge(reports: Vec<(String, Result<Status, Error>)>) -> Status {
             merged.domain = report.domain;
         }
         merged.files = merged.files.or(report.files);
+        merged.recovery = merged.recovery.or(report.recovery);
         merged.removed_peers.extend(report.removed_peers);
         merged.nodes.extend(report.nodes);
         for peer in report.peers {

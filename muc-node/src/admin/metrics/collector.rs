@@ -10,7 +10,10 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeGaugeValue, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Unit;
-use warren_admin::{Encoding, FileStatus, PeerFileStatus, PeerLink, PeerSummary, PeeringState, Severity, SiteState};
+use warren_admin::{
+    Encoding, FileStatus, PeerFileStatus, PeerLink, PeerSummary, PeeringState, Recovery, RecoveryState, Severity,
+    SiteState, SourceState,
+};
 use warren_egress::OutageKind;
 use warren_node::monitor::{GapTotals, Histogram};
 use warren_room::GapDirection;
@@ -61,6 +64,7 @@ impl Collector for StatusCollector {
         encode_fleet(to, &self.0.observations().fleet())?;
         encode_gaps(to, &snapshot.sample.peers)?;
         encode_files(to, snapshot.files.as_ref())?;
+        encode_recovery(to, snapshot.sample.recovery.as_ref())?;
         encode_conditions(to, &snapshot)
     }
 }
@@ -112,6 +116,25 @@ fn encode_peer_links(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fm
     };
     bytes("peer_link_sent", "TCP payload sent to the peer, including TLS", |link| link.bytes_sent)?;
     bytes("peer_link_received", "TCP payload received from the peer, including TLS", |link| link.bytes_received)
+}
+
+fn encode_recovery(to: &mut DescriptorEncoder<'_>, recovery: Option<&Recovery>) -> fmt::Result {
+    let running = recovery.map(|it| ([("id", it.id.as_str())], u32::from(it.state == RecoveryState::Running)));
+    gauges(to, ("recovery_running", None), "1 while the latest recovery is open", running)?;
+    let states = [
+        (SourceState::Waiting, "waiting"),
+        (SourceState::Running, "running"),
+        (SourceState::Done, "done"),
+        (SourceState::Unable, "unable"),
+    ];
+    let counts =
+        states.into_iter().filter_map(|(state, name)| Some(([("state", name)], recovery?.count(state) as u64)));
+    gauges(to, ("recovery_sources", None), "Peers of the latest recovery", counts)?;
+    let sources = || recovery.into_iter().flat_map(|it| &it.sources).map(|it| ([("peer", it.domain.as_str())], it));
+    let messages = sources().map(|(peer, source)| (peer, source.messages));
+    gauges(to, ("recovery_messages", None), "Messages that the latest recovery got from the peer", messages)?;
+    let files = sources().map(|(peer, source)| (peer, source.files));
+    gauges(to, ("recovery_files", None), "Files that the latest recovery got from the peer", files)
 }
 
 fn encode_fleet(to: &mut DescriptorEncoder<'_>, sites: &Sites) -> fmt::Result {

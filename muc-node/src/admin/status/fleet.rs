@@ -69,7 +69,7 @@ async fn update(context: &Arc<Context>, ledger: &mut Ledger) -> Result<(), Error
 
 fn view(status: &Status, site: &Site) -> View {
     let mut view = View::default();
-    for peer in site.peers.values().filter(|peer| !peer.suspended) {
+    for peer in site.peers.values().filter(|peer| !peer.suspended && !peer.is_reserve()) {
         let is_hub = peer.streams.pairing.as_ref().map(Pairing::is_hub);
         if peer.subscribe || is_hub == Some(true) {
             view.hubs.insert(peer.domain.clone());
@@ -81,6 +81,10 @@ fn view(status: &Status, site: &Site) -> View {
     let reachable =
         status.peers.iter().filter(|peer| matches!(peer.site.state, SiteState::Connected | SiteState::Idle));
     view.reachable = reachable.map(|peer| peer.domain.as_str().into()).collect();
+    for peer in status.peers.iter().filter(|peer| peer.site.state.is_unpaired()) {
+        let domains = if peer.site.state == SiteState::Invited { &mut view.invited } else { &mut view.unpaired };
+        domains.insert(peer.domain.as_str().into());
+    }
     view.report.release = env!("CARGO_PKG_VERSION").into();
     // The errors come first.
     for problem in &status.problems {

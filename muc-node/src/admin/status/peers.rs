@@ -14,7 +14,7 @@ use warren_room::{GapDirection, GapStatus, JoinRefusal, PeeringHealth, PeeringRe
 
 use super::domains::{Domains, Outage};
 use super::problems::{Finding, Reason};
-use super::{Sample, millis, site_state, timestamp};
+use super::{Sample, millis, site_state, standby, timestamp};
 use crate::clock;
 use crate::link::Link;
 
@@ -113,6 +113,8 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         sample.summary.site.state =
             site_state::unpaired(link, domain).unwrap_or_else(|| site_state::of_link(config, &sample.summary));
         site_state::explain(config, &mut sample.summary, &mut sample.findings);
+        let is_needed = sample.states.keys().any(|state| *state != PeeringState::Idle);
+        standby::explain(config, &mut sample.summary, &mut sample.findings, is_needed);
         sample
     };
     tallies.into_iter().map(finish).collect()
@@ -132,8 +134,9 @@ pub(super) fn diagnose(sample: &Sample, findings: &mut Vec<Finding>) {
             Reason::CopyDetached,
             "copies",
             format!("the original rooms of these copies are gone or no longer shared: {}{others}", named.join(", ")),
-            "The copies stay readable, and reconnect if their rooms return. `rooms` lists them as detached. To delete \
-             one with its messages, run `destroy ROOM`.",
+            "The copies stay readable, and reconnect if their rooms return. They may hold the only archive. If the \
+             other site has lost its store, run `recover` there. If a hub with another name has replaced it, run \
+             `recover --former-hub OLD` here and then on the new hub (docs/site-loss.md).",
         ));
     }
     findings.extend(sample.peers.iter().flat_map(|peer| peer.findings.iter().cloned()));
@@ -329,8 +332,8 @@ fn remedy(reason: Reason) -> &'static str {
              newer one."
         }
         Reason::MessagesMissing => {
-            "The notice in the room gives the period, and the node's log gives the cause. If the messages are needed, \
-             export them on a site that has them. The warning ends when they arrive, or else after a day."
+            "The notice in the room gives the period, and the node's log gives the cause. Run `recover` on the site \
+             that lacks the messages. The warning ends when they arrive, or else after a day."
         }
         Reason::PeerLagging => {
             "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow or HF on both sites."

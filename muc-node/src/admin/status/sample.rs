@@ -44,7 +44,10 @@ pub(crate) struct Sample {
     /// One entry for each FederationPeer, in the order of their domains.
     pub peers: Vec<PeerSample>,
     pub removed_peers: Vec<String>,
-    pub(super) identity_findings: Vec<Finding>,
+    /// `None` unless this node is the leader.
+    pub recovery: Option<warren_admin::Recovery>,
+    pub(super) recovery_findings: Vec<Finding>,
+    pub(super) pairing_findings: Vec<Finding>,
     /// Some domains without a FederationPeer that have tried to federate.
     pub unknown_sites: Vec<String>,
     /// The first addresses of the detached copies.
@@ -91,8 +94,11 @@ impl Sample {
             message_latency: node.monitor().message_latency().clone(),
             peers: peers::sample(node, link, &domains, now.mono),
             removed_peers: if let Some(Link::S2s(streams)) = link { streams.removed_peers() } else { Vec::new() },
-            identity_findings: site_identity::diagnose(link, now.mono),
+            pairing_findings: [site_identity::diagnose(link, now.mono), super::standby::diagnose(node.site(), link)]
+                .concat(),
             domains,
+            recovery: super::recovery::summary(node),
+            recovery_findings: super::recovery::diagnose(node, link),
             detached_copies: peers::detached_copies(node),
             unknown_sites: node.monitor().unknown_sites().map(str::to_owned).collect(),
         }

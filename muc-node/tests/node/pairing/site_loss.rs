@@ -1,10 +1,13 @@
 //! Follows docs/site-loss.md. The commands and their expected output come from that page.
 
+mod recovery;
+
 use crate::docs::markdown::Page;
 use crate::site::{Fleet, HUB, SERVICE_FILE, SHAREABLE, Site};
 
 const DOMAINS: [&str; 2] = ["hq.example", "ship.example"];
 const SHIP: usize = 1;
+const RECOVER: &str = "$ muc-node recover\n";
 const RESTORE: &str = "peer restore-identity";
 const SAVE: &str = "peer save-identity";
 
@@ -40,10 +43,10 @@ async fn talk([hub, ship]: &[Site; 2], text: &str) {
     }
 }
 
-async fn pair_again(fleet: &Fleet<2>) {
+async fn pair_again<const SITES: usize>(fleet: &Fleet<SITES>, hub: usize) {
     let lines = commands("--replace");
-    let address = fleet.links[&(SHIP, HUB)].addr().to_string();
-    let code = fleet.sites[HUB].ok(&lines[0].replace("192.0.2.1", &address)).await;
+    let address = fleet.links[&(SHIP, hub)].addr().to_string();
+    let code = fleet.sites[hub].ok(&lines[0].replace("192.0.2.1", &address)).await;
     fleet.sites[SHIP].ok(&lines[1].replace("CODE", &code)).await;
 }
 
@@ -126,14 +129,10 @@ async fn hub_is_rebuilt_after_a_rotation_and_a_ship_reconnects_its_members_only_
     ship.start().await;
     ship.wait_for_finding("status", "CopyDetached").await;
     drop(ship.say("detached").await);
-    ship.write(
-        "ops.yaml",
-        &(block("kind: FederatedRoom") + "apiVersion: warren.chat/v1alpha1\nmetadata: {name: ops}\n"),
-    );
-    ship.edit("peer-hub.yaml", "spec:\n", "spec:\n  flavour: Warren\n");
-    ship.ok("reload").await;
+    follow(hub, RECOVER).await;
     ship.wait_for_finding("peers", "Joined").await;
     drop(ship.say("ahoy").await);
+    hub.expect_once("ops", &["detached"]).await;
     hub.expect_once("ops", &["ahoy"]).await;
     drop(hub.say("after").await);
     ship.expect_once("ops", &["before", "detached", "ahoy", "after"]).await;
@@ -143,32 +142,40 @@ async fn hub_is_rebuilt_after_a_rotation_and_a_ship_reconnects_its_members_only_
 async fn new_codes_replace_a_lost_identity_and_a_stolen_key() {
     let mut fleet = Fleet::paired(DOMAINS).await;
     fleet.sites[HUB].lose_store().await;
-    pair_again(&fleet).await;
+    pair_again(&fleet, HUB).await;
     talk(&fleet.sites, "lost").await;
     for line in commands("muc-node peer rotate-key") {
         fleet.sites[SHIP].ok(&line).await;
     }
-    pair_again(&fleet).await;
+    pair_again(&fleet, HUB).await;
     talk(&fleet.sites, "stolen").await;
 }
 
-#[tokio::test]
-async fn rebuilt_hub_gets_an_archive_from_the_export_of_a_ship() {
-    let mut fleet = Fleet::paired(DOMAINS).await;
-    talk(&fleet.sites, "before").await;
-    let [hub, ship] = &mut fleet.sites;
-    follow(hub, SAVE).await;
-    declare_identity(hub);
-    hub.stop().await;
-    std::fs::remove_file(hub.path("rooms.db")).unwrap();
-    let export = commands("muc-node export")[0].replace("rabbithole@rooms.wonderland.lit", &ship.room("ops"));
+/// Stops `lost`, and starts it with nothing but its identity and the export of `other`.
+async fn restore_export(lost: &mut Site, other: &Site) {
+    follow(lost, SAVE).await;
+    declare_identity(lost);
+    lost.stop().await;
+    std::fs::remove_file(lost.path("rooms.db")).unwrap();
+    let lines = commands("muc-node export");
+    let export = lines[0].replace(DOMAINS[SHIP], other.domain);
     let (export, file) = export.split_once(" > ").unwrap();
-    std::fs::write(hub.path(file), ship.ok(export).await).unwrap();
-    let restore = commands("muc-node restore")[0].replace("elsinore@talk.denmark.lit", &hub.room("ops"));
-    hub.ok(&restore.replace("DIR", "manifests")).await;
-    hub.start().await;
-    talk(&fleet.sites, "after").await;
-    for site in &fleet.sites {
-        site.expect_once("ops", &["before from hq", "before from ship", "after from hq"]).await;
+    std::fs::write(lost.path(file), other.ok(export).await).unwrap();
+    lost.ok(&lines[1].replace(DOMAINS[HUB], lost.domain).replace("DIR", "manifests")).await;
+    lost.start().await;
+}
+
+#[tokio::test]
+async fn rebuilt_hub_or_ship_gets_an_archive_from_the_export_of_the_other() {
+    for lost in [HUB, SHIP] {
+        let mut fleet = Fleet::paired(DOMAINS).await;
+        talk(&fleet.sites, "before").await;
+        let [site, other] = fleet.sites.get_disjoint_mut([lost, 1 - lost]).unwrap();
+        restore_export(site, other).await;
+        fleet.sites[SHIP].wait_until_shared().await;
+        talk(&fleet.sites, "after").await;
+        for site in &fleet.sites {
+            site.expect_once("ops", &["before from hq", "before from ship", "after from hq"]).await;
+        }
     }
 }

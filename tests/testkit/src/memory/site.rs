@@ -215,8 +215,17 @@ impl MemorySite {
             let body = Body::Room { jid: jid.clone(), config, destroy_on_delete: true };
             return self.apply_one(ObjectKind::FederatedRoom, &name, body, now);
         }
-        let uid = format!("{}/{name}", ObjectKind::FederatedRoom.as_str());
-        let name = ObjectName { kind: ObjectKind::FederatedRoom, namespace: "story".to_owned(), name };
+        self.remove_one(ObjectKind::FederatedRoom, name, now)
+    }
+
+    /// Deletes the FederationPeer object for the room domain `domain`.
+    pub fn remove_peer(&mut self, domain: &str, now: Now) -> Result<()> {
+        self.remove_one(ObjectKind::FederationPeer, domain.to_owned(), now)
+    }
+
+    fn remove_one(&mut self, kind: ObjectKind, name: String, now: Now) -> Result<()> {
+        let uid = format!("{}/{name}", kind.as_str());
+        let name = ObjectName { kind, namespace: "story".to_owned(), name };
         self.apply_change(Change::Remove { name, uid }, now)
     }
 
@@ -453,6 +462,7 @@ pub fn service(domain: &str, home: &str) -> ServiceConfig {
         staff: Staff::default(),
         maintenance_until: None,
         backup_max_age: None,
+        recovery: None,
         identity: None,
         files: None,
         clients: None,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{ClientsConfig, FilesConfig, Redacted, Retention};
 use crate::defaults::legacy;
-use crate::{IpNetwork, SavedIdentity, ServiceLimits, UnixMs, Unset};
+use crate::{IpNetwork, RecoveryRequest, SavedIdentity, ServiceLimits, UnixMs, Unset};
 
 /// The configuration of this site's chat service (`MucService`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,6 +59,9 @@ pub struct ServiceConfig {
     /// The age at which the status reports the last backup, if the site expects backups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_max_age: Option<Duration>,
+    /// A recovery from the peers, which starts unless the store has already run it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<RecoveryRequest>,
 }
 
 /// The administrators and contact addresses of a service.

@@ -64,6 +64,12 @@ pub(crate) fn poll_bans(node: &mut Node, now: Now) {
     }
 }
 
+/// Reads the ban list after a change that no administration call has made.
+pub(crate) fn reload_bans(node: &mut Node) {
+    // The ids of calls start at 1.
+    node.admin.ban_reader().read_for(0, &mut node.requests);
+}
+
 /// Enforces the list that was read, and completes the calls that waited for it.
 pub(crate) fn handle_bans_read(node: &mut Node, result: Result<QueryResult, String>, now: Now) {
     let waiting = node.admin.ban_reader().finish(result.is_ok(), now, &mut node.requests);

@@ -11,7 +11,7 @@ use super::bans::BanReader;
 use super::{Command, EraseStep, Error, Impact, Response, RoomCommand, validate};
 use crate::host::command::{moved, not_stored};
 use crate::io::{ADMIN_READ_IDS, FIRST_ADMIN_WRITE_ID};
-use crate::{Node, Request};
+use crate::{Node, Request, recovery};
 
 /// The maximum number of unfinished calls. The node refuses further ones.
 const MAX_PENDING_CALLS: usize = 256;
@@ -47,6 +47,8 @@ enum Stage {
     BanList,
     /// The commit of the deletion of a partly imported room.
     StagedRoom(BareJid),
+    /// The commit of the start or the end of a recovery.
+    Recovery,
 }
 
 impl AdminState {
@@ -110,6 +112,8 @@ fn start(node: &mut Node, id: u64, command: Command, now: Now) -> Result<Stage, 
             (Request::Write(Work::ServiceBanGone { write_id, jid }), stage)
         }
         Command::DeleteStagedRoom(jid, room) => (delete_room(node, write_id, &jid, room)?, Stage::StagedRoom(jid)),
+        Command::Recover(request) => (recovery::writes::start(node, id, request, now)?, Stage::Recovery),
+        Command::EndRecovery => (recovery::writes::end(node, id, now)?, Stage::Recovery),
     };
     node.requests.push(request);
     Ok(stage)
@@ -178,7 +182,7 @@ fn continue_fan_out(remaining: usize, total: Impact, failures: Vec<Error>) -> Ne
     }
 }
 
-/// Handles the result of a room command.
+/// Handles the result of a room command, or of the write of a recovery.
 pub(crate) fn handle_room_result(node: &mut Node, id: u64, result: Result<Response, Error>) {
     let Some((call, stage)) = node.admin.calls.remove(&id) else { return };
     let next = match (stage, result) {

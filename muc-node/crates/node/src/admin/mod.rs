@@ -9,10 +9,10 @@ mod validate;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_model::{Ban, RoomId};
+use warren_model::{Ban, RecoveryRequest, RoomId};
 pub use warren_room::command::{EraseStep, Error, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand};
 
-pub(crate) use bans::{handle_bans_read, poll_bans};
+pub(crate) use bans::{handle_bans_read, poll_bans, reload_bans};
 pub(crate) use calls::{AdminState, handle_completion, handle_read_result, handle_room_result, submit};
 
 /// An administrator's command to one node. Nodes exchange this type as JSON, also during a rolling upgrade.
@@ -34,4 +34,8 @@ pub enum Command {
     /// Deletes a partial room that an interrupted import has left behind. An import builds each room at a temporary
     /// address outside the service's domain, and the `BareJid` is that address.
     DeleteStagedRoom(BareJid, RoomId),
+    /// Starts a recovery from the peers. Fails with [`Error::Unavailable`] unless this node is the leader.
+    Recover(RecoveryRequest),
+    /// Ends the latest recovery, and accepts its result. It needs the leader too.
+    EndRecovery,
 }

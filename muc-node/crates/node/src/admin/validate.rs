@@ -37,7 +37,11 @@ pub(super) fn check(command: Command, registry: &Registry, site: &Site) -> Resul
         Command::DeleteStagedRoom(room, _) if *room.domain().as_str() == *site.domain => {
             return Err(Error::Invalid(format!("{room} is a room of this service, not a partly imported one")));
         }
-        Command::DeleteStagedRoom(..) | Command::ServiceBans | Command::ReloadBans => {}
+        Command::DeleteStagedRoom(..)
+        | Command::ServiceBans
+        | Command::ReloadBans
+        | Command::Recover(_)
+        | Command::EndRecovery => {}
     }
     Ok(command)
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use jid::BareJid;
 use warren_control::Change;
 use warren_model::{
-    Address, Blocklists, Body, BodySummary, Groups, Now, Object, ObjectSummary, RoomConfig, ServiceBans, Shard, UnixMs,
-    WriteId,
+    Address, Blocklists, Body, BodySummary, Groups, NamedStandby, Now, Object, ObjectSummary, RoomConfig, ServiceBans,
+    Shard, UnixMs, WriteId,
 };
 use warren_room::NewRoom;
 
@@ -107,6 +107,7 @@ pub(crate) fn finish_refresh(node: &mut Node, result: Result<Vec<ObjectSummary>,
     }
     node.config.read_declarations(&node.host, &mut node.requests);
     node.cluster.preloader().wake_joining(&node.config.registry, &mut node.host, now);
+    node.recovery.reread(&mut node.requests);
     node.calls(now).resume_after_refresh();
 }
 
@@ -175,6 +176,15 @@ pub(crate) fn set_groups(node: &mut Node, groups: Arc<Groups>, now: Now) {
     }
 }
 
+/// Replaces the standbys that the site's hubs have named.
+pub(crate) fn set_standbys(node: &mut Node, standbys: Vec<NamedStandby>, now: Now) {
+    if node.config.standbys != standbys {
+        tracing::info!(?standbys, "the hub's standby has changed");
+        node.config.standbys = standbys;
+        update_site(node, now);
+    }
+}
+
 /// Pauses or resumes the rooms' deletion by age.
 pub(crate) fn set_expiry_pause(node: &mut Node, paused_at: Option<UnixMs>, now: Now) {
     Arc::make_mut(&mut node.config.site).expiry_paused_at = paused_at;
@@ -195,9 +205,17 @@ pub(crate) fn update_older_nodes(node: &mut Node, now: Now) {
     }
 }
 
+/// Tells the rooms when a recovery has begun or ended.
+pub(crate) fn update_recovery(node: &mut Node, now: Now) {
+    if node.config.resolve_recovery(&mut node.recovery, now) {
+        node.host.set_site(&node.config.site, now);
+    }
+}
+
 /// Installs a new site configuration after a change to the service or a peer.
 fn update_site(node: &mut Node, now: Now) {
     let previous = node.config.rebuild_site();
+    node.config.resolve_recovery(&mut node.recovery, now);
     if node.config.site.timers != previous.timers {
         node.egress.set_timers(node.config.site.timers, now);
     }

@@ -16,6 +16,7 @@ mod refresh;
 mod remove;
 mod report;
 mod review;
+mod standby;
 #[cfg(test)]
 mod tests;
 mod writes;
@@ -27,7 +28,8 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::{Applied, ObjectReport, Refused, Registry};
 use warren_model::{
-    Defaults, Incarnation, LoadLimits, Now, Object, ObjectSummary, Query, RoomCreation, Secret, ServiceBans, Transport,
+    Defaults, Incarnation, LoadLimits, NamedStandby, Now, Object, ObjectSummary, Query, RoomCreation, Secret,
+    ServiceBans, Transport,
 };
 use warren_room::Site;
 
@@ -35,7 +37,8 @@ pub(crate) use calls::CallHandler;
 pub use calls::Outcome;
 pub(crate) use effect::{
     apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read,
-    handle_write_failure, set_bans, set_blocklists, set_expiry_pause, set_groups, update_older_nodes,
+    handle_write_failure, set_bans, set_blocklists, set_expiry_pause, set_groups, set_standbys, update_older_nodes,
+    update_recovery,
 };
 pub(crate) use report::local_reports;
 pub use review::RoomReview;
@@ -45,6 +48,7 @@ use crate::Request;
 use crate::cluster::ClusterState;
 use crate::host::RoomHost;
 use crate::io::READ_DECLARATION;
+use crate::recovery::RecoveryState;
 use calls::Calls;
 use refresh::Refresh;
 use remove::Withdrawals;
@@ -60,6 +64,8 @@ pub(crate) struct ConfigState {
     registry: Registry,
     /// The default values for the fields that a configuration object leaves unset. They come from the store.
     defaults: Defaults,
+    /// The standbys that the site's hubs have named.
+    standbys: Vec<NamedStandby>,
     site: Arc<Site>,
     calls: Calls,
     writes: PendingWrites,
@@ -78,13 +84,15 @@ impl ConfigState {
         domain: &str,
         registry: Registry,
         defaults: Defaults,
+        standbys: Vec<NamedStandby>,
         bans: ServiceBans,
         file_key: Secret,
     ) -> Self {
         Self {
-            site: Arc::new(build_site(&registry, domain, bans, file_key)),
+            site: Arc::new(build_site(&registry, &standbys, domain, bans, file_key)),
             registry,
             defaults,
+            standbys,
             calls: Calls::default(),
             writes: PendingWrites::default(),
             withdrawals: Withdrawals::default(),
@@ -122,6 +130,21 @@ impl ConfigState {
     /// because it would recreate a destroyed room.
     pub(crate) fn is_being_removed(&self, object: &Object, cluster: &ClusterState) -> bool {
         cluster.is_leader() && !self.refresh.is_active() && self.registry.get(&object.uid).is_none()
+    }
+
+    /// Whether this node may still lack changes that another node has committed.
+    pub(crate) fn is_refreshing(&self) -> bool {
+        self.refresh.is_active()
+    }
+
+    /// Brings [`Site::recovery`] up to date. Returns whether it has changed.
+    pub(crate) fn resolve_recovery(&mut self, state: &mut RecoveryState, now: Now) -> bool {
+        let recovery = state.resolve(&self.registry, &self.site, now);
+        let has_changed = recovery != self.site.recovery;
+        if has_changed {
+            Arc::make_mut(&mut self.site).recovery = recovery;
+        }
+        has_changed
     }
 
     /// Starts rereading all configuration objects from the store.
@@ -219,7 +242,13 @@ impl ConfigState {
 
     /// Rebuilds the site configuration from the current configuration objects. Returns the previous site configuration.
     fn rebuild_site(&mut self) -> Arc<Site> {
-        let site = build_site(&self.registry, &self.site.domain, self.site.bans.clone(), self.site.file_key.clone());
+        let site = build_site(
+            &self.registry,
+            &self.standbys,
+            &self.site.domain,
+            self.site.bans.clone(),
+            self.site.file_key.clone(),
+        );
         let site = Arc::new(Site {
             groups: site.groups.clone().or_else(|| self.site.groups.clone()),
             blocklists: self.site.blocklists.clone(),
@@ -232,12 +261,18 @@ impl ConfigState {
 }
 
 /// Builds the site-wide settings that rooms use from the MucService and FederationPeer objects in `registry`.
-fn build_site(registry: &Registry, domain: &str, bans: ServiceBans, file_key: Secret) -> Site {
+fn build_site(
+    registry: &Registry,
+    standbys: &[NamedStandby],
+    domain: &str,
+    bans: ServiceBans,
+    file_key: Secret,
+) -> Site {
     let service = registry.service(domain);
     Site {
         domain: domain.into(),
         home_domains: service.map(|service| service.home_domains.clone()).unwrap_or_default(),
-        peers: peers::effective(service, registry.peers()),
+        peers: peers::effective(service, registry.peers(), standbys),
         timers: service.map(|service| service.timers).unwrap_or_default(),
         limits: service.map(|service| service.limits).unwrap_or_default(),
         // Until a MucService is applied, room creation is disabled.
@@ -255,5 +290,6 @@ fn build_site(registry: &Registry, domain: &str, bans: ServiceBans, file_key: Se
         file_key,
         has_older_nodes: false,
         expiry_paused_at: None,
+        recovery: None,
     }
 }

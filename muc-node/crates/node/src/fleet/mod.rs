@@ -42,6 +42,10 @@ pub struct View {
     pub members: BTreeSet<Box<str>>,
     /// The domains of the peers that are connected or can be dialled. Nothing is queued for the others.
     pub reachable: BTreeSet<Box<str>>,
+    /// The domains of the peers that have not used their pairing code yet.
+    pub invited: BTreeSet<Box<str>>,
+    /// The domains of the peers that are revoked, or whose code has expired unused.
+    pub unpaired: BTreeSet<Box<str>>,
 }
 
 /// A period with one leader and one set of nodes.
@@ -163,6 +167,7 @@ pub(crate) fn handle_view(node: &mut Node, view: &View, now: Now) {
         node.fleet = None;
         return;
     };
+    crate::recovery::exclude_unpaired(node, &view.invited, &view.unpaired);
     node.fleet.take_if(|fleet| fleet.term != term);
     let fleet = node.fleet.get_or_insert_with(|| FleetState::new(term, now));
     for (peer, stanza) in fleet.poll(view, node.config.site(), now) {
@@ -207,7 +212,7 @@ fn report_id(reporter: &Reporter) -> String {
 }
 
 /// An XMPP server bounces a stanza for a disconnected component with the type `wait`.
-fn is_temporary_error(stanza: &Stanza) -> bool {
+pub(crate) fn is_temporary_error(stanza: &Stanza) -> bool {
     StanzaError::read(&stanza.content).is_some_and(|error| {
         error.type_ == Some(ErrorType::Wait)
             || !matches!(

@@ -36,6 +36,9 @@ impl HostedRoom {
 /// the acknowledgement, it may resend the stanza to the room's next owner. An error sent directly to the user could
 /// therefore concern a stanza that later succeeds.
 pub(super) fn finish(item: &QueuedInput, reply: Option<Bytes>, out: &mut VecDeque<Out>) {
+    // A reply to the site's own service would leave through the link.
+    let addresses = item.stanza().and_then(|stanza| stanza.head.from.as_ref().zip(stanza.head.to.as_ref()));
+    let reply = if addresses.is_some_and(|(from, to)| from.as_str() == to.domain().as_str()) { None } else { reply };
     let ack = item.stanza().map(|stanza| &stanza.ack).filter(|ack| ack.is_awaited());
     out.extend(match (item.routed, ack, reply) {
         (Some(routed), _, Some(reply)) => Some(Out::HandledWithReply(routed, reply)),
@@ -100,6 +103,8 @@ fn try_later(room: &BareJid, stanza: &Stanza, text: &str) -> Option<Bytes> {
 /// Rejects an input for a room that does not exist. `why` explains to a joining user why the room was not created
 /// (XEP-0045 7.2.11, 10.1.1).
 pub(super) fn absent(room: &BareJid, item: &QueuedInput, why: &str, site: &Site, out: &mut VecDeque<Out>) {
+    let call = item.stanza().and_then(|stanza| warren_room::recovery_call::Call::read(stanza, site));
+    out.extend(call.and_then(|call| warren_room::request_for_offer(room, &call)).map(Out::Reply));
     let answer = if let InputKind::Stanza(stanza) = &item.kind {
         let join = stanza.content.has("x", ns::MUC);
         let available = stanza.head.type_ == PresenceType::Available;

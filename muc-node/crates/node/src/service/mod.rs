@@ -33,7 +33,7 @@ pub(crate) use subscription::is_offered;
 use crate::delivery::send_reply;
 use crate::host::RoomHost;
 use crate::io::READ_ANNOUNCEMENT_ROOMS;
-use crate::{Frame, Node, Request, fleet, inbound};
+use crate::{Frame, Node, Request, fleet, inbound, recovery};
 use activity::{Subscribers, Subscription};
 use commands::Command;
 use peer_rooms::PeerRoomLists;
@@ -179,7 +179,11 @@ impl ServiceState {
             copy::initial_config(by, site)
         } else {
             self.rooms.check_quota(by, &site.limits)?;
-            user_created_config(room, by.clone(), site, now)
+            if *by.as_str() == *site.domain {
+                warren_room::recreated_config(room, site, now)
+            } else {
+                user_created_config(room, by.clone(), site, now)
+            }
         };
         // Add the room to the list before it is stored, so that it already counts against the quota when a concurrent
         // creation is checked.
@@ -193,7 +197,7 @@ pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
     if fleet::accepts(&stanza, node.config.site()) {
         return fleet::route(node, stanza, now);
     }
-    if subscription::handle_request(node, &stanza, now) {
+    if subscription::handle_request(node, &stanza, now) || recovery::handle_stanza(node, &stanza, now) {
         return;
     }
     if quiet_peerings::handle_stanza(node, &stanza, now) {

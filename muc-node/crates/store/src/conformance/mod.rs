@@ -75,6 +75,7 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     objects_are_stored_replaced_and_deleted(&mut fixture.open());
     declarations_are_loaded_with_their_rooms(&mut fixture.open());
     service_bans_are_stored_replaced_and_deleted(&mut fixture.open());
+    ended_recovery_is_not_reopened(&mut fixture.open());
     large_payloads_and_groups_are_stored(&mut fixture.open());
     backlog_is_a_consistent_snapshot(fixture.open());
     everything_survives_reopening(fixture);
@@ -385,6 +386,16 @@ fn service_bans_are_stored_replaced_and_deleted(store: &mut dyn Backend) {
     commit(store, lane, &[put(ban("eve@example", Some("spam"))), gone("bot@example"), gone("alice@example")]);
     let bans = store.service_bans().expect("bans");
     assert_eq!(bans.as_slice(), [ban("eve@example", Some("spam")), ban("spam.example", None)]);
+}
+
+fn ended_recovery_is_not_reopened(store: &mut dyn Backend) {
+    use warren_model::recovery::RecoveryRecord;
+    let lane = take_over(store);
+    let open = RecoveryRecord::default();
+    let ended = RecoveryRecord { ended: Some(UnixMs(1)), ..open.clone() };
+    let put = |record: &RecoveryRecord| Work::Recovery { write_id: WriteId(0), record: Box::new(record.clone()) };
+    commit(store, lane, &[put(&open), put(&ended), put(&open)]);
+    assert_eq!(store.recoveries().expect("recoveries"), [ended]);
 }
 
 fn declarations_are_loaded_with_their_rooms(store: &mut dyn Backend) {

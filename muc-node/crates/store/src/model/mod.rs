@@ -13,6 +13,7 @@ use jid::{BareJid, Jid};
 use warren_model::backlog::DeletedBacklog;
 use warren_model::fault::injected;
 use warren_model::files::FileId;
+use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
     RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
@@ -36,6 +37,7 @@ pub struct Model {
     watermarks: BTreeMap<(Lane, Path), Batch>,
     objects: BTreeMap<ObjectName, Object>,
     service_bans: BTreeMap<BareJid, Ban>,
+    recoveries: BTreeMap<Box<str>, RecoveryRecord>,
     rooms: BTreeMap<RoomId, Arc<Room>>,
     addresses: BTreeMap<Address, RoomId>,
     tombstones: tombstones::Tombstones,
@@ -336,6 +338,12 @@ impl Model {
             }
             Work::ObjectGone { name, .. } => {
                 self.objects.remove(name);
+            }
+            Work::Recovery { record, .. } => {
+                let stored = self.recoveries.entry(record.request.id.clone()).or_default();
+                if stored.stage() <= record.stage() {
+                    stored.clone_from(record);
+                }
             }
             Work::ServiceBan { ban, .. } => {
                 self.service_bans.insert(ban.jid.clone(), ban.clone());

@@ -63,6 +63,10 @@ impl Model {
             Query::Occupied => QueryResult::Occupied(self.occupied()),
             Query::Rooms { domain, after, max } => QueryResult::Rooms(self.rooms(domain, after.as_ref(), *max)),
             Query::Defaults => QueryResult::Defaults(warren_model::Defaults::default()),
+            Query::Recoveries => QueryResult::Recoveries(self.recoveries.values().cloned().collect()),
+            Query::SharedRooms { domain, sites, after, max } => {
+                QueryResult::SharedRooms(self.shared_rooms(domain, sites, after, *max))
+            }
             Query::ServiceBans => QueryResult::ServiceBans(self.service_bans.values().cloned().collect()),
             Query::File(query) => self.query_files(query),
             Query::Objects => QueryResult::Objects(self.objects.values().map(Into::into).collect()),
@@ -241,6 +245,23 @@ impl Model {
                     || !room.undelivered.is_empty()
                     || room.records.contains_key(RecordRow::AWAKE)
             })
+            .map(|room| room.row.jid.clone())
+            .collect()
+    }
+
+    fn shared_rooms(&self, domain: &str, sites: &[Box<str>; 2], after: &str, max: usize) -> Vec<BareJid> {
+        let is_shared =
+            |key: &str| key.starts_with("shares ") || sites[0] != sites[1] && key.starts_with("conversation ");
+        let names_site = |key: &str| sites.iter().any(|site| key.ends_with(&format!("@{site}")));
+        self.addresses
+            .iter()
+            .filter(|((room_domain, localpart), _)| room_domain == domain && localpart.as_str() > after)
+            .filter_map(|(_, id)| self.rooms.get(id))
+            .filter(|room| {
+                room.peerings.keys().any(|peer| names_site(peer))
+                    || room.records.keys().any(|key| names_site(key) || is_shared(key))
+            })
+            .take(max)
             .map(|room| room.row.jid.clone())
             .collect()
     }

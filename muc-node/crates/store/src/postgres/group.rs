@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jid::BareJid;
 use sha2::{Digest, Sha256};
 use warren_model::files::{FileChange, FileId};
+use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
     RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard,
@@ -61,6 +62,8 @@ pub struct Segment<'a> {
     pub watermarks: BTreeMap<(Lane, &'a Path), Batch>,
     /// Configuration objects, keyed by name.
     pub objects: BTreeMap<&'a ObjectName, Change<&'a Object>>,
+    /// The recoveries, in the order of their writes.
+    pub recoveries: Vec<&'a RecoveryRecord>,
     /// The bans that apply to all rooms, keyed by address.
     pub service_bans: BTreeMap<&'a BareJid, Change<&'a Ban>>,
     touched: BTreeSet<RoomId>,
@@ -184,6 +187,7 @@ impl<'a> Group<'a> {
             Work::ObjectGone { name, .. } => {
                 self.segment().objects.insert(name, Change::Delete);
             }
+            Work::Recovery { record, .. } => self.segment().recoveries.push(record),
             Work::ServiceBan { ban, .. } => {
                 self.segment().service_bans.insert(&ban.jid, Change::Write(ban));
             }

@@ -8,7 +8,7 @@ use warren_model::{AffiliationRow, FmucKeyRow, Lane, LogRow, OccupantRow, Peerin
 use super::group::{Change, Key, RoomChange, Segment, session_key};
 use super::session::{Call, Param};
 use crate::sql::tables::{Column, Table, names};
-use crate::sql::{Field, Value, destroy, files, int, service_ban, tombstone, write};
+use crate::sql::{Field, Value, destroy, files, int, service_ban, site_recovery, tombstone, write};
 
 /// Fails unless all the given rooms exist. The failure is a division by zero, because there is no portable `ASSERT`.
 pub const ASSERT_ROOMS_EXIST: &str = "SELECT 1 / (CASE WHEN EXISTS (SELECT 1 FROM unnest($1::int8[]) AS w(id) \
@@ -146,6 +146,9 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
             Change::Write(object) => write::object(object)?.into(),
             Change::Delete => write::delete_object(name).into(),
         });
+    }
+    for record in &segment.recoveries {
+        out.push(site_recovery::write(record).into());
     }
     for (jid, change) in &segment.service_bans {
         out.push(match change {

@@ -72,6 +72,7 @@ const STEPS: &[Step] = &[
         "keep pairings apart from their objects",
         "CREATE TABLE IF NOT EXISTS pairing_state (id int8 PRIMARY KEY, body bytea NOT NULL)",
     ),
+    Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
 ];
 
 fn latest_schema() -> u32 {

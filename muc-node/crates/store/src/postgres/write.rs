@@ -245,6 +245,7 @@ fn describe_item(work: &Work) -> String {
         Work::Watermark { path, .. } => format!("watermark of {path}"),
         Work::Object { object, .. } => object.name.to_string(),
         Work::ObjectGone { name, .. } => name.to_string(),
+        Work::Recovery { .. } => "recovery".to_owned(),
         Work::ServiceBan { .. } | Work::ServiceBanGone { .. } => "service ban".to_owned(),
     }
 }

@@ -9,6 +9,7 @@ pub mod files;
 pub mod read;
 pub mod service_ban;
 mod shim;
+pub mod site_recovery;
 pub mod tables;
 pub mod tombstone;
 mod value;

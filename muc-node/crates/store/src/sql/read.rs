@@ -10,7 +10,7 @@ use warren_model::{
 
 use super::tables::Table;
 use super::write::{localpart, object_key};
-use super::{Columns, Corrupt, Database, Field, Statement, backlog, files, service_ban, tombstone};
+use super::{Columns, Corrupt, Database, Field, Statement, backlog, files, service_ban, site_recovery, tombstone};
 use crate::types::{ROW_OVERHEAD_BYTES, scan_range, spans_from_text};
 use crate::{
     ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
@@ -74,6 +74,10 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
         }
         Query::Objects => QueryResult::Objects(objects(db)?),
         Query::Defaults => QueryResult::Defaults(defaults(db)?),
+        Query::Recoveries => QueryResult::Recoveries(select_all(db, site_recovery::select(), site_recovery::read)?),
+        Query::SharedRooms { domain, sites, after, max } => {
+            QueryResult::SharedRooms(select_all(db, site_recovery::shared_rooms(domain, sites, after, *max), address)?)
+        }
         Query::ServiceBans => {
             QueryResult::ServiceBans(select_all(db, service_ban::select(), service_ban::read)?.into_iter().collect())
         }

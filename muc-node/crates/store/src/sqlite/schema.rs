@@ -63,6 +63,7 @@ const STEPS: &[Step] = &[
         "keep pairings apart from their objects",
         "CREATE TABLE IF NOT EXISTS pairing_state (id INTEGER PRIMARY KEY, body BLOB NOT NULL)",
     ),
+    Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
 ];
 
 /// Returns the schema version after all `STEPS`.

@@ -10,7 +10,7 @@ use warren_model::{
 };
 
 use crate::sql::tables::{Table, names};
-use crate::sql::{Statement, Value, destroy, files, int, service_ban, tombstone, write};
+use crate::sql::{Statement, Value, destroy, files, int, service_ban, site_recovery, tombstone, write};
 use crate::types::{Spans, lane_after, spans_to_text};
 use crate::{CommitError, Incarnation, Ownership, Work};
 
@@ -204,6 +204,9 @@ impl GroupWriter<'_> {
             Work::ObjectGone { name, .. } => {
                 self.execute(write::delete_object(name)).map_err(|e| SqlError::ItemSql(index, name.to_string(), e))
             }
+            Work::Recovery { record, .. } => self
+                .execute(site_recovery::write(record))
+                .map_err(|e| SqlError::ItemSql(index, "recovery".to_owned(), e)),
             Work::ServiceBan { ban, .. } => {
                 self.execute(service_ban::write(ban)).map_err(|e| SqlError::ItemSql(index, "service ban".to_owned(), e))
             }

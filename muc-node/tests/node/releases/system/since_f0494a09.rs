@@ -58,6 +58,7 @@ async fn new_commands_pair_previous_nodes_and_the_upgraded_hub_can_be_rebuilt() 
     let [hub, ship] = &mut fleet.sites;
     ship.wait_until_shared().await;
     hub.assert_fails("peer save-identity identity.yaml", "upgrade it").await;
+    hub.assert_fails("recover", "upgrade it").await;
 
     hub.edit(SHIP_MANIFEST, "pairing:\n", "pairing:\n      deletionPolicy: Retain\n");
     hub.start().await;
@@ -66,6 +67,32 @@ async fn new_commands_pair_previous_nodes_and_the_upgraded_hub_can_be_rebuilt() 
     hub.ok("peer restore-identity identity.yaml").await;
     drop(ship.say("ahoy").await);
     hub.expect_once("ops", &["ahoy"]).await;
+    hub.ok("recover").await;
+    hub.wait_for_finding("status", "rooms.ship.fleet.example: does not support recovery").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn previous_ship_works_beside_a_standby_and_uses_it_after_an_upgrade_and_one_field() -> Result<()> {
+    let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example", "standby.fleet.example"]).await;
+    fleet.sites[SHIP].binary = previous_binary();
+    fleet.start().await;
+    fleet.pair(HUB, SHIP, "--rooms ops").await;
+    fleet.add_standby(2).await;
+    let [hub, ship, standby] = &mut fleet.sites;
+    ship.wait_until_shared().await;
+    drop(ship.say("before").await);
+    standby.expect_once("ops", &["before"]).await;
+
+    ship.binary = binary()?;
+    ship.edit("peer-hub.yaml", "spec:\n", "spec:\n  acceptsStandby: true\n");
+    ship.start().await;
+    ship.wait_for("peers", "the hub's standby").await;
+    ship.wait_until_shared().await;
+    hub.kill().await;
+    drop(ship.say("during").await);
+    standby.expect_once("ops", &["before", "during"]).await;
     Ok(())
 }
 

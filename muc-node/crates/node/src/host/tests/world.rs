@@ -267,6 +267,9 @@ impl World {
                         | Effect::PeerMessageLogged { .. }
                         | Effect::Deleted(_)
                         | Effect::RestoreDetected(_)
+                        | Effect::LossDetected
+                        | Effect::RecoveredBans(_)
+                        | Effect::Recovery(..)
                         | Effect::AffiliationChanged => {}
                     }
                 }
