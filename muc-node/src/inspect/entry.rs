@@ -54,6 +54,9 @@ pub struct Entry {
     /// The message was retracted. Any remaining body is hidden from users.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     retracted: bool,
+    /// The message was fetched from another site after a loss, and belongs among those of its `origin` time.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    recovered: bool,
     /// The status codes of a configuration change.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     codes: Vec<u16>,
@@ -96,6 +99,7 @@ impl Entry {
                 let name = if self.kind == "subject" { "subject" } else { "body" };
                 self.body = content.find(name, ns::CLIENT).map(|child| child.text());
                 self.client_id = message.id;
+                self.recovered = message.recovered;
                 self.retracted = message.retracted.is_some();
                 if let Some(moderation) = Moderation::parse(&content).filter(|_| self.nick.is_empty()) {
                     let by = moderation.by.as_ref().and_then(|by| by.resource());
@@ -119,6 +123,7 @@ impl Entry {
                 self.reason = change.reason;
             }
             Payload::Config(change) => self.codes = change.codes,
+            Payload::Waiting(None) if matches!(self.kind, "message" | "subject") => self.kind = "expired",
             Payload::Waiting(_) | Payload::GivenUp(_) | Payload::Turn(_) => {}
         }
     }

@@ -67,6 +67,10 @@ pub struct Message {
     /// The message overtook older ones on its way from another site. A [`Turn`] follows when those have arrived.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub early: bool,
+    /// The room has fetched the message from a peer's archive. It is shown among the messages of its time, and is not
+    /// sent as a new one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub recovered: bool,
     /// When the message was written according to this site's clock, if a site on its route has a different time. The
     /// row keeps the origin's time, to which an erasure refers.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -2,10 +2,12 @@
 //!
 //! The result depends only on stored rows, so it also holds for unloaded rooms, after a restart and on another node.
 
+use warren_model::archive_order::ArchiveOrder;
 use warren_model::backlog::{BacklogLimits, EARLY_RECORD_PREFIX, Owed};
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{Direction, PeeringRow, PeeringState, Seq, UnixMs};
+use warren_model::{Direction, PeeringRow, PeeringState, RecordRow, Seq, UnixMs};
 
+use crate::types::ROW_OVERHEAD_BYTES;
 use crate::{LoadLimits, Reader, RoomSummary, RowSize, StoreError};
 
 /// Returns the backlog limits of a peer's domain, or `None` if this site no longer federates with that domain.
@@ -35,7 +37,10 @@ struct Hold {
 /// The entries that all peers of one room need. They are read at most once in each of the trimmer's passes. The peers'
 /// acknowledgements only advance, so an outdated value retains too much and never too little.
 #[derive(Debug)]
-pub(crate) struct Holds(Vec<Hold>);
+pub(crate) struct Holds {
+    peers: Vec<Hold>,
+    order: ArchiveOrder,
+}
 
 impl Holds {
     pub(crate) fn read(
@@ -47,7 +52,13 @@ impl Holds {
     ) -> Result<Self, StoreError> {
         let mut holds = Vec::new();
         let peerings = reader.peerings(room.id)?;
-        let before_early = if peerings.len() > 1 { position_before_early_copies(reader, room)? } else { None };
+        let rows = if peerings.is_empty() {
+            None
+        } else {
+            reader.load_room(&room.jid, LoadLimits { messages: 0, bytes: 0, keys: 0 })?
+        };
+        let records = rows.map(|rows| rows.records).unwrap_or_default();
+        let before_early = if peerings.len() > 1 { position_before_early_copies(&records) } else { None };
         for peering in peerings.iter().filter(|peering| is_owed_messages(peering)) {
             let Some(limits) = lookup(peering.peer.domain().as_str()) else { continue };
             let acked = peering.tx_acked.min(before_early.unwrap_or(peering.tx_acked)).max(log.trimmed);
@@ -60,21 +71,28 @@ impl Holds {
             let max_age = u64::try_from(limits.max_age.as_millis()).unwrap_or(u64::MAX);
             holds.push(Hold { after, since: UnixMs(now.0.saturating_sub(max_age)) });
         }
-        Ok(Self(holds))
+        Ok(Self { peers: holds, order: ArchiveOrder::from_records(&records, log.trimmed) })
+    }
+
+    /// The recovered entries that follow `row` in the log, but are older. They must not displace it.
+    pub(crate) fn older_after(&self, row: &RowSize) -> Owed {
+        self.order.overtaking(row.seq).fold(Owed::default(), |sum, run| Owed {
+            messages: sum.messages + run.entries(),
+            bytes: sum.bytes + run.bytes + run.entries() * ROW_OVERHEAD_BYTES as u64,
+        })
     }
 
     pub(crate) fn contains(&self, row: &RowSize) -> bool {
-        self.0.iter().any(|hold| row.seq > hold.after && row.at >= hold.since)
+        self.peers.iter().any(|hold| row.seq > hold.after && row.at >= hold.since)
     }
 }
 
 /// A room relays a message that has overtaken others only after those, so a peer may acknowledge its position and still
 /// need it.
-fn position_before_early_copies(reader: &mut dyn Reader, room: &RoomSummary) -> Result<Option<Seq>, StoreError> {
-    let rows = reader.load_room(&room.jid, LoadLimits { messages: 0, bytes: 0, keys: 0 })?;
-    let records = rows.iter().flat_map(|rows| &rows.records);
-    let oldest = records.filter_map(|record| record.key.strip_prefix(EARLY_RECORD_PREFIX)?.parse::<u64>().ok()).min();
-    Ok(oldest.map(|position| Seq(position.saturating_sub(1))))
+fn position_before_early_copies(records: &[RecordRow]) -> Option<Seq> {
+    let oldest =
+        records.iter().filter_map(|record| record.key.strip_prefix(EARLY_RECORD_PREFIX)?.parse::<u64>().ok()).min();
+    oldest.map(|position| Seq(position.saturating_sub(1)))
 }
 
 /// A downstream room that has left is owed nothing. An idle upstream room is, because this room's last occupant may

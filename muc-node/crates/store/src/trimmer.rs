@@ -355,7 +355,13 @@ impl LogStats {
                 && row.seq.0 + MAX_UNDELIVERED_ROWS > self.counted.0
                 && retention.max_bytes.is_none_or(|max| self.bytes <= max.saturating_mul(2));
             let is_needed = awaiting_delivery || holds.is_some_and(|holds| holds.contains(row));
-            let surplus = self.oldest < cutoff || self.exceeds(retention) && !is_needed;
+            let older = holds.map(|holds| holds.older_after(row)).unwrap_or_default();
+            let newer = Self {
+                messages: self.messages.saturating_sub(older.messages),
+                bytes: self.bytes.saturating_sub(older.bytes),
+                ..*self
+            };
+            let surplus = self.oldest < cutoff || newer.exceeds(retention) && !is_needed;
             if !surplus {
                 break;
             }

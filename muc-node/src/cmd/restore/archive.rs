@@ -17,8 +17,8 @@ use crate::cmd::plural::counted;
 
 /// The kinds of record that are not restored. They describe the state of the exporting site's room, not the
 /// conversation that the sites share.
-const SITE_LOCAL_KINDS: [&str; 10] =
-    ["room", "affiliation", "hat", "notice", "join", "leave", "nick", "role", "config", "waiting"];
+const SITE_LOCAL_KINDS: [&str; 11] =
+    ["expired", "room", "affiliation", "hat", "notice", "join", "leave", "nick", "role", "config", "waiting"];
 
 /// The fields that all records have in common.
 #[derive(Deserialize)]
@@ -44,6 +44,8 @@ struct ExportedMessage {
     moderated: Option<String>,
     tombstone: Option<String>,
     #[serde(default)]
+    recovered: bool,
+    #[serde(default)]
     files: Vec<FileId>,
 }
 
@@ -57,6 +59,24 @@ pub struct Entry {
     /// The position in the exported room's log.
     source_seq: Option<u64>,
     is_retracted: bool,
+    is_recovered: bool,
+}
+
+/// Moves each recovered entry before the first one that was sent later, as the exported room has shown it.
+fn place_recovered(entries: Vec<Entry>) -> Vec<Entry> {
+    let (mut recovered, others): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.is_recovered);
+    recovered.sort_by_key(|entry| std::cmp::Reverse((entry.row.sent_at, entry.source_seq)));
+    let mut placed: Vec<Entry> = Vec::new();
+    for next in others.into_iter().map(Some).chain([None]) {
+        while let Some(mut entry) =
+            recovered.pop_if(|it| next.as_ref().is_none_or(|next| it.row.sent_at < next.row.sent_at))
+        {
+            entry.row.at = placed.last().map_or(entry.row.sent_at, |last| last.row.at.max(entry.row.sent_at));
+            placed.push(entry);
+        }
+        placed.extend(next);
+    }
+    placed
 }
 
 impl Entry {
@@ -142,7 +162,7 @@ impl Archive {
         if list.iter().all(|entry| entry.source_seq.is_some()) {
             list.sort_by_key(|entry| entry.source_seq);
         }
-        Ok(Self { source, entries: list, files, duplicates, other_room_records, skipped_kinds })
+        Ok(Self { source, entries: place_recovered(list), files, duplicates, other_room_records, skipped_kinds })
     }
 
     pub fn ids(&self) -> impl Iterator<Item = &str> {
@@ -249,11 +269,32 @@ impl ExportedMessage {
             retracted: tombstone.map(|tombstone| tombstone.bytes().to_vec().into()),
             early: false,
             written_at: None,
+            recovered: false,
             files: files.clone(),
             origin,
         });
         let (jid, id, payload) = (header.jid, Some(self.id), payload.encode());
         let row = LogRow { seq: Seq(0), epoch: Epoch(0), kind, at, sent_at, jid, nick, ingress, id, payload };
-        Ok(Entry { row, dedup_key, files, line, source_seq: self.seq, is_retracted })
+        Ok(Entry { row, dedup_key, files, line, source_seq: self.seq, is_retracted, is_recovered: self.recovered })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn recovered_messages_are_restored_at_their_original_time() {
+        let entry = |(at, origin, recovered): (u64, u64, bool)| {
+            let record = serde_json::json!({"room": "ops@rooms.hq.lit", "kind": "message", "id": format!("m{origin}"),
+                "nick": "Alice", "xml": "<body>hi</body>", "recovered": recovered,
+                "at": UnixMs(at).to_string(), "origin": UnixMs(origin).to_string()});
+            let header = Header::deserialize(&record).unwrap();
+            let target = "ops@rooms.ship.lit".parse().unwrap();
+            ExportedMessage::deserialize(&record).unwrap().into_entry(header, LogKind::Message, 1, &target).unwrap()
+        };
+        let entries = [(10, 10, false), (50, 50, false), (60, 30, true), (61, 20, true)].map(entry);
+        let times: Vec<_> = place_recovered(entries.into()).iter().map(|entry| entry.row.at.0).collect();
+        assert_eq!(times, [10, 20, 30, 50]);
     }
 }

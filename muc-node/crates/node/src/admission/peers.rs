@@ -201,14 +201,14 @@ impl PeerRates {
     }
 }
 
-/// Whether a stanza belongs to a file transfer between two rooms, and carries nothing else.
+/// Whether a stanza belongs to a file transfer or a recovery between two rooms, and carries nothing else.
 pub(super) fn is_file_transfer(stanza: &Stanza) -> bool {
     stanza.head.type_ == PresenceType::Available
         && stanza.head.from.as_ref().is_some_and(|from| from.resource().is_none())
         && stanza.content.iter().count() == 1
         && stanza.content.find("fmuc", ns::FMUC).is_some_and(|fmuc| {
             let children = fmuc.children();
-            children.iter().map(|child| child.ns == ns::WARREN_FILES).eq([true])
+            children.iter().map(|child| child.ns == ns::WARREN_FILES || child.is("archive", ns::WARREN_FMUC)).eq([true])
         })
 }
 

@@ -239,7 +239,7 @@ pub fn open_archive_queries(room: &Room) -> impl Iterator<Item = (Option<ReadId>
 /// Handles the result of a store read.
 pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
     if let Some((head, mut count)) = room.features.archive.counting.remove(&read) {
-        if let Some(query) = count.advance(answer, &room.info) {
+        if let Some(query) = count.advance(answer, &room.info, room.log.order()) {
             room.features.archive.counting.insert(room.outbox.query_store(Reader::Archive, query), (head, count));
         } else {
             room.outbox.send_result(&head, Some(count.to_element()));

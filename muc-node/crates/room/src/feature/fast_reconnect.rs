@@ -181,7 +181,9 @@ impl Reconnects {
         for logged in new {
             let row = &logged.row;
             match &logged.payload {
-                Payload::Message(message) if row.kind == LogKind::Message && message.retracted.is_none() => {
+                Payload::Message(message)
+                    if row.kind == LogKind::Message && message.retracted.is_none() && !message.recovered =>
+                {
                     missed.messages += 1;
                 }
                 // A configuration change can alter every presence, or what this user may see.

@@ -113,6 +113,7 @@ pub(crate) fn log_local_message(
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
                 early: false,
+                recovered: false,
                 written_at: None,
                 files: attachment::uploads(room.info.site(), user, content, kind),
             }),

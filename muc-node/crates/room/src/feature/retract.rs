@@ -175,6 +175,14 @@ pub(crate) fn corrects_removed_message(room: &Room, author: &Jid, content: &Cont
         && room.features.retractions.removed_ids.is_corrected_by(&author.to_bare(), content, &room.info)
 }
 
+/// Makes the room refuse corrections of a message that another site has removed.
+pub(crate) fn remember_removal(room: &mut Room, logged: &DecodedRow) {
+    if let Payload::Message(message) = &logged.payload {
+        let ids = Versions::find(&[message], 0).ids;
+        room.features.retractions.removed_ids.add(logged, &ids, &room.info, &mut room.outbox);
+    }
+}
+
 /// Applies the retraction in a newly logged message, if it has one.
 pub(crate) fn apply_retraction(room: &mut Room, logged: &Arc<DecodedRow>, content: &Content) {
     let Some(id) = target(content) else { return };
@@ -227,7 +235,7 @@ pub(crate) fn resume(room: &mut Room, messages: &[Arc<DecodedRow>]) {
 
 /// Whether the room log may hold messages older than `messages`. A room loads only its newest messages, up to the count
 /// and size limits in [`HISTORY_WINDOW`]. Older messages can exist only if `messages` reached one of those limits.
-fn may_have_older_messages(info: &RoomInfo, messages: &[Arc<DecodedRow>]) -> bool {
+pub(crate) fn may_have_older_messages(info: &RoomInfo, messages: &[Arc<DecodedRow>]) -> bool {
     let next = usize::try_from(info.site().limits.max_stanza_bytes).unwrap_or(usize::MAX);
     let bytes = messages.iter().map(|logged| content_len(logged)).sum::<usize>();
     messages.len() >= HISTORY_WINDOW.messages || bytes.saturating_add(next) >= HISTORY_WINDOW.bytes
@@ -298,7 +306,7 @@ fn read_message(room: &mut Room, seq: Seq, purpose: LookupPurpose) {
 
 /// Restarts the outstanding reads of messages, after stored rows were rewritten. A tombstone that was built from an
 /// earlier read would restore the row's old author.
-pub(super) fn repeat_lookups(room: &mut Room) {
+pub(crate) fn repeat_lookups(room: &mut Room) {
     room.features.retractions.unread_corrections.clear();
     for (read, search) in std::mem::take(&mut room.features.retractions.running) {
         match search {
@@ -363,7 +371,12 @@ fn matches_client_id(
         let Ok(content) = Content::parse(&message.content) else { return false };
         content.find("origin-id", ns::SID).is_some_and(|origin| origin.attr("id").as_deref() == Some(id))
     };
-    other.row.seq < retraction.row.seq
+    let is_earlier = if other.is_recovered() || retraction.is_recovered() {
+        other.row.sent_at < retraction.row.sent_at
+    } else {
+        other.row.seq < retraction.row.seq
+    };
+    is_earlier
         && same_author(info, occupants, retraction, other)
         && (message.id.as_deref() == Some(id) || contains(&message.content, b"<origin-id") && has_origin_id())
 }
@@ -399,16 +412,21 @@ pub(super) fn tombstone_message(
     let tombstone = Content::parse(&tombstone.to_bytes()).unwrap_or_default().bytes().to_vec();
 
     let retractions = &mut room.features.retractions;
-    let in_memory = retractions.unread_corrections.iter().chain(room.log.history().iter());
-    let by_author: BTreeMap<Seq, (&Arc<DecodedRow>, &Message)> = in_memory
+    let in_memory = retractions
+        .unread_corrections
+        .iter()
+        .chain(room.log.history().iter())
+        .chain(room.log.recovered_history().iter());
+    let order = room.log.order();
+    let by_author: BTreeMap<_, (&Arc<DecodedRow>, &Message)> = in_memory
         .chain(rows)
         .filter(|other| other.row.seq == message.row.seq || same_author(info, occupants, other, message))
         .filter_map(|other| match &other.payload {
-            Payload::Message(old) if old.retracted.is_none() => Some((other.row.seq, (other, old))),
+            Payload::Message(old) if old.retracted.is_none() => Some((order.rank(other.row.seq), (other, old))),
             _ => None,
         })
         .collect();
-    let Some(index) = by_author.keys().position(|seq| *seq == message.row.seq) else { return };
+    let Some(index) = by_author.values().position(|(other, _)| other.row.seq == message.row.seq) else { return };
     let (logged, messages): (Vec<_>, Vec<_>) = by_author.into_values().unzip();
     let versions = Versions::find(&messages, index);
     let removed: Vec<_> = versions.indexes.iter().map(|&at| (logged[at].clone(), messages[at].clone())).collect();
@@ -438,7 +456,7 @@ fn is_retracted(logged: &DecodedRow) -> bool {
 }
 
 /// The [`target`] of a logged message.
-fn target_of_row(logged: &DecodedRow) -> Option<Box<str>> {
+pub(crate) fn target_of_row(logged: &DecodedRow) -> Option<Box<str>> {
     let Payload::Message(message) = &logged.payload else { return None };
     // Few messages are retractions, so check for the element before parsing.
     if message.retracted.is_some() || !contains(&message.content, b"<retract") {

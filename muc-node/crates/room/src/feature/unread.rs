@@ -4,6 +4,7 @@
 //! backwards, and the room keeps no state about its readers.
 
 use jid::{BareJid, Jid};
+use warren_model::archive_order::ArchiveOrder;
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, LogKind, LogRow, Query, QueryResult, Seq, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
@@ -108,27 +109,32 @@ impl UnreadCount {
     }
 
     /// Handles the result of the previous query. Returns the next one, or `None` if the count has ended.
-    pub(super) fn advance(&mut self, answer: &QueryResult, info: &RoomInfo) -> Option<Query> {
+    pub(super) fn advance(&mut self, answer: &QueryResult, info: &RoomInfo, order: &ArchiveOrder) -> Option<Query> {
         match answer {
             QueryResult::Positions(positions) => {
                 let [Some(start), Some(end), read, cached] = positions[..] else { return None };
                 let previous = |seq: Seq| Seq(seq.0.saturating_sub(1));
                 self.read = match read {
-                    Some(read) if self.has_read_position => read,
+                    Some(read) if self.has_read_position => order.anchor_of(read),
                     _ => previous(start),
                 };
-                self.cached = cached.map(previous);
+                // The count does not see the removal of a recovered message.
+                self.cached = cached
+                    .filter(|cached| order.runs().last().is_none_or(|run| run.anchor < order.anchor_of(*cached)))
+                    .map(previous);
                 self.before = end;
             }
             QueryResult::Log(rows) => {
                 self.pages += 1;
                 self.before = rows.first().map_or(Seq(self.before.0.saturating_sub(MAX_SCAN_POSITIONS)), |row| row.seq);
-                for row in rows.iter().rev() {
+                for row in rows.iter().rev().filter(|row| order.anchor_of(row.seq) == row.seq) {
                     self.scan(row, info);
                 }
             }
             _ => return None,
         }
+        // Recovered messages are not new.
+        self.before = order.last_in_place(Seq(self.before.0.saturating_sub(1))).next();
         let after = self.cached.map_or(self.read, |cached| cached.min(self.read));
         let max = PAGE_ROWS.min(MAX_SCANNED_ROWS.saturating_sub(self.scanned_rows));
         if self.has_reached(after) || max == 0 || self.pages == MAX_PAGES || self.scanned_bytes >= MAX_SCANNED_BYTES {

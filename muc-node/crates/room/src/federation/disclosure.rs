@@ -153,7 +153,13 @@ impl Sender<'_> {
     /// connect at any time. With `announce`, the occupants are notified if a site was added.
     pub(super) fn update_disclosure(&mut self, announce: bool) {
         let sites: BTreeSet<Box<str>> = Policy::of(self.room.info).permitted_sites().map(Box::from).collect();
-        self.room.federation.lineage.set_permitted(&sites, self.room.log);
+        for (site, after) in
+            self.room.peer_features.transfers.granted_positions().filter(|(site, _)| sites.contains(*site))
+        {
+            self.room.federation.lineage.adopt_unrecorded(site, after, self.room.log.head());
+        }
+        let view = self.room.view();
+        self.room.federation.lineage.set_permitted(&sites, view);
         let disclosure = &mut self.room.federation.disclosure;
         let has_grown = !sites.is_subset(&disclosure.sites);
         let known = std::mem::replace(&mut disclosure.sites, sites);

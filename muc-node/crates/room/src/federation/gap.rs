@@ -240,7 +240,7 @@ impl Federation<'_> {
         if gap.cause != GapCause::Pending
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.record_final_gap(direction, &mut self.room.outbox);
+            peering.record_final_gap(direction, gap.cause, &mut self.room.outbox);
         }
         self.room.outbox.push(Effect::Peering(peer.clone(), PeeringEvent::Gap(direction, gap)));
     }

@@ -133,6 +133,7 @@ impl Federation<'_> {
                 origin: origin.clone(),
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
+                recovered: false,
                 early: fmuc.early.is_some(),
                 // All sites must compare subjects by the same time.
                 written_at: if kind == LogKind::Message { self.sender().local_written_at(peer, fmuc) } else { None },
@@ -203,7 +204,9 @@ impl Federation<'_> {
     /// Returns whether the log already has the message. If it has an early copy, this logs the message's turn.
     fn handle_duplicate(&mut self, received: &Received<'_>, digest: u64) -> bool {
         let Some((by, id)) = &received.stanza_id else { return false };
-        (self.room.federation.seen.contains_message(id, by, digest) || self.take_turn(received.peer, by, id, digest))
+        (self.room.federation.seen.contains_message(id, by, digest)
+            || self.take_turn(received.peer, by, id, digest)
+            || self.has_recovered(id, by))
             && !received.is_reordered
             && !injected(self.room.hooks.faults().dedup_off)
     }

@@ -8,12 +8,15 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Epoch, RecordRow, Seq, UnixMs};
 
 use super::holding::is_gone;
+use super::policy::Policy;
 use super::records::Record;
 use crate::io::Site;
 use crate::state::{Outbox, RoomInfo, RoomLog, RoomView};
 
 /// A restore is recognised until the room has been written in this many later epochs.
 const MAX_EPOCHS: usize = 64;
+/// For one site. The shortest is forgotten first.
+const MAX_PAST_ADMISSIONS: usize = 8;
 /// Beyond this, the oldest periods are merged.
 const MAX_WITHDRAWALS: usize = 16;
 
@@ -36,6 +39,13 @@ impl Admission {
     }
 }
 
+/// What a site was permitted to get before it was excluded, or before the room recorded admissions.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct PastAdmission {
+    pub positions: std::ops::Range<Seq>,
+    pub times: std::ops::Range<UnixMs>,
+}
+
 /// The meaning of a sequence id that this room has issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Located {
@@ -49,6 +59,9 @@ pub(super) enum Located {
 pub(super) struct Lineage {
     /// Keyed by the domain of each site that is permitted now.
     admissions: BTreeMap<Box<str>, Admission>,
+    /// The periods for which a site was permitted before.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    earlier: BTreeMap<Box<str>, Vec<PastAdmission>>,
     /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
     #[serde(default)]
     hubs: BTreeMap<Box<str>, bool>,
@@ -90,9 +103,33 @@ impl Lineage {
         };
         let gone = self.admissions.iter().filter(|(site, _)| self.hubs.get(*site) == Some(&true));
         self.departed = gone.map(|(_, admission)| *admission).chain(self.departed).min_by_key(|it| it.head);
+        for (site, ended) in self.admissions.iter().filter(|(site, _)| !sites.contains(*site)) {
+            let periods = self.earlier.entry(site.clone()).or_default();
+            // An upstream room gets no join history.
+            let is_upstream = Policy::of(info).uplink_candidates().any(|room| *room.domain().as_str() == **site);
+            let history = if is_upstream { None } else { ended.history };
+            periods.push(PastAdmission {
+                positions: history.unwrap_or(ended.head).next()..log.head().next(),
+                times: ended.since()..now.wall,
+            });
+            periods.sort_by_key(|it| std::cmp::Reverse(it.positions.end.0.saturating_sub(it.positions.start.0)));
+            periods.truncate(MAX_PAST_ADMISSIONS);
+        }
         let admission = |site: &str| self.admissions.get(site).copied().unwrap_or(new);
         self.admissions = sites.iter().map(|site| (site.clone(), admission(site))).collect();
         self.has_changed = true;
+    }
+
+    /// Records that release 0.2.0 has sent a site the entries after the position `after`, unless the site is known.
+    pub(super) fn adopt_unrecorded(&mut self, site: &str, after: Seq, head: Seq) {
+        if !self.admissions.contains_key(site) {
+            let period = PastAdmission { positions: after.next()..head.next(), times: UnixMs(0)..UnixMs(0) };
+            self.earlier.entry(site.into()).or_insert_with(|| vec![period]);
+        }
+    }
+
+    pub(super) fn past_admissions(&self, peer: &BareJid) -> Vec<PastAdmission> {
+        self.earlier.get(peer.domain().as_str()).cloned().unwrap_or_default()
     }
 
     pub(super) fn admission_times(&self) -> BTreeMap<Box<str>, UnixMs> {

@@ -36,6 +36,16 @@ impl History {
         self.messages.range(first.unwrap_or(self.messages.len())..)
     }
 
+    /// Adds a message at its place in the order of `key`, unless the history already has it.
+    pub(super) fn insert<K: Ord>(&mut self, logged: Arc<DecodedRow>, key: impl Fn(&DecodedRow) -> K) {
+        if let Err(at) = self.messages.binary_search_by_key(&key(&logged), |other| key(other))
+            && !is_retracted(&logged)
+        {
+            self.bytes += content_len(&logged);
+            self.messages.insert(at, logged);
+        }
+    }
+
     /// Removes the message at this log position, if it is in the history.
     pub(crate) fn remove(&mut self, seq: Seq) {
         let Some(at) = self.messages.iter().position(|logged| logged.row.seq == seq) else { return };
@@ -74,7 +84,7 @@ impl Extend<Arc<DecodedRow>> for History {
 }
 
 fn is_retracted(logged: &DecodedRow) -> bool {
-    matches!(&logged.payload, Payload::Message(message) if message.retracted.is_some())
+    !matches!(&logged.payload, Payload::Message(message) if message.retracted.is_none())
 }
 
 /// The size of a message's content in bytes, or zero for other rows.

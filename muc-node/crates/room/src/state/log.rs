@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::archive_order::ArchiveOrder;
 use warren_model::{LogKind, LogRow, Now, Row, Seq, UnixMs};
 
 use super::activity::Activity;
@@ -56,6 +57,15 @@ impl DecodedRow {
         Some(Arc::new(Self { row, payload }))
     }
 
+    pub fn is_recovered(&self) -> bool {
+        matches!(&self.payload, Payload::Message(message) if message.recovered)
+    }
+
+    /// The time under which the archive and the join history list the row.
+    pub fn archived_at(&self) -> UnixMs {
+        if self.is_recovered() { self.row.sent_at } else { self.row.at }
+    }
+
     /// When the row's author wrote it, according to this site's clock.
     pub fn written_at(&self) -> UnixMs {
         match &self.payload {
@@ -86,8 +96,18 @@ pub(crate) struct RoomLog {
     /// The timestamp of the newest message or subject.
     last_message_at: UnixMs,
     history: History,
+    /// The newest recovered messages, by time. Only clients get them as history.
+    recovered: History,
+    order: ArchiveOrder,
+    /// The messages and subjects that were appended or rewritten, while a reader follows those changes.
+    journal: Option<Vec<Arc<DecodedRow>>>,
+    rewrites: u64,
     subject: Option<Arc<DecodedRow>>,
     activity: Activity,
+}
+
+fn max_history_messages(info: &RoomInfo) -> usize {
+    usize::try_from(info.config().history.max_messages).unwrap_or(usize::MAX).min(HISTORY_WINDOW.messages)
 }
 
 impl RoomLog {
@@ -98,13 +118,15 @@ impl RoomLog {
         last_at: UnixMs,
         subject: Option<Arc<DecodedRow>>,
         messages: &[Arc<DecodedRow>],
+        order: ArchiveOrder,
         info: &RoomInfo,
     ) -> Self {
-        let mut log = Self { head, loaded_head: head, last_at, last_message_at: last_at, subject, ..Self::default() };
+        let mut log =
+            Self { head, loaded_head: head, last_at, last_message_at: last_at, subject, order, ..Self::default() };
         for message in messages {
             log.activity.record(message);
+            log.add_to_history(message.clone());
         }
-        log.history.extend(messages.iter().cloned());
         log.trim_history(info);
         log
     }
@@ -127,6 +149,61 @@ impl RoomLog {
 
     pub(crate) fn history(&self) -> &History {
         &self.history
+    }
+
+    pub(crate) fn recovered_history(&self) -> &History {
+        &self.recovered
+    }
+
+    pub(crate) fn order(&self) -> &ArchiveOrder {
+        &self.order
+    }
+
+    /// The caller must store the changed order.
+    pub(crate) fn order_mut(&mut self) -> &mut ArchiveOrder {
+        &mut self.order
+    }
+
+    /// How often a row was overwritten since the room was loaded. A change outdates the running store reads.
+    pub(crate) fn rewrites(&self) -> u64 {
+        self.rewrites
+    }
+
+    pub(crate) fn start_journal(&mut self) {
+        self.journal = Some(Vec::new());
+    }
+
+    pub(crate) fn stop_journal(&mut self) {
+        self.journal = None;
+    }
+
+    pub(crate) fn take_journal(&mut self) -> Vec<Arc<DecodedRow>> {
+        self.journal.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    /// Adds a stored message. The caller must then trim the history.
+    pub(crate) fn add_to_history(&mut self, logged: Arc<DecodedRow>) {
+        if logged.is_recovered() {
+            self.recovered.insert(logged, |it| (it.row.sent_at, it.row.seq));
+        } else {
+            self.history.insert(logged, |it| it.row.seq);
+        }
+    }
+
+    /// The join history from the time `since` on, including recovered messages, in the order of the archive.
+    pub(crate) fn shown_history(&self, since: UnixMs, info: &RoomInfo) -> Vec<&Arc<DecodedRow>> {
+        let mut shown: Vec<_> = self.history.since(since).collect();
+        if self.recovered.iter().len() > 0 {
+            shown.extend(self.recovered.iter().filter(|logged| logged.row.sent_at >= since));
+            shown.sort_by_cached_key(|logged| self.order.rank(logged.row.seq));
+            shown.drain(..shown.len().saturating_sub(max_history_messages(info)));
+        }
+        shown
+    }
+
+    /// When the oldest message that a joining client would receive was sent, or the current time if there is none.
+    pub(crate) fn history_start(&self, info: &RoomInfo, now: Now) -> UnixMs {
+        self.shown_history(info.history_cutoff(now), info).first().map_or(now.wall, |oldest| oldest.archived_at())
     }
 
     /// The row of the current subject, if one was ever set.
@@ -164,7 +241,9 @@ impl RoomLog {
         let at = as_of.unwrap_or(now);
         self.head = self.head.next();
         self.last_at = self.last_at.max(at);
-        if matches!(entry.kind, LogKind::Message | LogKind::Subject) {
+        let is_recovered = matches!(&entry.payload, Payload::Message(message) if message.recovered);
+        let is_message = matches!(entry.kind, LogKind::Message | LogKind::Subject);
+        if is_message && !is_recovered {
             // Some clients sort by timestamp, and show messages with equal timestamps in any order.
             if self.last_at == self.last_message_at && self.last_at.since(now) < MAX_TIMESTAMP_LEAD {
                 self.last_at = self.last_at.plus(Duration::from_millis(1));
@@ -186,7 +265,12 @@ impl RoomLog {
         };
         outbox.persist(Row::Log(LogRow { payload: entry.payload.encode(), ..row.clone() }));
         let logged = Arc::new(DecodedRow { row, payload: entry.payload });
+        if is_message && let Some(journal) = &mut self.journal {
+            journal.push(logged.clone());
+        }
         match entry.kind {
+            LogKind::Message if is_recovered => self.add_to_history(logged.clone()),
+            LogKind::Subject if is_recovered && !self.is_newest_subject(&logged) => {}
             LogKind::Message => {
                 if self.activity.record(&logged) && at == now {
                     outbox.push(Effect::MessageLogged);
@@ -203,16 +287,20 @@ impl RoomLog {
     /// Overwrites a stored message with `tombstone`, its retracted form (XEP-0424), and removes it from the history
     /// that joining clients receive.
     pub(crate) fn retract(&mut self, row: LogRow, tombstone: Message, outbox: &mut Outbox) {
-        self.history.remove(row.seq);
-        outbox.persist(Row::UpsertLog(LogRow { payload: Payload::Message(tombstone).encode(), ..row }));
+        self.rewrite(LogRow { payload: Payload::Message(tombstone).encode(), ..row }, outbox);
     }
 
     /// Overwrites a stored row, and its copy in the join history or as the subject.
     pub(crate) fn rewrite(&mut self, row: LogRow, outbox: &mut Outbox) {
+        self.rewrites += 1;
         if let Some(logged) = DecodedRow::decode(row.clone()) {
+            if let Some(journal) = &mut self.journal {
+                journal.push(logged.clone());
+            }
             if self.is_current_subject(&logged) {
                 self.subject = Some(logged);
             } else if row.kind == LogKind::Message {
+                self.recovered.replace(logged.clone());
                 self.history.replace(logged);
             }
         }
@@ -221,8 +309,17 @@ impl RoomLog {
 
     /// Drops the oldest messages until the history is within the current limits.
     pub(crate) fn trim_history(&mut self, info: &RoomInfo) {
-        let messages = usize::try_from(info.config().history.max_messages).unwrap_or(usize::MAX);
-        self.history.trim(messages.min(HISTORY_WINDOW.messages), info.max_history_bytes());
+        let messages = max_history_messages(info);
+        self.history.trim(messages, info.max_history_bytes());
+        let ends = self.recovered.iter().next_back().zip(self.history.iter().next());
+        let is_displaced = self.history.iter().len() == messages
+            && ends.is_some_and(|(newest, oldest)| self.order.anchor_of(newest.row.seq) < oldest.row.seq);
+        self.recovered.trim(if is_displaced { 0 } else { messages }, info.max_history_bytes());
+    }
+
+    fn is_newest_subject(&self, logged: &DecodedRow) -> bool {
+        matches!(&logged.payload, Payload::Message(message) if message.retracted.is_none())
+            && self.subject().is_none_or(|current| current.row.sent_at < logged.row.sent_at)
     }
 
     /// Generates the `id` attribute for a message that has none.

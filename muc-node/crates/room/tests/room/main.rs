@@ -25,6 +25,7 @@ mod overtaking;
 mod peer_throttle;
 mod peering_health;
 mod properties;
+mod recovery;
 mod remote_occupants;
 mod repeats;
 mod replay;

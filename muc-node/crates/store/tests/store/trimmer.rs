@@ -315,3 +315,21 @@ mod system {
         assert!(after < 2 * before + Duration::from_millis(2), "{before:?} before, {after:?} since");
     }
 }
+
+#[test]
+fn recovered_messages_do_not_displace_newer_ones() {
+    let mut store = Store::new(Memory::new(), 1);
+    let mut order = warren_model::archive_order::ArchiveOrder::default();
+    for seq in 6..=15 {
+        order.place(Seq(seq), UnixMs(seq), 10, Seq(2), |_| None);
+    }
+    write(&store, [Row::Peering(peering("r1@rooms.ship.example")), Row::Record(order.to_record())]);
+    write(&store, (1..=15).map(|seq| Row::Log(message(seq))));
+    store.confirm_delivery();
+    let trimmer = store.trim_with_backlog(messages(4), None);
+    store.wait_for_remaining(&Vec::from_iter(3..=15));
+    write(&store, (16..=19).map(|seq| Row::Log(message(seq))));
+    store.confirm_delivery();
+    store.wait_for_remaining(&[16, 17, 18, 19]);
+    trimmer.stop();
+}

@@ -34,7 +34,7 @@ pub(crate) fn render_forwarded(view: RoomView<'_>, id: &str, logged: &DecodedRow
         .attr("type", "groupchat")
         .attr_opt("id", message.id.as_deref())
         .attr_opt("xml:lang", message.lang.as_deref());
-    if row.at.since(logged.written_at()) > DELAY_THRESHOLD {
+    if logged.archived_at().since(logged.written_at()) > DELAY_THRESHOLD {
         stanza = stanza.child(delay(view.info.jid().as_str(), logged.written_at()));
     }
     stanza = match &message.retracted {
@@ -51,6 +51,6 @@ pub(crate) fn render_forwarded(view: RoomView<'_>, id: &str, logged: &DecodedRow
         let item = Item { affiliation: view.affiliation(&jid.to_bare()), role, jid: Some(jid), ..Item::default() };
         stanza = stanza.child(El::ns("x", ns::MUC_USER).child(item.to_element(true)));
     }
-    let received = El::ns("delay", ns::DELAY).attr("stamp", row.at.to_string());
+    let received = El::ns("delay", ns::DELAY).attr("stamp", logged.archived_at().to_string());
     El::ns("forwarded", ns::FORWARD).child(received).child(stanza)
 }

@@ -36,6 +36,8 @@ pub(super) struct RunningQuery {
     /// `None` for a metadata request, which needs only the first and the last message.
     page: Option<Page>,
     search: Option<Search>,
+    /// The start and the exclusive end of the requested time.
+    period: (UnixMs, UnixMs),
     /// The ranges that remain to be scanned, in order.
     scans: VecDeque<Scan>,
     found: Vec<LogRow>,
@@ -65,6 +67,7 @@ impl RunningQuery {
             show_real_jids: requester.sees_real_jids,
             page: None,
             search: None,
+            period: (UnixMs(0), UnixMs(u64::MAX)),
             scans: VecDeque::new(),
             found: Vec::new(),
             bytes: 0,
@@ -78,12 +81,13 @@ impl RunningQuery {
         if let Some(ArchiveQuery { start, end, ids, text, page }) = query {
             refs = [start, end].map(ArchiveRef::Since).into();
             refs.extend(ids.iter().map(|id| federation.lookup_key(id, view.info)));
+            request.period = (start, end);
             request.page = Some(page);
             request.search = text.map(Search::new);
         }
         // A lookup skips expired entries by itself. That saves a read in each of the rooms that a user searches.
         if request.search.is_some() && refs == whole_archive {
-            request.scans = plan_scans(request.page.as_ref(), &[Seq(0), view.log.head().next()]);
+            request.scans = plan_scans(request.page.as_ref(), &[Seq(0), view.log.head().next()], request.period, view);
         }
         let read = request.next_read(view).unwrap_or(Query::Find { room: view.info.id(), refs });
         (request, read)
@@ -107,7 +111,7 @@ impl RunningQuery {
                     let text = "the query refers to a message that is not in the archive";
                     return Err((ErrorType::Cancel, Condition::ItemNotFound, text));
                 };
-                self.scans = plan_scans(self.page.as_ref(), &found);
+                self.scans = plan_scans(self.page.as_ref(), &found, self.period, view);
                 None
             }
             (QueryResult::Log(rows), Some(scan), None) => {
@@ -128,6 +132,11 @@ impl RunningQuery {
         if self.truncated || self.stopped_at.is_some() {
             return None;
         }
+        // The scans of one page, or of one end of the archive, share their limit.
+        for scan in &mut self.scans {
+            let wanted = self.page.as_ref().map_or(usize::from(scan.backwards), |page| page.max) + 1;
+            scan.max = scan.max.min(wanted.saturating_sub(self.found.len()));
+        }
         self.scans.retain(|scan| scan.max > 0 && scan.after.next() < scan.before);
         let scan = *self.scans.front()?;
         let author = self.page.as_ref().and_then(|page| page.author.as_ref());
@@ -135,8 +144,8 @@ impl RunningQuery {
             return Some(search.query(scan, author, view));
         }
         let is_counting = self.page.as_ref().is_some_and(|page| page.index.is_some());
-        let Scan { after, before, backwards, max } = scan;
-        let max = if author.is_some() || is_counting { SCAN_BATCH_ROWS } else { max };
+        let Scan { after, before, backwards, max, filters_time } = scan;
+        let max = if author.is_some() || is_counting || filters_time { SCAN_BATCH_ROWS } else { max };
         Some(Query::Messages { room: view.info.id(), after, before, backwards, max })
     }
 
@@ -149,7 +158,9 @@ impl RunningQuery {
             scan.after = batch.reached;
         }
         self.scanned_rows += batch.scanned_rows;
-        let matching = batch.matches.into_iter();
+        let filters_time = scan.filters_time;
+        let period = self.period.0..self.period.1;
+        let matching = batch.matches.into_iter().filter(|row| !filters_time || period.contains(&row.sent_at));
         if let Some(Page { index: Some(index), max, .. }) = self.page {
             for row in matching {
                 // The page consists of consecutive matches, starting at `index`. Earlier and later matches are only
@@ -184,7 +195,8 @@ impl RunningQuery {
         let Some(to) = self.head.from.clone() else { return };
         let Some(page) = self.page.take() else {
             let end = |name, row: &LogRow| {
-                El::new(name).attr("id", view.info.id_of(row)).attr("timestamp", row.at.to_string())
+                let at = DecodedRow::decode(row.clone()).map_or(row.at, |logged| logged.archived_at());
+                El::new(name).attr("id", view.info.id_of(row)).attr("timestamp", at.to_string())
             };
             let first = self.found.first().map(|row| end("start", row));
             let ends = first.into_iter().chain(self.found.last().map(|row| end("end", row)));
@@ -199,7 +211,7 @@ impl RunningQuery {
             None => self.found.len() > page.max,
         };
         self.found.truncate(page.max);
-        self.found.sort_unstable_by_key(|row| row.seq);
+        self.found.sort_by_cached_key(|row| view.log.order().rank(row.seq));
         let complete = !has_more && !self.truncated && self.stopped_at.is_none();
         let is_whole_result = complete && page.bounds == (0, 0);
         let id = |row: Option<&LogRow>| row.map(|row| String::from(view.info.id_of(row)));
@@ -246,6 +258,14 @@ pub(super) struct Scan {
     pub before: Seq,
     pub backwards: bool,
     pub max: usize,
+    /// The range holds recovered messages, of which only some were sent in the requested time.
+    pub filters_time: bool,
+}
+
+impl Scan {
+    fn contains(&self, seq: Seq) -> bool {
+        self.after < seq && seq < self.before
+    }
 }
 
 /// The outcome of reading a part of a [`Scan`].
@@ -280,25 +300,61 @@ impl Batch {
 
 /// Determines the ranges of the room log that a query must scan. `positions` holds the log positions of the query's
 /// start time and end time, followed by those of the message ids in [`ArchiveQuery::ids`].
-fn plan_scans(page: Option<&Page>, positions: &[Seq]) -> VecDeque<Scan> {
+fn plan_scans(page: Option<&Page>, positions: &[Seq], period: (UnixMs, UnixMs), view: RoomView<'_>) -> VecDeque<Scan> {
     let [start, end, ids @ ..] = positions else { return VecDeque::new() };
-    let mut all = Scan { after: Seq(start.0.saturating_sub(1)), before: *end, backwards: false, max: 1 };
-    let Some(page) = page else { return [all, Scan { backwards: true, ..all }].into() };
-    let (lower_bounds, ids) = ids.split_at(page.bounds.0);
-    let (upper_bounds, selected) = ids.split_at(page.bounds.1);
-    all.after = lower_bounds.iter().copied().fold(all.after, Seq::max);
-    all.before = upper_bounds.iter().copied().fold(all.before, Seq::min);
+    let bounds = page.map_or((0, 0), |page| page.bounds);
+    let (lower_bounds, ids) = ids.split_at(bounds.0);
+    let (upper_bounds, selected) = ids.split_at(bounds.1);
+    let order = view.log.order();
+    let mut segments = order.segments(view.log.head().next());
+    if let Some(&bound) = lower_bounds.iter().max_by_key(|seq| order.rank(**seq)) {
+        segments.drain(..segments.partition_point(|it| order.rank(Seq(it.before.0 - 1)) <= order.rank(bound)));
+        if let Some(first) = segments.first_mut().filter(|it| (it.after..it.before).contains(&bound)) {
+            first.after = bound;
+        }
+    }
+    if let Some(&bound) = upper_bounds.iter().min_by_key(|seq| order.rank(**seq)) {
+        segments.truncate(segments.partition_point(|it| order.rank(it.after.next()) < order.rank(bound)));
+        if let Some(last) = segments.last_mut().filter(|it| (it.after.next()..it.before).contains(&bound)) {
+            last.before = bound;
+        }
+    }
+    let in_period = segments.into_iter().filter_map(|segment| {
+        let scan = Scan { after: segment.after, before: segment.before, backwards: false, max: 1, filters_time: false };
+        let Some((first, last)) = segment.period else {
+            return Some(Scan {
+                after: scan.after.max(Seq(start.0.saturating_sub(1))),
+                before: scan.before.min(*end),
+                ..scan
+            });
+        };
+        (last >= period.0 && first < period.1)
+            .then_some(Scan { filters_time: first < period.0 || last >= period.1, ..scan })
+    });
+    let mut scans: Vec<_> = in_period.collect();
+    let Some(page) = page else {
+        return scans.iter().copied().chain(scans.iter().rev().map(|scan| Scan { backwards: true, ..*scan })).collect();
+    };
     if selected.is_empty() {
-        return [Scan { backwards: page.backwards, max: page.max + 1, ..all }].into();
+        for scan in &mut scans {
+            scan.backwards = page.backwards;
+            scan.max = page.max + 1;
+        }
+    } else {
+        let mut selected = selected.to_vec();
+        selected.sort_by_cached_key(|seq| order.rank(*seq));
+        selected.dedup();
+        let only = |seq: Seq| {
+            scans.iter().find(|scan| scan.contains(seq)).map(|scan| Scan {
+                after: Seq(seq.0 - 1),
+                before: seq.next(),
+                ..*scan
+            })
+        };
+        scans = selected.into_iter().filter_map(only).collect();
     }
-    let mut selected: Vec<Seq> = selected.iter().copied().filter(|seq| all.after < *seq && *seq < all.before).collect();
-    selected.sort_unstable();
-    selected.dedup();
     if page.backwards {
-        selected.reverse();
+        scans.reverse();
     }
-    if page.index.is_none() {
-        selected.truncate(page.max + 1);
-    }
-    selected.into_iter().map(|seq| Scan { after: Seq(seq.0 - 1), before: seq.next(), ..all }).collect()
+    scans.into()
 }

@@ -53,7 +53,7 @@ impl Search {
                 wanted: CORRECTIONS_PER_LOOKUP,
             });
         }
-        let Scan { after, before, backwards, max } = scan;
+        let Scan { after, before, backwards, max, .. } = scan;
         let terms = self.text.terms().chain(author.map(author_term)).collect();
         let wanted = max.saturating_mul(self.stride);
         Query::Search(Lookup { room, terms, mode: Match::All, after, before, backwards, wanted })
@@ -69,7 +69,7 @@ impl Search {
     ) -> Option<Batch> {
         let mut unchecked = match self.unchecked.take() {
             Some(mut unchecked) => {
-                unchecked.apply_corrections(candidates);
+                unchecked.apply_corrections(candidates, view);
                 unchecked.batch.scanned_rows += scanned_rows(candidates);
                 unchecked.after = candidates.resume.unwrap_or(unchecked.before);
                 unchecked
@@ -113,11 +113,11 @@ impl Search {
         }
         let last_id = last.map(|row| view.info.id_of(row));
         let batch = Batch { matches: Vec::new(), reached, scanned_rows: scanned_rows(candidates), last_id };
-        let after = matches.iter().map(|(row, _)| row.seq).min().unwrap_or_default();
+        let after = matches.iter().map(|(row, _)| view.log.order().anchor_of(row.seq)).min().unwrap_or_default();
         let mut unchecked = Unchecked { matches, after, before: view.log.head().next(), batch };
         // A lookup from the end of the log has already returned the corrections that are not indexed.
-        if scan.backwards && scan.before >= unchecked.before {
-            unchecked.apply_corrections(candidates);
+        if scan.backwards && scan.before >= unchecked.before && view.log.order().runs().is_empty() {
+            unchecked.apply_corrections(candidates, view);
             unchecked.before = candidates.unindexed_from;
         }
         unchecked
@@ -125,12 +125,13 @@ impl Search {
 }
 
 impl Unchecked {
-    fn apply_corrections(&mut self, candidates: &Candidates) {
+    fn apply_corrections(&mut self, candidates: &Candidates, view: RoomView<'_>) {
+        let rank = |row: &LogRow| view.log.order().rank(row.seq);
         // Few messages are corrections, so check for the namespace before decoding.
         let correction = memchr::memmem::Finder::new(warren_xmpp::ns::CORRECT);
         for later in candidates.rows.iter().filter(|row| correction.find(&row.payload).is_some()) {
             if let Some(corrected) = Document::of(later).and_then(|document| document.corrects()) {
-                self.matches.retain(|(row, names)| row.seq >= later.seq || !names.contains(&corrected));
+                self.matches.retain(|(row, names)| !names.contains(&corrected) || rank(row) >= rank(later));
             }
         }
     }

@@ -35,7 +35,13 @@ impl Corrections {
         rows: Vec<Arc<DecodedRow>>,
     ) {
         let in_memory_from = room.log.history().iter().next().map_or(room.log.head(), |oldest| oldest.row.seq);
-        let after = rows.last().map(|last| last.row.seq).filter(|after| *after < in_memory_from);
+        let order = room.log.order();
+        let after = if order.runs().is_empty() {
+            rows.last().map(|last| last.row.seq).filter(|after| *after < in_memory_from)
+        } else {
+            // A recovered correction may not be in memory, and a recovered message may follow its corrections.
+            rows.first().map(|message| order.anchor_of(message.row.seq))
+        };
         Self { purpose, names, rows, found_bytes: 0 }.continue_after(room, after);
     }
 

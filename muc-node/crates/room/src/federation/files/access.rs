@@ -27,6 +27,13 @@ impl Record for Grant {
     const KIND: &str = "files";
 }
 
+impl Transfers {
+    /// Each site that has negotiated files, with the position after which it has been sent messages.
+    pub(in crate::federation) fn granted_positions(&self) -> impl Iterator<Item = (&str, Seq)> {
+        self.grants.iter().map(|(site, grant)| (site.as_str(), grant.after))
+    }
+}
+
 fn site_of(peer: &BareJid) -> BareJid {
     BareJid::from_parts(None, peer.domain())
 }

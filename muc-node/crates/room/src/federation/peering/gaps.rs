@@ -11,7 +11,7 @@ use warren_model::{Direction, LogRow, Seq, UnixMs};
 
 use super::Peering;
 use super::deletions::Deletions;
-use crate::federation::gap::{Gap, GapDirection, GapStatus, MAX_UNREACHED_ROOMS, Missed};
+use crate::federation::gap::{Gap, GapCause, GapDirection, GapStatus, MAX_UNREACHED_ROOMS, Missed};
 use crate::federation::records::Record;
 use crate::state::Outbox;
 
@@ -36,6 +36,9 @@ pub(in crate::federation) struct Gaps {
     untracked_through: Seq,
     #[serde(default)]
     latest: Option<(GapDirection, UnixMs)>,
+    /// The latest gap that a recovery does not close.
+    #[serde(default)]
+    latest_lasting: Option<(GapDirection, UnixMs)>,
     /// Downstream side: the position after which the peer's acknowledgements began.
     #[serde(default)]
     acked_since: Option<Seq>,
@@ -126,9 +129,25 @@ impl Peering {
     }
 
     /// Records that a final gap has just been announced.
-    pub(in crate::federation) fn record_final_gap(&mut self, direction: GapDirection, outbox: &mut Outbox) {
+    pub(in crate::federation) fn record_final_gap(
+        &mut self,
+        direction: GapDirection,
+        cause: GapCause,
+        outbox: &mut Outbox,
+    ) {
         self.gaps.latest = Some((direction, outbox.now().wall));
+        if !matches!(cause, GapCause::Rebuilt | GapCause::Restored | GapCause::Inherited) {
+            self.gaps.latest_lasting = self.gaps.latest;
+        }
         self.gaps.save(&self.row.peer, outbox);
+    }
+
+    /// Stops reporting a loss of data, because the room has compared its whole archive with the peer's since.
+    pub(in crate::federation) fn close_recovered_gap(&mut self, outbox: &mut Outbox) {
+        if self.gaps.latest != self.gaps.latest_lasting {
+            self.gaps.latest = self.gaps.latest_lasting;
+            self.gaps.save(&self.row.peer, outbox);
+        }
     }
 
     pub(super) fn gap_status(&self) -> Option<GapStatus> {

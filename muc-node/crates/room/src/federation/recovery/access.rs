@@ -7,6 +7,7 @@ use warren_model::{LogKind, PeeringState, Seq, UnixMs};
 use super::Gate;
 use super::index::{Item, Point, site_hash};
 use crate::federation::lineage::Admission;
+use crate::federation::lineage::PastAdmission;
 use crate::federation::peering::Peering;
 use crate::federation::{Federation, Topology, admission};
 
@@ -20,6 +21,7 @@ pub(super) struct Readable {
     /// Applies to recovered entries, whose positions say nothing about their age.
     since: UnixMs,
     subject: Option<Seq>,
+    past: Vec<PastAdmission>,
     withheld: Vec<std::ops::Range<Seq>>,
 }
 
@@ -29,7 +31,13 @@ impl Readable {
             return false;
         }
         let is_after_admission = if item.is_recovered { time >= self.since } else { item.seq > self.after };
-        is_after_admission || item.site == self.site || Some(item.seq) == self.subject
+        let was_admitted = |past: &PastAdmission| {
+            if item.is_recovered { past.times.contains(&time) } else { past.positions.contains(&item.seq) }
+        };
+        is_after_admission
+            || self.past.iter().any(was_admitted)
+            || item.site == self.site
+            || Some(item.seq) == self.subject
     }
 }
 
@@ -99,6 +107,7 @@ impl Federation<'_> {
         let mut readable = Readable {
             withheld,
             site: site_hash(peer),
+            past: Vec::new(),
             after: if is_upstream { log.head() } else { log.position_before_history(info, self.now) },
             since: if is_upstream { UnixMs(0) } else { log.history_start(info, self.now) },
             subject: log.subject().map(|subject| subject.row.seq),
@@ -108,6 +117,7 @@ impl Federation<'_> {
         if let Some(admission) = state.lineage.admission(peer)
             && (!hides_past || is_upstream || state.peering(peer).is_some_and(Peering::is_always_joined))
         {
+            readable.past = state.lineage.past_admissions(peer);
             let history = if is_upstream { None } else { admission.history };
             readable.after = readable.after.min(history.unwrap_or(admission.head));
             readable.since = readable.since.min(admission.since());

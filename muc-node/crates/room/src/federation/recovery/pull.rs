@@ -82,6 +82,11 @@ impl Pull {
         self.needs_review = true;
     }
 
+    pub(super) fn has_left_nothing_out(&self) -> bool {
+        self.wanted.is_some_and(|Range((since, _), _)| since == UnixMs(0))
+            && self.report.as_ref().is_none_or(|report| report.refused.is_empty() && report.failure.is_none())
+    }
+
     fn want(&mut self, range: Range) {
         self.wanted = Some(range.union(self.wanted));
         self.is_outdated = self.session.is_some();

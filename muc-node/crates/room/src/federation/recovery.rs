@@ -1,0 +1,241 @@
+//! Recovers the messages that a peer has and this room lacks (docs/protocol-recovery.md, docs/design/0024-recovery.md).
+//!
+//! The room pulls them beside the peering. It compares digests of periods with its *source*, and fetches what differs.
+//! An interrupted pull starts again, because the digests then skip what is already stored.
+//!
+//! - `signal`: the requests and responses, and their stanzas
+//! - `index`: a summary of the whole log in memory
+//! - `pull`, `session`: the stored progress for one source, and the running comparison
+//! - `accept`, `allowance`: which entries a source may supply, and how they are logged
+//! - `serve`, `access`: the source's side, and what a site may obtain
+//! - `announce`: tells the occupants and the other peers
+//! - `ids`: recognises the ids of recovered messages later
+//! - `maintenance`: the join history and the expiry of recovered messages
+
+mod accept;
+mod access;
+mod allowance;
+mod announce;
+mod ids;
+mod index;
+mod maintenance;
+mod pull;
+mod serve;
+mod session;
+mod signal;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+use warren_model::gcra::Gcra;
+use warren_model::{Query, QueryResult, RecordRow, Seq};
+use warren_xmpp::broadcast::PeerClass;
+use warren_xmpp::{Condition, Stanza, StanzaError};
+
+use self::announce::Announcer;
+pub(super) use self::ids::RecoveredIds;
+use self::index::Index;
+use self::maintenance::Maintenance;
+use self::pull::Pull;
+use self::serve::Job;
+use self::signal::{Piece, Response, Signal};
+use super::Federation;
+use super::feature::PeerEvent;
+use super::records::Record;
+use crate::io::{Effect, ReadId};
+use crate::reader::Reader;
+use crate::recovery_call::Call;
+
+/// Whether the room may exchange its archive with a peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Gate {
+    Open,
+    /// The room does not know its members and settings yet.
+    Wait,
+    /// The cause is shown to the administrator of the recovering site.
+    Closed(&'static str),
+}
+
+/// What the result of a store read is for.
+#[derive(Debug, PartialEq, Eq)]
+enum Purpose {
+    Index,
+    /// The entries that the site with this domain has requested.
+    Serve(Box<str>),
+    /// An entry that this source has removed.
+    Remove(BareJid),
+    /// The state of the files from this source, up to a position.
+    Files(BareJid, Seq),
+    History,
+    /// The oldest entries of a run, from this position on.
+    Expiry(Seq),
+}
+
+#[derive(Debug)]
+struct Read {
+    purpose: Purpose,
+    /// The value of [`crate::state::RoomLog::rewrites`] when the read began.
+    rewrites: u64,
+}
+
+/// The state of recovery in one room, in both roles.
+#[derive(Debug, Default)]
+pub(crate) struct Recoveries {
+    index: Index,
+    pulls: BTreeMap<BareJid, Pull>,
+    /// The latest request of each site.
+    jobs: BTreeMap<Box<str>, Job>,
+    /// Limits the entries that each site has the room compare.
+    comparisons: BTreeMap<Box<str>, Gcra>,
+    announcer: Announcer,
+    maintenance: Maintenance,
+    reads: BTreeMap<ReadId, Read>,
+    last_request: u64,
+    due: Option<Duration>,
+}
+
+impl Recoveries {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        let announcer = Announcer::restore(rows).next().map(|(_, announcer)| announcer).unwrap_or_default();
+        Self { pulls: Pull::restore(rows).collect(), announcer, ..Self::default() }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.due
+    }
+
+    pub(super) fn is_reading(&self) -> bool {
+        !self.reads.is_empty()
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.pulls.values().any(Pull::is_busy) || self.announcer.is_busy() || self.maintenance.awaits_expiry
+    }
+
+    pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
+        let site = match event {
+            PeerEvent::SyncStarted(peer, _) => {
+                self.announcer.retry(peer);
+                peer.domain().as_str()
+            }
+            PeerEvent::Reachable(site) | PeerEvent::Interrupted(site) => site,
+            PeerEvent::Disconnected(peer) => return self.announcer.retry(peer),
+            PeerEvent::Removed(peer) => {
+                self.pulls.get_mut(peer).into_iter().for_each(Pull::review);
+                return self.announcer.retry(peer);
+            }
+            PeerEvent::Resumed => return,
+        };
+        let pulls = self.pulls.iter_mut().filter(|(source, _)| source.domain().as_str() == site);
+        pulls.filter_map(|(_, pull)| pull.session.as_mut()).for_each(session::Session::hurry);
+    }
+
+    fn wake_at(&mut self, time: Duration) {
+        self.due = Some(self.due.map_or(time, |due| due.min(time)));
+    }
+
+    fn awaits(&self, purpose: &Purpose) -> bool {
+        self.reads.values().any(|read| read.purpose == *purpose)
+    }
+}
+
+impl Federation<'_> {
+    fn recoveries(&mut self) -> &mut Recoveries {
+        &mut self.room.peer_features.recoveries
+    }
+
+    /// Returns true if the stanza belongs to a recovery, and needs no further handling.
+    pub(crate) fn intercept_for_recovery(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+        if let Some(call) = Call::read(stanza, self.room.info.site()) {
+            match self.prepare_recovery(&call) {
+                Some(progress) => self.room.outbox.push(Effect::Recovery(call.source, progress)),
+                None => self.handle_recovery_call(&call),
+            }
+            return true;
+        }
+        let Err(peer) = from.try_as_full() else { return false };
+        if !signal::has_signal_id(stanza) || !self.room.info.site().peers.contains_key(peer.domain().as_str()) {
+            return false;
+        }
+        let session = self.room.peer_features.recoveries.pulls.get_mut(peer).and_then(|pull| pull.session.as_mut());
+        if stanza.head.type_.is_error() {
+            let condition = StanzaError::read(&stanza.content).map(|error| error.condition);
+            if let (Some(session), Some(Condition::ItemNotFound | Condition::Gone { .. })) = (session, condition) {
+                session.response = Some(Response::NoRoom);
+            }
+            return true;
+        }
+        let Some(piece) = Piece::read(stanza) else { return false };
+        let signal = match session {
+            Some(session) => session.receive(piece, self.now),
+            None => piece.into_signal(),
+        };
+        match signal {
+            Some(Signal::Request(number, request)) => self.queue_archive_request(peer, number, request),
+            Some(Signal::Changed(version, period)) => self.handle_changed_archive(peer, version, period),
+            Some(Signal::Noted(version)) => self.handle_noted_change(peer, version),
+            Some(Signal::Response(..)) | None => {}
+        }
+        true
+    }
+
+    /// Does all work that is due. Called after each input.
+    pub(super) fn continue_recovery(&mut self) {
+        let recoveries = &mut self.room.peer_features.recoveries;
+        if recoveries.due.take().is_none()
+            && recoveries.jobs.is_empty()
+            && recoveries.pulls.is_empty()
+            && recoveries.index.is_absent()
+            && recoveries.announcer.is_empty()
+            && self.room.log.order().runs().is_empty()
+        {
+            return;
+        }
+        self.continue_serving();
+        self.continue_pulls();
+        self.announce_due_changes();
+        self.maintain_recovered_entries();
+        self.maintain_index();
+    }
+
+    pub(crate) fn on_recovery_read(&mut self, id: ReadId, answer: QueryResult) {
+        let Some(Read { purpose, rewrites }) = self.recoveries().reads.remove(&id) else { return };
+        match (purpose, answer) {
+            (Purpose::Index, answer) => self.on_index_read(answer),
+            (Purpose::Files(source, through), QueryResult::Files(files)) => {
+                self.count_recovered_files(&source, through, &files);
+            }
+            // The result may hold a text that was removed meanwhile. Its reader asks again.
+            _ if rewrites != self.room.log.rewrites() => {}
+            (Purpose::Serve(site), QueryResult::Log(rows)) => self.on_entries_read(&site, &rows),
+            (Purpose::Remove(source), QueryResult::Log(rows)) => self.on_removal_read(&source, rows),
+            (Purpose::History, QueryResult::Log(rows)) => self.on_history_read(rows),
+            (Purpose::Expiry(from), QueryResult::Log(rows)) => self.on_expiry_read(from, rows),
+            _ => {}
+        }
+    }
+
+    /// Starts a store read, unless one with this purpose is running.
+    fn read_for_recovery(&mut self, purpose: Purpose, query: Query) {
+        if !self.recoveries().awaits(&purpose) {
+            let id = self.room.outbox.query_store(Reader::Recovery, query);
+            let rewrites = self.room.log.rewrites();
+            self.recoveries().reads.insert(id, Read { purpose, rewrites });
+        }
+    }
+
+    /// Reads up to `max` messages and subjects from the positions `first..=last`.
+    fn read_archive(&mut self, purpose: Purpose, first: Seq, last: Seq, max: usize) {
+        let after = Seq(first.0.saturating_sub(1));
+        let query = Query::Messages { room: self.room.info.id(), after, before: last.next(), backwards: false, max };
+        self.read_for_recovery(purpose, query);
+    }
+
+    /// Sends a signal behind all chat.
+    fn send_recovery_signal(&mut self, peer: &BareJid, signal: &Signal) {
+        for stanza in signal.to_stanzas(&self.room.info, peer) {
+            self.room.outbox.send_to_peer_as(peer, PeerClass::Preview, stanza);
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! One comparison with a source: range-based set reconciliation, oldest first, with one request at a time.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::archive_order::Run;
+use warren_model::backoff::Backoff;
+use warren_model::{LogRow, Now, Seq, UnixMs};
+
+use super::Purpose;
+use super::index::{Key, MAX_ENTRIES, Range, State, digest};
+use super::pull::Pull;
+use super::signal::{Archived, Assembly, MAX_KEYS, MAX_PARTS, Piece, Request, Response, Signal};
+use crate::federation::Federation;
+use crate::state::DecodedRow;
+
+/// After this many attempts, the recovery proceeds without a peering, and a refusal is final.
+const MAX_WAITS: u32 = 5;
+/// The longest delay between two attempts, as a multiple of `timers.retry`.
+const MAX_DELAY_FACTOR: u32 = 8;
+/// Several times what the largest archive needs.
+const MAX_OPEN_RANGES: usize = 32 * MAX_PARTS;
+/// The limit on the responses and entries of one session.
+const MAX_STEPS: usize = 2 * MAX_ENTRIES;
+const MAX_CAUSE_CHARS: usize = 200;
+const MALFORMED: &str = "its responses do not follow the protocol";
+
+#[derive(Debug, Default)]
+pub(super) struct Session {
+    /// The ranges that remain, the oldest last, each with the source's digest if that is known.
+    ranges: Vec<(Range, Option<u64>)>,
+    /// The entries to fetch.
+    keys: VecDeque<Key>,
+    /// The local entries that the source has removed.
+    pub removals: VecDeque<(Seq, Archived)>,
+    wants_admissions: bool,
+    steps: usize,
+
+    request: Option<(u64, Request)>,
+    assembly: Assembly,
+    pub response: Option<Response>,
+    /// How far the source's clock is ahead.
+    lead: Duration,
+    /// When the request was last sent, or a piece of its response arrived.
+    active_at: Duration,
+    /// The request is repeated this long after that.
+    delay: Duration,
+    timeouts: Backoff,
+    waits: Backoff,
+}
+
+impl Session {
+    pub(super) fn new(range: Range, wants_admissions: bool) -> Self {
+        Self { ranges: vec![(range, None)], wants_admissions, ..Self::default() }
+    }
+
+    /// Repeats the request now, because it may have been lost.
+    pub(super) fn hurry(&mut self) {
+        self.delay = Duration::ZERO;
+        self.timeouts.reset();
+    }
+
+    /// Keeps the response to the current request, and returns any other signal.
+    pub(super) fn receive(&mut self, piece: Piece, now: Now) -> Option<Signal> {
+        let signal = if piece.is_whole() {
+            piece.into_signal()
+        } else {
+            self.active_at = now.mono;
+            self.assembly.add(piece)
+        };
+        match signal? {
+            Signal::Response(number, time, response) if self.request.as_ref().is_some_and(|it| it.0 == number) => {
+                self.lead = time.since(now.wall);
+                self.response = Some(response);
+                None
+            }
+            other => Some(other),
+        }
+    }
+}
+
+impl Federation<'_> {
+    /// Handles a response, and sends the request that is due. Returns true when the session has ended.
+    pub(super) fn advance_session(&mut self, source: &BareJid, pull: &mut Pull, session: &mut Session) -> bool {
+        let timers = self.policy().peer_timers(source);
+        let max_delay = timers.retry * MAX_DELAY_FACTOR;
+        let may_retry = session.waits.attempts() < MAX_WAITS;
+        let may_pass = |it: &mut Response| {
+            matches!(it, Response::Wait) || may_retry && matches!(it, Response::Refused(_) | Response::NoRoom)
+        };
+        if session.response.take_if(may_pass).is_some() {
+            session.timeouts.reset();
+            session.active_at = self.now.mono;
+            session.delay = session.waits.advance(timers.retry / 5, max_delay);
+        }
+        if matches!(session.response, Some(Response::NoRoom)) {
+            return true;
+        }
+        if session.request.is_none() || session.response.is_some() {
+            if !self.prepare_index() {
+                return false;
+            }
+            if let (Some((_, request)), Some(response)) = (session.request.take(), session.response.take())
+                && let Err(cause) = self.apply_response(source, pull, session, &request, response)
+            {
+                pull.fail(&cause);
+                return true;
+            }
+            if let Some(&(seq, _)) = session.removals.front() {
+                self.read_archive(Purpose::Remove(source.clone()), seq, seq, 1);
+                return false;
+            }
+            let Some(request) = self.next_archive_request(session) else {
+                if pull.has_left_nothing_out()
+                    && let Some(peering) = self.room.federation.peering_mut(source)
+                {
+                    peering.close_recovered_gap(&mut self.room.outbox);
+                }
+                return true;
+            };
+            // A response to a request from before a restart must not match.
+            let last = &mut self.room.peer_features.recoveries.last_request;
+            *last = (*last + 1).max(self.now.wall.0.saturating_mul(1000));
+            session.request = Some((*last, request));
+            session.hurry();
+        }
+        if session.active_at + session.delay <= self.now.mono
+            && let Some((number, mut request)) = session.request.clone()
+        {
+            if let Request::Compare { no_wait, .. } = &mut request {
+                *no_wait = session.waits.attempts() >= MAX_WAITS;
+            }
+            self.send_recovery_signal(source, &Signal::Request(number, request));
+            session.active_at = self.now.mono;
+            session.delay = session.timeouts.advance(timers.retry, max_delay);
+        }
+        self.recoveries().wake_at(session.active_at + session.delay);
+        false
+    }
+
+    fn next_archive_request(&self, session: &mut Session) -> Option<Request> {
+        if !session.keys.is_empty() {
+            return Some(Request::Fetch(session.keys.iter().copied().collect()));
+        }
+        while let Some((range, theirs)) = session.ranges.pop() {
+            let (digest, count) = digest(self.archive_index().range(range));
+            let has_expired = range.1.0 < self.recoverable_since();
+            if theirs != Some(digest) && !has_expired {
+                let proofs = (session.steps == 0).then(|| self.archive_proofs());
+                return Some(Request::Compare { range, digest, count, proofs, no_wait: false });
+            }
+        }
+        std::mem::take(&mut session.wants_admissions).then_some(Request::Admissions)
+    }
+
+    /// The time of the oldest message that this room's retention would have kept.
+    pub(super) fn recoverable_since(&self) -> UnixMs {
+        let by_size = self.archive_index().complete_since(&self.room.info.config().retention);
+        self.archive_cutoff().unwrap_or_default().max(by_size)
+    }
+
+    /// The trimmer lets a room exceed its retention by the recovered entries, so these need a limit of their own.
+    fn is_full_of_recovered(&self) -> bool {
+        let retention = self.room.info.config().retention;
+        let runs = self.room.log.order().runs().iter().filter(|run| run.last >= self.archive_index().low);
+        retention.max_messages.is_some_and(|max| runs.clone().map(Run::entries).sum::<u64>() >= u64::from(max))
+            || retention.max_bytes.is_some_and(|max| runs.map(|run| run.bytes).sum::<u64>() >= max)
+    }
+
+    fn apply_response(
+        &mut self,
+        source: &BareJid,
+        pull: &mut Pull,
+        session: &mut Session,
+        request: &Request,
+        response: Response,
+    ) -> Result<(), String> {
+        session.steps += 1;
+        if session.steps > MAX_STEPS || session.ranges.len() > MAX_OPEN_RANGES {
+            return Err(MALFORMED.into());
+        }
+        if let Request::Compare { range, proofs: Some(_), .. } = request
+            && session.lead >= Duration::from_secs(1)
+        {
+            session.ranges.push((Range(range.1, (range.1.0.plus(session.lead), 0)), None));
+        }
+        match (request, response) {
+            (_, Response::Refused(cause)) => {
+                return Err(cause.chars().filter(|c| c.is_ascii() && !c.is_control()).take(MAX_CAUSE_CHARS).collect());
+            }
+            (Request::Compare { .. } | Request::Admissions, Response::Equal) => {}
+            (Request::Compare { range, .. }, Response::Parts(parts, lacks_older))
+                if parts.len() <= MAX_PARTS
+                    && parts.iter().all(|(part, _)| part != range && part.union(Some(*range)) == *range) =>
+            {
+                if lacks_older {
+                    pull.fail("only the newest 500,000 messages of a room can be recovered");
+                }
+                session.ranges.extend(parts.into_iter().rev().map(|(part, digest)| (part, Some(digest))));
+            }
+            (Request::Compare { range, .. }, Response::Keys(keys)) if keys.len() <= MAX_KEYS => {
+                // The list has no times, so the entries of a range that has partly expired are judged one by one.
+                let skips_relayed = !self.is_trusted_source(source) && range.0.0 >= self.recoverable_since();
+                for (key, state, is_relayed) in keys {
+                    let local = self.archive_index().get(key).map(|(_, item)| item.state);
+                    if is_relayed && skips_relayed {
+                        if local.is_none() && state == State::Intact {
+                            pull.refuse(key);
+                        }
+                    } else if local < Some(state) {
+                        session.keys.push_back(key);
+                    }
+                }
+            }
+            (Request::Fetch(keys), Response::Entries(handled, entries))
+                if (1..=keys.len()).contains(&handled) && entries.len() <= handled =>
+            {
+                if self.is_limited_source(source) && self.is_full_of_recovered() {
+                    return Err("it has more messages than the room's retention keeps".into());
+                }
+                session.keys.drain(..handled);
+                session.steps += entries.len();
+                self.accept_archive_page(source, pull, session, entries);
+            }
+            (Request::Admissions, Response::Admissions(sites)) => {
+                self.backdate_admissions(sites.iter().map(|(site, since)| (&**site, *since)));
+            }
+            _ => return Err(MALFORMED.into()),
+        }
+        Ok(())
+    }
+
+    pub(super) fn on_removal_read(&mut self, source: &BareJid, mut rows: Vec<LogRow>) {
+        let session = self.recoveries().pulls.get_mut(source).and_then(|pull| pull.session.as_mut());
+        let row = rows.pop();
+        let is_wanted = |(seq, _): &mut (Seq, Archived)| row.as_ref().is_none_or(|row| row.seq == *seq);
+        if let Some((_, entry)) = session.and_then(|session| session.removals.pop_front_if(is_wanted))
+            && let Some(logged) = row.and_then(DecodedRow::decode)
+        {
+            self.apply_lost_removal(source, &logged, &entry);
+        }
+    }
+}

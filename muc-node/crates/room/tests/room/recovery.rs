@@ -1,0 +1,521 @@
+//! The recovery of a room's messages from its peers.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use warren_model::recovery::RoomProgress;
+use warren_model::{FlavourHint, PeerConfig, Recovery, RoomInstance, Secret, Uplink, Vouch};
+use warren_room::recovery_call::Call;
+use warren_room::{Effect, Input, NewRoom, Site};
+use warren_store::Model;
+use warren_xmpp::{Content, ns};
+
+use crate::harness::{RoomHarness, Sites, declared, federated, peer, site};
+
+const HUB: usize = 0;
+const SHIP: usize = 1;
+const TUG: usize = 2;
+const DOMAINS: [&str; 3] = ["hub.lit", "ship.lit", "tug.lit"];
+const HISTORY: u32 = 3;
+
+fn service(at: usize) -> String {
+    format!("rooms.{}", DOMAINS[at])
+}
+
+fn address(at: usize) -> String {
+    format!("ops@{}", service(at))
+}
+
+fn account(at: usize) -> String {
+    format!("user@{}", DOMAINS[at])
+}
+
+fn client(at: usize) -> String {
+    format!("{}/desk", account(at))
+}
+
+fn site_of(at: usize) -> Site {
+    let warren = |other| PeerConfig { flavour: FlavourHint::Warren, ..peer(&service(other), &[DOMAINS[other]]) };
+    let peers =
+        if at == HUB { vec![warren(SHIP), warren(TUG)] } else { vec![PeerConfig { vouch: Vouch::Any, ..warren(HUB) }] };
+    let mut site = site(&service(at), peers);
+    site.home_domains.insert(DOMAINS[at].into());
+    site.staff.admins.insert(account(at).parse().unwrap());
+    site
+}
+
+fn room_of(at: usize) -> NewRoom {
+    let mut config = federated((at != HUB).then(|| Uplink::to(address(HUB).parse().unwrap())));
+    config.history.max_messages = HISTORY;
+    declared(&address(at), config)
+}
+
+fn between<'a>(text: &'a str, start: &'a str, end: &'a str) -> impl Iterator<Item = &'a str> {
+    text.split(start).skip(1).map(move |rest| rest.split(end).next().unwrap())
+}
+
+/// The texts of the users' messages, which all start with `#`.
+fn texts(xml: &str) -> Vec<String> {
+    between(xml, "<body>#", "<").map(String::from).collect()
+}
+
+/// A hub and two ships, each with one user in the room.
+struct Fleet {
+    sites: Sites,
+    said: Vec<String>,
+}
+
+impl Fleet {
+    fn new() -> Self {
+        Self::with(|_, _| {})
+    }
+
+    fn with(change: impl Fn(usize, &mut Site)) -> Self {
+        let mut fleet = Self { sites: Sites::default(), said: Vec::new() };
+        for at in [HUB, SHIP, TUG] {
+            let mut site = site_of(at);
+            change(at, &mut site);
+            fleet.sites.create(room_of(at), site, crate::harness::NOW);
+            fleet.join(at);
+        }
+        fleet
+    }
+
+    fn join(&mut self, at: usize) {
+        self.sites.act(at, |room| room.join(&client(at), &format!("nick{at}")));
+    }
+
+    /// Returns the stanza id.
+    fn send(&mut self, at: usize, id: &str, children: &str) -> String {
+        let xml = format!(
+            "<message type='groupchat' id='{id}' from='{}' to='{}'>{children}</message>",
+            client(at),
+            address(at)
+        );
+        let effects = self.sites.act(at, |room| room.stanza(&xml));
+        let echo = effects.broadcasts().next().unwrap().variants.plain.to(&client(at).parse().unwrap());
+        self.sites.wait(1);
+        let element = between(str::from_utf8(&echo).unwrap(), "<stanza-id", ">").next().unwrap();
+        between(element, " id='", "'").next().unwrap().to_owned()
+    }
+
+    fn say(&mut self, at: usize, text: &str) -> String {
+        self.said.push(text.into());
+        self.send(at, &format!("c{}", self.said.len()), &format!("<body>#{text}</body>"))
+    }
+
+    fn chat(&mut self, authors: &[usize], count: usize) {
+        for at in authors.iter().cycle().take(count) {
+            self.say(*at, &format!("{}-{}", DOMAINS[*at], self.said.len()));
+        }
+    }
+
+    fn moderate(&mut self, at: usize, id: &str) {
+        let request = format!(
+            "<moderate xmlns='urn:xmpp:message-moderate:1' id='{id}'><retract xmlns='urn:xmpp:message-retract:1'/></moderate>"
+        );
+        let reply = self.sites.act(at, |room| room.send_iq(&client(at), "set", &request)).sent().concat();
+        assert!(reply.contains("type='result'"), "{reply}");
+        self.sites.wait(1);
+    }
+
+    fn restart(&mut self, at: usize) {
+        self.sites.rooms[at].restart();
+        self.sites.act(at, RoomHarness::complete_reads);
+        self.sites.wait(30);
+    }
+
+    fn rebuild(&mut self, at: usize) {
+        self.sites.wait(10);
+        let room = NewRoom { instance: RoomInstance(99 << 100), secret: Secret([99; 32]), ..room_of(at) };
+        let old = &self.sites.rooms[at];
+        self.sites.rooms[at] = RoomHarness::create(room, old.room.site().clone(), old.now);
+        self.join(at);
+        if at == HUB {
+            self.restart(SHIP);
+            self.restart(TUG);
+        }
+    }
+
+    fn restore(&mut self, at: usize, backup: Model) {
+        self.sites.wait(10);
+        self.sites.rooms[at].store = backup;
+        self.restart(at);
+    }
+
+    fn open_recovery(&mut self, at: usize, trusted: &[usize]) {
+        let room = &self.sites.rooms[at];
+        let trusted = trusted.iter().map(|source| service(*source).into()).collect();
+        let recovery = Recovery { id: "1".into(), started: room.now.wall, trusted, former_hub: None };
+        self.sites.set_site(at, Site { recovery: Some(recovery), ..room.room.site().clone() });
+    }
+
+    fn call(&mut self, at: usize, source: usize) -> RoomProgress {
+        let call = Call { id: "1".into(), source: address(source).parse().unwrap(), details: Content::empty() };
+        let effects = self.sites.act(at, |room| room.handle(Input::Stanza(call.to_stanza(room.room.jid()).into())));
+        let progress = effects.iter().rev().find_map(|effect| match effect {
+            Effect::Recovery(from, progress) if *from == call.source => Some(progress.clone()),
+            _ => None,
+        });
+        progress.unwrap()
+    }
+
+    fn pull(&mut self, at: usize, source: usize) -> RoomProgress {
+        for _ in 0..100 {
+            let progress = self.call(at, source);
+            self.sites.wait(10);
+            if progress.is_done {
+                return progress;
+            }
+        }
+        panic!("the recovery does not end");
+    }
+
+    fn recover(&mut self, at: usize, trusted: usize) -> RoomProgress {
+        self.open_recovery(at, &[trusted]);
+        let progress = self.pull(at, trusted);
+        assert_eq!(progress.failure, None);
+        progress
+    }
+
+    fn query(&mut self, at: usize, children: &str) -> String {
+        self.sites.wait(1);
+        let query = format!("<query xmlns='urn:xmpp:mam:2'>{children}</query>");
+        let reply = self.sites.act(at, |room| room.send_iq(&client(at), "set", &query)).sent().concat();
+        assert!(reply.contains("<fin"), "{reply}");
+        reply
+    }
+
+    fn filter(&mut self, at: usize, field: &str, value: &str) -> Vec<String> {
+        let kind = "<field var='FORM_TYPE' type='hidden'><value>urn:xmpp:mam:2</value></field>";
+        let field = format!("<field var='{field}'><value>{value}</value></field>");
+        texts(&self.query(at, &format!("<x xmlns='jabber:x:data' type='submit'>{kind}{field}</x>")))
+    }
+
+    /// The archive, which must be the same if a client pages forwards or backwards.
+    fn archive(&mut self, at: usize) -> Vec<String> {
+        let [forwards, mut backwards] =
+            [("", "after", "<last"), ("<before/>", "before", "<first")].map(|(start, bound, end)| {
+                let mut pages = Vec::new();
+                let mut position = start.to_owned();
+                loop {
+                    let page = self.query(
+                        at,
+                        &format!("<set xmlns='http://jabber.org/protocol/rsm'><max>7</max>{position}</set>"),
+                    );
+                    pages.push(texts(&page));
+                    if page.contains("complete='true'") || page.contains("complete=\"true\"") {
+                        return pages;
+                    }
+                    assert!(pages.len() < 200, "{page}");
+                    let id = between(&page, end, "<").next().unwrap().split('>').nth(1).unwrap();
+                    position = format!("<{bound}>{id}</{bound}>");
+                }
+            });
+        backwards.reverse();
+        assert_eq!(forwards.concat(), backwards.concat());
+        forwards.concat()
+    }
+
+    fn join_history(&mut self, at: usize) -> String {
+        let guest = format!("guest@{}/desk", DOMAINS[at]);
+        let response = self.sites.act(at, |room| room.join(&guest, "guest")).sent().concat();
+        self.sites.act(at, |room| room.leave(&guest, "guest"));
+        response
+    }
+
+    /// The id, the author and the time of each message that a user has written.
+    fn identities(&self, at: usize) -> BTreeSet<String> {
+        let room = &self.sites.rooms[at];
+        let rows = room.log().into_iter().filter(|row| row.kind as u8 <= 2).zip(room.logged_ids());
+        rows.filter_map(|(row, id)| Some(format!("{id} {} {} {}", row.jid?, row.nick, row.sent_at))).collect()
+    }
+
+    fn signals_to(&self, at: usize) -> usize {
+        self.sites.received[at].iter().filter(|xml| xml.contains("<archive")).count()
+    }
+}
+
+#[test]
+fn rebuilt_ship_gets_every_message_in_order_with_one_notice() {
+    let mut fleet = Fleet::new();
+    fleet.send(SHIP, "s", "<subject>Fog</subject>");
+    fleet.chat(&[HUB, SHIP, TUG], 40);
+    fleet.rebuild(SHIP);
+    fleet.chat(&[HUB, SHIP], 2);
+    fleet.sites.to_users[SHIP].clear();
+    fleet.recover(SHIP, HUB);
+
+    let shown = fleet.sites.shown(SHIP);
+    assert_eq!((texts(&shown).len(), shown.matches("<body>Recovered").count()), (0, 1), "{shown}");
+    assert_eq!(fleet.identities(SHIP), fleet.identities(HUB));
+    for at in [HUB, SHIP, TUG] {
+        assert_eq!(fleet.archive(at), fleet.said);
+    }
+    let history = fleet.join_history(SHIP);
+    assert_eq!(texts(&history), fleet.said[40..]);
+    assert!(history.contains("<subject>Fog"), "{history}");
+    let unread =
+        fleet.sites.rooms[SHIP].send_iq(&client(SHIP), "get", "<unread xmlns='urn:warren:unread:0'/>").sent().concat();
+    assert!(unread.contains("count='3'"), "{unread}");
+}
+
+#[test]
+fn long_archive_survives_losses_and_restarts_and_ends_with_the_newest_messages() {
+    static PIECES: AtomicUsize = AtomicUsize::new(0);
+    let mut fleet = Fleet::with(|_, site| site.peers.values_mut().for_each(|peer| peer.slow = true));
+    fleet.chat(&[HUB, SHIP], 560);
+    fleet.rebuild(SHIP);
+    fleet.chat(&[HUB], 2);
+    fleet.sites.filters.insert((HUB, SHIP), |xml| {
+        (!xml.contains("<archive") || PIECES.fetch_add(1, Ordering::Relaxed) % 11 != 10).then_some(xml)
+    });
+    fleet.open_recovery(SHIP, &[HUB]);
+    assert!(!fleet.call(SHIP, HUB).is_done);
+    fleet.sites.wait(6);
+    fleet.restart(SHIP);
+    fleet.restart(HUB);
+    assert_eq!(fleet.pull(SHIP, HUB).failure, None);
+    for repeated in fleet.sites.received[SHIP].clone().iter().filter(|xml| xml.contains("<archive")) {
+        fleet.sites.act(SHIP, |room| room.stanza(repeated));
+    }
+    fleet.restart(SHIP);
+    assert_eq!(fleet.archive(SHIP), fleet.said);
+    assert_eq!(texts(&fleet.join_history(SHIP)), fleet.said[560..]);
+}
+
+#[test]
+fn further_source_without_news_costs_one_request() {
+    let mut fleet = Fleet::new();
+    fleet.chat(&[HUB, SHIP, TUG], 60);
+    fleet.rebuild(HUB);
+    fleet.sites.received[TUG].clear();
+    fleet.recover(HUB, SHIP);
+    assert_eq!(fleet.signals_to(TUG), 2, "the announcement, and the response to the ship's digest");
+    assert_eq!(fleet.pull(HUB, TUG), RoomProgress { is_done: true, ..RoomProgress::default() });
+    assert_eq!(fleet.signals_to(TUG), 3);
+    fleet.restart(TUG);
+    assert_eq!(texts(&fleet.sites.received[TUG].concat()), [""; 0]);
+    assert_eq!(fleet.archive(HUB), fleet.said);
+}
+
+#[test]
+fn message_that_only_one_ship_has_reaches_the_other() {
+    let mut fleet = Fleet::new();
+    fleet.chat(&[HUB], 2);
+    fleet.sites.offline.insert(TUG);
+    fleet.chat(&[HUB, SHIP], 10);
+    fleet.rebuild(HUB);
+    fleet.recover(HUB, SHIP);
+    fleet.restart(HUB);
+    fleet.sites.offline.clear();
+    fleet.restart(TUG);
+    assert_eq!(fleet.archive(TUG), fleet.said);
+}
+
+#[test]
+fn untrusted_ships_supply_only_their_own_messages() {
+    let mut fleet = Fleet::new();
+    fleet.chat(&[HUB, SHIP, TUG], 12);
+    fleet.rebuild(HUB);
+    fleet.open_recovery(HUB, &[]);
+    assert_eq!(fleet.pull(HUB, SHIP).untrusted, 8);
+    assert_eq!(fleet.pull(HUB, TUG).untrusted, 4);
+    assert_eq!(fleet.call(HUB, SHIP).untrusted, 4);
+    fleet.said.retain(|text| !text.starts_with("hub"));
+    assert_eq!(fleet.archive(HUB), fleet.said);
+}
+
+#[test]
+fn untrusted_ship_cannot_add_moderate_or_erase_other_sites_messages() {
+    let mut fleet = Fleet::new();
+    let id = fleet.say(HUB, "order");
+    fleet.say(TUG, "report");
+    fleet.sites.offline.insert(SHIP);
+    fleet.moderate(SHIP, &id);
+    fleet.sites.act(SHIP, |room| room.erase_user(&account(TUG)));
+    fleet.sites.act(SHIP, |room| room.join("captain@hub.lit/x", "captain"));
+    fleet.sites.act(SHIP, |room| room.send_message("captain@hub.lit/x", "<body>#forged</body>"));
+    // The ship presents all entries as its own, and only the recovery reaches the hub.
+    let rows = fleet.sites.rooms[SHIP].log().into_iter();
+    let rows = rows.map(|row| warren_model::Row::UpsertLog(warren_model::LogRow { ingress: None, ..row }));
+    fleet.sites.rooms[SHIP].commit(rows.collect());
+    fleet.sites.filters.insert((SHIP, HUB), |xml| xml.contains("<archive").then_some(xml));
+    fleet.sites.offline.clear();
+    fleet.open_recovery(HUB, &[]);
+    assert_eq!(fleet.pull(HUB, SHIP), RoomProgress { untrusted: 2, is_done: true, ..RoomProgress::default() });
+    assert_eq!(fleet.archive(HUB), ["order", "report"]);
+}
+
+#[test]
+fn removed_messages_do_not_return_from_a_source_that_still_has_them() {
+    let mut fleet = Fleet::new();
+    fleet.say(SHIP, "kept");
+    let id = fleet.say(TUG, "rude");
+    fleet.say(HUB, "private");
+    fleet.sites.offline.insert(TUG);
+    fleet.moderate(HUB, &id);
+    fleet.sites.act(HUB, |room| room.erase_user(&account(HUB)));
+    fleet.rebuild(HUB);
+    fleet.open_recovery(HUB, &[SHIP, TUG]);
+    fleet.pull(HUB, SHIP);
+    fleet.sites.offline.clear();
+    fleet.restart(TUG);
+    fleet.pull(HUB, TUG);
+    for at in [HUB, SHIP, TUG] {
+        assert_eq!(fleet.archive(at), ["kept"], "site {at}");
+    }
+}
+
+#[test]
+fn restored_site_applies_lost_removals_and_finds_its_own_lost_ids() {
+    let mut fleet = Fleet::new();
+    let rude = fleet.say(TUG, "rude");
+    fleet.say(SHIP, "private");
+    let backup = fleet.sites.rooms[SHIP].store.clone();
+    fleet.moderate(SHIP, &rude);
+    fleet.sites.act(SHIP, |room| room.erase_user(&account(SHIP)));
+    fleet.sites.wait(10);
+    fleet.join(SHIP);
+    fleet.said.clear();
+    let typo = fleet.say(SHIP, "typo");
+    fleet.chat(&[HUB, SHIP], 16);
+    fleet.restore(SHIP, backup);
+    let has_gap = |fleet: &Fleet| fleet.sites.rooms[SHIP].room.peering_health().any(|health| health.gap.is_some());
+    assert!(has_gap(&fleet));
+    fleet.recover(SHIP, HUB);
+    assert!(!has_gap(&fleet));
+    fleet.restart(SHIP);
+    assert_eq!(fleet.archive(SHIP), fleet.said);
+    assert!(!fleet.sites.rooms[SHIP].log_contains("#rude") && !fleet.sites.rooms[SHIP].log_contains("#private"));
+
+    fleet.send(SHIP, "r", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{typo}'/>"));
+    for at in [HUB, SHIP] {
+        assert_eq!(fleet.archive(at), fleet.said[1..]);
+    }
+}
+
+#[test]
+fn recovered_messages_can_be_searched_moderated_and_erased() {
+    let mut fleet = Fleet::new();
+    let first = fleet.say(SHIP, "anchor early");
+    let second_at = fleet.sites.rooms[HUB].now.wall;
+    fleet.say(TUG, "anchor chain");
+    fleet.rebuild(HUB);
+    fleet.send(SHIP, "fix", "<body>#anchor late</body><replace xmlns='urn:xmpp:message-correct:0' id='c1'/>");
+    fleet.recover(HUB, SHIP);
+    assert_eq!(fleet.filter(HUB, "{urn:xmpp:fulltext:0}fulltext", "anchor"), ["anchor chain", "anchor late"]);
+    assert_eq!(fleet.filter(HUB, "start", &second_at.to_string()), ["anchor chain", "anchor late"]);
+    assert_eq!(fleet.filter(HUB, "end", &second_at.to_string()), ["anchor early", "anchor chain"]);
+
+    fleet.moderate(HUB, &first);
+    assert_eq!(fleet.archive(HUB), ["anchor chain"]);
+    fleet.sites.act(TUG, |room| room.erase_user(&account(TUG)));
+    fleet.sites.wait(10);
+    for at in [HUB, SHIP] {
+        for row in fleet.sites.rooms[at].log() {
+            let payload = String::from_utf8_lossy(&row.payload);
+            assert!(!payload.contains("anchor"), "site {at}: {payload}");
+        }
+    }
+}
+
+#[test]
+fn site_gets_nothing_from_before_its_admission_even_from_a_rebuilt_hub() {
+    let mut fleet = Fleet::with(|_, site| drop(site.peers.remove(&*service(TUG))));
+    fleet.chat(&[HUB, SHIP], 12);
+    fleet.sites.set_site(HUB, site_of(HUB));
+    fleet.rebuild(TUG);
+    fleet.chat(&[HUB, TUG], 8);
+    let permitted = fleet.archive(TUG);
+    assert!((9..=11).contains(&permitted.len()), "{permitted:?}");
+
+    fleet.rebuild(HUB);
+    fleet.recover(HUB, SHIP);
+    assert_eq!(fleet.archive(TUG), permitted);
+    fleet.rebuild(TUG);
+    fleet.recover(TUG, HUB);
+    assert_eq!(fleet.archive(TUG), permitted);
+}
+
+#[test]
+fn ship_that_keeps_announcing_changes_has_to_wait_a_day() {
+    let mut fleet = Fleet::new();
+    let announce = |fleet: &mut Fleet, version: u64| {
+        let signal = BTreeMap::from([("Changed", (version, [[0, 0], [u64::MAX, 0]]))]);
+        let mut encoder = flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::default());
+        ciborium::into_writer(&signal, &mut encoder).unwrap();
+        let data = data_encoding::BASE64.encode(&encoder.finish().unwrap());
+        let fmuc = format!("<fmuc xmlns='{}'><archive xmlns='{}'>{data}</archive></fmuc>", ns::FMUC, ns::WARREN_FMUC);
+        let xml = format!("<presence id='archive' from='{}' to='{}'>{fmuc}</presence>", address(SHIP), address(HUB));
+        fleet.sites.act(HUB, |room| room.stanza(&xml));
+    };
+    (1..=20).for_each(|version| announce(&mut fleet, version));
+    fleet.restart(HUB);
+    announce(&mut fleet, 21);
+    assert_eq!(fleet.signals_to(HUB), 16, "one response for each pull");
+    for room in &mut fleet.sites.rooms {
+        room.skip_to(room.now.mono + Duration::from_hours(24));
+    }
+    fleet.sites.wait(1);
+    assert_eq!(fleet.signals_to(HUB), 17);
+}
+
+#[test]
+fn untrusted_ship_cannot_fill_a_room_beyond_its_retention() {
+    let mut fleet = Fleet::new();
+    fleet.chat(&[SHIP], 140);
+    fleet.rebuild(HUB);
+    let mut config = fleet.sites.rooms[HUB].room.config().clone();
+    config.retention.max_messages = Some(100);
+    fleet.sites.act(HUB, |room| room.declare(config));
+    fleet.open_recovery(HUB, &[]);
+    assert_eq!(fleet.pull(HUB, SHIP).failure.unwrap(), "it has more messages than the room's retention keeps");
+}
+
+#[test]
+fn site_that_was_excluded_for_a_while_gets_what_it_had_before() {
+    let mut fleet = Fleet::new();
+    fleet.chat(&[HUB], 5);
+    let mut hub = site_of(HUB);
+    hub.peers.remove(&*service(SHIP));
+    fleet.sites.set_site(HUB, hub);
+    fleet.chat(&[HUB], 8);
+    fleet.sites.set_site(HUB, site_of(HUB));
+    fleet.rebuild(SHIP);
+    fleet.recover(SHIP, HUB);
+    fleet.said.drain(5..10);
+    assert_eq!(fleet.archive(SHIP), fleet.said);
+}
+
+#[test]
+fn site_that_may_no_longer_join_is_refused() {
+    let mut fleet = Fleet::new();
+    fleet.chat(&[HUB], 5);
+    let mut hub = site_of(HUB);
+    hub.peers.get_mut(&*service(SHIP)).unwrap().rooms = warren_model::PeerRooms::Listed;
+    fleet.sites.set_site(HUB, hub);
+    fleet.rebuild(SHIP);
+    fleet.open_recovery(SHIP, &[HUB]);
+    assert_eq!(fleet.pull(SHIP, HUB).failure.unwrap(), "the room is not shared with this site");
+    assert_eq!(fleet.archive(SHIP), [""; 0]);
+}
+
+#[test]
+fn recovered_messages_expire_by_their_original_time() {
+    let mut fleet = Fleet::new();
+    for text in ["expired", "old", "young"] {
+        fleet.sites.wait(1500);
+        fleet.say(SHIP, text);
+    }
+    fleet.rebuild(HUB);
+    let mut config = fleet.sites.rooms[HUB].room.config().clone();
+    config.retention.max_age = Some(Duration::from_mins(30));
+    fleet.sites.act(HUB, |room| room.declare(config));
+    fleet.recover(HUB, SHIP);
+    assert_eq!(fleet.archive(HUB), ["old", "young"]);
+    fleet.sites.wait(700);
+    assert_eq!(fleet.archive(HUB), ["young"]);
+    assert!(!fleet.sites.rooms[HUB].log_contains("#old"));
+}
