@@ -1,9 +1,11 @@
 //! Tests of `muc-node peer`, with a process for each site.
 
 mod guards;
+mod hub_change;
 mod identity;
 mod site_loss;
-mod survival;
+mod standby;
+pub mod survival;
 
 use std::os::unix::fs::PermissionsExt;
 use std::time::{Duration, Instant};

@@ -12,8 +12,8 @@ use crate::site::{Fleet, HUB, Site};
 const DOMAINS: [&str; 3] = ["hq.lit", "a.lit", "b.lit"];
 const A: usize = 1;
 const B: usize = 2;
-const ROOM: &str = "plans@rooms.a.lit";
-const COPY: &str = "plans%rooms.a.lit@rooms.b.lit";
+pub(super) const ROOM: &str = "plans@rooms.a.lit";
+pub(super) const COPY: &str = "plans%rooms.a.lit@rooms.b.lit";
 const OPS: &str = "ops@rooms.hq.lit";
 const OPS_ABOARD: &str = "ops@rooms.ship.lit";
 
@@ -23,7 +23,7 @@ async fn pair_again(fleet: &Fleet<3>, ship: usize) {
 }
 
 /// Shares a room of ship a with a user of ship b, and returns that user's client.
-async fn share(fleet: &Fleet<3>) -> Result<DirectClient> {
+pub(super) async fn share<const SITES: usize>(fleet: &Fleet<SITES>) -> Result<DirectClient> {
     let mut owner = fleet.sites[A].enter(ROOM).await?;
     let invitation = format!("<x xmlns='{}'><invite to='alice@b.lit'/></x>", ns::MUC_USER);
     owner.send(&format!("<message to='{ROOM}'>{invitation}</message>")).await?;
@@ -132,14 +132,14 @@ async fn removed_member_stays_out_after_a_restore_of_the_hub() -> Result<()> {
     Ok(())
 }
 
-async fn write(site: &Site, to: &str, body: &str) -> Result<DirectClient> {
+pub async fn write(site: &Site, to: &str, body: &str) -> Result<DirectClient> {
     let mut client = site.login("alice").await?;
     client.send(&format!("<message type='chat' to='{to}'><body>{body}</body></message>")).await?;
     Ok(client)
 }
 
 /// Waits until a conversation of `site` has `text`, and returns its log.
-async fn conversation_with(site: &Site, text: &str) -> String {
+pub async fn conversation_with(site: &Site, text: &str) -> String {
     retry(async || {
         let rooms = site.ok("rooms").await;
         for room in rooms.split_whitespace().filter(|word| word.starts_with("dm~")) {

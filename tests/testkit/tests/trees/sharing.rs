@@ -6,5 +6,6 @@ mod fleet;
 mod followed;
 mod guards;
 mod invited;
+mod state_recovery;
 mod status;
 mod versions;

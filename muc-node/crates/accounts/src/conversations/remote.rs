@@ -3,10 +3,10 @@
 use jid::BareJid;
 use warren_gateway::account::{Collection, Membership};
 use warren_model::conversation::{is_conversation, next_site};
-use warren_model::{ClientSettings, GUEST_PREFIX};
+use warren_model::{ClientSettings, GUEST_PREFIX, UnixMs};
 use warren_room::conversation::{Arrival, CopyState, Verdict, addresses};
 use warren_store::StoreError;
-use warren_store::accounts::{AccountKind, ItemRow, Snapshot};
+use warren_store::accounts::{AccountKind, AccountRow, ItemRow, Snapshot};
 use warren_xmpp::Stanza;
 
 use super::Refusal;
@@ -25,12 +25,18 @@ enum LocalCopy {
     Ended,
 }
 
-fn local_copy(db: &mut Snapshot<'_>, room: &BareJid) -> Result<LocalCopy, StoreError> {
+/// Whether `account` belongs to the person who had its name when a lost conversation began.
+fn is_same_person(account: &AccountRow, since: UnixMs) -> bool {
+    matches!(account.kind, AccountKind::Declared | AccountKind::Oidc) || account.created_at <= since
+}
+
+fn local_copy(db: &mut Snapshot<'_>, room: &BareJid, account: &AccountRow) -> Result<LocalCopy, StoreError> {
     let Some(stored) = db.room(room)? else {
         return Ok(if db.is_declared(room)? { LocalCopy::Ended } else { LocalCopy::Absent });
     };
     Ok(match db.room_record(stored.id, &CopyState::record_key(room))?.as_deref().and_then(CopyState::decode) {
         None | Some(CopyState { has_ended: true, .. }) => LocalCopy::Ended,
+        Some(state) if state.returns_since().is_some_and(|since| !is_same_person(account, since)) => LocalCopy::Ended,
         Some(CopyState { is_claimed: true, .. }) => LocalCopy::Claimed,
         Some(_) => LocalCopy::Unclaimed,
     })
@@ -62,9 +68,9 @@ impl Request {
         }
         let room = match room {
             Some(room) => room.clone(),
-            None => self.locate_remote(db, with)?,
+            None => self.locate_remote(db, &sender, with)?,
         };
-        let copy = local_copy(db, &room)?;
+        let copy = local_copy(db, &room, &sender)?;
         if copy == LocalCopy::Ended {
             return Err(Refusal::EndedElsewhere);
         }
@@ -82,14 +88,14 @@ impl Request {
     }
 
     /// The newest generation if the user is or may become its member, and otherwise the next one.
-    fn locate_remote(&self, db: &mut Snapshot<'_>, with: &BareJid) -> Result<BareJid, Refusal> {
+    fn locate_remote(&self, db: &mut Snapshot<'_>, sender: &AccountRow, with: &BareJid) -> Result<BareJid, Refusal> {
         // This site lacks a generation that has ended on its way here.
         let mut later = db.items_headed(&name_of(&self.user), Collection::Conversation.name(), with.as_str())?;
         let mut current = None;
         for room in addresses([&self.user, with], &self.settings.service.domain) {
             later.retain(|item| item.id != room.as_str());
             let own = membership(db, &self.user, &room)?;
-            current = match (local_copy(db, &room)?, own) {
+            current = match (local_copy(db, &room, sender)?, own) {
                 (LocalCopy::Absent, None) if later.is_empty() => return Ok(current.unwrap_or(room)),
                 (LocalCopy::Ended, _)
                 | (LocalCopy::Claimed | LocalCopy::Absent, None)
@@ -130,7 +136,7 @@ impl Inquiry {
 
     fn decide(&self, db: &mut Snapshot<'_>, is_switched_off: bool) -> Result<Decision, Error> {
         let Some(account) = db.account(&name_of(&self.user))?.filter(|row| row.kind != AccountKind::Guest) else {
-            return Ok(Verdict::Gone.into());
+            return Ok(if self.arrival.returns_since.is_some() { Verdict::Refused } else { Verdict::Gone }.into());
         };
         let stored = membership(db, &self.user, &self.room)?;
         let Some(from) = &self.arrival.from else {
@@ -141,7 +147,16 @@ impl Inquiry {
             });
         };
         let is_new = stored.is_none();
-        if is_new && local_copy(db, &self.room)? != LocalCopy::Unclaimed {
+        if let Some(since) = self.arrival.returns_since {
+            if !is_same_person(&account, since) {
+                return Ok(Verdict::Gone.into());
+            }
+            let mut own = new_membership(from);
+            mark_used(&mut own);
+            let write = is_new.then(|| item(&account, &self.room, &own));
+            return Ok(Decision { verdict: Verdict::Accepted, is_new, write });
+        }
+        if is_new && local_copy(db, &self.room, &account)? != LocalCopy::Unclaimed {
             return Ok(Verdict::Gone.into());
         }
         if is_switched_off || account.disabled || blocks(db, &self.user, from)? || db.is_banned_from_service(from)? {

@@ -122,6 +122,12 @@ impl HostedRoom {
                     refuse::finish(&item, Some(bytes), cx.out);
                     continue;
                 }
+                InputKind::Stanza(stanza)
+                    if let Some(tombstone) = &self.tombstone
+                        && warren_room::revives_destroyed_room(tombstone, stanza, &cx.shared.site) =>
+                {
+                    "".into()
+                }
                 InputKind::Stanza(stanza) => match warren_room::authorize_creation(stanza, &cx.shared.site) {
                     Ok(by) => {
                         self.parked.put_back(std::iter::once(item));

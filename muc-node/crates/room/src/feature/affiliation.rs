@@ -115,6 +115,9 @@ pub(crate) fn set(
     }
     room.outbox.push(Effect::AffiliationChanged);
     room.federation.sharing.invalidate();
+    if !managed {
+        room.federation().note_affiliation_change(user);
+    }
     room.features.grants.note_change(user);
     if was_banned && value != Affiliation::Outcast {
         room.federation().sender().on_ban_lifted(user, true);

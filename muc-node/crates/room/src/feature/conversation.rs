@@ -14,7 +14,7 @@ use super::{Feature, Incoming, create, is_transient_message, message, repeats, r
 pub use crate::federation::conversation::CopyState;
 pub use crate::federation::conversation::gate::{Arrival, Verdict};
 pub use crate::federation::conversation::resend::message_to_resend;
-use crate::federation::conversation::route::offered_members;
+use crate::federation::conversation::route::creating_neighbour;
 pub use crate::federation::conversation::route::{is_between_copies, refusal_without_copy};
 use crate::io::Site;
 use crate::room::Room;
@@ -50,8 +50,7 @@ pub fn bare_retraction(content: &Content) -> Option<Content> {
 
 /// The user or the other site's copy that creates a conversation with this stanza, if it may.
 pub(super) fn creator(stanza: &Stanza, site: &Site) -> Option<BareJid> {
-    requested_members(stanza, site).or_else(|| offered_members(stanza, site))?;
-    stanza.head.from.as_ref().map(Jid::to_bare)
+    requested_members(stanza, site).map(|[sender, _]| sender).or_else(|| creating_neighbour(stanza, site))
 }
 
 /// The sender and the other member, if `stanza` is a [`creation_request`] for an address of these two.

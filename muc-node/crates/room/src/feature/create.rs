@@ -10,8 +10,8 @@ use warren_model::{Affiliation, History, Now, OwnersConfig, RoomConfig, RoomCrea
 use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
 use super::{Incoming, config, conversation, destroy, service_ban};
-use crate::federation::on_demand;
 use crate::federation::sharing::copy;
+use crate::federation::{holding, on_demand};
 use crate::io::{Deletion, Site};
 use crate::room::Room;
 use crate::state::{Affiliations, RoomInfo};
@@ -24,6 +24,9 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
     let head = &stanza.head;
     if head.to.as_ref().is_some_and(is_conversation) {
         return conversation::creator(stanza, site).ok_or(conversation::NOT_A_MEMBER.into());
+    }
+    if let Some(service) = holding::recreator(stanza, site) {
+        return Ok(service);
     }
     if let (Some(from), Some(to)) = (&head.from, &head.to) {
         match (copy::is_offer(stanza), copy::authorize(&to.to_bare(), &from.to_bare(), site)) {

@@ -3,26 +3,29 @@
 //! Each site on the route has a copy. The copies form a chain of ordinary peerings, in which each joins the next one
 //! towards the member with the greater address. Both ends can therefore start at once.
 
+pub(super) mod continuation;
 pub(crate) mod gate;
 pub(crate) mod resend;
 pub(crate) mod route;
 pub(super) mod signal;
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use warren_model::conversation::is_conversation;
-use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, RecordRow, RoomInstance, Seq};
+use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, RecordRow, RoomInstance, Seq, UnixMs};
 use warren_xmpp::{El, Kind, Stanza};
 
 use self::gate::Gate;
-use self::signal::Delivery;
+use self::signal::{Delivery, Offer};
 use super::peering::{Event, Peering};
 use super::records::{self, Record};
 use super::wire::{self, Fmuc};
 use super::{Federation, FederationState};
 use crate::feature::affiliation;
+use crate::io::Effect;
 use crate::notice::{self, FixedWording, NoticeKind};
 
 /// The indexes of [`CopyState::sides`].
@@ -51,6 +54,10 @@ struct Side {
     is_closed: bool,
     /// The number of messages that the member's account has refused.
     refused: u64,
+    /// When the copy on the member's site was created, by that site's clock.
+    end: Option<UnixMs>,
+    /// That copy was connected to a lost predecessor of this one.
+    is_continued: bool,
 }
 
 /// The stored state of one site's copy. The members are in the affiliation list.
@@ -70,6 +77,14 @@ pub struct CopyState {
     /// The position up to which the local member's messages have been sent in a new conversation instead.
     resent_through: Seq,
     has_resent: bool,
+    /// False if release 0.2.0 has written the record.
+    has_ends: bool,
+    /// Since when this copy has replaced a lost one. It connects only after the account has proved to be its member.
+    returned_at: Option<UnixMs>,
+    /// Whether a recovery of this site has asked for the returning copy.
+    is_recovered: bool,
+    /// The ids of the latest refused messages, which a new neighbour sends again.
+    refused_ids: VecDeque<Box<str>>,
 }
 
 impl Record for CopyState {
@@ -96,7 +111,9 @@ impl CopyState {
     }
 
     fn open_rooms(&self) -> [Option<BareJid>; 2] {
-        self.sides.each_ref().map(|side| if side.is_closed { None } else { side.room.clone() })
+        self.sides
+            .each_ref()
+            .map(|side| if side.is_closed || self.returned_at.is_some() { None } else { side.room.clone() })
     }
 
     /// What has become of the messages from `side`.
@@ -122,11 +139,15 @@ pub(super) struct Conversation {
     stored: CopyState,
     gate: Gate,
     resending: Option<resend::Attempt>,
+    /// Whether to ask the account if it is the member of a returning copy.
+    must_ask_return: bool,
+    /// The last such question has found no account.
+    lacks_account: bool,
 }
 
 impl Conversation {
     pub(super) fn restore(rows: &[RecordRow]) -> Option<Box<Self>> {
-        let (_, state) = CopyState::restore(rows).next()?;
+        let state = CopyState::restore(rows).next()?.1.with_ends();
         Some(Box::new(Self { stored: state.clone(), state, ..Self::default() }))
     }
 
@@ -143,6 +164,11 @@ impl FederationState {
         (delivery != Delivery::default()).then(|| delivery.to_element())
     }
 
+    /// Whether this is the copy on one of the two members' sites.
+    pub(super) fn is_conversation_end(&self) -> bool {
+        self.conversation.as_ref().is_some_and(|it| it.state.local_side().is_some())
+    }
+
     /// The neighbouring copies that have ever been connected.
     pub(super) fn conversation_copies(&self) -> impl Iterator<Item = &BareJid> {
         let sides = self.conversation.iter().flat_map(|conversation| &conversation.state.sides);
@@ -152,7 +178,33 @@ impl FederationState {
 
 impl Federation<'_> {
     /// Gives a new conversation its members, and connects it to their sites.
-    pub(crate) fn start_conversation(&mut self, mut members: [BareJid; 2]) {
+    pub(crate) fn start_conversation(&mut self, members: [BareJid; 2]) {
+        self.add_members(members);
+        self.store_conversation();
+    }
+
+    /// Turns a new room into the copy for which `peer` has asked.
+    fn start_if_new(&mut self, offer: &Offer, peer: &BareJid) {
+        if self.room.log.head() > Seq(0)
+            || !self.room.affiliations.is_empty()
+            || self.room.federation.conversation.is_some()
+        {
+            return;
+        }
+        self.add_members(offer.members.clone());
+        let Some(Conversation { state, .. }) = self.room.federation.conversation.as_deref_mut() else { return };
+        let Some(side) = state.side_of(peer) else { return };
+        if let Some(local) = state.local_side().filter(|local| offer.ends[*local].is_some()) {
+            state.sides[local].end = offer.ends[local];
+            state.returned_at = Some(self.now.wall);
+            self.room.outbox.push(Effect::LossDetected);
+        }
+        state.merge(side, offer, self.now.wall);
+        state.sides[side].is_continued = offer.is_continued;
+        self.store_conversation();
+    }
+
+    fn add_members(&mut self, mut members: [BareJid; 2]) {
         members.sort_by(|a, b| a.as_str().cmp(b.as_str()));
         for member in &members {
             affiliation::set(self.room, member, Affiliation::Member, None, None, false);
@@ -162,10 +214,13 @@ impl Federation<'_> {
         }
         let rooms = route::neighbours(self.room.info.jid(), &members, self.room.info.site());
         let has_ended = rooms.is_none();
-        let sides = rooms.unwrap_or_default().map(|room| Side { room, ..Side::default() });
-        let state = CopyState { sides, has_ended, ..CopyState::default() };
+        let sides = rooms.unwrap_or_default().map(|room| Side {
+            end: room.is_none().then_some(self.now.wall),
+            room,
+            ..Side::default()
+        });
+        let state = CopyState { sides, has_ended, has_ends: true, ..CopyState::default() };
         self.room.federation.conversation = Some(Box::new(Conversation { state, ..Conversation::default() }));
-        self.store_conversation();
     }
 
     /// Sees each stanza for a conversation first. Returns true if the stanza needs no further handling now.
@@ -186,16 +241,19 @@ impl Federation<'_> {
     pub(crate) fn claim_conversation(&mut self) {
         if let Some(conversation) = &mut self.room.federation.conversation {
             conversation.state.is_claimed = true;
+            conversation.must_ask_return = true;
         }
     }
 
     fn intercept_from_copy(&mut self, stanza: &Stanza, peer: &BareJid) -> bool {
-        if self.room.log.head() == Seq(0)
-            && self.room.affiliations.is_empty()
-            && self.room.federation.conversation.is_none()
-            && let Some(members) = route::offered_members(stanza, self.room.info.site())
+        if self.room.federation.conversation.is_none()
+            && let Some(offer) = route::offer(stanza, self.room.info.site())
         {
-            self.start_conversation(members);
+            self.start_if_new(&offer, peer);
+        }
+        let is_neighbour = |it: &Conversation| it.state.sides.iter().any(|side| side.room.as_ref() == Some(peer));
+        if !self.room.federation.conversation.as_deref().is_some_and(is_neighbour) && route::is_continued(stanza) {
+            return true;
         }
         let is_allowed = self.policy().is_allowed_peer(peer);
         let conversation = self.room.federation.conversation.as_deref_mut();
@@ -203,24 +261,35 @@ impl Federation<'_> {
             self.refuse_copy(stanza, peer);
             return true;
         };
-        let Conversation { state, gate, .. } = conversation;
+        let Conversation { state, gate, must_ask_return, .. } = conversation;
+        if state.returned_at.is_some() {
+            *must_ask_return = true;
+            return true;
+        }
         if !is_allowed || stanza.head.kind() != Kind::Iq && state.local_side().is_some() && gate.intercept(stanza) {
             return true;
         }
         let Some(fmuc) = Fmuc::read(&stanza.content).filter(|_| !stanza.head.type_.is_error()) else { return false };
         let delivery = fmuc.delivery.unwrap_or_default();
         state.has_ended |= delivery.has_ended;
+        let is_foreign = fmuc.conversation.as_ref().is_some_and(|offer| !state.merge(side, offer, self.now.wall));
+        let is_continued = state.sides.iter().any(|side| side.is_continued);
         let link = &mut state.sides[side];
         link.refused = link.refused.max(delivery.refused);
         if side == UPSTREAM {
             link.session = link.session.or(fmuc.resumed().and_then(|resumed| resumed.session));
-        } else if fmuc.peering && fmuc.conversation.is_some() {
+            if fmuc.resumed().is_some() && fmuc.extensions.versions.is_none() {
+                // Release 0.2.0 names no ends. Its successor must not pass for a site that has never had a copy.
+                link.end.get_or_insert(self.now.wall);
+            }
+        } else if fmuc.peering && fmuc.conversation.is_some() && !is_foreign {
             link.session = link.session.or(fmuc.session);
         }
         // A copy that was created again may belong to a new account, which must not get the earlier messages.
-        let is_replaced = fmuc.peering && (link.session.is_none() || link.session != fmuc.session);
+        let is_replaced = is_foreign || fmuc.peering && (link.session.is_none() || link.session != fmuc.session);
         // A refusal may answer a delayed offer, long after the two copies have connected.
         state.is_address_used |= match link.session {
+            _ if is_continued => false,
             None => delivery.is_address_used || is_replaced,
             Some(_) => delivery.is_address_used && !delivery.is_closed,
         };
@@ -229,6 +298,10 @@ impl Federation<'_> {
             self.refuse_copy(stanza, peer);
             return true;
         }
+        let ends = state.ends();
+        if fmuc.peering && fmuc.conversation.is_some_and(|offer| offer.session.is_some() && offer.ends != ends) {
+            self.announce_ends(peer);
+        }
         false
     }
 
@@ -236,17 +309,6 @@ impl Federation<'_> {
         if let Some(refusal) = route::refusal(stanza, self.room.info.site()) {
             self.room.outbox.send(peer, refusal);
         }
-    }
-
-    /// The element that lets `peer` create its copy, until that copy has connected.
-    pub(super) fn conversation_offer(&self, peer: &BareJid) -> Option<El> {
-        let state = &self.room.federation.conversation.as_ref()?.state;
-        if state.sides[state.side_of(peer)?].session.is_some() {
-            return None;
-        }
-        let mut members: Vec<_> = self.members().collect();
-        members.sort_by_key(|member| member.as_str());
-        Some(signal::members_element(members.try_into().ok()?))
     }
 
     fn members(&self) -> impl Iterator<Item = &BareJid> {
@@ -288,6 +350,7 @@ impl Federation<'_> {
 
     pub(super) fn maintain_conversation(&mut self) {
         if self.room.federation.conversation.is_some() {
+            self.await_recovery();
             self.ask_account();
             self.store_conversation();
             self.continue_resending();
@@ -314,6 +377,12 @@ impl Federation<'_> {
             self.apply_policy();
         }
         for (side, room) in rooms.iter().enumerate() {
+            let is_connected = |peer: &&BareJid| old.sides[side].end.is_some() && self.policy().is_allowed_peer(peer);
+            if state.sides[1 - side].end != old.sides[1 - side].end
+                && let Some(peer) = room.as_ref().filter(is_connected)
+            {
+                self.announce_ends(peer);
+            }
             if state.delivery_for(side) == old.delivery_for(side) {
                 continue;
             }

@@ -57,6 +57,10 @@ struct Chain {
     lost: Option<usize>,
     /// Whether the recipient of the lost stanza also restarts.
     restarts: bool,
+    /// The site that gets no stanzas.
+    offline: Option<usize>,
+    /// Whether the accounts refuse messages.
+    is_blocking: bool,
 }
 
 impl Chain {
@@ -90,7 +94,7 @@ impl Chain {
         self.queue(at, |room| room.handle(Input::Stanza(Arc::new(stanza))));
     }
 
-    /// Passes a stanza to a copy or an account. The accounts accept everything.
+    /// Passes a stanza to a copy or an account. The accounts accept everything, unless they block.
     fn route(&mut self, xml: &[u8]) {
         let mut stanza = Stanza::parse(xml).unwrap();
         let is_lost = self.lost == Some(self.sent.len());
@@ -101,10 +105,11 @@ impl Chain {
         assert_eq!(conversation::message_to_resend(&stanza, "rooms.elsewhere.lit"), None);
         if Arrival::parse(&stanza).is_some() || resent.is_some() {
             self.resent.extend(resent);
-            let reply = result_reply(&stanza.head, Some(Verdict::Accepted.to_element()));
+            let verdict = if self.is_blocking { Verdict::Refused } else { Verdict::Accepted };
+            let reply = result_reply(&stanza.head, Some(verdict.to_element()));
             stanza = Stanza::parse(&reply.unwrap()).unwrap();
         }
-        if !is_lost {
+        if !is_lost && self.offline != Some(at) {
             self.deliver(at, stanza);
         } else if self.restarts && self.position(at).is_some() {
             self.copy(at).restart();
@@ -216,6 +221,47 @@ fn copy_that_is_created_again_gets_no_earlier_message_and_hands_back_its_own() {
         let [resent] = &chain.resent[..] else { panic!("{:?}", chain.resent) };
         assert_eq!(resent.head.to, Some(user(1 - ship).into()));
         assert_eq!(resent.content.find("body", ns::CLIENT).unwrap().text(), "anew");
+    }
+}
+
+#[test]
+fn rebuilt_hub_gets_and_delivers_every_message_except_refused_ones() {
+    for (ship, has_connected) in [(A, false), (A, true), (B, false), (B, true)] {
+        let mut chain = if has_connected { Chain::after_exchange() } else { Chain::default() };
+        if has_connected {
+            chain.is_blocking = true;
+            chain.write(ship, "unwanted");
+            chain.settle();
+            chain.is_blocking = false;
+        }
+        chain.offline = Some(1 - ship);
+        (0..60).for_each(|n| chain.write(ship, &format!("stranded {n}")));
+        chain.settle();
+        chain.offline = None;
+        chain.sites.rooms.retain(|copy| copy.room.jid() != address(HUB));
+        chain.write(ship, "anew");
+        chain.settle();
+        let earlier = [usize::from(has_connected); 3];
+        let counts = ["question", "answer", "stranded", "anew", "has ended"].map(|text| chain.count(text));
+        assert_eq!(counts, [earlier, earlier, [60; 3], [1; 3], [0; 3]], "{ship} {has_connected}");
+        assert_eq!(chain.count("unwanted")[1 - ship], 0);
+    }
+}
+
+#[test]
+fn rebuilt_ship_behind_a_rebuilt_hub_inherits_nothing_without_a_recovery() {
+    for (ship, first) in [(A, A), (A, B), (B, A), (B, B)] {
+        let mut chain = Chain::after_exchange();
+        chain.sites.rooms.retain(|copy| copy.room.jid() == address(1 - ship));
+        for writer in [first, 1 - first] {
+            chain.write(writer, if writer == ship { "anew" } else { "secret" });
+            chain.settle();
+        }
+        assert_eq!(["question", "answer", "secret"].map(|body| chain.count(body)[ship]), [0; 3]);
+        assert_eq!(chain.count("has ended")[1 - ship], 1, "{ship} {first}");
+        let resent: Vec<_> =
+            chain.resent.iter().map(|it| it.content.find("body", ns::CLIENT).unwrap().text()).collect();
+        assert_eq!(resent, ["anew"], "{ship} {first}");
     }
 }
 

@@ -9,6 +9,7 @@ use super::super::fixture::Fixture;
 use super::super::paired::{PairedFixture, user};
 use super::{check_mixed_federation, previous_binary};
 use crate::common::LONG_TIMEOUT;
+use crate::pairing::survival::{conversation_with, write};
 use crate::site::{Fleet, HUB, Site};
 
 const SHIP: usize = 1;
@@ -33,6 +34,33 @@ async fn ship_federates_with_a_hub_on_the_previous_release() -> Result<()> {
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
 async fn hub_federates_with_a_ship_on_the_previous_release() -> Result<()> {
     Upgrade::start(&[binary()?], previous_binary()).await?.check().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn conversation_of_the_previous_release_survives_each_upgrade_and_the_loss_of_the_hub() -> Result<()> {
+    let mut fleet = Fleet::new(["hq.lit", "a.lit", "b.lit"]).await;
+    for site in &mut fleet.sites {
+        site.binary = previous_binary();
+        site.start().await;
+        site.binary = binary()?;
+    }
+    for ship in [1, 2] {
+        fleet.pair(HUB, ship, "--rooms ops").await;
+    }
+    for site in [1, HUB, 2] {
+        let body = format!("Before upgrade {site}");
+        let _client = write(&fleet.sites[1], "alice@b.lit", &body).await?;
+        conversation_with(&fleet.sites[2], &body).await;
+        fleet.sites[site].start().await;
+    }
+    fleet.sites[HUB].lose_store().await;
+    for ship in [1, 2] {
+        fleet.pair(HUB, ship, "--rooms ops").await;
+    }
+    let _client = write(&fleet.sites[1], "alice@b.lit", "Afterwards").await?;
+    assert_eq!(conversation_with(&fleet.sites[2], "Afterwards").await.matches("Before upgrade").count(), 3);
+    Ok(())
 }
 
 /// Both nodes host rooms, and the link ends at the first. Each release therefore relays for the other.

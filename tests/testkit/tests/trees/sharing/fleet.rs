@@ -22,6 +22,8 @@ pub type User = (usize, &'static str);
 
 pub struct Fleet {
     network: Network,
+    /// The site to which the ships are connected.
+    pub hub: usize,
     inboxes: BTreeMap<(usize, ConnectionId), String>,
 }
 
@@ -55,7 +57,7 @@ pub fn assert_has(text: &str, part: &str) {
 impl Fleet {
     /// Starts the sites with `nodes` nodes each.
     pub fn new(nodes: usize) -> Self {
-        let mut fleet = Self { network: Network::new(Links::Instant), inboxes: BTreeMap::new() };
+        let mut fleet = Self { network: Network::new(Links::Instant), hub: HUB, inboxes: BTreeMap::new() };
         for site in 0..SITES {
             fleet.add_site(&format!("s{site}.lit"), nodes);
             fleet.install(site);
@@ -151,9 +153,14 @@ impl Fleet {
     pub fn wait(&mut self, seconds: u32) {
         self.advance(Duration::from_secs(seconds.into()));
         assert!(self.to_users.is_empty(), "no link carries {:?}", self.to_users);
-        for ship in 1..SITES {
+        let hub = self.hub;
+        for ship in (1..SITES).filter(|site| *site != hub) {
             for stanza in std::mem::take(&mut self.sent[ship]) {
-                assert_eq!(self.recipient_site(&stanza), Some(HUB), "no link carries {}", to_xml(&stanza));
+                assert!(
+                    [Some(HUB), Some(hub)].contains(&self.recipient_site(&stanza)),
+                    "no link carries {}",
+                    to_xml(&stanza)
+                );
             }
         }
         for (site, delivery) in self.network.deliveries.drain(..) {

@@ -5,17 +5,20 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::LogKind;
+use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, IqType, Kind, Stanza, StanzaWriter, ns};
 
 use crate::feature::blocking::blocks;
 use crate::feature::conversation::bare_retraction;
 use crate::feature::{is_transient_message, sanitize_message, subject_only};
 use crate::federation::Federation;
-use crate::federation::wire::Fmuc;
+use crate::federation::wire::{self, Fmuc};
 
 /// The limit on the waiting stanzas. Dropping further ones causes a resync.
 const MAX_WAITING_BYTES: usize = 1 << 20;
+/// The number of refused messages that stay refused if a new neighbour sends them again.
+const MAX_REFUSED_IDS: usize = 256;
+const MAX_ID_BYTES: usize = 128;
 pub(super) const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the copy of a conversation asks the account of its local member.
@@ -25,6 +28,9 @@ pub struct Arrival {
     pub from: Option<BareJid>,
     /// Whether a message to be stored has arrived, and not only a typing notification or the like.
     pub is_stored: bool,
+    /// Set if the copy replaces a lost one that was created at this time, and asks only whether the account was its
+    /// member. [`Verdict::Refused`] then means that there is no account yet.
+    pub returns_since: Option<UnixMs>,
 }
 
 impl Arrival {
@@ -32,12 +38,14 @@ impl Arrival {
     pub fn parse(stanza: &Stanza) -> Option<Self> {
         let element = stanza.content.find("arrival", ns::WARREN_CONVERSATIONS)?;
         let from = element.attr("from").and_then(|from| BareJid::new(&from).ok());
-        Some(Self { from, is_stored: element.attr("stored").is_some() })
+        let returns_since = element.attr("since").and_then(|since| since.parse().ok()).map(UnixMs);
+        Some(Self { from, is_stored: element.attr("stored").is_some(), returns_since })
     }
 
     fn to_element(&self) -> El {
         El::ns("arrival", ns::WARREN_CONVERSATIONS)
             .attr_opt("from", self.from.as_ref().map(|from| from.as_str()))
+            .attr_opt("since", self.returns_since.map(|since| since.0.to_string()))
             .attr_opt("stored", self.is_stored.then_some("true"))
     }
 }
@@ -91,6 +99,8 @@ pub(super) struct Gate {
     questions: u64,
     /// Set while the room handles the stanzas that have waited.
     verdict: Option<Verdict>,
+    /// The id of the released message that the room is handling.
+    current_id: Option<Box<str>>,
 }
 
 impl Gate {
@@ -136,16 +146,18 @@ impl Federation<'_> {
         let account = self.member(true).cloned();
         let from = self.member(false).cloned();
         let Some(conversation) = &mut self.room.federation.conversation else { return };
+        let returns_since = conversation.state.returns_since();
+        let must_ask = must_forget || conversation.must_ask_return && returns_since.is_some();
         let gate = &mut conversation.gate;
         gate.question.take_if(|question| question.deadline <= self.now.mono);
-        if gate.question.is_some() || gate.waiting.is_empty() && !must_forget {
+        if gate.question.is_some() || gate.waiting.is_empty() && !must_ask {
             return;
         }
         let stanzas = gate.waiting.len();
         let Some(account) = account else { return self.apply_verdict(Verdict::Gone, stanzas) };
         gate.questions += 1;
         let id = format!("arrival-{}-{}", self.now.wall.0, gate.questions);
-        let arrival = Arrival { from, is_stored: gate.waiting.iter().any(is_stored) };
+        let arrival = Arrival { from, is_stored: gate.waiting.iter().any(is_stored), returns_since };
         let request = StanzaWriter::new(IqType::Set).from(self.room.info.jid().as_str()).id(Some(&*id));
         self.room.outbox.send(&account, request.el(arrival.to_element()).finish().to(&account));
         gate.question = Some(Question { id, arrival, stanzas, deadline: self.now.mono + ACCOUNT_TIMEOUT });
@@ -159,6 +171,10 @@ impl Federation<'_> {
         let is_awaited = |question: &mut Question| response.head.id.as_deref() == Some(&*question.id);
         let Some(question) = conversation.gate.question.take_if(is_awaited) else { return };
         conversation.state.is_name_forgotten |= question.arrival.from.is_none();
+        if question.arrival.returns_since.is_some() {
+            conversation.must_ask_return = false;
+            return self.decide_return(verdict);
+        }
         self.apply_verdict(verdict, question.stanzas);
     }
 
@@ -171,10 +187,17 @@ impl Federation<'_> {
         gate.waiting_bytes = gate.waiting.iter().map(Stanza::memory_size).sum();
         gate.verdict = Some(verdict);
         for stanza in &released {
+            if let Some((conversation, from)) =
+                self.room.federation.conversation.as_mut().zip(stanza.head.from.as_ref())
+            {
+                let id = wire::stanza_id(&stanza.content, &from.to_bare()).map(|(_, id)| id);
+                conversation.gate.current_id = id.filter(|id| id.len() <= MAX_ID_BYTES);
+            }
             self.room.handle_stanza(stanza);
         }
         if let Some(conversation) = &mut self.room.federation.conversation {
             conversation.gate.verdict = None;
+            conversation.gate.current_id = None;
         }
     }
 
@@ -191,13 +214,24 @@ impl Federation<'_> {
             return None;
         }
         let Some(side) = conversation.state.local_side() else { return Some(content) };
+        let id = conversation.gate.current_id.clone();
+        if id.as_ref().is_some_and(|id| conversation.state.refused_ids.contains(id)) {
+            return None;
+        }
         // The account has checked only the sender's bare JID.
         let is_blocked = self.member(true).zip(author).is_some_and(|(to, from)| blocks(&self.room.info, to, from));
         if conversation.gate.verdict == Some(Verdict::Accepted) && !is_blocked {
             return Some(content);
         }
         let retraction = author.and_then(|_| bare_retraction(&content));
-        self.room.federation.conversation.as_mut()?.state.sides[side].refused += u64::from(retraction.is_none());
+        if retraction.is_none() {
+            let state = &mut self.room.federation.conversation.as_mut()?.state;
+            state.sides[side].refused += 1;
+            state.refused_ids.extend(id);
+            if state.refused_ids.len() > MAX_REFUSED_IDS {
+                state.refused_ids.pop_front();
+            }
+        }
         retraction
     }
 }

@@ -6,11 +6,12 @@ use warren_model::conversation::{is_conversation, next_site};
 use warren_model::{FederationConfig, RemoteMembers, Uplink};
 use warren_xmpp::{PresenceType, Stanza, StanzaWriter};
 
-use super::signal::Delivery;
+use super::signal::{Delivery, Offer};
 use crate::feature::conversation::addresses;
 use crate::federation::control::Control;
 use crate::federation::wire::{self, Fmuc};
 use crate::io::Site;
+use crate::recovery_call::Call;
 
 /// The next copy of `room` towards each member, or `None` for a member of this site. Returns `None` if this site is
 /// not on a route between the two.
@@ -34,18 +35,42 @@ pub(super) fn federation_config([downstream, upstream]: &[Option<BareJid>; 2]) -
     }
 }
 
-/// The members that a peer's stanza names, if the address is theirs and the peer is on the route between them.
-pub(crate) fn offered_members(stanza: &Stanza, site: &Site) -> Option<[BareJid; 2]> {
+/// Whether `room` is an address of the offer's members, and `sender` is on the route between them.
+fn is_valid(Offer { members, .. }: &Offer, room: &BareJid, sender: &BareJid, site: &Site) -> bool {
+    members[0].as_str() < members[1].as_str()
+        && neighbours(room, members, site).is_some_and(|rooms| rooms.iter().flatten().any(|next| next == sender))
+        && addresses(members.each_ref(), &site.domain).any(|own| own == *room)
+}
+
+/// The valid offer in a peer's stanza.
+pub(super) fn offer(stanza: &Stanza, site: &Site) -> Option<Offer> {
     if stanza.head.type_ != PresenceType::Available {
         return None;
     }
-    let members = *Fmuc::read(&stanza.content)?.conversation?;
+    let offer = *Fmuc::read(&stanza.content)?.conversation?;
     let room = stanza.head.to.as_ref()?.to_bare();
-    let sender = stanza.head.from.as_ref()?.to_bare();
-    let is_valid = members[0].as_str() < members[1].as_str()
-        && neighbours(&room, &members, site)?.contains(&Some(sender))
-        && addresses(members.each_ref(), &site.domain).any(|own| own == room);
-    is_valid.then_some(members)
+    is_valid(&offer, &room, &stanza.head.from.as_ref()?.to_bare(), site).then_some(offer)
+}
+
+/// The valid offer with which a peer has listed `room` for a recovery.
+pub(super) fn called_offer(call: &Call, room: &BareJid, site: &Site) -> Option<Offer> {
+    let offer = call.details.iter().find_map(|element| Offer::parse(&element))?;
+    is_valid(&offer, room, &call.source, site).then_some(offer)
+}
+
+/// The neighbour for which this stanza may create a copy.
+pub(crate) fn creating_neighbour(stanza: &Stanza, site: &Site) -> Option<BareJid> {
+    if let Some(call) = Call::read(stanza, site) {
+        return called_offer(&call, &stanza.head.to.as_ref()?.to_bare(), site).map(|_| call.source);
+    }
+    offer(stanza, site)?;
+    Some(stanza.head.from.as_ref()?.to_bare())
+}
+
+/// Whether the sender continues a conversation. It is not refused for the lack of a route, because a new hub learns
+/// of its ships one by one.
+pub(super) fn is_continued(stanza: &Stanza) -> bool {
+    Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.conversation).is_some_and(|offer| offer.is_continued)
 }
 
 /// Whether the stanza passes between two sites' copies of a conversation.
@@ -57,18 +82,19 @@ pub fn is_between_copies(stanza: &Stanza, site: &Site) -> bool {
 /// The response of a site that has no copy. A valid offer gets none, because only a limit can have stopped it, and the
 /// peer repeats it.
 pub fn refusal_without_copy(stanza: &Stanza, site: &Site) -> Option<Bytes> {
-    if offered_members(stanza, site).is_some() { None } else { refusal(stanza, site) }
+    if is_continued(stanza) || offer(stanza, site).is_some() { None } else { refusal(stanza, site) }
 }
 
 /// Tells a peer to stop its attempts to connect. The response reveals the conversation only to a neighbour that has
 /// tried to start it.
-pub(super) fn refusal(stanza: &Stanza, site: &Site) -> Option<Bytes> {
+pub(in crate::federation) fn refusal(stanza: &Stanza, site: &Site) -> Option<Bytes> {
     let fmuc = Fmuc::read(&stanza.content)?;
-    if stanza.head.type_ != PresenceType::Available || !(fmuc.peering || fmuc.control == Some(Control::Resync)) {
+    if stanza.head.type_ != PresenceType::Available
+        || !(fmuc.peering || fmuc.control == Some(Control::Resync) || fmuc.conversation.is_some())
+    {
         return None;
     }
-    let closed =
-        Delivery { is_closed: true, is_address_used: offered_members(stanza, site).is_some(), ..Delivery::default() };
+    let closed = Delivery { is_closed: true, is_address_used: offer(stanza, site).is_some(), ..Delivery::default() };
     let reply = StanzaWriter::new(PresenceType::Available).from(stanza.head.to.as_ref()?.to_bare().to_string());
     let reply = reply.el(wire::control_element().child(closed.to_element()));
     Some(reply.finish().to(&stanza.head.from.as_ref()?.to_bare().into()))

@@ -1,15 +1,44 @@
-//! The elements `<conversation/>` and `<delivery/>`.
+//! The elements `<conversation/>`, `<continued/>` and `<delivery/>`.
 
 use jid::BareJid;
+use warren_model::{RoomInstance, UnixMs};
 use warren_xmpp::{ChildRef, El, ns};
 
-pub(in crate::federation) fn parse_members(element: &ChildRef<'_>) -> Option<Box<[BareJid; 2]>> {
-    let member = |name| BareJid::new(&element.attr(name)?).ok().filter(|member| member.node().is_some());
-    Some(Box::new([member("first")?, member("second")?]))
+use crate::federation::wire::read_session;
+
+/// Lets a neighbour create its copy, or check that its copy belongs to the same conversation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::federation) struct Offer {
+    pub members: [BareJid; 2],
+    /// When the copy on each member's site was created, as far as the sender knows.
+    pub ends: [Option<UnixMs>; 2],
+    /// The sender's session. Release 0.2.0 omits it.
+    pub session: Option<RoomInstance>,
+    /// The receiver's side has had a copy before. The element then has a name that release 0.2.0 ignores, because it
+    /// would not check the ends.
+    pub is_continued: bool,
 }
 
-pub(super) fn members_element([first, second]: [&BareJid; 2]) -> El {
-    El::ns("conversation", ns::WARREN_FMUC).attr("first", first.as_str()).attr("second", second.as_str())
+impl Offer {
+    pub fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        let member = |name| BareJid::new(&element.attr(name)?).ok().filter(|member| member.node().is_some());
+        Some(Self {
+            members: [member("first")?, member("second")?],
+            ends: ["first-end", "second-end"].map(|name| element.attr(name)?.parse().ok().map(UnixMs)),
+            session: read_session(element),
+            is_continued: element.name == "continued",
+        })
+    }
+
+    pub fn to_element(&self) -> El {
+        let [first_end, second_end] = self.ends.map(|end| end.map(|end| end.0.to_string()));
+        El::ns(if self.is_continued { "continued" } else { "conversation" }, ns::WARREN_FMUC)
+            .attr("first", self.members[0].as_str())
+            .attr("second", self.members[1].as_str())
+            .attr_opt("first-end", first_end)
+            .attr_opt("second-end", second_end)
+            .attr_opt("session", self.session.map(|session| session.to_string()))
+    }
 }
 
 /// What has become of the receiver's messages. The values only grow, so a repeated or outdated element is harmless.

@@ -21,6 +21,7 @@ use super::{CopyKind, Source, presence};
 use crate::feature::{config, destroy};
 use crate::federation::Federation;
 use crate::federation::control::Control;
+use crate::federation::conversation::route;
 use crate::federation::on_demand::on_demand_upstream;
 use crate::federation::peering::Event;
 use crate::federation::versioned::Version;
@@ -58,8 +59,11 @@ pub(super) enum LocalAccess {
 /// The response for a room that `tombstone` has replaced, if the stanza comes from its former source or copy.
 pub fn response_from_tombstone(tombstone: &Tombstone, stanza: &Stanza, site: &Site) -> Option<Bytes> {
     let peer = stanza.head.from.as_ref().filter(|_| stanza.head.type_ == PresenceType::Available)?.to_bare();
-    site.peers.get(peer.domain().as_str()).filter(|peer| !peer.suspended && !is_conversation(&tombstone.jid))?;
+    site.peers.get(peer.domain().as_str()).filter(|peer| !peer.suspended)?;
     let fmuc = Fmuc::read(&stanza.content)?;
+    if is_conversation(&tombstone.jid) {
+        return fmuc.conversation.filter(|offer| offer.is_continued).and_then(|_| route::refusal(stanza, site));
+    }
     let is_copy = kind_at(&tombstone.jid, site) == CopyKind::Invited;
     let withdrawn_at = tombstone.owner_hash.filter(|_| is_copy).map(Version);
     let (version, response) = if let Some(Control::Sharing(Signal::Offer(part))) = &fmuc.control {
@@ -79,6 +83,9 @@ impl Federation<'_> {
         let Some(source) = self.room.info.shares().source.clone().filter(|source| source.room == *peer) else {
             return self.offers().send_signal(peer, id, signal::accepted());
         };
+        if self.informs_recovering_source(peer, id, header) {
+            return;
+        }
         let is_outdated = id.and_then(version_of).is_some_and(|it| header.may_predate(it, source.version()));
         let is_same_room = match header.session {
             Some(_) => source.is_same_room(header),
@@ -93,6 +100,9 @@ impl Federation<'_> {
         let is_forgotten = id.is_none() && !self.room.federation.is_up(peer);
         if is_outdated || !is_same_room || is_forgotten {
             return self.detach(Detachment::Lost);
+        }
+        if source.is_disputed {
+            self.save_snapshot();
         }
         self.room.federation.sharing.has_heard_source = true;
         self.change_source(|source| source.offer = id.map(str::to_owned));

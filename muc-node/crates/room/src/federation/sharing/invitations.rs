@@ -189,16 +189,22 @@ impl Federation<'_> {
             !is_source && (shares.invited.contains(&peer.domain) || may_start())
         };
         let peers = routes.into_iter().filter_map(|domain| info.site().peers.get(domain));
-        let invited = peers.filter(is_usable).map(|peer| peer.domain.clone()).collect();
+        let invited: BTreeSet<_> = peers.filter(is_usable).map(|peer| peer.domain.clone()).collect();
+        let new_routes: Vec<_> = invited.difference(&shares.invited).cloned().collect();
         let follows_members = !remote.is_empty();
         self.change_shares(|shares| {
             shares.invited = invited;
             shares.follows_members = follows_members;
         });
+        for site in &new_routes {
+            self.room.federation.lineage.inherit(site);
+            self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
+        }
     }
 
     /// Deletes the waiting invitations from and to an erased user.
     pub(crate) fn forget_invitations(&mut self, user: &BareJid) {
+        self.forget_in_snapshot(user);
         for (copy, offer) in &mut self.room.peer_features.offers.by_copy {
             let before = offer.invitations.len();
             offer.invitations.retain(|invitation| invitation.from != *user && invitation.to != *user);

@@ -130,11 +130,13 @@ impl Federation<'_> {
     }
 
     /// Returns the number of entries that have changed.
-    fn adopt(&mut self, narrowed: &[(BareJid, Affiliation)]) -> usize {
+    pub(super) fn adopt(&mut self, entries: &[(BareJid, Affiliation)]) -> usize {
         let mut adopted = 0;
-        for (user, value) in narrowed {
-            let fits = self.room.affiliations.bytes(true) + entry_bytes(user, None, None) <= MAX_AFFILIATION_BYTES;
-            if fits || self.room.affiliations.get(user).is_some() {
+        let mut bytes = self.room.affiliations.bytes(true);
+        for (user, value) in entries {
+            let growth = if self.room.affiliations.get(user).is_some() { 0 } else { entry_bytes(user, None, None) };
+            if growth == 0 || bytes + growth <= MAX_AFFILIATION_BYTES {
+                bytes += growth;
                 affiliation::set(self.room, user, *value, None, None, false);
                 adopted += 1;
             }

@@ -1,0 +1,212 @@
+//! Continues a conversation after a site on its route was lost or replaced.
+//!
+//! The copies on the two members' sites, the *ends*, identify the conversation. A copy accepts a new neighbour that
+//! leads to the same ends, and sends it all messages again. A lost end *returns* only in a recovery of its site, and
+//! only if its account is the same person.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::recovery::{MAX_DURATION, RoomProgress};
+use warren_model::{Affiliation, RoomInstance, RoomRows, UnixMs, Vouch};
+use warren_xmpp::El;
+
+use super::gate::Verdict;
+use super::signal::Offer;
+use super::{Conversation, CopyState, route};
+use crate::federation::holding::is_gone;
+use crate::federation::records::Record;
+use crate::federation::recovery::Gate;
+use crate::federation::sharing::copy::with_parents;
+use crate::federation::{Federation, wire};
+use crate::io::Site;
+use crate::recovery_call::{Call, Holding};
+
+/// Stands for an end that release 0.2.0 has created.
+const UNDATED: UnixMs = UnixMs(0);
+
+/// How long a returning copy waits for the site's administrator to start a recovery.
+const RECOVERY_GRACE: Duration = Duration::from_hours(2);
+
+const ENDED: &str = "the conversation has ended, or its account on this site is a new one";
+const NO_ACCOUNT: &str = "the conversation's user has no account; if it is a declared or company account, run \
+                          `recover` again once it exists";
+
+impl CopyState {
+    /// When the lost copy that this one replaces was created, until an account has proved to be its member.
+    pub fn returns_since(&self) -> Option<UnixMs> {
+        self.returned_at.and(self.sides[self.local_side()?].end)
+    }
+
+    /// Completes a record of release 0.2.0.
+    pub(super) fn with_ends(mut self) -> Self {
+        if !std::mem::replace(&mut self.has_ends, true) {
+            for side in self.sides.iter_mut().filter(|side| side.room.is_none() || side.session.is_some()) {
+                side.end = Some(UNDATED);
+            }
+        }
+        self
+    }
+
+    pub(super) fn ends(&self) -> [Option<UnixMs>; 2] {
+        self.sides.each_ref().map(|side| side.end)
+    }
+
+    /// Takes the ends from an offer of the neighbour on `side`. Returns false if it belongs to another conversation.
+    pub(super) fn merge(&mut self, side: usize, offer: &Offer, now: UnixMs) -> bool {
+        let Some(session) = offer.session else {
+            // Release 0.2.0 offers only new conversations, and names no ends.
+            self.sides[side].end.get_or_insert(now);
+            return !self.sides[side].is_continued;
+        };
+        let differs = |(ours, theirs): (Option<UnixMs>, Option<UnixMs>)| ours.zip(theirs).is_some_and(|(a, b)| a != b);
+        if self.sides[side].session != Some(session) && self.ends().into_iter().zip(offer.ends).any(differs) {
+            return false;
+        }
+        let near = &mut self.sides[side];
+        near.session = near.session.and(Some(session));
+        if near.end.is_none() || offer.ends[side] > Some(UNDATED) {
+            near.end = offer.ends[side];
+        }
+        let far = &mut self.sides[1 - side];
+        far.is_continued |= far.end.is_none() && offer.ends[1 - side].is_some();
+        if far.end <= Some(UNDATED) {
+            far.end = far.end.max(offer.ends[1 - side]);
+        }
+        true
+    }
+
+    /// Replaces each neighbour that is no longer a peer by the site that now leads to its member.
+    fn reroute(&mut self, room: &BareJid, members: &[BareJid; 2], site: &Site) {
+        let Some(rooms) = route::neighbours(room, members, site) else { return };
+        for (side, new) in self.sides.iter_mut().zip(rooms) {
+            let Some((old, new)) = side.room.as_ref().zip(new) else { continue };
+            let Some(peer) = site.peers.get(new.domain().as_str()).filter(|peer| !peer.is_standby()) else { continue };
+            let is_own_ship = peer.offers_rooms && peer.vouch != Vouch::Any;
+            if !self.has_ended && (is_own_ship || peer.subscribe && is_gone(old.domain().as_str(), site)) {
+                side.room = Some(new);
+            }
+        }
+    }
+
+    fn offer(&self, side: usize, members: [BareJid; 2], session: RoomInstance) -> Option<El> {
+        let is_continued = self.sides[side].session.is_some() || self.sides[side].is_continued;
+        let offer = Offer { members, ends: self.ends(), session: Some(session), is_continued };
+        (!is_continued || !self.has_ended).then(|| offer.to_element())
+    }
+}
+
+fn pair<'a>(members: impl Iterator<Item = &'a BareJid>) -> Option<[BareJid; 2]> {
+    let mut members: Vec<_> = members.cloned().collect();
+    members.sort_by(|a, b| a.as_str().cmp(b.as_str()));
+    members.try_into().ok()
+}
+
+/// See [`crate::holding`].
+pub(in crate::federation) fn holding(rows: &RoomRows, site: &Site, asker: &str) -> Option<Holding> {
+    let mut state = CopyState::restore(&rows.records).next()?.1.with_ends();
+    let members = pair(rows.affiliations.iter().filter(|row| row.value >= Affiliation::Member).map(|row| &row.jid))?;
+    state.reroute(&rows.room.jid, &members, site);
+    let side =
+        state.sides.iter().position(|it| it.room.as_ref().is_some_and(|room| room.domain().as_str() == asker))?;
+    // Only the member's own site misses a conversation that has ended.
+    let is_end = with_parents(asker).take(2).any(|domain| domain == members[side].domain().as_str());
+    if state.returned_at.is_some() || state.has_ended && !(is_end && state.sides[side].session.is_some()) {
+        return None;
+    }
+    Some(Holding { room: state.sides[side].room.clone()?, details: state.offer(side, members, rows.room.instance) })
+}
+
+impl Federation<'_> {
+    /// The element from which `peer` creates its copy, or creates it again.
+    pub(in crate::federation) fn conversation_offer(&self, peer: &BareJid) -> Option<El> {
+        let state = &self.room.federation.conversation.as_ref()?.state;
+        state.offer(state.side_of(peer)?, pair(self.members())?, self.room.info.instance())
+    }
+
+    /// Tells a connected neighbour the ends, if no join or request to join does.
+    pub(super) fn announce_ends(&mut self, peer: &BareJid) {
+        if let Some(offer) = self.conversation_offer(peer) {
+            self.sender().send_control(peer, wire::control_element().child(offer));
+        }
+    }
+
+    pub(in crate::federation) fn reroute_conversation(&mut self) {
+        if self.room.federation.conversation.is_some()
+            && let Some(members) = pair(self.members())
+            && let Some(conversation) = &mut self.room.federation.conversation
+        {
+            conversation.state.reroute(self.room.info.jid(), &members, self.room.info.site());
+        }
+    }
+
+    /// Holds a returning copy back until a recovery starts. Ends it if none does, or if its user writes first.
+    pub(super) fn await_recovery(&mut self) {
+        let Some(Conversation { state, must_ask_return, .. }) = self.room.federation.conversation.as_deref_mut() else {
+            return;
+        };
+        let Some(returned_at) = state.returned_at else { return };
+        state.is_recovered |= self.room.info.site().recovery.is_some();
+        *must_ask_return &= state.is_recovered;
+        let has_written = state.is_claimed && self.room.log.history().iter().next().is_some();
+        if !state.is_recovered && (has_written || self.now.wall.since(returned_at) >= RECOVERY_GRACE) {
+            self.decide_return(Verdict::Gone);
+        }
+    }
+
+    /// Handles the account's statement of whether it is the lost copy's member.
+    pub(super) fn decide_return(&mut self, verdict: Verdict) {
+        let Some(conversation) = &mut self.room.federation.conversation else { return };
+        let state = &mut conversation.state;
+        let Some((returned_at, local)) = state.returned_at.zip(state.local_side()) else { return };
+        // A company account exists only after its first login.
+        conversation.lacks_account = verdict == Verdict::Refused && self.now.wall.since(returned_at) < MAX_DURATION;
+        if conversation.lacks_account {
+            return;
+        }
+        state.returned_at = None;
+        if verdict == Verdict::Accepted {
+            state.is_claimed = true;
+        } else {
+            state.is_address_used = true;
+            state.close(1 - local);
+        }
+    }
+
+    pub(in crate::federation) fn prepare_conversation(&mut self, call: &Call) -> Option<RoomProgress> {
+        if let Some(offer) = route::called_offer(call, self.room.info.jid(), self.room.info.site()) {
+            self.start_if_new(&offer, &call.source);
+        }
+        let done = |failure: Option<&str>| {
+            Some(RoomProgress { is_done: true, failure: failure.map(str::to_owned), ..RoomProgress::default() })
+        };
+        let is_up = self.room.federation.is_up(&call.source) && !self.room.delivery.is_syncing(&call.source);
+        let Some(conversation) = &mut self.room.federation.conversation else { return done(Some(ENDED)) };
+        let state = &conversation.state;
+        if state.returned_at.is_some() {
+            conversation.must_ask_return = true;
+            let lacks_account = std::mem::take(&mut conversation.lacks_account);
+            return if lacks_account { done(Some(NO_ACCOUNT)) } else { Some(RoomProgress::default()) };
+        }
+        if state.side_of(&call.source).is_none() {
+            done(state.local_side().map(|_| ENDED))
+        } else if !is_up {
+            Some(RoomProgress::default())
+        } else if state.local_side().is_none() {
+            // The syncs with its neighbours give a relay all messages.
+            done(None)
+        } else {
+            None
+        }
+    }
+
+    /// A neighbour is connected only if it belongs to the same conversation.
+    pub(in crate::federation) fn conversation_gate(&self, peer: &BareJid) -> Gate {
+        let federation = &self.room.federation;
+        match federation.conversation.as_ref().and_then(|it| it.state.side_of(peer)) {
+            Some(_) if federation.is_up(peer) => Gate::Open,
+            Some(_) => Gate::Wait,
+            None => Gate::Closed(ENDED),
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Rooms and conversations of paired sites after a site was replaced.
+
+use anyhow::Result;
+
+use super::survival::{COPY, ROOM, conversation_with, share, write};
+use crate::site::{Fleet, HUB};
+
+#[tokio::test]
+async fn copies_conversations_and_users_rooms_move_to_a_hub_with_another_name() -> Result<()> {
+    const NEW_HUB: usize = 3;
+    let mut fleet = Fleet::new(["hq.lit", "a.lit", "b.lit", "new.lit"]).await;
+    fleet.sites[NEW_HUB].declare_room("ops", crate::site::SHAREABLE);
+    fleet.start().await;
+    for ship in [1, 2] {
+        fleet.pair(HUB, ship, "--rooms ops").await;
+        fleet.sites[ship].wait_until_shared().await;
+    }
+    let mut invitee = share(&fleet).await?;
+    let [hub, a, b, _] = &mut fleet.sites;
+    drop(hub.say("from the old hub").await);
+    a.expect_once("ops", &["from the old hub"]).await;
+    let _first = write(a, "alice@b.lit", "Before").await?;
+    conversation_with(b, "Before").await;
+    hub.kill().await;
+    drop(b.say("meanwhile").await);
+    let _second = write(b, "alice@a.lit", "Meanwhile").await?;
+    invitee.send_groupchat(COPY, "Anyone?").await?;
+
+    for ship in [1, 2] {
+        fleet.pair(NEW_HUB, ship, "--rooms ops").await;
+        fleet.sites[ship].ok("recover --former-hub hq.lit").await;
+    }
+    let [_, a, b, hub] = &fleet.sites;
+    hub.ok("recover --former-hub hq.lit --trust a.lit").await;
+    for site in [a, b, hub] {
+        site.expect_once("ops", &["from the old hub", "meanwhile"]).await;
+    }
+    a.wait_for(&format!("log {ROOM}"), "Anyone?").await;
+    conversation_with(a, "Meanwhile").await;
+    let _third = write(a, "alice@b.lit", "After").await?;
+    assert_eq!(conversation_with(b, "After").await.matches("Before").count(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn room_that_is_restored_at_the_address_of_a_copy_becomes_the_copy() {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &mut fleet.sites;
+    drop(hub.say("ashore").await);
+    drop(ship.say("aboard").await);
+    hub.expect_once("ops", &["ashore", "aboard"]).await;
+    ship.stop().await;
+    std::fs::remove_file(ship.path("rooms.db")).unwrap();
+    let export = hub.ok("export ops@rooms.hq.lit --store sqlite:rooms.db").await;
+    std::fs::write(ship.path("ops.json"), export).unwrap();
+    ship.ok("restore ops ops.json --manifests manifests --store sqlite:rooms.db").await;
+    ship.start().await;
+    fleet.pair(HUB, 1, "--rooms ops").await;
+    fleet.sites[1].wait_until_shared().await;
+    drop(fleet.sites[1].say("again").await);
+    for site in &fleet.sites {
+        site.expect_once("ops", &["ashore", "aboard", "again"]).await;
+    }
+}
+
+#[tokio::test]
+async fn conversation_returns_to_a_declared_account_but_not_to_a_new_one() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &mut fleet.sites;
+    ship.ok("account add dodo").await;
+    let _first = write(ship, "alice@hq.lit", "Question").await?;
+    let _second = write(hub, "alice@ship.lit", "Answer").await?;
+    let _third = write(hub, "dodo@ship.lit", "Secret").await?;
+    conversation_with(hub, "Question").await;
+    conversation_with(ship, "Answer").await;
+    conversation_with(ship, "Secret").await;
+    ship.lose_store().await;
+    ship.ok("account add dodo").await;
+    fleet.pair(HUB, 1, "--rooms ops").await;
+    let [hub, ship] = &fleet.sites;
+    ship.ok("recover").await;
+    conversation_with(ship, "Answer").await;
+    assert_eq!(conversation_with(ship, "Question").await.matches("Answer").count(), 1);
+    ship.wait_for_finding("status", "its account on this site is a new one").await;
+    for room in ship.ok("rooms").await.split_whitespace().filter(|word| word.starts_with("dm~")) {
+        assert!(!ship.ok(&format!("log {room}")).await.contains("Secret"));
+    }
+    let _fourth = write(ship, "alice@hq.lit", "Back").await?;
+    assert!(conversation_with(hub, "Back").await.contains("Question"));
+    Ok(())
+}
