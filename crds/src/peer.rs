@@ -130,6 +130,22 @@ pub struct FederationPeerSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shares_user_rooms: Option<bool>,
 
+    /// On a hub: makes this invited site its standby. The standby keeps a copy of every room that the hub offers to any
+    /// site, may relay the users of those sites, and connects them while the hub is away. A hub has at most one. The
+    /// command peer invite --standby writes this field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<StandbySpec>,
+
+    /// On a standby: whether the peer is the hub for which this site stands by. The site then admits the invited sites
+    /// among its FederationPeers by that hub's statements, and redeems no pairing code. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stands_by: Option<bool>,
+
+    /// Whether the peer, which is this site's paired hub, may name a standby. While the hub is away, this site then
+    /// connects to the standby, and trusts it like the hub. The command peer join writes true. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accepts_standby: Option<bool>,
+
     /// Whether federation with this peer is suspended. If true, all its peerings are closed and its joins are refused.
     /// Default false.
     #[serde(default)]
@@ -205,6 +221,16 @@ pub enum PeerPresence {
 pub enum CatchUp {
     InOrder,
     LiveFirst,
+}
+
+/// The standby of a hub.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StandbySpec {
+    /// The addresses at which the other sites reach the standby, each as HOST:PORT, tried in order. 1 to 4 entries.
+    #[schemars(length(min = 1, max = 4), inner(length(min = 3, max = 259)))]
+    #[x_kube(merge_strategy = ListMerge::Atomic)]
+    pub addresses: Vec<String>,
 }
 
 /// How a peer must authenticate.

@@ -65,6 +65,12 @@ spec:
           spec:
             description: "The desired state of the peer: its domain, the users that it may relay and the rooms that it may join."
             properties:
+              acceptsStandby:
+                description: |-
+                  Whether the peer, which is this site's paired hub, may name a standby. While the hub is away, this site then
+                  connects to the standby, and trusts it like the hub. The command peer join writes true. Default false.
+                nullable: true
+                type: boolean
               auth:
                 description: |-
                   How the peer must authenticate in S2S mode. In component mode, the XMPP server authenticates peers, so this
@@ -521,6 +527,34 @@ spec:
                 description: |-
                   Whether invitations to user-created rooms, and private conversations, may cross the link to this peer. Both
                   sites must allow it. Each site on the route stores the messages. Default false.
+                nullable: true
+                type: boolean
+              standby:
+                description: |-
+                  On a hub: makes this invited site its standby. The standby keeps a copy of every room that the hub offers to any
+                  site, may relay the users of those sites, and connects them while the hub is away. A hub has at most one. The
+                  command peer invite --standby writes this field.
+                nullable: true
+                properties:
+                  addresses:
+                    description: >-
+                      The addresses at which the other sites reach the standby, each as HOST:PORT,
+                      tried in order. 1 to 4 entries.
+                    items:
+                      maxLength: 259
+                      minLength: 3
+                      type: string
+                    maxItems: 4
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - addresses
+                type: object
+              standsBy:
+                description: |-
+                  On a standby: whether the peer is the hub for which this site stands by. The site then admits the invited sites
+                  among its FederationPeers by that hub's statements, and redeems no pairing code. Default false.
                 nullable: true
                 type: boolean
               subscribe:

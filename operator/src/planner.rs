@@ -193,7 +193,7 @@ impl Planner {
                 let check = self.room_lists.entry(name.clone()).or_default();
                 check.update(peer, self.rooms.localparts(&name.namespace), added.unwrap_or(&none));
                 let mut item = item.clone();
-                add_warnings(&mut item.warnings, &check.warnings(peer, &declared.services));
+                add_warnings(&mut item.warnings, &check.warnings(peer, declared));
                 update.items.insert(name, Some(item));
             }
         }

@@ -131,14 +131,17 @@ pub(super) fn check_overlap(object: &FederationPeer, context: &ValidationContext
 }
 
 fn user_domains(peer: &FederationPeer) -> &[String] {
-    let is_hub = spec(peer).is_some() && !is_invited(peer);
-    if is_hub { &[] } else { peer.spec.vouch.domains.as_deref().unwrap_or_default() }
+    if is_hub(peer) { &[] } else { peer.spec.vouch.domains.as_deref().unwrap_or_default() }
 }
 
 fn spec(peer: &FederationPeer) -> Option<&PairingSpec> {
     peer.spec.auth.as_ref()?.pairing.as_ref()
 }
 
-fn is_invited(peer: &FederationPeer) -> bool {
+pub(super) fn is_hub(peer: &FederationPeer) -> bool {
+    spec(peer).is_some() && !is_invited(peer)
+}
+
+pub(super) fn is_invited(peer: &FederationPeer) -> bool {
     spec(peer).is_some_and(|pairing| pairing.code_sha256.is_some())
 }

@@ -12,7 +12,7 @@ use super::common::{
     GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, duration, invalid_host_remedy,
     limits, localpart,
 };
-use super::{ValidationContext, deprecated, files, name, namespace, pairing};
+use super::{ValidationContext, deprecated, files, name, namespace, pairing, standby};
 use crate::peer::{
     BacklogSpec, CatchUp, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec,
     RemoteKick, RemoteModeration, VouchSpec,
@@ -28,7 +28,10 @@ pub(super) fn check(
     let spec = &object.spec;
     let peer_domain = domain("spec.domain", &spec.domain, finding);
     let vouch = vouch(&spec.vouch, finding);
-    check_local_domains(object, context, finding);
+    if !standby::is_this_site(object, context) {
+        check_local_domains(object, context, finding);
+    }
+    let standby = standby::role(object, context, finding);
     pairing::check_overlap(object, context, finding);
     deprecated::peer(spec, finding);
     warn_vouched_room_domains(object, context, finding);
@@ -78,6 +81,8 @@ pub(super) fn check(
         shares_archive,
         remote,
         streams,
+        standby,
+        accepts_standby: spec.accepts_standby == Some(true),
     })
 }
 

@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{namespace, resource};
+use super::{Declared, namespace, resource};
 use crate::peer::FederationPeer;
 use crate::problem::{Findings, Problem, Reason};
-use crate::service::{MucService, RoomCreation};
+use crate::service::RoomCreation;
 use crate::suggest::closest;
 
 /// Counts how many FederatedRooms use each localpart. It covers the rooms of all MucServices in one namespace.
@@ -81,11 +81,16 @@ impl RoomListCheck {
     ///
     /// If users may create rooms on a service in the peer's namespace, an entry may name such a room, which has no
     /// FederatedRoom. In that case, only wildcards and likely typing mistakes get a warning.
-    pub fn warnings(&self, peer: &FederationPeer, services: &[MucService]) -> Vec<Problem> {
-        if self.missing.is_empty() {
+    pub fn warnings(&self, peer: &FederationPeer, declared: &Declared) -> Vec<Problem> {
+        // On a standby, the lists name the hub's rooms.
+        let is_primary = |other: &FederationPeer| {
+            other.spec.stands_by == Some(true) && namespace(&other.metadata) == namespace(&peer.metadata)
+        };
+        if self.missing.is_empty() || declared.peers.iter().any(is_primary) {
             return Vec::new();
         }
-        let mut services = services.iter().filter(|service| namespace(&service.metadata) == namespace(&peer.metadata));
+        let mut services =
+            declared.services.iter().filter(|service| namespace(&service.metadata) == namespace(&peer.metadata));
         let only_declared = services.all(|service| service.spec.room_creation == Some(RoomCreation::Nobody));
         let mut finding = Findings::new(resource("FederationPeer", &peer.metadata));
         for (i, localpart) in entries(peer) {

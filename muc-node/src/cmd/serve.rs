@@ -287,7 +287,10 @@ async fn start_node(
         host: warren_node::host::Settings::default(),
         egress: warren_egress::Settings::default(),
     };
-    let stored = opened.stored;
+    let mut stored = opened.stored;
+    if stored.registry.peers().any(|peer| peer.accepts_standby) {
+        stored.standbys = crate::link::s2s::pairing::stored::standbys(args.store.clone(), domain.clone()).await;
+    }
     tracing::info!(
         lane = %settings.lane,
         objects = stored.registry.len(),

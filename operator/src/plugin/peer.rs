@@ -164,14 +164,16 @@ impl Resources for Installation {
         Ok(format!("Deleted the FederationPeer {}/{name}.", self.target.namespace))
     }
 
-    async fn can_retain(&self, manifests: &Manifests) -> bool {
+    async fn knows_fields(&self, manifests: &Manifests) -> bool {
         let Ok(mut probe) = serde_json::from_value::<FederationPeer>(manifests.peer.clone()) else { return true };
         probe.metadata.name = None;
         probe.metadata.generate_name = Some("probe-".to_owned());
         // The API server drops unknown fields. A caller who may not create peers relies on the nodes' release.
         let dry_run = PostParams { dry_run: true, ..PostParams::default() };
         let Ok(created) = self.target.api::<FederationPeer>().create(&dry_run, &probe).await else { return true };
-        created.spec.auth.and_then(|auth| auth.pairing?.deletion_policy).is_some()
+        let spec = created.spec;
+        spec.accepts_standby.or(spec.stands_by).is_some()
+            || spec.auth.and_then(|auth| auth.pairing?.deletion_policy).is_some()
     }
 
     async fn is_address_temporary(&self, host: &str) -> bool {

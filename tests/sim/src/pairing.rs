@@ -7,14 +7,18 @@
 //! - a hub that was rebuilt does not redeem a used code;
 //! - a ship displaces the holder of its replaced key, however often that holder has rotated;
 //! - the exchange of statements ends, and a further connection then carries none.
+//!
+//! Each seed also runs with a standby (`standby.rs`).
 
 mod site;
+mod standby;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use warren_model::{Pairing, PairingPolicy, PairingRole, UnixMs};
 use warren_pairing::{Declared, Standing, pin};
 
 use self::site::{Code, Link, MAX_FRAMES, Site, random_key};
+use self::standby::{Breakage, Standby};
 use crate::rng::Rng;
 
 const HUB: &str = "hub.sim";
@@ -44,10 +48,16 @@ struct World {
     /// A backup from before a code's use lets the hub redeem it again.
     runs_on_backup: bool,
     ships: Vec<Ship>,
+    standby: Option<Standby>,
 }
 
 /// Runs one seed, and returns the first violation.
 pub fn run(seed: u64) -> Result<()> {
+    run_fleet(seed, None)?;
+    run_fleet(seed, Some(Breakage::None)).context("with a standby")
+}
+
+fn run_fleet(seed: u64, standby: Option<Breakage>) -> Result<()> {
     let mut rng = Rng::for_name(seed, "pairing");
     let hub = Site::new(HUB, &mut rng);
     let new_ship = |index| {
@@ -63,18 +73,35 @@ pub fn run(seed: u64) -> Result<()> {
         }
     };
     let ships = (0..SHIPS).map(new_ship).collect();
-    let mut world =
-        World { rng, now: UnixMs(1), saved: hub.clone(), backup: hub.clone(), hub, runs_on_backup: false, ships };
+    let mut world = World {
+        rng,
+        now: UnixMs(1),
+        saved: hub.clone(),
+        backup: hub.clone(),
+        hub,
+        runs_on_backup: false,
+        ships,
+        standby: None,
+    };
     for ship in 0..SHIPS {
         world.invite(ship);
         world.connect(ship)?;
+    }
+    if let Some(breakage) = standby {
+        world.standby = Some(Standby::pair(&mut world, breakage)?);
     }
     (0..STEPS).try_for_each(|step| world.step().with_context(|| format!("step {step}")))
 }
 
 fn declare(hub: &mut Site, ship: &Site, code: &Code) {
     let domain = ship.trust.domain.clone();
-    hub.trust.declare(&[Declared { domain, pairing: code.at_hub.clone(), object_key: None, is_code_used: false }]);
+    hub.trust.declare(&[Declared {
+        domain,
+        pairing: code.at_hub.clone(),
+        standby: None,
+        object_key: None,
+        is_code_used: false,
+    }]);
 }
 
 impl Ship {
@@ -117,10 +144,14 @@ impl World {
             13..=18 => self.check_intruders(index)?,
             _ => self.connect(index)?,
         }
+        if let Some(mut standby) = self.standby.take() {
+            standby.step(self)?;
+            self.standby = Some(standby);
+        }
         Ok(())
     }
 
-    fn invite(&mut self, index: usize) {
+    fn issue_code(&mut self) -> Code {
         let code_seed = random_key(&mut self.rng);
         let at_hub = Pairing {
             code: pin(&code_seed).into(),
@@ -129,9 +160,14 @@ impl World {
         };
         let role = PairingRole::Hub { key: self.hub.trust.pin().into(), code_seed };
         let at_ship = Pairing { code: at_hub.code.clone(), role, policy: PairingPolicy::default() };
+        Code { at_hub, at_ship }
+    }
+
+    fn invite(&mut self, index: usize) {
+        let code = self.issue_code();
         let ship = &mut self.ships[index];
         self.hub.ended.extend(ship.codes.last().map(|code| code.at_hub.code.to_string()));
-        ship.codes.push(Code { at_hub, at_ship });
+        ship.codes.push(code);
         ship.stolen.clear();
         ship.is_revoked = false;
         ship.is_confirmed = false;
@@ -234,6 +270,19 @@ impl World {
 
 #[cfg(test)]
 mod tests {
+    use super::Breakage;
+
+    #[test]
+    fn checker_finds_a_broken_standby() {
+        for (breakage, violation) in [
+            (Breakage::LosesStatements, "the standby accepts an ended"),
+            (Breakage::RedeemsCodes, "the standby redeems"),
+        ] {
+            let mut errors = (0..30).filter_map(|seed| super::run_fleet(seed, Some(breakage)).err());
+            assert!(errors.any(|error| format!("{error:#}").contains(violation)), "{violation}");
+        }
+    }
+
     #[test]
     fn pairings_survive_losses_and_admit_no_intruder() {
         let seeds = std::env::var_os("PAIRING_SEEDS").map_or(30, |seeds| seeds.to_str().unwrap().parse().unwrap());

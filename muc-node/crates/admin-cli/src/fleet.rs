@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use warren_admin::{Authentication, PeerSummary, Peering, PeeringState, SiteState};
+use warren_admin::{Authentication, PeerSummary, Peering, PeeringState, SiteState, StandbyPart};
 
 use crate::console::Console;
 use crate::list::or_dash;
@@ -95,10 +95,19 @@ pub fn print_sites(
     console.line(format_args!("--all lists all {} sites and their rooms.", peers.len()))
 }
 
-/// What the state of a site leaves unsaid. It is empty for a healthy site.
+/// What the state of a site leaves unsaid. It is empty for an ordinary, healthy site.
 pub fn details(peer: &PeerSummary) -> String {
     let site = &peer.site;
     let mut parts = Vec::new();
+    let part = match peer.standby {
+        Some(StandbyPart::Standby) => Some("this site's standby"),
+        Some(StandbyPart::StandbyOfHub) if peer.joined > 0 => Some("the hub's standby, in use"),
+        Some(StandbyPart::StandbyOfHub) => Some("the hub's standby"),
+        Some(StandbyPart::Primary) => Some("this site stands by for it"),
+        Some(StandbyPart::Ship) if site.state == SiteState::Idle => Some("connects while the hub is away"),
+        _ => None,
+    };
+    parts.extend(part.map(str::to_owned));
     if let Some(expires) = site.expires {
         let verb = if site.state == SiteState::Expired { "expired" } else { "expires" };
         parts.push(format!("its code {verb} on {}", expires.strftime("%F at %R UTC")));

@@ -46,6 +46,24 @@ pub struct DeclaredPeer {
     pub code: Option<String>,
     /// Whether this site has joined the peer with that code.
     pub is_hub: bool,
+    /// The peer's part in a fleet with a standby hub.
+    pub standby: Option<StandbyPart>,
+}
+
+/// A peer's part in a fleet with a standby hub.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StandbyPart {
+    /// The standby of this site.
+    Standby,
+    /// The standby of this site's hub.
+    StandbyOfHub,
+    /// The hub for which this site stands by.
+    Primary,
+    /// A site of that hub.
+    Ship,
+    /// A value of a later release.
+    #[serde(other)]
+    Unknown,
 }
 
 /// One step of `peer check`.

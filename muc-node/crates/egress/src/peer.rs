@@ -47,7 +47,7 @@ pub struct LinkReport {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Profile {
     Normal,
-    Slow { ack_timeout: Duration, is_suspended: bool },
+    Slow { ack_timeout: Duration, is_on_demand: bool },
 }
 
 /// The progress of the link to one peer. It has no effect on the path to any other domain.
@@ -71,9 +71,9 @@ impl PeerLink {
         matches!(self.profile, Some(Profile::Slow { .. }))
     }
 
-    /// Whether the peer is on a slow link, and federation with it is suspended.
-    pub(crate) fn is_suspended(&self) -> bool {
-        matches!(self.profile, Some(Profile::Slow { is_suspended: true, .. }))
+    /// Whether the peer is on a slow link that only output opens: it is suspended, or joins a ship and a standby.
+    pub(crate) fn is_on_demand(&self) -> bool {
+        matches!(self.profile, Some(Profile::Slow { is_on_demand: true, .. }))
     }
 
     pub(crate) fn is_compact(&self) -> bool {
@@ -118,7 +118,10 @@ impl Egress {
     pub fn set_peers<'a>(&mut self, peers: impl IntoIterator<Item = &'a PeerConfig>, now: Now) {
         let profile = |peer: &PeerConfig| {
             if peer.slow {
-                Profile::Slow { ack_timeout: peer.timers.ack_timeout, is_suspended: peer.suspended }
+                Profile::Slow {
+                    ack_timeout: peer.timers.ack_timeout,
+                    is_on_demand: peer.suspended || peer.is_reserve(),
+                }
             } else {
                 Profile::Normal
             }

@@ -74,7 +74,7 @@ impl Egress {
                 route.report_peer_interruption(cx);
                 route.responses_lost(cx);
                 // Reconnect even without output, because no ping would reveal an outage of an idle compact link.
-                if route.peer.disconnect() && route.phase == Phase::Cold && !route.peer.is_suspended() {
+                if route.peer.disconnect() && route.phase == Phase::Cold && !route.peer.is_on_demand() {
                     route.open(cx, now.mono);
                 }
                 if !clean {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -77,9 +78,70 @@ pub struct PeerConfig {
     /// How to connect to the peer and authenticate it in S2S mode.
     #[serde(default)]
     pub streams: PeerStreams,
+    /// The peer's part in a fleet that has a standby hub.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby: Option<StandbyRole>,
+    /// Whether the peer, which is this site's hub, may name a standby.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accepts_standby: bool,
+}
+
+/// A peer's part in a fleet that has a standby hub.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StandbyRole {
+    /// The peer is this site's standby.
+    Standby {
+        /// Where the other sites reach it, each as `HOST:PORT`.
+        addresses: Vec<Box<str>>,
+    },
+    /// The peer is the hub for which this site stands by.
+    Primary,
+    /// The peer is the standby of this site's hub. No manifest declares it: the node derives it from the hub's.
+    StandbyOf {
+        /// The hub's room domain.
+        hub: Box<str>,
+    },
+    /// This site is a standby, and the peer is a site of its hub. The node derives this too.
+    Ship,
+}
+
+/// The standby that a hub has named to this site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedStandby {
+    /// The hub's room domain.
+    pub hub: Box<str>,
+    /// The [`Pairing::code`] of the pairing with that hub.
+    pub code: Box<str>,
+    /// The standby's room domain.
+    pub domain: Box<str>,
+    /// The standby's addresses.
+    pub endpoints: Vec<Endpoint>,
 }
 
 impl PeerConfig {
+    /// Whether the peer is this site's standby.
+    pub fn is_standby(&self) -> bool {
+        matches!(self.standby, Some(StandbyRole::Standby { .. }))
+    }
+
+    /// Whether this site stands by for the peer.
+    pub fn is_primary(&self) -> bool {
+        self.standby == Some(StandbyRole::Primary)
+    }
+
+    /// Whether the link to the peer is needed only while the hub is away.
+    pub fn is_reserve(&self) -> bool {
+        matches!(self.standby, Some(StandbyRole::StandbyOf { .. } | StandbyRole::Ship))
+    }
+
+    /// The room domain of this site's hub, if the peer is that hub's standby.
+    pub fn standby_of(&self) -> Option<&str> {
+        match &self.standby {
+            Some(StandbyRole::StandbyOf { hub }) => Some(hub),
+            _ => None,
+        }
+    }
+
     /// The type of network link to the peer.
     pub fn profile(&self) -> LinkProfile {
         match (self.slow, self.hf) {
@@ -91,10 +153,12 @@ impl PeerConfig {
 }
 
 /// The next site on the way to the users of `domain`: the peer that vouches for it most specifically, and among equals
-/// the hub. The caller must exclude the site's own domains. A suspended peer keeps its routes.
+/// the hub. The caller must exclude the site's own domains. A suspended peer keeps its routes, and none passes through a
+/// standby.
 pub fn route_to<'a>(peers: &'a BTreeMap<Box<str>, PeerConfig>, domain: &str) -> Option<&'a PeerConfig> {
-    let ranked = peers.values().filter_map(|peer| Some((peer, peer.vouch.specificity(domain)?)));
-    ranked.max_by_key(|(peer, rank)| (*rank, peer.subscribe)).map(|(peer, _)| peer)
+    let regular = peers.values().filter(|peer| !peer.is_reserve());
+    let ranked = regular.filter_map(|peer| Some((peer, peer.vouch.specificity(domain)?)));
+    ranked.max_by_key(|(peer, rank)| (*rank, !peer.is_standby(), peer.subscribe)).map(|(peer, _)| peer)
 }
 
 /// The type of network link to a peer, ordered from the fastest to the slowest.
@@ -319,9 +383,9 @@ impl fmt::Debug for SavedIdentity {
 }
 
 impl Pairing {
-    /// Whether the peer has issued the code, so that this site opens the connections.
+    /// Whether the peer has issued the code or stands by for the site that has, so that this site opens the connections.
     pub fn is_hub(&self) -> bool {
-        matches!(self.role, PairingRole::Hub { .. })
+        !matches!(self.role, PairingRole::Invited { .. })
     }
 }
 
@@ -340,6 +404,11 @@ pub enum PairingRole {
         /// The seed of the key that the code contains.
         code_seed: Secret,
     },
+    /// The site that has issued the code has named the peer as its standby. No configuration object has this role.
+    StandbyOf {
+        /// That site's room domain.
+        hub: Box<str>,
+    },
 }
 
 /// One address of a server.
@@ -351,6 +420,20 @@ pub struct Endpoint {
     pub port: u16,
     /// Uses direct TLS (XEP-0368) instead of STARTTLS.
     pub direct_tls: bool,
+}
+
+impl Endpoint {
+    /// Parses `HOST:PORT`, where an IPv6 address has brackets.
+    pub fn parse(text: &str) -> Option<Self> {
+        let is_label = |label: &str| !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-');
+        let (name, port) = text.rsplit_once(':')?;
+        let host = match text.parse::<SocketAddr>() {
+            Ok(socket) if !socket.ip().is_unspecified() => socket.ip().to_string().into(),
+            Err(_) if name.split('.').all(is_label) => name.into(),
+            _ => return None,
+        };
+        Some(Self { host, port: port.parse().ok().filter(|port| *port != 0)?, direct_tls: false })
+    }
 }
 
 /// The methods by which a server may authenticate its domain.

@@ -3,12 +3,14 @@
 //! Each side trusts one key of the other: at first the one that its FederationPeer names, and later the stored one. A
 //! side signs with its current key, and also with the trusted one if that differs. The same step thus redeems a pairing
 //! code and completes a rotation.
+//!
+//! A standby takes the hub's side. Both ends then trust the keys in the hub's statements, and neither stores a new one.
 
 use warren_model::{Pairing, PairingRole, Secret, UnixMs};
 
-use crate::key::public_key;
+use crate::key::hash;
 use crate::proof::{Pair, Side, Transcript, abbreviate};
-use crate::session::{Session, digest};
+use crate::session::{Issuer, Session, digest};
 use crate::statement::pairing_id;
 use crate::trust::{Standing, Trust};
 
@@ -23,6 +25,8 @@ pub enum Refusal {
     Duplicate,
     UnknownHub,
     HubRevoked,
+    Unstated,
+    UnknownStandby,
 }
 
 impl Refusal {
@@ -36,6 +40,8 @@ impl Refusal {
             Self::Forgotten => "the hub was rebuilt, and cannot tell whether its pairing code has been used",
             Self::Duplicate => "another site with the same identity is connected",
             Self::UnknownHub => "the server does not have the hub's key",
+            Self::Unstated => "it does not have the key that the hub has stated for its pairing",
+            Self::UnknownStandby => "the server does not have the key that the hub has stated for its standby",
             Self::HubRevoked => "this site has revoked its pairing with the hub",
         }
     }
@@ -76,27 +82,37 @@ impl Handshake {
     pub fn challenge(&self, trust: &Trust, request: &Pair) -> Pair {
         Pair {
             trusted: self.request(trust).trusted,
-            rebuild: trust.ledger.rebuild,
+            mark: Some(trust.record(&pairing_id(&self.peer, &self.pairing.code)).map_or(0, |record| record.mark)),
             ..self.transcript().prove(Side::Hub, &self.keys, &request.trusted, None)
         }
     }
 
     /// Step 3, on the site. The session starts once the hub has accepted the response.
     pub fn respond(&self, trust: &mut Trust, challenge: &Pair, now: UnixMs) -> Result<(Pair, Session), Refusal> {
-        let PairingRole::Hub { code_seed, .. } = &self.pairing.role else { return Err(Refusal::UnknownHub) };
-        if trust.standing(&self.peer, &self.pairing, now) == Standing::Revoked {
+        let (hub, code_seed, unknown) = match &self.pairing.role {
+            PairingRole::Hub { code_seed, .. } => (&*self.peer, Some(code_seed), Refusal::UnknownHub),
+            PairingRole::StandbyOf { hub } => (&**hub, None, Refusal::UnknownStandby),
+            PairingRole::Invited { .. } => return Err(Refusal::UnknownHub),
+        };
+        if trust.standing(hub, &self.pairing, now) == Standing::Revoked {
             return Err(Refusal::HubRevoked);
         }
         let transcript = self.transcript();
-        let proven = transcript.verify(Side::Hub, challenge).filter(|proven| proven.has(&self.trusted(trust)));
-        let proven = proven.ok_or(Refusal::UnknownHub)?;
-        let mut response = transcript.prove(Side::Site, &self.keys, &challenge.trusted, Some(code_seed));
+        let trusted = self.trusted(trust);
+        let proven = transcript.verify(Side::Hub, challenge).filter(|proven| proven.has(&trusted)).ok_or(unknown)?;
+        let mut response = transcript.prove(Side::Site, &self.keys, &challenge.trusted, code_seed);
         response.rebuild = trust.ledger.rebuild;
 
-        let record = trust.entry(&self.peer, &self.pairing);
-        record.bind(&proven.current, now);
-        response.has_met_twin = record.meet(challenge.rebuild);
-        response.digest = Some(digest(record.kept.iter().map(|signed| signed.content().fingerprint())));
+        let record = trust.entry(hub, &self.pairing);
+        let session = if hub == self.peer {
+            record.bind(&proven.current, now);
+            record.public_key = proven.public_key;
+            response.has_met_twin = challenge.mark.is_some_and(|mark| record.compare_mark(mark));
+            Session::with_hub(record, None, &self.keys[0], proven.current)
+        } else {
+            Session::with_hub(record, Some(self.peer.clone()), &self.keys[0], trusted)
+        };
+        response.digest = Some(digest(record.fingerprints()));
         let own_id = pairing_id(&self.domain, &self.pairing.code);
         if let Some(signed) = record.kept.iter().find(|signed| signed.content().id == own_id)
             && let Some(stated) = signed.content().pin()
@@ -105,7 +121,7 @@ impl Handshake {
             response.statement = Some(signed.clone());
             response.stated = transcript.prove(Side::Site, &self.keys, abbreviate(&stated), None).earlier;
         }
-        Ok((response, Session::with_hub(record, &self.keys[0], proven.public_key)))
+        Ok((response, session))
     }
 
     /// Step 4, on the hub. `is_connected` tells whether the hub already has a link to the site.
@@ -117,14 +133,15 @@ impl Handshake {
         now: UnixMs,
     ) -> Result<Admitted, Refusal> {
         let proven = self.transcript().verify(Side::Site, response).ok_or(Refusal::UnknownKey)?;
-        // An earlier key may have been stolen, so its statements are void.
-        if let Some(signed) = &response.statement
-            && let Some(statement) = signed.verify(&self.domain, &public_key(&trust.keys[0]))
-        {
-            trust.entry_by_id(&statement.id).adopt(&statement);
+        let issuer = Issuer::of_ships(trust);
+        if let Some(signed) = response.statement.as_ref().filter(|signed| issuer.has_signed(signed)) {
+            issuer.merge(trust, signed);
         }
+        let stands_by = trust.stands_by();
         match trust.standing(&self.peer, &self.pairing, now) {
             Standing::Paired if proven.has(&self.trusted(trust)) => {}
+            Standing::Revoked if stands_by => return Err(Refusal::Revoked),
+            _ if stands_by => return Err(Refusal::Unstated),
             _ if !proven.has(&self.pairing.code) => return Err(Refusal::UnknownKey),
             Standing::Paired => return Err(Refusal::Used),
             Standing::Revoked => return Err(Refusal::Revoked),
@@ -133,27 +150,37 @@ impl Handshake {
             Standing::Invited { .. } => {}
         }
         let record = trust.entry(&self.peer, &self.pairing);
-        let has_new_key = record.bind(&proven.current, now);
+        let has_new_key = !stands_by && record.bind(&proven.current, now);
         if is_connected && !has_new_key && record.rebuilds.last().is_some_and(|last| *last != response.rebuild) {
             return Err(Refusal::Duplicate);
         }
         record.has_connected = true;
+        record.mark = self.mark();
         let has_twin = record.meet(response.rebuild);
-        let id = record.statement.id.clone();
-        Ok(Admitted {
-            session: Session::with_site(trust, id, &self.keys[0], proven.current, response.digest),
-            has_twin,
-        })
+        let statement = record.statement.clone();
+        Ok(Admitted { session: Session::with_site(trust, &statement, &self.keys[0], response.digest), has_twin })
     }
 
     /// Step 5, on the site, after the hub has accepted it.
     pub fn complete(&self, trust: &mut Trust) {
-        trust.entry(&self.peer, &self.pairing).has_connected = true;
+        if matches!(self.pairing.role, PairingRole::Hub { .. }) {
+            let record = trust.entry(&self.peer, &self.pairing);
+            record.has_connected = true;
+            record.mark = self.mark();
+        }
+    }
+
+    fn mark(&self) -> u32 {
+        u32::from_be_bytes(hash(&self.binding))
     }
 
     /// The pin of the peer's key that this side trusts.
     fn trusted(&self, trust: &Trust) -> String {
         trust.key_of(&self.peer, &self.pairing).unwrap_or_else(|| match &self.pairing.role {
+            PairingRole::StandbyOf { hub } => {
+                let record = trust.record(&pairing_id(hub, &self.pairing.code));
+                record.and_then(|record| record.standby_key(&self.peer)).unwrap_or_default()
+            }
             PairingRole::Invited { .. } => self.pairing.code.to_string(),
             PairingRole::Hub { key, .. } => key.to_string(),
         })

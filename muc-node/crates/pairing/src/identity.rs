@@ -89,7 +89,10 @@ impl Trust {
     /// The site's identity, as one line of text.
     pub fn identity(&self) -> String {
         let keys = self.keys.iter().map(|seed| seed.0.to_vec()).collect();
-        let encoded = Encoded { domain: self.domain.clone(), keys, records: self.ledger.records.clone() };
+        // A reconnection does not change the identity.
+        let lasting = |record: &Record| Record { mark: 0, lost_marks: Vec::new(), ..record.clone() };
+        let encoded =
+            Encoded { domain: self.domain.clone(), keys, records: self.ledger.records.iter().map(lasting).collect() };
         let payload = BASE64URL_NOPAD.encode(&encoded.encode_to_vec());
         format!("{PREFIX}{payload}.{}", checksum(&payload))
     }
@@ -120,6 +123,9 @@ impl Trust {
                 record.is_hub = saved.is_hub;
             }
             if record.statement.pin() == saved.statement.pin() {
+                if record.public_key.is_empty() {
+                    record.public_key.clone_from(&saved.public_key);
+                }
                 for signed in &saved.kept {
                     record.keep(signed);
                 }

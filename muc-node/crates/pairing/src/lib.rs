@@ -9,6 +9,7 @@ mod identity;
 mod key;
 mod proof;
 mod session;
+mod standby;
 mod statement;
 #[cfg(test)]
 mod tests;

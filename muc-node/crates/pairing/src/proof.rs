@@ -33,12 +33,15 @@ pub struct Pair {
     /// The digest of the statements that the sender keeps. Release 0.2.0 omits it.
     #[prost(fixed64, optional, tag = "6")]
     pub(crate) digest: Option<u64>,
-    /// Tells the sender's store from others with the same identity.
+    /// Tells the site's store from others with the same identity.
     #[prost(fixed32, tag = "7")]
     pub(crate) rebuild: u32,
     /// Whether the site has met another hub with this identity since it last met this one.
     #[prost(bool, tag = "8")]
     pub has_met_twin: bool,
+    /// The mark of the site's last handshake in the hub's store, or 0. Release 0.2.0 omits it.
+    #[prost(fixed32, optional, tag = "9")]
+    pub(crate) mark: Option<u32>,
 }
 
 /// Shows that the sender has the private half of a key.

@@ -33,6 +33,21 @@ pub(crate) struct Statement {
     history: Vec<u64>,
     #[prost(bool, tag = "5")]
     pub is_revoked: bool,
+    /// Present if the site is or was the hub's standby.
+    #[prost(message, optional, tag = "6")]
+    pub appointment: Option<Appointment>,
+}
+
+/// Makes a site the hub's standby, or with no addresses withdraws that.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
+pub(crate) struct Appointment {
+    /// Rises with each change. It is at least the time of that change, in Unix milliseconds.
+    #[prost(uint64, tag = "1")]
+    pub serial: u64,
+    #[prost(string, tag = "2")]
+    pub domain: String,
+    #[prost(string, repeated, tag = "3")]
+    pub addresses: Vec<String>,
 }
 
 impl Statement {
@@ -42,6 +57,10 @@ impl Statement {
 
     pub fn pin(&self) -> Option<String> {
         (!self.key.is_empty()).then(|| HEXLOWER.encode(&self.key))
+    }
+
+    pub fn is_standby(&self) -> bool {
+        self.appointment.as_ref().is_some_and(|appointment| !appointment.addresses.is_empty())
     }
 
     /// Trusts `pin` from now on. Returns whether that is a change.
@@ -68,7 +87,7 @@ impl Statement {
         let rank = |it: &Self| {
             (it.is_revoked, it.history.iter().copied().map(Reverse).collect::<Vec<_>>(), it.version, it.key.clone())
         };
-        rank(self) > rank(other)
+        (rank(self), &self.appointment) > (rank(other), &other.appointment)
     }
 
     pub fn fingerprint(&self) -> u64 {

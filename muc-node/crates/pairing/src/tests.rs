@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use warren_model::{Pairing, PairingPolicy, PairingRole, Secret, UnixMs};
+use warren_model::{Pairing, PairingPolicy, PairingRole, Secret, StandbyRole, UnixMs};
 
 use super::*;
 use crate::statement::{Statement, pairing_id};
@@ -33,17 +33,24 @@ fn rebuilt(original: &Trust) -> Trust {
 /// Connects with a response that `edit` has seen, and returns the bytes of the statements that follow.
 fn connect_with(hub: &mut Trust, ship: &mut Trust, edit: impl FnOnce(&mut Pair)) -> Result<usize, Refusal> {
     let role = PairingRole::Hub { key: site(HUB, 1).pin().into(), code_seed: code_seed("code") };
-    let dialler = Handshake::new(ship, HUB, &Pairing { role, ..invitation() }, [0; 32]);
-    let acceptor = Handshake::new(hub, SHIP, &invitation(), [0; 32]);
+    let binding = key::hash(&ship.ledger.encode_to_vec());
+    let dialler = Handshake::new(ship, HUB, &Pairing { role, ..invitation() }, binding);
+    let acceptor = Handshake::new(hub, SHIP, &invitation(), binding);
     let challenge = acceptor.challenge(hub, &dialler.request(ship));
     let (mut response, mut aboard) = dialler.respond(ship, &challenge, NOW)?;
     edit(&mut response);
     let mut ashore = acceptor.admit(hub, &response, false, NOW)?.session;
+    dialler.complete(ship);
     let mut bytes = 0;
     while let Some(frame) = ashore.poll(hub) {
         bytes += frame.encoded_len();
         if let Some(update) = aboard.receive(ship, frame) {
             update.apply(ship);
+        }
+        while let Some(frame) = aboard.poll(ship) {
+            if let Some(update) = ashore.receive(hub, frame) {
+                update.apply(hub);
+            }
         }
     }
     Ok(bytes)
@@ -116,11 +123,46 @@ fn site_reports_a_hub_that_returns_after_its_replacement() {
 }
 
 #[test]
+fn site_tells_a_running_copy_of_the_hub_from_repeated_restores() {
+    let [mut hub, mut ship] = paired();
+    let backup = hub.clone();
+    for hub in [&mut hub, &mut backup.clone(), &mut backup.clone()] {
+        connect_with(hub, &mut ship, |response| assert!(!response.has_met_twin)).unwrap();
+        connect_with(hub, &mut ship, |response| assert!(!response.has_met_twin)).unwrap();
+    }
+    connect_with(&mut hub, &mut ship, |response| assert!(response.has_met_twin)).unwrap();
+}
+
+#[test]
+fn standby_outlasts_a_rotation_of_the_hub_and_briefly_its_own_object() {
+    let [mut hub, mut ship] = paired();
+    let peers = [Declared {
+        domain: "standby.lit".to_owned(),
+        pairing: invitation(),
+        standby: Some(StandbyRole::Standby { addresses: vec!["[2001:db8::1]:5269".into()] }),
+        object_key: Some(sha256(b"key")),
+        is_code_used: true,
+    }];
+    hub.observe(&peers, NOW);
+    hub.declare_standby(&peers, NOW);
+    connect(&mut hub, &mut ship).unwrap();
+    hub.rotate(Secret([7; 32]));
+    assert_eq!(connect_with(&mut hub, &mut ship, |response| response.digest = None), Ok(0));
+    assert_eq!(&*ship.standby_of(HUB, &invitation()).unwrap().endpoints[0].host, "2001:db8::1");
+    for (seconds, is_named) in [(0, true), (119, true), (120, false)] {
+        hub.declare_standby(&[], UnixMs(NOW.0 + seconds * 1000));
+        connect(&mut hub, &mut ship).unwrap();
+        assert_eq!(ship.standby_of(HUB, &invitation()).is_some(), is_named, "{seconds} s");
+    }
+}
+
+#[test]
 fn deleted_object_ends_only_a_pairing_that_is_not_retained() {
     for (is_retained, expected) in [(true, Standing::Paired), (false, Standing::Revoked)] {
         let pairing = Pairing { policy: PairingPolicy { is_retained, ..PairingPolicy::default() }, ..invitation() };
-        let declared =
-            |object_key| [Declared { domain: SHIP.into(), pairing: pairing.clone(), object_key, is_code_used: true }];
+        let declared = |object_key| {
+            [Declared { domain: SHIP.into(), pairing: pairing.clone(), standby: None, object_key, is_code_used: true }]
+        };
         let mut hub = site(HUB, 1);
         for peers in [declared(Some(sha256(b"key"))), declared(None)] {
             hub.observe(&peers, NOW);

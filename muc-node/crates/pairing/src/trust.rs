@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use prost::Message;
-use warren_model::{Pairing, PairingRole, Secret, UnixMs};
+use warren_model::{Pairing, PairingRole, Secret, StandbyRole, UnixMs};
 
 use crate::key::pin;
 use crate::statement::{Signed, Statement, pairing_id};
@@ -13,6 +13,7 @@ pub(crate) const MAX_SITE_KEYS: usize = 16;
 /// The number of statements that a site keeps for one hub.
 pub(crate) const MAX_KEPT_STATEMENTS: usize = 4096;
 const MAX_REMEMBERED_REBUILDS: usize = 4;
+const MAX_LOST_MARKS: usize = 4;
 
 /// Everything that a site stores about its keys and pairings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,6 +39,9 @@ pub struct Ledger {
     /// The hash of the last identity that was restored from the manifests.
     #[prost(string, tag = "4")]
     pub applied_identity: String,
+    /// The id of the pairing with the hub for which this site stands by.
+    #[prost(bytes = "vec", optional, tag = "5")]
+    pub(crate) primary: Option<Vec<u8>>,
 }
 
 /// One pairing, which a domain and a code identify.
@@ -67,22 +71,46 @@ pub(crate) struct Record {
     /// The values of [`Ledger::rebuild`] with which the peer has connected, the latest last.
     #[prost(fixed32, repeated, tag = "8")]
     pub rebuilds: Vec<u32>,
+    /// The key of that hub, with which this site verifies its statements.
+    #[prost(bytes = "vec", tag = "9")]
+    pub public_key: Vec<u8>,
+    /// The standby that the hub's previous key has named. It applies until a statement of the new key arrives.
+    #[prost(message, optional, tag = "10")]
+    pub interim_standby: Option<Statement>,
+    /// The digest of the statements that the peer, a standby, has confirmed as stored.
+    #[prost(fixed64, tag = "11")]
+    pub confirmed: u64,
+    /// Since when the peer, a standby, has had no FederationPeer, in Unix milliseconds.
+    #[prost(uint64, optional, tag = "12")]
+    pub undeclared_since: Option<u64>,
+    /// A number that both sides derive from their last handshake.
+    #[prost(fixed32, tag = "13")]
+    pub mark: u32,
+    /// The marks that the hub did not remember, the latest last.
+    #[prost(fixed32, repeated, tag = "14")]
+    pub lost_marks: Vec<u32>,
 }
 
 impl Record {
     pub fn bind(&mut self, pin: &str, now: UnixMs) -> bool {
         let is_new = self.statement.bind(pin, now);
         if is_new {
-            // A hub accepts only statements that its current key has signed.
-            self.kept.clear();
+            self.void_statements();
         }
         is_new
+    }
+
+    /// A hub accepts only statements that its current key has signed.
+    fn void_statements(&mut self) {
+        self.interim_standby = self.standby();
+        self.kept.clear();
+        self.public_key.clear();
     }
 
     pub fn adopt(&mut self, statement: &Statement) {
         if statement.outranks(&self.statement) {
             if statement.pin() != self.statement.pin() {
-                self.kept.clear();
+                self.void_statements();
             }
             self.statement = statement.clone();
         }
@@ -95,6 +123,25 @@ impl Record {
             None if self.kept.len() < MAX_KEPT_STATEMENTS => self.kept.push(signed.clone()),
             _ => {}
         }
+    }
+
+    pub fn fingerprints(&self) -> impl Iterator<Item = u64> {
+        self.kept.iter().map(|signed| signed.content().fingerprint())
+    }
+
+    /// Compares the hub's mark with this site's. A hub that was restored or rebuilt forgets a mark once. Returns true if
+    /// a forgotten one has come back, which takes a second store.
+    pub fn compare_mark(&mut self, mark: u32) -> bool {
+        if mark == self.mark {
+            return false;
+        }
+        if self.mark != 0 && !self.lost_marks.contains(&self.mark) {
+            self.lost_marks.push(self.mark);
+        }
+        if self.lost_marks.len() > MAX_LOST_MARKS {
+            self.lost_marks.remove(0);
+        }
+        self.lost_marks.contains(&mark)
     }
 
     /// Records which store the peer runs on. Returns true if that store has returned after another one replaced it.
@@ -114,6 +161,7 @@ impl Record {
 pub struct Declared {
     pub domain: String,
     pub pairing: Pairing,
+    pub standby: Option<StandbyRole>,
     /// The copy of [`Trust::key_of`] that is stored with the object, and disappears with it. Release 0.2.0 uses only this.
     pub object_key: Option<String>,
     /// Whether any object has had a key for this code.
@@ -128,7 +176,8 @@ pub enum Standing {
         expires: UnixMs,
     },
     Expired,
-    /// The code predates the hub's rebuild, and the site has not connected since.
+    /// The code predates the hub's rebuild, and the site has not connected since. On a standby, the hub has
+    /// stated no key for it.
     Awaited,
     Paired,
     Revoked,
@@ -164,7 +213,7 @@ impl Trust {
         let PairingRole::Invited { expires } = pairing.role else { return Standing::Paired };
         if statement.is_some_and(|statement| statement.version > 0) {
             Standing::Paired
-        } else if self.ledger.rebuild != 0 && self.rebuild_id() != pairing.policy.rebuild_id {
+        } else if self.stands_by() || self.ledger.rebuild != 0 && self.rebuild_id() != pairing.policy.rebuild_id {
             Standing::Awaited
         } else if now >= expires {
             Standing::Expired
@@ -209,13 +258,16 @@ impl Trust {
         }
     }
 
-    /// Applies the FederationPeers. A code that is declared for the first time ends the site's other pairings.
+    /// Applies the FederationPeers. A code that is declared for the first time ends the site's other pairings. A
+    /// standby leaves that to its hub, because its copies of the manifests may be outdated.
     pub fn declare(&mut self, peers: &[Declared]) {
+        let stands_by = self.stands_by();
         for Declared { domain, pairing, .. } in peers {
             let record = self.entry(domain, pairing);
-            record.ends_with_object = !record.is_hub && !pairing.policy.is_retained;
+            let is_own = !record.is_hub && !stands_by;
+            record.ends_with_object = is_own && !pairing.policy.is_retained;
             let is_new = !std::mem::replace(&mut record.was_declared, true);
-            let supersedes = is_new && !record.is_hub && !record.statement.is_revoked;
+            let supersedes = is_new && is_own && !record.statement.is_revoked;
             if pairing.policy.is_revoked {
                 record.statement.revoke();
             }

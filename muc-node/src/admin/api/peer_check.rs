@@ -72,7 +72,10 @@ pub(super) async fn run(context: &Arc<Context>, name: String, out: &Sink) -> Res
 fn find(node: &Node, name: &str) -> Result<PeerConfig, Error> {
     let declared = pairing::describe(node).peers.into_iter().find(|peer| peer.name == name);
     let domain = declared.as_ref().map_or(name, |peer| &peer.domain);
-    node.site().peers.get(domain).cloned().ok_or_else(|| {
+    let peers = &node.site().peers;
+    let standby =
+        || peers.values().find(|peer| name == "standby" && (peer.is_standby() || peer.standby_of().is_some()));
+    peers.get(domain).or_else(standby).cloned().ok_or_else(|| {
         let message = format!("no FederationPeer has the name or domain {name}: the command `peers` lists the sites");
         Error::new(ErrorKind::NotFound, message)
     })
@@ -118,7 +121,9 @@ fn transport(peer: &PeerConfig, seen: &Observation) -> Vec<Verdict> {
         Some(_) => (Passed, "taken from the DNS".to_owned()),
     };
     let refused = |error: &str| {
-        let remedy = if peer.streams.pairing.is_some() {
+        let remedy = if peer.is_reserve() {
+            "Run `status` on the standby. It needs the hub's current FederationPeer for the site"
+        } else if peer.streams.pairing.is_some() {
             "If a site has lost its store, run `peer restore-identity` there. Otherwise run `peer invite --replace` at \
              the hub, and `peer join --replace` with the new code"
         } else {
@@ -193,6 +198,7 @@ fn rooms(peer: &PeerConfig, peerings: &[Peering]) -> Verdict {
     let joined = peerings.iter().filter(|peering| peering.state == PeeringState::Joined);
     let names: Vec<_> = joined.filter_map(|peering| Some(peering.room.node()?.as_str())).collect();
     match names.len() {
+        0 if peer.is_reserve() => (Passed, "none needs the standby at present".to_owned()),
         0 => (Untested, "no room is joined: none is shared, or the shared rooms join only while occupied".to_owned()),
         count @ ..=MAX_LISTED_ROOMS => (Passed, format!("{count} joined ({})", names.join(", "))),
         count => (Passed, format!("{count} joined")),

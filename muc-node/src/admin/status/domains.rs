@@ -103,7 +103,12 @@ pub(crate) struct Domains {
 impl Domains {
     pub(super) fn sample(node: &Node, link: Option<&Link>, now: Duration) -> Self {
         let site = node.site();
-        let is_expected = |domain: &str| site_state::unpaired(link, domain).is_none();
+        // A ship and a standby are connected only on demand.
+        let is_closed_reserve = |domain: &str| {
+            site.peers.get(domain).is_some_and(warren_model::PeerConfig::is_reserve)
+                && link.and_then(|link| link.peer_link(domain)?.encoding).is_none()
+        };
+        let is_expected = |domain: &str| site_state::unpaired(link, domain).is_none() && !is_closed_reserve(domain);
         let outages: BTreeMap<_, _> = node
             .egress()
             .outages()

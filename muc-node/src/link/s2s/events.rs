@@ -44,6 +44,7 @@ impl Streams {
                 }
             }
             StreamEvent::Written => {}
+            StreamEvent::Standbys(standbys) => open.events.push_back(LinkEvent::Input(Input::Standbys(standbys))),
             StreamEvent::Twin(domain, twin) => self.failures.record_twin(&domain, twin, now),
             StreamEvent::CodeReused(domain) => self.failures.record_reused_code(domain, now),
             StreamEvent::Acknowledged(domain, write) => {

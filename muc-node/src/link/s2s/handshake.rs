@@ -120,8 +120,8 @@ impl<N: Network> Handshake<'_, N> {
         let resolved = timeout_at(deadline, resolving).await.context("the DNS lookup timed out").flatten();
         let mut targets = resolved.map_err(NoAddress)?;
         // Apply the deny list only to addresses from the domain's DNS records, which anyone can publish. The endpoints
-        // in a FederationPeer are trusted, because the administrator chose them.
-        if self.peer.endpoints.is_empty() {
+        // in a FederationPeer are trusted, because the administrator chose them. The hub has chosen its standby's.
+        if self.peer.endpoints.is_empty() || self.peer.pairing.as_ref().is_some_and(compact::is_standby) {
             targets.retain(|target| !is_denied(&self.shared.policy, target.addr.ip()));
         }
         let mut last = anyhow!(

@@ -35,6 +35,13 @@ impl Peers {
         self.site.borrow().peers.get(domain).is_some_and(|peer| peer.streams.pairing.is_some())
     }
 
+    /// Whether the domain is this site's hub, and this site is or knows its standby.
+    pub fn has_standby(&self, domain: &str) -> bool {
+        let peers = &self.site.borrow().peers;
+        peers.get(domain).is_some_and(PeerConfig::is_primary)
+            || peers.values().any(|peer| peer.standby_of() == Some(domain))
+    }
+
     /// Whether any peer is paired.
     pub fn has_paired(&self) -> bool {
         self.site.borrow().peers.values().any(|peer| peer.streams.pairing.is_some())

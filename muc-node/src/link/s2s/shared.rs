@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
-use warren_model::S2sConfig;
+use warren_model::{NamedStandby, S2sConfig};
 use warren_stream::CloseReason;
 use warren_xmpp::{Limits, Stanza};
 
@@ -64,6 +64,8 @@ pub(super) enum StreamEvent {
     Twin(Box<str>, Twin),
     /// A second site has presented the pairing code of this peer.
     CodeReused(Box<str>),
+    /// The standbys in the store have changed, or were read for the first time.
+    Standbys(Vec<NamedStandby>),
     /// An event of the compact link to this peer that has this rank.
     Compact(Box<str>, Rank, compact::Event),
 }

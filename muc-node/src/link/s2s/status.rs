@@ -48,7 +48,7 @@ impl Streams {
     /// The room domains of the paired sites that reconnect if their FederationPeers return.
     pub fn removed_peers(&self) -> Vec<String> {
         let State::Open(open) = &self.state else { return Vec::new() };
-        let stored = open.stored().unwrap_or_default();
+        let stored = open.stored().filter(|stored| !stored.trust.stands_by()).unwrap_or_default();
         let site = open.site.borrow();
         let is_removed = |domain: &&str| site.peers.get(*domain).is_none_or(|peer| peer.streams.pairing.is_none());
         stored.trust.paired_sites().into_iter().filter(is_removed).map(str::to_owned).collect()

@@ -42,6 +42,16 @@ pub(super) struct Constrained {
     pub idle_dial_delay: Duration,
     /// The shortest time between two statements about pairings, which leaves most of the link to chat.
     pub statement_interval: Duration,
+    /// The timers of the link to a hub that has a standby. `None` if the link cannot afford shorter ones.
+    pub failover: Option<FailoverTimers>,
+}
+
+/// The sum of these is the time in which an idle site notices that its hub has fallen silent.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct FailoverTimers {
+    pub keepalive_interval: Duration,
+    /// Replaces [`Constrained::min_ack_timeout`]. It must exceed the interval of a busy hub's heartbeats.
+    pub min_ack_timeout: Duration,
 }
 
 /// The `TCP_NOTSENT_LOWAT` on a constrained link.
@@ -63,6 +73,10 @@ const UNCONSTRAINED: Constrained = Constrained {
     min_ack_timeout: Duration::from_secs(30),
     idle_dial_delay: Duration::ZERO,
     statement_interval: Duration::ZERO,
+    failover: Some(FailoverTimers {
+        keepalive_interval: Duration::from_secs(8),
+        min_ack_timeout: Duration::from_secs(18),
+    }),
 };
 
 const SLOW: Tuning = Tuning {
@@ -77,6 +91,10 @@ const SLOW: Tuning = Tuning {
         min_ack_timeout: Duration::from_secs(30),
         idle_dial_delay: Duration::from_secs(4),
         statement_interval: Duration::from_secs(3),
+        failover: Some(FailoverTimers {
+            keepalive_interval: Duration::from_secs(45),
+            min_ack_timeout: Duration::from_secs(30),
+        }),
     }),
 };
 
@@ -92,6 +110,7 @@ const HF: Tuning = Tuning {
         min_ack_timeout: Duration::from_mins(2),
         idle_dial_delay: Duration::from_mins(3),
         statement_interval: Duration::from_mins(1),
+        failover: None,
     }),
 };
 

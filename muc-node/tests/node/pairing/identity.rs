@@ -20,7 +20,7 @@ fn recreate_peer(hub: &Site) {
 }
 
 /// Prepares another site with the manifests of `ship`.
-async fn twin_of(ship: &Site) -> Site {
+pub(super) async fn twin_of(ship: &Site) -> Site {
     let twin = Site::new(ship.domain).await;
     twin.write("peer-hub.yaml", &ship.read("peer-hub.yaml"));
     twin
@@ -139,6 +139,25 @@ async fn second_ship_with_one_identity_is_refused_while_the_first_is_connected()
     ship.expect_once("ops", &["still here"]).await;
     ship.stop().await;
     twin.wait_until_shared().await;
+}
+
+#[tokio::test]
+async fn ship_that_alternates_between_two_copies_of_its_hub_reports_them() {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let first = fleet.links[&(1, 0)].port();
+    let [hub, ship] = &mut fleet.sites;
+    let mut twin = Site::hub("hq.lit").await;
+    twin.write(SHIP_FILE, &hub.read(SHIP_FILE));
+    hub.ok(&format!("backup {}", twin.path("rooms.db").display())).await;
+    twin.start().await;
+    let second = twin.ports.s2s.number();
+    for (from, to) in [(first, second), (second, first), (first, second)] {
+        assert!(!ship.run("status").await.out.contains("IdentityInUse"), "so far, it may be a restore");
+        ship.edit("peer-hub.yaml", &format!("port: {from}"), &format!("port: {to}"));
+        ship.start().await;
+        ship.wait_for_finding(CHECK, "✓ authentication").await;
+    }
+    tokio::join!(ship.wait_for_finding("status", "IdentityInUse"), twin.wait_for_finding("status", "IdentityInUse"));
 }
 
 #[tokio::test]

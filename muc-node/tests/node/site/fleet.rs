@@ -72,6 +72,20 @@ impl<const SITES: usize> Fleet<SITES> {
         self.sites[ship].ok(&format!("peer join {code} --replace")).await;
     }
 
+    /// Makes a running site the hub's standby, and waits until it has the room `ops`. All ships reach it through the
+    /// relay from the hub, which the hub itself never uses.
+    pub async fn add_standby(&self, standby: usize) {
+        self.pair(HUB, standby, &format!("--standby {}", self.links[&(HUB, standby)].addr())).await;
+        for site in &self.sites {
+            let file = format!("peer-{}.yaml", site.domain);
+            if self.sites[HUB].path("manifests").join(&file).exists() {
+                self.sites[standby].write(&file, &self.sites[HUB].read(&file));
+            }
+        }
+        self.sites[standby].ok("reload").await;
+        self.sites[standby].wait_for("rooms", "ops@").await;
+    }
+
     /// Lets `site` share the room `ops` with `peer` over standard S2S, without pairing. The FederationPeer is named
     /// after the peer's domain, and `spec` holds further entries of its spec.
     pub fn declare_peer(&self, site: usize, peer: usize, spec: &str) {

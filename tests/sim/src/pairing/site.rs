@@ -55,7 +55,7 @@ impl Link {
         let dialler = Handshake::new(&ship.trust, &hub.trust.domain, &code.at_ship, binding);
         let acceptor = Handshake::new(&hub.trust, &ship.trust.domain, &code.at_hub, binding);
         // The statements of an earlier key or code are void.
-        if ship.trust.key_of(&hub.trust.domain, &code.at_ship) != Some(hub.trust.pin()) {
+        if !hub.trust.stands_by() && ship.trust.key_of(&hub.trust.domain, &code.at_ship) != Some(hub.trust.pin()) {
             ship.ended.clear();
         }
         let challenge = acceptor.challenge(&hub.trust, &dialler.request(&ship.trust));

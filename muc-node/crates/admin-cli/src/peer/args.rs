@@ -70,7 +70,7 @@ pub enum PeerCommand {
 
 /// The arguments of `peer invite`.
 #[derive(Clone, Debug, Args)]
-#[command(group(ArgGroup::new("shared").required(true)))]
+#[command(group(ArgGroup::new("shared").required(true).multiple(true)))]
 pub struct InviteArgs {
     /// Name of the new site, usually the domain of its users, such as ship.example.org
     #[arg(value_name = "SITE", value_parser = parse_name)]
@@ -82,8 +82,11 @@ pub struct InviteArgs {
     #[arg(long, alias = "room", group = "shared", value_delimiter = ',', value_parser = parse_room)]
     pub(super) rooms: Vec<String>,
     /// Share every room that a FederatedRoom declares, now or later, unless it has a password
-    #[arg(long, group = "shared")]
+    #[arg(long, group = "shared", conflicts_with = "rooms")]
     pub(super) all_rooms: bool,
+    /// Make the new site this hub's standby, which the other sites reach at this address; repeat it for fallbacks
+    #[arg(long, group = "shared", value_name = "HOST[:PORT]")]
+    pub(super) standby: Vec<Address>,
     /// Domains of the new site's users, separated by commas. Default: SITE
     #[arg(long, value_name = "DOMAINS", value_delimiter = ',', value_parser = parse_users)]
     pub(super) users: Vec<String>,
@@ -108,6 +111,9 @@ pub struct JoinArgs {
     /// Name of the FederationPeer for the hub
     #[arg(long, default_value = "hub", value_parser = parse_name)]
     pub(super) name: String,
+    /// Never connect to a standby that the hub names
+    #[arg(long)]
+    pub(super) no_standby: bool,
     #[command(flatten)]
     pub options: PairingOptions,
 }

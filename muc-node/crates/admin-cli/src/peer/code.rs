@@ -35,6 +35,9 @@ pub(super) struct Code {
     pub users: Vec<String>,
     pub profile: Profile,
     pub user_rooms: bool,
+    /// If the new site is to be the hub's standby, the addresses at which the other sites reach it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub standby: Vec<Address>,
 }
 
 /// The values of `FederationPeer.spec.profile`.
@@ -160,6 +163,7 @@ mod tests {
             users: vec!["ship.lit".to_owned()],
             profile: Profile::Hf,
             user_rooms: true,
+            standby: Vec::new(),
         };
         let text = code.encode().unwrap();
         for at in 0..text.len() {

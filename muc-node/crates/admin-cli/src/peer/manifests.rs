@@ -22,12 +22,19 @@ pub fn secret_name(peer: &str) -> String {
 
 impl Manifests {
     pub(super) fn for_hub(namespace: &str, args: &InviteArgs, code: &Code) -> Self {
-        let spec = json!({
+        let mut spec = json!({
             "domain": code.site,
             "vouch": {"domains": code.users},
-            "rooms": if args.all_rooms { json!({"all": true}) } else { json!({"localparts": args.rooms}) },
             "auth": {"pairing": {"codeSha256": code.pin(), "expires": code.expires}},
         });
+        if args.all_rooms {
+            spec["rooms"] = json!({"all": true});
+        } else if !args.rooms.is_empty() {
+            spec["rooms"] = json!({"localparts": args.rooms});
+        }
+        if !code.standby.is_empty() {
+            spec["standby"] = json!({"addresses": code.standby});
+        }
         Self { peer: peer(namespace, &args.name, code, spec), secret: None }
     }
 
@@ -58,6 +65,13 @@ impl Manifests {
             pairing["rebuildId"] = json!(id);
         }
         Self { peer, secret: None }
+    }
+
+    /// Adds the field of the joining site that release 0.2.0 does not know.
+    pub(super) fn with_standby(&self, code: &Code, is_accepted: bool) -> Self {
+        let mut peer = self.peer.clone();
+        peer["spec"][if code.standby.is_empty() { "acceptsStandby" } else { "standsBy" }] = json!(is_accepted);
+        Self { peer, secret: self.secret.clone() }
     }
 
     /// The shell command that creates or updates the Secret.

@@ -5,20 +5,23 @@
 
 use std::collections::BTreeMap;
 
-use warren_model::{AuthMethod, PeerConfig, PeerStreams, ServiceConfig, Transport, Vouch};
+use warren_model::{AuthMethod, NamedStandby, PeerConfig, PeerStreams, ServiceConfig, Transport, Vouch};
 
 /// The peers as the rooms must see them, by domain.
 pub(super) fn effective<'a>(
     service: Option<&ServiceConfig>,
     declared: impl Iterator<Item = &'a PeerConfig>,
+    standbys: &[NamedStandby],
 ) -> BTreeMap<Box<str>, PeerConfig> {
-    let declared: Vec<_> = declared.collect();
+    // A standby may have a copy of the hub's FederationPeer for itself.
+    let declared: Vec<_> =
+        declared.filter(|peer| !(peer.is_standby() && is_own_domain(service, &peer.domain))).collect();
     let claims = Claims::of(&declared);
     let uses_component = service.is_some_and(|service| matches!(service.transport, Transport::Component(_)));
     let mut peers = BTreeMap::new();
     for original in declared {
         let domain = &original.domain;
-        if service.is_some_and(|service| service.domain == *domain || service.home_domains.contains(domain)) {
+        if is_own_domain(service, domain) {
             tracing::warn!(
                 peer = %domain,
                 "ignoring a FederationPeer for one of this site's own domains; delete it, or correct spec.homeDomains"
@@ -49,14 +52,19 @@ pub(super) fn effective<'a>(
         }
         peers.insert(domain.clone(), peer);
     }
+    super::standby::apply(&mut peers, service, standbys);
     peers
+}
+
+pub(super) fn is_own_domain(service: Option<&ServiceConfig>, domain: &str) -> bool {
+    service.is_some_and(|service| *service.domain == *domain || service.home_domains.contains(domain))
 }
 
 fn restricts_authentication(streams: &PeerStreams) -> bool {
     streams.proof != AuthMethod::Any || streams.require_tls || streams.pairing.is_some()
 }
 
-fn is_invited(peer: &PeerConfig) -> bool {
+pub(super) fn is_invited(peer: &PeerConfig) -> bool {
     peer.streams.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub())
 }
 

@@ -7,21 +7,24 @@
 //! - `peer`: the choice of one peer's connection, and of the node that dials
 //! - `feed`: the order in which the nodes' output enters that connection
 //! - `message`: what the nodes send each other
+//! - `standby`: when the link to a hub's standby is needed
 
 mod feed;
 mod message;
 mod peer;
+mod standby;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_model::{FlavourHint, Incarnation, LinkProfile, Now, Pairing, PeerConfig};
+use warren_model::{FlavourHint, Incarnation, LinkProfile, Now, Pairing, PeerConfig, StandbyRole};
 use warren_room::Site;
 use warren_stream::{Backoff, CloseReason};
 
 pub use self::message::{Buffer, Holding, Message, Priority, Rank};
 use self::peer::Peer;
+use self::standby::Usage;
 use crate::{Input, LinkReport, Node};
 
 /// At shutdown, the node waits for a link's output only if the round trip is shorter than this. The rooms resend the
@@ -69,6 +72,7 @@ pub enum End {
 #[derive(Debug)]
 pub struct Relay {
     peers: BTreeMap<Box<str>, Peer>,
+    standbys: BTreeMap<Box<str>, Usage>,
     /// The configuration that was last applied.
     site: Arc<Site>,
     idle_dial_delay: fn(LinkProfile) -> Duration,
@@ -84,6 +88,7 @@ impl Relay {
     pub fn new(idle_dial_delay: fn(LinkProfile) -> Duration, backoff: Backoff, seed: u64) -> Self {
         Self {
             peers: BTreeMap::new(),
+            standbys: BTreeMap::new(),
             site: Arc::default(),
             idle_dial_delay,
             backoff,
@@ -108,7 +113,11 @@ impl Relay {
             let configs = site.peers.get(domain).zip(previous.peers.get(domain));
             configs.is_none_or(|(config, before)| !is_enabled(config) || config.streams != before.streams)
         });
+        self.standbys.retain(|domain, _| site.peers.get(domain).is_some_and(|config| config.standby_of().is_some()));
         for (domain, config) in site.peers.iter().filter(|(_, config)| is_enabled(config)) {
+            if config.standby_of().is_some() {
+                self.standbys.entry(domain.clone()).or_default();
+            }
             if !self.peers.contains_key(domain) {
                 // Two idle sites that start together must not dial at the same time. Of two paired sites, only one dials.
                 let turn = if config.streams.pairing.is_some() { 0 } else { 1 + u32::from(**domain < *site.domain) };
@@ -152,8 +161,12 @@ impl Relay {
 
     /// The peers to dial although there is no output for them.
     pub fn idle_dials(&self, now: Duration) -> impl Iterator<Item = &Box<str>> {
-        let is_active =
-            |config: &PeerConfig| !config.suspended && config.streams.pairing.as_ref().is_none_or(Pairing::is_hub);
+        let is_active = move |config: &PeerConfig| {
+            !config.suspended
+                && config.standby != Some(StandbyRole::Ship)
+                && self.standbys.get(&config.domain).is_none_or(|usage| usage.has_rooms)
+                && config.streams.pairing.as_ref().is_none_or(Pairing::is_hub)
+        };
         let due = self.peers.iter().filter(move |(_, peer)| peer.wants_idle_dial(now));
         due.map(|(domain, _)| domain).filter(move |domain| self.site.peers.get(*domain).is_some_and(is_active))
     }
@@ -237,6 +250,28 @@ impl Relay {
         self.update_all(|domain, peer| {
             peer.flush(|demand| if waiting.contains(domain) { demand.take(node, domain, now) } else { None });
         });
+        self.watch_standbys(node, now.mono);
+    }
+
+    fn watch_standbys(&mut self, node: &Node, now: Duration) {
+        for (domain, usage) in &mut self.standbys {
+            let Some(config) = self.site.peers.get(domain) else { continue };
+            if let Some(hub) = config.standby_of()
+                && usage.has_lost_hub(self.peers.get(hub).and_then(Peer::rank).is_some(), config, now)
+            {
+                self.effects.push((hub.into(), Effect::Input(Input::Unreachable(hub.into()))));
+            }
+            let Some(peer) = self.peers.get_mut(domain) else { continue };
+            if !peer.is_holder()
+                || self.effects.iter().any(|(to, effect)| to == domain && matches!(effect, Effect::Write(_)))
+            {
+                usage.record(now);
+            }
+            if usage.poll(node, config, now) && peer.is_holder() {
+                peer.close();
+                self.effects.extend(peer.take_effects());
+            }
+        }
     }
 
     /// Whether all chat that can be written promptly has been written.

@@ -4,7 +4,7 @@
 //! uses only that column, and its disappearance shows that the object was deleted or replaced.
 
 use serde::{Deserialize, Serialize};
-use warren_model::{Body, ObjectKind, Pairing, SavedIdentity, Secret};
+use warren_model::{Body, ObjectKind, Pairing, SavedIdentity, Secret, StandbyRole};
 
 use super::{Snapshot, Transaction};
 use crate::StoreError;
@@ -20,6 +20,8 @@ pub struct PairedPeer {
     pub domain: String,
     /// The value of `spec.auth.pairing`.
     pub pairing: Pairing,
+    /// The peer's part in a fleet with a standby. A suspended standby has none.
+    pub standby: Option<StandbyRole>,
     /// The pin in the object's row. An object that has replaced another one of the same name has none.
     pub key: Option<String>,
     /// Whether the row holds the key of another code or domain instead.
@@ -63,12 +65,13 @@ impl Snapshot<'_> {
         for (uid, body, column) in rows {
             let Body::Peer(peer) = serde_json::from_str(&body).map_err(corrupt)? else { continue };
             let domain = peer.domain.to_string();
+            let standby = if peer.suspended && peer.is_standby() { None } else { peer.standby };
             let Some(pairing) = peer.streams.pairing else { continue };
             let key: Option<PeerKey> = column.as_deref().map(serde_json::from_str).transpose().map_err(corrupt)?;
             let key = key.filter(|key| key.domain == domain && key.code == *pairing.code).map(|key| key.pin);
             let has_stale_key = column.is_some() && key.is_none();
             let is_code_used = used.iter().any(|code| **code == *pairing.code);
-            peers.push(PairedPeer { uid, domain, pairing, key, has_stale_key, is_code_used });
+            peers.push(PairedPeer { uid, domain, pairing, standby, key, has_stale_key, is_code_used });
         }
         Ok(peers)
     }

@@ -20,7 +20,7 @@ use super::window::Window;
 use super::{End, Event, Rank};
 use crate::link::s2s::pairing::statements::Exchange;
 use crate::link::s2s::traffic::{CompactProgress, Meter, Traffic};
-use crate::link::s2s::tuning::{Constrained, Tuning};
+use crate::link::s2s::tuning::{Constrained, FailoverTimers, Tuning};
 use crate::link::s2s::{Inbound, MAX_BATCH_STANZAS, Shared, StreamEvent};
 
 /// The dialler requests an acknowledgement after this long without input. The request and its acknowledgement take
@@ -64,6 +64,7 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
         tuning,
         link,
         keepalive_interval: if dialled { KEEPALIVE_INTERVAL } else { ACCEPTOR_KEEPALIVE_INTERVAL },
+        failover: None,
         meter,
         traffic,
         codec,
@@ -105,6 +106,8 @@ struct Connection {
     tuning: &'static Tuning,
     link: &'static Constrained,
     keepalive_interval: Duration,
+    /// Set while the peer is a hub with a standby.
+    failover: Option<FailoverTimers>,
     meter: Meter,
     traffic: Traffic,
     codec: Codec,
@@ -142,6 +145,8 @@ impl Connection {
         let (mut reader, mut writer) = tokio::io::split(io);
         let (mut input, mut unwritten, mut is_writing) = (vec![0; 16 << 10], BytesMut::new(), false);
         let stanzas = self.shared.stanzas.clone();
+        let mut peers = self.shared.peers.clone();
+        self.update_timers();
         loop {
             let now = Instant::now();
             if let Some(end) = self.decode(now) {
@@ -163,6 +168,7 @@ impl Connection {
                         None => self.close(End::Clean, &ORDERLY_CLOSE),
                     }
                 }
+                () = peers.changed() => self.update_timers(),
                 written = write_all(&mut writer, &mut unwritten), if is_writing => match written {
                     Ok(()) => is_writing = false,
                     Err(error) => break End::Lost(error.to_string()),
@@ -189,6 +195,10 @@ impl Connection {
                 }
             }
         }
+    }
+
+    fn update_timers(&mut self) {
+        self.failover = if self.shared.peers.has_standby(&self.domain) { self.link.failover } else { None };
     }
 
     /// Whether the time for closing is over. A peer that keeps sending must not extend it.
@@ -341,7 +351,8 @@ impl Connection {
     }
 
     fn keepalive_at(&self) -> Option<Instant> {
-        self.window.waiting_since().is_none().then(|| self.meter.last_arrival() + self.keepalive_interval)
+        let interval = self.failover.map_or(self.keepalive_interval, |timers| timers.keepalive_interval);
+        self.window.waiting_since().is_none().then(|| self.meter.last_arrival() + interval)
     }
 
     fn next_write_at(&self) -> Option<Instant> {
@@ -374,9 +385,12 @@ impl Connection {
 
     /// How long the peer may stay silent while it owes an acknowledgement.
     fn ack_timeout(&self) -> Duration {
-        self.window.smoothed_round_trip().map_or(self.tuning.stall_timeout, |round_trip| {
-            self.link.min_ack_timeout + round_trip.min(self.tuning.max_round_trip) * ACK_TIMEOUT_ROUND_TRIPS
-        })
+        let minimum = self.failover.map_or(self.link.min_ack_timeout, |timers| timers.min_ack_timeout);
+        match self.window.smoothed_round_trip() {
+            Some(round_trip) => minimum + round_trip.min(self.tuning.max_round_trip) * ACK_TIMEOUT_ROUND_TRIPS,
+            None if self.failover.is_some() => minimum + self.tuning.max_round_trip,
+            None => self.tuning.stall_timeout,
+        }
     }
 
     /// When the connection counts as dead, unless a byte arrives first.

@@ -9,7 +9,7 @@ use data_encoding::HEXLOWER;
 use tokio::io::AsyncReadExt;
 use warren_admin::Authentication;
 use warren_compact::{Codec, Control, DecodeError, Event, HelloOptions};
-use warren_model::{AuthMethod, Pairing};
+use warren_model::{AuthMethod, Pairing, PairingRole};
 use warren_pairing::{Handshake, Message, Pair, Refusal, Session, Trust};
 use warren_stream::incoming::{CertificateCheck, Verdict};
 use warren_tls::BoxedIo;
@@ -27,7 +27,6 @@ use crate::link::s2s::{Shared, StreamEvent};
 /// The condition with which the acceptor declines the compact link.
 const DECLINED: &str = "unsupported-feature";
 const NOT_AUTHORIZED: &str = "not-authorized";
-const NOT_INVITED: &str = "the hub has no pairing with this site: it was revoked, or its FederationPeer is not applied";
 
 /// The result of a handshake.
 pub(in crate::link::s2s) enum Outcome {
@@ -130,7 +129,7 @@ pub(in crate::link::s2s) async fn dial(
     }
 }
 
-/// Runs the side of a paired site that dials its hub. The caller limits the time.
+/// Runs the side of a paired site that dials its hub or the hub's standby. The caller limits the time.
 pub(in crate::link::s2s) async fn dial_hub(
     shared: &Shared,
     domain: &str,
@@ -139,7 +138,7 @@ pub(in crate::link::s2s) async fn dial_hub(
     binding: Option<ChannelBinding>,
     meter: &Meter,
 ) -> anyhow::Result<Outcome> {
-    let binding = binding.ok_or_else(|| NotAuthenticated(NOT_INVITED.to_owned()))?;
+    let binding = binding.ok_or_else(|| NotAuthenticated(not_invited(pairing)))?;
     let (handshake, request) = begin(shared, domain, pairing, binding, Handshake::request).await?;
     let mut channel = Channel::new(shared, io);
     let mut frames = Vec::new();
@@ -147,11 +146,11 @@ pub(in crate::link::s2s) async fn dial_hub(
     channel.send(frames, Some(request)).await?;
     let generation = match channel.receive().await? {
         Event::Hello(hello) => hello.options.generation,
-        other => return Err(refused_by_hub(other)),
+        other => return Err(refused_by_hub(other, pairing)),
     };
     let challenge = match channel.receive().await? {
         Event::Control(Control::Pair(pair)) => Pair::decode(&*pair)?,
-        other => return Err(refused_by_hub(other)),
+        other => return Err(refused_by_hub(other, pairing)),
     };
     let responder = handshake.clone();
     let response = shared.keyring.update(move |trust| responder.respond(trust, &challenge, clock::wall())).await?;
@@ -162,7 +161,7 @@ pub(in crate::link::s2s) async fn dial_hub(
     channel.send(Vec::new(), Some(Control::Pair(response.encode_to_vec()))).await?;
     match channel.receive().await? {
         Event::Control(Control::Authenticated) => shared.keyring.update(move |trust| handshake.complete(trust)).await?,
-        other => return Err(refused_by_hub(other)),
+        other => return Err(refused_by_hub(other, pairing)),
     }
     confirm(shared, domain, Some(pairing), Authentication::Paired)?;
     Ok(channel.establish(domain, rank(generation, binding), true, meter, Some(session)))
@@ -212,12 +211,24 @@ async fn admit(
     Ok(verdict.map(|admitted| admitted.session))
 }
 
-fn refused_by_hub(event: Event) -> anyhow::Error {
+pub(in crate::link::s2s) fn is_standby(pairing: &Pairing) -> bool {
+    matches!(pairing.role, PairingRole::StandbyOf { .. })
+}
+
+fn acceptor(pairing: &Pairing) -> &'static str {
+    if is_standby(pairing) { "the standby" } else { "the hub" }
+}
+
+fn not_invited(pairing: &Pairing) -> String {
+    format!("{} has no pairing with this site: it was revoked, or its FederationPeer is not applied", acceptor(pairing))
+}
+
+fn refused_by_hub(event: Event, pairing: &Pairing) -> anyhow::Error {
     let cause = match event {
         Event::Control(Control::Close { condition, text }) if condition != DECLINED => {
-            format!("the hub refused this site, because {text}")
+            format!("{} refused this site, because {text}", acceptor(pairing))
         }
-        _ => NOT_INVITED.to_owned(),
+        _ => not_invited(pairing),
     };
     NotAuthenticated(cause).into()
 }

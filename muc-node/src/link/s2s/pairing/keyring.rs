@@ -34,6 +34,9 @@ struct Worker {
     store: AccountStore,
     domain: String,
     latest: watch::Sender<Option<Arc<Stored>>>,
+    /// The link counts as closed when this is dropped. It must follow `store`, because SQLite must have no other
+    /// connection by then.
+    events: UnboundedSender<StreamEvent>,
     /// Whether the last read found no key, and the configuration has not changed since.
     is_unused: bool,
     next_poll: Instant,
@@ -52,6 +55,7 @@ impl Keyring {
             store: url.accounts()?,
             domain: domain.to_owned(),
             latest: publisher,
+            events,
             is_unused: false,
             next_poll: Instant::now(),
         };
@@ -63,9 +67,6 @@ impl Keyring {
                     Err(RecvTimeoutError::Disconnected) => break,
                 }
             }
-            // The link counts as closed when `events` is dropped, and SQLite must have no other connection by then.
-            drop(worker);
-            drop(events);
         };
         thread::Builder::new().name("keyring".to_owned()).spawn(run).context("cannot start the keyring thread")?;
         Ok(Self { jobs: sender, latest })
@@ -118,6 +119,9 @@ impl Worker {
 
     fn publish(&mut self, stored: Stored) {
         self.is_unused = stored.trust.keys.is_empty();
+        if self.latest.borrow().as_ref().is_none_or(|latest| latest.standbys != stored.standbys) {
+            drop(self.events.send(StreamEvent::Standbys(stored.standbys.clone())));
+        }
         if self.latest.borrow().as_deref() != Some(&stored) {
             self.latest.send_replace(Some(Arc::new(stored)));
         }

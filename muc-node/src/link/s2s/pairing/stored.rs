@@ -1,15 +1,17 @@
-//! Reads and changes the site's [`Trust`] in the store. All functions block.
+//! Reads and changes the site's [`Trust`] in the store. The synchronous functions block.
 //!
 //! Each transaction first applies the stored FederationPeers and the declared identity. No decision therefore depends on
 //! whether a node has noticed a change of the configuration.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 
 use anyhow::Context;
-use warren_model::Secret;
+use warren_model::{NamedStandby, Secret};
 use warren_pairing::{Declared, Identity, IdentityError, Ledger, Message, Standing, Trust, sha256};
 use warren_store::accounts::{AccountStore, PairedPeer, Snapshot, Transaction};
 
+use crate::store::StoreUrl;
 use crate::{clock, entropy};
 
 /// The result of a transaction.
@@ -18,6 +20,18 @@ pub(crate) struct Stored {
     pub trust: Trust,
     /// The pin of the identity in `spec.identitySecretRef`, or why it is ignored.
     pub declared_identity: Option<Result<String, IdentityError>>,
+    /// The standbys that this site's hubs have named, whether or not it accepts them.
+    pub standbys: Vec<NamedStandby>,
+    /// See [`Trust::undeclared_ships`].
+    pub undeclared_ships: BTreeSet<String>,
+}
+
+/// Reads [`Stored::standbys`] for a node that starts, so that its rooms can resume with a standby. After a failure, the
+/// keyring supplies them later.
+pub(crate) async fn standbys(url: StoreUrl, domain: Box<str>) -> Vec<NamedStandby> {
+    let read = move || anyhow::Ok(url.accounts()?.read(|read| Draft::new(read, &domain, |_| ()))?.after.standbys);
+    let result = tokio::task::spawn_blocking(read).await.map_err(anyhow::Error::from).flatten();
+    result.inspect_err(|error| tracing::warn!("cannot read the hub's standby: {error:#}")).unwrap_or_default()
 }
 
 /// Applies the configuration.
@@ -73,10 +87,13 @@ impl<T> Draft<T> {
     fn new(read: &mut Snapshot<'_>, domain: &str, change: impl Fn(&mut Trust) -> T) -> anyhow::Result<Self> {
         let ledger = Ledger::decode(&*read.pairing_state()?).context("the table pairing_state is damaged")?;
         let before = Trust { domain: domain.to_owned(), keys: read.pairing_keys()?, ledger };
-        let rows = read.paired_peers()?;
+        let mut rows = read.paired_peers()?;
+        // A standby may have a copy of the hub's FederationPeer for itself.
+        rows.retain(|row| row.domain != domain);
         let convert = |row: &PairedPeer| Declared {
             domain: row.domain.clone(),
             pairing: row.pairing.clone(),
+            standby: row.standby.clone(),
             object_key: row.key.clone(),
             is_code_used: row.is_code_used,
         };
@@ -85,10 +102,14 @@ impl<T> Draft<T> {
         trust.observe(&peers, clock::wall());
         let rebuild = random_rebuild()?;
         let declared_identity = read.declared_identity()?.map(|text| restore_once(&mut trust, &text.0, rebuild));
+        trust.declare_standby(&peers, clock::wall());
         trust.declare(&peers);
         let result = change(&mut trust);
+        trust.declare_standby(&peers, clock::wall());
         trust.declare(&peers);
-        Ok(Self { before, rows, after: Stored { trust, declared_identity }, result })
+        let standbys = peers.iter().filter_map(|peer| trust.standby_of(&peer.domain, &peer.pairing)).collect();
+        let undeclared_ships = trust.undeclared_ships(&peers);
+        Ok(Self { before, rows, after: Stored { trust, declared_identity, standbys, undeclared_ships }, result })
     }
 
     fn key_of(&self, row: &PairedPeer) -> Option<String> {
