@@ -64,6 +64,14 @@ test("a rejoin presents the resume position, and keeps the occupants unless the 
   assert.equal(room.occupancy.occupants.size, 0);
 });
 
+test("an open room reads its archive again after a recovery", async () => {
+  const { link, room } = await inRoom();
+  room.history.atStart = room.history.atEnd = true;
+  link.deliver(groupchat("1", "bob", "<body>hello</body>"));
+  link.deliver(groupchat("2", "", `<body>Recovered</body><notice xmlns='${ns.NOTICE}' type='recovered'/>`));
+  assert.deepEqual([room.history.atStart, room.history.atEnd, room.history.entries], [false, false, []]);
+});
+
 test("a bookmark does not re-create its room", async () => {
   const { link, room } = await inRoom(memory(), [110, 201]);
   assert.equal(room.refusal?.condition, "item-not-found");

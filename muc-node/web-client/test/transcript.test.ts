@@ -140,6 +140,19 @@ test("a correction from beyond the window applies after scrolling back to the or
   assert.equal(history.messages[0]?.text, "text 1000");
 });
 
+test("a cached window is replaced if the room has recovered messages since", async () => {
+  const log = new Log();
+  for (const nick of ["alice", "bob", "carol"]) log.apply("write", nick);
+  log.rows.push({ nick: "", of: "", content: `<body>Recovered</body><notice xmlns='${ns.NOTICE}' type='recovered'/>` });
+  const history = new History(
+    (cursor, max) => log.read(cursor, max),
+    () => {},
+    [log.entry(0), log.entry(2)],
+  );
+  await history.loadNewer();
+  assert.ok(history.has("1") && history.atEnd);
+});
+
 test("a correction by another person appears under that person's name", async () => {
   const log = new Log();
   log.apply("write", "alice");

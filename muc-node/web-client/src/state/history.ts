@@ -16,6 +16,11 @@ function without(candidates: Entry[], known: Entry[]) {
   return candidates.filter((entry) => !ids.has(entry.id));
 }
 
+/** Whether the room has inserted messages before this entry, so that an earlier window may have gaps. */
+export function followsRecovery(entry: Entry) {
+  return entry.notice === "recovered";
+}
+
 export class History {
   atStart = false;
   /** Whether the window reaches the end of the log, so that live entries extend it. */
@@ -31,6 +36,8 @@ export class History {
   #arrivals?: Entry[];
   #queue: Promise<unknown> = Promise.resolve();
   #pendingLoads = 0;
+  /** False while the user pages forward from a window that was just read. */
+  #mayPredateRecovery = true;
   #messages?: Message[];
 
   constructor(
@@ -112,6 +119,7 @@ export class History {
       const older = await this.read({ before: id }, FIRST_PAGE_ENTRIES);
       const newer = await this.read({ after: older.entries.at(-1)?.id ?? "" }, PAGE_ENTRIES);
       this.atStart = older.complete;
+      this.#mayPredateRecovery = false;
       // The amendments of the previous window still apply if it lay further on.
       const isBackwards = (this.#entries[0]?.at ?? 0) >= (newer.entries[0]?.at ?? 0);
       this.#update(older.entries, isBackwards ? [...this.#entries.filter(isAmendment), ...this.#later] : []);
@@ -142,7 +150,10 @@ export class History {
   }
 
   async #readNewer() {
-    if (!this.atEnd) this.#extend(await this.read({ after: this.lastId ?? "" }, PAGE_ENTRIES));
+    if (this.atEnd) return;
+    const page = await this.read({ after: this.lastId ?? "" }, PAGE_ENTRIES);
+    if (this.#mayPredateRecovery && page.entries.some(followsRecovery)) await this.#readLatest();
+    else this.#extend(page);
   }
 
   async #readLatest() {
@@ -154,6 +165,7 @@ export class History {
 
   #extend({ entries, complete }: Page) {
     this.atEnd = complete;
+    this.#mayPredateRecovery ||= complete;
     if (!complete) return this.#append(entries, "newest");
     const arrivals = this.#arrivals ?? [];
     const newer = arrivals.slice(arrivals.findIndex((entry) => entry.id === entries.at(-1)?.id) + 1);
@@ -180,6 +192,7 @@ export class History {
     } else if (entries.length > MAX_WINDOW_ENTRIES) {
       later = [...entries.splice(MAX_WINDOW_ENTRIES).filter(isAmendment), ...later];
       this.atEnd = false;
+      this.#mayPredateRecovery = false;
     }
     this.#update(entries, later);
   }

@@ -15,7 +15,7 @@ import { statusCodes } from "../xmpp/presence";
 import { attr, type Element, localpart } from "../xmpp/stanza";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
-import { History } from "./history";
+import { followsRecovery, History } from "./history";
 import { Occupancy } from "./occupancy";
 import { Outbox } from "./outbox";
 import { isRemote } from "./people";
@@ -329,6 +329,7 @@ export class Room {
       return;
     }
     if (!this.unread.receive(entry.id, this.weigh(entry))) return;
+    if (followsRecovery(entry) && this.occupancy.archived) this.history.clear();
     this.history.receive(entry);
     if (entry.urgent && this.weigh(entry) !== "none") this.pinned = { id: entry.id, nick: entry.nick };
     if (entry.kind === "notice" && this.info) void this.refreshSites();
