@@ -332,8 +332,8 @@ fn remedy(reason: Reason) -> &'static str {
              newer one."
         }
         Reason::MessagesMissing => {
-            "The notice in the room gives the period, and the node's log gives the cause. Run `recover` on the site \
-             that lacks the messages. The warning ends when they arrive, or else after a day."
+            "The notice in the room gives the period, and the node's log gives the cause. If a site has lost its \
+             store, run `recover` there. The warning ends when the messages arrive, or else after a day."
         }
         Reason::PeerLagging => {
             "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow or HF on both sites."

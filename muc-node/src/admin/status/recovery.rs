@@ -1,5 +1,7 @@
 //! The progress of a recovery from the peers, what it could not get, and whether the site needs one.
 
+use std::time::Duration;
+
 use warren_admin::{Recovery, RecoverySource, RecoveryState};
 use warren_model::recovery::{RecoveryRecord, SourceProgress, SourceState};
 use warren_node::Node;
@@ -8,6 +10,8 @@ use super::problems::{Finding, Reason};
 use super::timestamp;
 use crate::link::Link;
 
+/// An open recovery warns about a finished peer only at this age, because the others may still supply what is missing.
+const WARNING_DELAY: Duration = Duration::from_mins(5);
 const SUBJECT: &str = "recovery";
 const NEEDED_REMEDY: &str = "Run `recover`, or give spec.recovery a new id. See docs/site-loss.md.";
 const RUNNING_REMEDY: &str = "Wait. If a site stays away, run `recover --end`, and `recover` when it is back.";
@@ -80,10 +84,14 @@ pub(super) fn diagnose(node: &Node, link: Option<&Link>) -> Vec<Finding> {
 
 fn diagnose_record(record: &RecoveryRecord) -> impl Iterator<Item = Finding> {
     let running = (record.ended.is_none() && !record.sources.is_empty()).then(|| {
-        let message = format!("this site is recovering from its peers, at most until {}", record.deadline());
+        let deadline = timestamp(record.deadline()).unwrap_or_default();
+        let message = format!("this site is recovering from its peers, at most until {deadline:.0}");
         Finding::warning(Reason::RecoveryRunning, SUBJECT, message, RUNNING_REMEDY)
     });
-    let settled = record.sources.iter().filter(|(_, source)| record.ended.is_some() || source.state.is_final());
+    let is_quiet = record.sources.values().all(|source| source.state != SourceState::Running)
+        && crate::clock::wall().since(record.started) >= WARNING_DELAY;
+    let settled =
+        record.sources.iter().filter(move |(_, source)| record.ended.is_some() || is_quiet && source.state.is_final());
     running.into_iter().chain(settled.filter_map(|(domain, source)| diagnose_source(domain, source)))
 }
 
@@ -92,7 +100,7 @@ fn diagnose_source(domain: &str, source: &SourceProgress) -> Option<Finding> {
     let causes = [
         (source.state == SourceState::Unable, "the site's software does not support recovery", UNABLE_REMEDY),
         (!source.state.is_final(), "the site had not finished when the recovery ended", AWAY_REMEDY),
-        (source.untrusted > 0, "it is not trusted to supply members, or other sites' messages", TRUST_REMEDY),
+        (source.untrusted > 0, "messages or members were left out, because the site is not trusted", TRUST_REMEDY),
         (source.failed_rooms > 0, failed.as_str(), FAILED_REMEDY),
         (source.lost_files > 0, "some files are gone there, or exceed this site's limits", FAILED_REMEDY),
     ];

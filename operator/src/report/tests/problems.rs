@@ -1,6 +1,6 @@
 //! Tests how problems and refusals appear in conditions and Events.
 
-use warren_crds::status::{FederationPeerStatus, ProblemSeverity};
+use warren_crds::status::{FederationPeerStatus, ProblemSeverity, RecoveryStatus};
 use warren_crds::{FederationPeer, MucService};
 use warren_model::PeerConfig;
 
@@ -58,6 +58,18 @@ fn node_problems_degrade_a_service_that_stays_ready() {
     assert_eq!(degraded(&repaired.conditions), ("False", n::AS_EXPECTED, ""));
     let ended = MucService::transition_events(&observed, &broken, &repaired);
     assert_eq!(reasons(ended), ["PeerUnreachableResolved", "CertificateExpiringResolved"]);
+}
+
+#[test]
+fn running_recovery_is_shown_without_degrading_the_service() {
+    let item = service();
+    let recovery = Some(RecoveryStatus { id: "first".into(), state: "Running".into(), sources: 2, sources_done: 1 });
+    let problems = [problem("RecoveryRunning", ProblemSeverity::Warning, "recovery")];
+    let observed = Observed { copies: Some(0), recovery: recovery.clone(), ..with_problems(&item, Some(&problems), 0) };
+    let status = MucService::compute_status(&observed, &MucServiceStatus::default());
+    assert_eq!(status.recovery, recovery);
+    assert_eq!(degraded(&status.conditions).0, "False");
+    assert_eq!(MucService::compute_status(&with_problems(&item, None, 9), &status), status, "after a failover");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_control::{Applied, Change, UndeclaredOwners};
+use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     Affiliation, Body, Completion, Generation, Incarnation, Lane, Now, Object, ObjectKind, ObjectName, ObjectSummary,
     PeerConfig, RoomConfig, RoomCreation, UnixMs, WriteId,
@@ -77,6 +78,34 @@ fn states_during_removal(destroy_on_delete: bool) -> Vec<(bool, bool)> {
     assert_eq!(answers, [Outcome::Done(Applied::Changed)]);
     assert_eq!(store.load_room(&jid, window).unwrap().is_none(), destroy_on_delete);
     seen
+}
+
+#[test]
+fn stored_recovery_is_in_force_from_the_start_until_its_deadline_is_stored() {
+    let mut store = Memory::new();
+    let own = store.take_over(Incarnation(1), NOW.wall).unwrap();
+    let record = RecoveryRecord { started: NOW.wall, ..RecoveryRecord::default() };
+    let deadline = record.deadline();
+    store.commit(own.lane, &[Work::Recovery { write_id: WriteId(0), record: Box::new(record) }]).unwrap();
+    let mut node = node(&mut store, own, &mut Vec::new());
+    let day = Duration::from_hours(24);
+    for (wall, is_stored) in [(deadline.minus(day), true), (deadline, false), (deadline.plus(day), true)] {
+        assert!(node.site().recovery.is_some(), "before {wall}");
+        let now = Now { mono: NOW.mono + wall.since(NOW.wall), wall };
+        let mut requests = Vec::new();
+        node.handle(Input::Tick, now, &mut requests);
+        for request in requests {
+            let Request::Write(work @ Work::Recovery { write_id, .. }) = request else { continue };
+            let completion = if is_stored {
+                Completion::Done { write_id, lane: own.lane, batch: store.commit(own.lane, &[work]).unwrap() }
+            } else {
+                Completion::Failed { write_id, reason: "full".to_owned() }
+            };
+            node.handle(Input::Store(vec![completion]), now, &mut Vec::new());
+        }
+    }
+    assert_eq!(node.site().recovery, None);
+    assert_eq!(store.recoveries().unwrap()[0].ended, Some(deadline.plus(day)));
 }
 
 #[test]

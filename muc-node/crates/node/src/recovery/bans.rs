@@ -16,7 +16,7 @@ pub(super) struct RecoveredBans {
     writing: BTreeMap<WriteId, BareJid>,
 }
 
-pub(crate) fn restore(node: &mut Node, users: BTreeSet<BareJid>) {
+pub(crate) fn restore(node: &mut Node, users: &BTreeSet<BareJid>) {
     let known = &node.config.site().bans;
     let bans = &mut node.recovery.bans;
     let missing: Vec<_> = users.difference(&bans.added).filter(|user| known.get(user).is_none()).cloned().collect();

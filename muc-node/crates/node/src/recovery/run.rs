@@ -16,6 +16,8 @@ use super::wire;
 
 /// A recovery stays open for this long after its set of peers has changed, because their objects arrive one by one.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
+/// How long a recovery waits for an ordinary sync with another peer to bring the entries that it has left out.
+const LEFT_OUT_WAIT: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub(super) struct Run {
@@ -25,6 +27,8 @@ pub(super) struct Run {
     /// The peers that cannot connect without a pairing, and that the recovery does not wait for.
     pub unpaired: BTreeSet<Box<str>>,
     settled_at: Duration,
+    /// When a peer was last seen unfinished.
+    active_at: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -36,11 +40,21 @@ pub(super) struct Due {
 
 impl Run {
     pub(super) fn new(record: RecoveryRecord) -> Self {
-        Self { record, sources: BTreeMap::new(), unpaired: BTreeSet::new(), settled_at: Duration::ZERO }
+        Self {
+            record,
+            sources: BTreeMap::new(),
+            unpaired: BTreeSet::new(),
+            settled_at: Duration::ZERO,
+            active_at: Duration::ZERO,
+        }
     }
 
     pub(super) fn is_finished(&self, now: Duration) -> bool {
         let sources = &self.sources;
+        let may_improve = sources.len() > 1 && self.record.sources.values().any(|source| source.untrusted > 0);
+        if may_improve && now < self.active_at + LEFT_OUT_WAIT {
+            return false;
+        }
         self.settled_at <= now
             && !sources.is_empty()
             && sources.values().all(|source| source.progress().state.is_final())
@@ -82,7 +96,11 @@ impl Run {
                 awaits_list |= source.is_listing();
                 busy_rooms.extend(source.unfinished_rooms().cloned());
             }
-            self.record.sources.insert(domain.clone(), SourceProgress { is_trusted, ..source.progress() });
+            let progress = SourceProgress { is_trusted, ..source.progress() };
+            if !progress.state.is_final() {
+                self.active_at = now;
+            }
+            self.record.sources.insert(domain.clone(), progress);
         }
         due
     }

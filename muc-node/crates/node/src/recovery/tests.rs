@@ -98,6 +98,20 @@ fn ship_is_used_after_the_standby_and_a_new_leader_keeps_the_finished_peers() {
 }
 
 #[test]
+fn entries_that_were_left_out_may_still_arrive_from_another_peer() {
+    let mut run = run_with_ops_at(&["ship", "standby"]);
+    finish_ops(&mut run, "standby");
+    for untrusted in [2, 0] {
+        let progress = RoomProgress { untrusted, is_done: true, ..RoomProgress::default() };
+        run.sources.get_mut("ship").unwrap().on_progress(&jid("ops@hub"), &jid("ops@ship"), progress, Duration::ZERO);
+        poll(&mut run, 10);
+        assert_eq!(run.is_finished(Duration::from_secs(10)), untrusted == 0);
+        assert!(run.is_finished(Duration::from_mins(1)));
+    }
+    assert!(run.record.is_complete());
+}
+
+#[test]
 fn silent_standby_delays_a_ship_for_one_minute() {
     let mut run = run_with_ops_at(&["ship"]);
     assert!(poll(&mut run, 59).is_empty());

@@ -90,7 +90,7 @@ fn commit(node: &mut Node, record: &RecoveryRecord, now: Now) -> bool {
     node.cluster.broadcast(&Frame::Service(Box::new(note)), &mut node.requests);
     if previous.is_none() {
         let RecoveryRequest { id, trust, former_hub } = &record.request;
-        tracing::info!(target: "audit", recovery = %id, ?trust, former_hub = former_hub.as_deref(), "recovery started");
+        tracing::info!(target: "audit", recovery = %id, trust = trust.iter().map(|peer| &**peer).collect::<Vec<_>>().join(","), former_hub = former_hub.as_deref(), "recovery started");
     }
     if record.ended.is_some() && previous.is_none_or(|stage| stage == 0) {
         audit_end(record);

@@ -75,6 +75,7 @@ async fn rebuilt_hub_gets_its_own_users_messages_only_from_a_trusted_ship() -> R
     assert_eq!(archive(ship, "ops").await?, before);
     check_file(&url).await?;
     hub.node().wait_for_log("recovery source").await;
+    ship.wait_until("status", |status| !status.contains("MessagesMissing")).await;
     assert!(!status.contains("! Recovery"), "{status}");
     talk(&fleet.sites, "after").await;
     Ok(())
