@@ -43,7 +43,9 @@ pub use feature::{
     MAX_PRESENCE_BYTES, Moderation, conference_info, conversation, disco_node, is_transient_message, moderation_notice,
     non_occupant_error,
 };
-pub use federation::holding::{holding, recreated_config, request_for_offer, revives_destroyed_room};
+pub use federation::holding::{
+    awaits_recovered_room, holding, recreated_config, request_for_offer, revives_destroyed_room,
+};
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
 pub use federation::reconnect;
 pub use federation::sharing::{CopyKind, copy};

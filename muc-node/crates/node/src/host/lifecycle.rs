@@ -98,6 +98,10 @@ impl HostedRoom {
                 refuse::finish(&item, Some(response), cx.out);
                 continue;
             }
+            if item.stanza().is_some_and(|stanza| warren_room::awaits_recovered_room(stanza, &cx.shared.site, cx.now)) {
+                refuse::finish(&item, None, cx.out);
+                continue;
+            }
             if let Some(join) = item.stanza().filter(|stanza| warren_room::is_peer_join(stanza))
                 && let Some(from) = &join.head.from
                 && !is_conversation(&self.jid)

@@ -1,5 +1,7 @@
 //! Which rooms a site holds for a recovering peer, and how that peer prepares each before it fetches the messages.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use jid::BareJid;
 use warren_model::conversation::is_conversation;
@@ -11,10 +13,14 @@ use warren_xmpp::{El, Stanza, ns};
 use super::conversation::continuation;
 use super::recovery::Gate;
 use super::sharing::{CopyKind, Offers, Shares, copy};
+use super::wire::Fmuc;
 use super::{Federation, on_demand};
 use crate::io::Site;
 use crate::recovery_call::{Call, Holding};
 use crate::user_created_config;
+
+/// For how long after the start of a recovery a missing room is expected to return.
+const ABSENCE_GRACE: Duration = Duration::from_mins(10);
 
 /// Whether the site `domain` is no longer a peer.
 pub(super) fn is_gone(domain: &str, site: &Site) -> bool {
@@ -80,6 +86,12 @@ pub fn revives_destroyed_room(tombstone: &Tombstone, stanza: &Stanza, site: &Sit
     let Some((call, recovery)) = Call::read(stanza, site).zip(site.recovery.as_ref()) else { return false };
     let is_detached = call.details.iter().any(|details| details.attr("detached").is_some());
     !is_detached || tombstone.destroyed_at >= recovery.started
+}
+
+/// Whether `stanza` comes from the copy of a missing room that a recovery may yet create. An error would detach it.
+pub fn awaits_recovered_room(stanza: &Stanza, site: &Site, now: Now) -> bool {
+    site.recovery.as_ref().is_some_and(|recovery| now.wall.since(recovery.started) < ABSENCE_GRACE)
+        && Fmuc::read(&stanza.content).is_some_and(|fmuc| fmuc.stored_offer.is_some())
 }
 
 /// The stanza that makes a source repeat its offer, if `call` is for its missing copy `room`.

@@ -250,6 +250,7 @@ impl<'a> Federation<'a> {
                 Action::MeasureClock => self.sender().send_clock(peer, None, false),
                 Action::PostGapNotices => self.post_gap_notices(peer),
                 Action::ShowAway => self.show_peer_occupants_away(peer),
+                Action::RemoveOccupants(_) if self.topology().is_returning_ship(peer) => {}
                 Action::RemoveOccupants(cause) => self.remove_peer_occupants(peer, cause),
                 Action::Close => self.close_peering(peer),
             }

@@ -140,7 +140,13 @@ impl Positions<'_> {
         let base = older.unwrap_or_default();
         let wanted = claims.position(self.owed_after().map_or(base, |owed| owed.min(base)));
         let floor = self.floor(user);
-        let is_withheld = wanted < floor && self.admission().is_none_or(|admission| admission.last_at > since);
+        // Before a standby has learned of a site, it may have logged only joins and settings.
+        let seen = &topology.state.seen;
+        let has_earlier_messages =
+            topology.info.primary().is_none() || seen.is_full() || seen.arrivals().any(|(_, seq, _)| seq <= floor);
+        let is_withheld = wanted < floor
+            && has_earlier_messages
+            && self.admission().is_none_or(|admission| admission.last_at > since);
         let is_complete =
             if is_withheld { Some(false) } else { topology.has_all_since(since, claims.newest_known().is_some()) };
         Start {

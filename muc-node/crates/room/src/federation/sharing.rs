@@ -96,9 +96,6 @@ struct Source {
     undelivered: BTreeMap<BareJid, String>,
     #[serde(default)]
     notes: Notes,
-    /// The source seems to have lost data, so its next offer may lack something that the copy knows.
-    #[serde(default)]
-    is_disputed: bool,
     /// The room on a hub that this site has given up, until another hub's offer has arrived.
     #[serde(default)]
     former: Option<BareJid>,
@@ -207,6 +204,7 @@ impl Shares {
 
 /// The progress of the offers that a room receives.
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Sharing {
     /// Whether the offers reflect the room's settings, its affiliations and the site's peers.
     is_current: bool,
@@ -220,6 +218,8 @@ pub(crate) struct Sharing {
     /// Whether the source has confirmed this copy's offer since the room was loaded, so that no restore lies between.
     has_heard_source: bool,
     has_announced_restore: bool,
+    /// A recovering source ignores this copy's joins until its next offer.
+    has_sent_state: bool,
     saved: Option<Box<SavedSnapshot>>,
 }
 
@@ -277,6 +277,12 @@ impl Federation<'_> {
             // The source may not know that this copy exists.
             Some(Control::Reject(_)) if self.room.info.shares().source() == Some(peer) => {
                 self.report_stored_offer(peer);
+            }
+            // The service may have given up on this copy while the original room's site was offline.
+            Some(Control::Synced { .. })
+                if self.room.info.shares().is_invited_copy() && self.is_recovering_from(peer) =>
+            {
+                self.pull_archive(peer);
             }
             Some(Control::Gone) => self.offers().handle_missing_copy(peer),
             None if fmuc.peering && (fmuc.h.is_some() || fmuc.stored_offer.is_some()) => {

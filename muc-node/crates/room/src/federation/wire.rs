@@ -185,7 +185,7 @@ impl Fmuc {
                 ("copy", ns::WARREN_FMUC) => parsed.stored_offer = Some(read_offer(&child)),
                 ("requires", ns::WARREN_FMUC) => parsed.required_offer = read_offer(&child),
                 ("conversation" | "continued", ns::WARREN_FMUC) => {
-                    parsed.conversation = Offer::parse(&child).map(Box::new)
+                    parsed.conversation = Offer::parse(&child).map(Box::new);
                 }
                 ("delivery", ns::WARREN_FMUC) => parsed.delivery = Some(Delivery::parse(&child)),
                 ("early", ns::WARREN_FMUC) => parsed.early = EarlySignal::parse(&child),

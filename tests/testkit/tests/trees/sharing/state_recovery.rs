@@ -289,6 +289,21 @@ fn recovery_is_complete_without_a_copy_whose_last_member_was_removed_meanwhile()
 }
 
 #[test]
+fn copy_stays_attached_while_its_recovering_relay_waits_for_the_original_room() {
+    let mut fleet = fleet_with_shared_room();
+    fleet.offline.insert(1);
+    (0..60).for_each(|n| fleet.say(BOB, COPY, &format!("stranded {n}")));
+    fleet.reinstall(HUB);
+    recover(&mut fleet, HUB, &[], None);
+    fleet.say(BOB, COPY, "anyone?");
+    fleet.wait(150);
+    fleet.offline.clear();
+    fleet.wait(90);
+    assert_counts(&mut fleet, 1, "plans", &[("stranded", 60), ("anyone?", 1)]);
+    assert_counts(&mut fleet, 2, COPY, &[("type='detached'", 0)]);
+}
+
+#[test]
 fn copies_move_to_an_empty_hub_with_another_name_only_on_command() {
     let mut fleet = Fleet::new(1);
     fleet.declare(HUB, "ops", private());

@@ -136,7 +136,6 @@ impl Federation<'_> {
             last_invitation: 0,
             undelivered: BTreeMap::new(),
             notes: Notes::default(),
-            is_disputed: false,
             former: None,
         };
         self.change_shares(|shares| shares.source = Some(source));
@@ -206,7 +205,7 @@ impl Federation<'_> {
     fn accept_offer(&mut self, peer: &BareJid, id: &str, part: &Part, old: &Source, offer: Assembly) {
         let header = &part.header;
         let is_new_session = old.session.is_some() && old.session != header.session;
-        if old.is_disputed || old.is_replaced_by(header) {
+        if old.is_replaced_by(header) {
             self.save_snapshot();
         }
         let is_new_hub = old.former.as_ref().is_some_and(|former| former != peer);
@@ -226,7 +225,6 @@ impl Federation<'_> {
             source.is_withdrawn = false;
             source.local_access = None;
             source.notes.clone_from(&offer.notes);
-            source.is_disputed = false;
             source.former = None;
             source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });
@@ -259,12 +257,15 @@ impl Federation<'_> {
         }
         let state = self.room.federation.peering_state(peer);
         let is_one_sided = part.needs_join && state == Some(PeeringState::Up);
-        let is_ignored = old.is_disputed && state == Some(PeeringState::Joining);
+        let is_ignored =
+            std::mem::take(&mut self.room.federation.sharing.has_sent_state) && state == Some(PeeringState::Joining);
         if is_one_sided
             || is_ignored
             || matches!(state, Some(PeeringState::Rejected | PeeringState::Idle | PeeringState::Down))
         {
             self.drive_peering(peer, Event::RejoinRequested);
+        } else {
+            self.probe_after_offer(peer);
         }
     }
 
@@ -284,7 +285,6 @@ impl Federation<'_> {
         let Some(source) = &self.room.info.shares().source else { return };
         let id = id_of(source.version());
         let objection = offered.map_or_else(Objection::default, |offered| self.objection_to(offered));
-        self.store_source(|source| source.is_disputed = true);
         self.offers().send_signal(peer, Some(&id), objection.to_element());
     }
 

@@ -101,7 +101,7 @@ impl Federation<'_> {
         if is_outdated || !is_same_room || is_forgotten {
             return self.detach(Detachment::Lost);
         }
-        if source.is_disputed {
+        if header.overrides.is_some() && source.is_replaced_by(header) {
             self.save_snapshot();
         }
         self.room.federation.sharing.has_heard_source = true;

@@ -156,6 +156,7 @@ impl Offer {
         let is_unexplained = is_first || self.access.is_none() && self.digest != digest;
         // A restore may have erased earlier invitations together with this record. Their copy must be able to object.
         if is_unexplained && !(is_first && kind == CopyKind::Invited) {
+            self.decisions.override_before(version);
             self.decisions.settle(version);
         }
         let previous = self.access.take().or_else(|| is_unexplained.then(Access::default));
@@ -509,6 +510,7 @@ impl PeerFeature<'_, Offers> {
                 offer.invitations.clear();
                 offer.keeps_copy &= offer.is_withdrawn;
                 offer.decisions.settle(stored);
+                offer.decisions.overridden = None;
             }
             offer.store(copy, self.outbox);
         }

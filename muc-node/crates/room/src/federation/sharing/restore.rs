@@ -32,6 +32,9 @@ pub(super) struct Decisions {
     known: Version,
     /// When each entry was last changed. New bans are omitted, because no adoption lifts a ban.
     changed: BTreeMap<Key, Version>,
+    /// The exclusive bounds of the versions that the offer overrides without knowing them, until the copy confirms it.
+    #[serde(default)]
+    pub overridden: Option<(Version, Version)>,
     /// The first version that the room has issued since it was loaded. No restore can lie after that.
     #[serde(skip)]
     first_since_load: Option<Version>,
@@ -53,6 +56,18 @@ impl Decisions {
     pub(super) fn settle(&mut self, version: Version) {
         self.known = self.known.max(version);
         self.changed.retain(|_, changed| *changed > version);
+    }
+
+    /// Lets a copy whose version is unconfirmed and before `end` save its state, before the offer replaces that.
+    pub(super) fn override_before(&mut self, end: Version) {
+        let (after, before) = self.overridden.unwrap_or((self.known, end));
+        self.overridden = Some((after, before.max(end)));
+    }
+
+    /// Like [`Self::settle`], for a version that the copy has and the room has lost.
+    pub(super) fn settle_lost(&mut self, stored: Version) {
+        self.override_before(Version(stored.0.saturating_add(1)));
+        self.settle(stored);
     }
 
     /// The bounds of the versions before `current` that a restore may have erased.
@@ -119,7 +134,7 @@ impl Federation<'_> {
         offer.is_members_only |= lost.is_members_only;
         offer.keeps_copy |= lost.has_added_members || objection.is_partial && !is_informed;
         if !objection.is_partial || adopted == 0 {
-            offer.decisions.settle(stored);
+            offer.decisions.settle_lost(stored);
         }
         offer.supersede(stored, self.now);
         offer.store(copy, &mut self.room.outbox);

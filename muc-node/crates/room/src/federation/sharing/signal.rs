@@ -91,6 +91,8 @@ pub(in crate::federation) struct Header {
     pub(super) origin: Option<String>,
     /// The sender may have issued the versions between these two before a restore, and no longer know them.
     pub(super) unseen: Option<(Version, Version)>,
+    /// Like `unseen`, but the copy must not object.
+    pub(super) overrides: Option<(Version, Version)>,
     /// The sender's site is recovering, and the sender has not received the copy's state yet.
     pub(super) is_recovering: bool,
 }
@@ -98,7 +100,8 @@ pub(in crate::federation) struct Header {
 impl Header {
     fn read(element: &ChildRef<'_>) -> Self {
         let id = |name| Some(truncate(&element.attr(name)?, MAX_ID_CHARS));
-        let unseen = element.attr("unseen").and_then(|range| {
+        let [unseen, overrides] = ["unseen", "overrides"].map(|name| {
+            let range = element.attr(name)?;
             let (after, before) = range.split_once(' ')?;
             Some((after.parse().ok()?, before.parse().ok()?))
         });
@@ -106,6 +109,7 @@ impl Header {
             session: id("session"),
             origin: id("origin"),
             unseen,
+            overrides,
             is_recovering: element.attr("recovering").is_some(),
         }
     }
@@ -115,6 +119,7 @@ impl Header {
             .attr_opt("session", self.session.as_deref())
             .attr_opt("origin", self.origin.as_deref())
             .attr_opt("recovering", self.is_recovering.then_some("true"))
+            .attr_opt("overrides", self.overrides.map(|(after, before)| format!("{after} {before}")))
             .attr_opt("unseen", self.unseen.map(|(after, before)| format!("{after} {before}")))
     }
 

@@ -158,10 +158,13 @@ impl Record for SavedSnapshot {
 }
 
 impl Source {
-    /// Whether the sender of `header` has taken the place of the original room, or of the hub.
+    /// Whether the sender of `header` has taken the place of the original room or of the hub, or has lost the copy's
+    /// version.
     pub(super) fn is_replaced_by(&self, header: &Header) -> bool {
         let is_new_hub = self.kind == CopyKind::Followed && self.session.is_some() && self.session != header.session;
-        is_new_hub || !self.is_same_room(header)
+        let is_overridden =
+            header.overrides.is_some_and(|(after, before)| after < self.version() && self.version() < before);
+        is_new_hub || is_overridden || !self.is_same_room(header)
     }
 
     fn knows_more_than(&self, header: &Header, id: Option<&str>) -> bool {
@@ -189,7 +192,6 @@ impl Federation<'_> {
         let saved = SavedSnapshot { snapshot, source, saved_at: self.now.wall };
         saved.save(self.room.info.jid(), &mut self.room.outbox);
         self.room.federation.sharing.saved = Some(Box::new(saved));
-        self.store_source(|source| source.is_disputed = false);
     }
 
     pub(super) fn expire_snapshot(&mut self) {
@@ -229,7 +231,7 @@ impl Federation<'_> {
         let Some(source) = source.filter(|it| it.room == *peer && self.policy().is_allowed_peer(peer)) else { return };
         let stored = id_of(source.version());
         let parts = if source.knows_more_than(header, id) {
-            self.store_source(|source| source.is_disputed = true);
+            self.room.federation.sharing.has_sent_state = true;
             self.current_snapshot().map(|snapshot| snapshot.to_parts())
         } else {
             self.room.federation.sharing.saved.as_ref().map(|saved| saved.snapshot.to_parts())

@@ -133,6 +133,7 @@ impl PeerFeature<'_, Offers> {
             origin: header.origin.or_else(|| inherited.cloned()),
             session: header.session,
             unseen: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.unseen(offer.state.version())),
+            overrides: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.overridden),
             is_recovering: self.awaits_state_of(copy),
         }
     }
@@ -207,6 +208,11 @@ impl Federation<'_> {
             let report = CopyReport { recovery: recovery.id, mismatch: None, unconfirmed: 0, ..earlier };
             return self.store_copy_report(copy, report);
         };
+        let offer = self.room.peer_features.offers.by_copy.get(copy);
+        if offer.is_some_and(|offer| offer.state.version() == snapshot.version) {
+            // The copy has mistaken a delayed request for that of a restored room.
+            return;
+        }
         let is_trusted = |room: &BareJid| recovery.trusted.contains(room.domain().as_str());
         let expects_trusted_state = !request.is_due
             && !recovery.trusted.is_empty()
@@ -228,7 +234,9 @@ impl Federation<'_> {
         if let Some(offer) = self.room.peer_features.offers.by_copy.get_mut(copy) {
             offer.keeps_copy |= keeps_copy;
             offer.is_members_only |= stays_closed;
-            offer.decisions.settle(stored);
+            if stored == snapshot.version {
+                offer.decisions.settle_lost(stored);
+            }
             offer.supersede(stored, self.now);
             offer.store(copy, &mut self.room.outbox);
             self.room.federation.sharing.invalidate();
