@@ -1279,6 +1279,42 @@ spec:
                     maxItems: 8
                     type: array
                 type: object
+              recovery:
+                description: |-
+                  Gets back the rooms, messages and files that the peers hold for this site, after a rebuild or a restore. A store
+                  runs each id once, so the field can stay. Deleting it does not end a recovery: run the command recover --end.
+                nullable: true
+                properties:
+                  formerHub:
+                    description: The room domain of a lost hub that a hub with another name replaces.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$
+                    type: string
+                  id:
+                    description: |-
+                      A name for the request, of 1 to 64 letters, digits, dots, dashes and underscores. A backup contains the ids that
+                      have run, so choose a new one after a restore.
+                    maxLength: 64
+                    minLength: 1
+                    pattern: ^[A-Za-z0-9._-]+$
+                    type: string
+                  trust:
+                    description: |-
+                      The room domains of further peers that may supply other sites' messages, and could thus forge them. The site's
+                      hub and standby always may. Other peers supply only their own users' messages. At most 256 entries.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: set
+                required:
+                - id
+                type: object
               replicas:
                 description: |-
                   The number of pods, 0 to 1000. With transport.s2s, the pods share the rooms. With transport.component, one pod
@@ -1807,6 +1843,36 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              recovery:
+                description: The latest recovery from the peers. The problems name what is missing.
+                nullable: true
+                properties:
+                  id:
+                    description: The id from spec.recovery, or the one that the command recover has chosen.
+                    maxLength: 64
+                    type: string
+                  sources:
+                    description: The number of peers that are asked.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 0.0
+                    type: integer
+                  sourcesDone:
+                    description: The number of those that have finished.
+                    format: int32
+                    maximum: 100000.0
+                    minimum: 0.0
+                    type: integer
+                  state:
+                    description: Running, Complete or Incomplete.
+                    maxLength: 64
+                    type: string
+                required:
+                - id
+                - sources
+                - sourcesDone
+                - state
+                type: object
               replicas:
                 description: The total number of pods.
                 format: int32
