@@ -91,6 +91,8 @@ pub(crate) struct Recoveries {
     announcer: Announcer,
     maintenance: Maintenance,
     reads: BTreeMap<ReadId, Read>,
+    /// An entry that a source was not trusted to supply has arrived through a peering.
+    has_outdated_refusals: bool,
     last_request: u64,
     due: Option<Duration>,
 }
@@ -197,6 +199,9 @@ impl Federation<'_> {
         self.announce_due_changes();
         self.maintain_recovered_entries();
         self.maintain_index();
+        if std::mem::take(&mut self.recoveries().has_outdated_refusals) {
+            self.review_refusals();
+        }
     }
 
     pub(crate) fn on_recovery_read(&mut self, id: ReadId, answer: QueryResult) {

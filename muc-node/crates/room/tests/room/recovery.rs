@@ -488,6 +488,20 @@ fn site_that_was_excluded_for_a_while_gets_what_it_had_before() {
 }
 
 #[test]
+fn source_responds_without_a_further_request_when_its_sync_has_ended() {
+    let mut fleet = Fleet::new();
+    fleet.chat(&[SHIP], 5);
+    fleet.sites.drops_ordered = true;
+    fleet.rebuild(HUB);
+    fleet.open_recovery(HUB, &[SHIP]);
+    assert!(!fleet.call(HUB, SHIP).is_done);
+    fleet.sites.filters.insert((HUB, SHIP), |xml| (!xml.contains("<archive")).then_some(xml));
+    fleet.sites.drops_ordered = false;
+    fleet.sites.wait(120);
+    assert_eq!(fleet.signals_to(HUB), 2, "the request to wait, and the response");
+}
+
+#[test]
 fn site_that_may_no_longer_join_is_refused() {
     let mut fleet = Fleet::new();
     fleet.chat(&[HUB], 5);

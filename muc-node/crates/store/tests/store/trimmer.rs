@@ -327,7 +327,7 @@ fn recovered_messages_do_not_displace_newer_ones() {
     write(&store, (1..=15).map(|seq| Row::Log(message(seq))));
     store.confirm_delivery();
     let trimmer = store.trim_with_backlog(messages(4), None);
-    store.wait_for_remaining(&Vec::from_iter(3..=15));
+    store.wait_for_remaining(&(3..=15).collect::<Vec<_>>());
     write(&store, (16..=19).map(|seq| Row::Log(message(seq))));
     store.confirm_delivery();
     store.wait_for_remaining(&[16, 17, 18, 19]);

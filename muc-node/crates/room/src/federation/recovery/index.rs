@@ -273,6 +273,12 @@ impl Federation<'_> {
         recoveries.wake_at(expiry);
         for logged in self.room.log.take_journal() {
             recoveries.index.add(&logged, &self.room.info);
+            if let (Some(id), Payload::Message(Message { origin: Some(by), recovered: false, .. })) =
+                (&logged.row.id, &logged.payload)
+            {
+                let key = key_of(id, by);
+                recoveries.has_outdated_refusals |= recoveries.pulls.values().any(|pull| pull.has_refused(key));
+            }
         }
     }
 

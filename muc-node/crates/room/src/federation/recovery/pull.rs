@@ -87,6 +87,10 @@ impl Pull {
             && self.report.as_ref().is_none_or(|report| report.refused.is_empty() && report.failure.is_none())
     }
 
+    pub(super) fn has_refused(&self, key: Key) -> bool {
+        self.report.as_ref().is_some_and(|report| report.refused.contains(&key))
+    }
+
     fn want(&mut self, range: Range) {
         self.wanted = Some(range.union(self.wanted));
         self.is_outdated = self.session.is_some();
@@ -276,7 +280,7 @@ impl Federation<'_> {
     }
 
     /// Stops counting the refused entries that have arrived in another way.
-    fn review_refusals(&mut self) {
+    pub(super) fn review_refusals(&mut self) {
         let recoveries = &mut self.room.peer_features.recoveries;
         let mut changed = Vec::new();
         for (source, pull) in &mut recoveries.pulls {

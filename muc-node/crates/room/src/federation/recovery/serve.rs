@@ -23,6 +23,9 @@ const SLOW_PAGE_BYTES: usize = 8 << 10;
 /// The entries that one site can have the room compare. That takes a few milliseconds in each second.
 const COMPARISON_RATE: Rate = Rate::per_second(100_000).with_burst(Duration::from_secs(1));
 
+/// A request that has to wait longer is dropped. The peer repeats it.
+const MAX_WAIT: Duration = Duration::from_mins(10);
+
 /// A request that waits for the index or for the store.
 #[derive(Debug)]
 pub(super) struct Job {
@@ -30,6 +33,8 @@ pub(super) struct Job {
     number: u64,
     request: Request,
     page: Option<Page>,
+    /// When the peer was told to wait. The response follows as soon as the cause has ended.
+    waiting_since: Option<Duration>,
 }
 
 #[derive(Debug, Default)]
@@ -49,18 +54,32 @@ impl Federation<'_> {
         let site: Box<str> = peer.domain().as_str().into();
         // The peer repeats a request that it still needs.
         if !self.recoveries().awaits(&Purpose::Serve(site.clone())) {
-            self.recoveries().jobs.insert(site, Job { peer: peer.clone(), number, request, page: None });
+            self.recoveries()
+                .jobs
+                .insert(site, Job { peer: peer.clone(), number, request, page: None, waiting_since: None });
         }
     }
 
     pub(super) fn continue_serving(&mut self) {
         for (site, mut job) in std::mem::take(&mut self.recoveries().jobs) {
-            if let Some(response) = self.advance_job(&mut job) {
+            if job.waiting_since.is_some_and(|since| since + MAX_WAIT <= self.now.mono) {
+                continue;
+            }
+            let mut response = self.advance_job(&mut job);
+            let is_open = matches!(response, None | Some(Response::Wait));
+            if matches!(response, Some(Response::Wait)) {
+                if job.waiting_since.is_some() {
+                    response = None;
+                }
+                job.waiting_since.get_or_insert(self.now.mono);
+            }
+            if let Some(response) = response {
                 // Only the first response has the time, so that the pieces of repeated pages fit together.
                 let is_first = matches!(job.request, Request::Compare { proofs: Some(_), .. });
                 let time = if is_first { self.now.wall } else { UnixMs(0) };
                 self.send_recovery_signal(&job.peer, &Signal::Response(job.number, time, response));
-            } else {
+            }
+            if is_open {
                 self.recoveries().jobs.insert(site, job);
             }
         }
