@@ -433,6 +433,24 @@ impl Pods {
         }
     }
 
+    /// Records that the pods of `service` have `object` while it is declared.
+    pub fn witness(&self, service: &ServiceKey, object: &Object) {
+        if let Some(connection) = self.lock().get_mut(service) {
+            connection.inventory.witness(object);
+        }
+    }
+
+    /// Returns the pods' generation of a deleted room, unless it was deleted during the current connection to them.
+    pub fn leftover_generation(&self, service: &ServiceKey, name: &ObjectName, uid: &str) -> Option<Generation> {
+        let connections = self.lock();
+        let inventory = &connections.get(service)?.inventory;
+        if inventory.has_witnessed(name, uid) {
+            return None;
+        }
+        // If the report is still missing, the pods refuse this generation as too low.
+        Some(inventory.generation(name, uid).unwrap_or(Generation(0)))
+    }
+
     /// Records that the desired state of an object has changed, for [`Pods::count_current_rooms`].
     pub fn invalidate(&self, service: &ServiceKey, name: &ObjectName) {
         if let Some(connection) = self.lock().get_mut(service) {

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use warren_control::ObjectReport;
-use warren_model::{Generation, Object, ObjectKind, ObjectName};
+use warren_model::{Body, Generation, Object, ObjectKind, ObjectName};
 
 #[derive(Default)]
 pub(super) struct Inventory {
     reports: BTreeMap<ObjectName, ObjectReport>,
     /// The uid, generation and digest of each object that the pods have acknowledged.
     acked: HashMap<ObjectName, (String, Generation, String)>,
+    /// The uid of each room that has been both declared and in the pods during the current connection.
+    witnessed: HashMap<ObjectName, String>,
     /// The rooms whose desired version the pods had stored when `count_current_rooms` last ran.
     current_rooms: HashSet<ObjectName>,
     /// The rooms that `count_current_rooms` must check again, because their desired or stored version may have changed.
@@ -35,19 +37,34 @@ impl Inventory {
     pub fn record_ack(&mut self, object: &Object) {
         self.acked.insert(object.name.clone(), (object.uid.clone(), object.generation, object.digest.clone()));
         self.invalidate(&object.name);
+        self.witness(object);
+    }
+
+    /// Records that the pods have the declared `object`. Only rooms that a deletion would destroy are of interest.
+    pub fn witness(&mut self, object: &Object) {
+        if matches!(object.body, Body::Room { destroy_on_delete: true, .. }) {
+            self.witnessed.insert(object.name.clone(), object.uid.clone());
+        }
+    }
+
+    /// Whether [`Inventory::witness`] has seen this room since the connection began.
+    pub fn has_witnessed(&self, name: &ObjectName, uid: &str) -> bool {
+        self.witnessed.get(name).is_some_and(|known| known == uid)
     }
 
     /// Records that the pods no longer have an object.
     pub fn remove(&mut self, name: &ObjectName) {
         self.reports.remove(name);
         self.acked.remove(name);
+        self.witnessed.remove(name);
         self.current_rooms.remove(name);
         self.uncounted_rooms.remove(name);
     }
 
-    /// Discards the reports about objects that are not in `names`.
+    /// Begins a connection, and discards the reports about objects that are not in `names`.
     pub fn retain_reports(&mut self, names: &BTreeSet<ObjectName>) {
         self.reports.retain(|name, _| names.contains(name));
+        self.witnessed.clear();
         self.invalidate_current_rooms();
     }
 
@@ -121,7 +138,7 @@ impl Inventory {
 
 #[cfg(test)]
 mod tests {
-    use warren_model::{Body, RoomConfig};
+    use warren_model::RoomConfig;
 
     use super::*;
 

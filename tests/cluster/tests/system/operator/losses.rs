@@ -1,9 +1,14 @@
-//! Tests the loss of a Secret and of the store.
+//! Tests the loss of a Secret, of the store and of resources.
+
+use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use serde_json::json;
 use warren_cluster::eventually;
-use warren_testkit::acceptor::Acceptor;
+use warren_testkit::{
+    acceptor::Acceptor,
+    peers::{Link, body_of},
+};
 
 use super::world::{REQUIRED_CAPABILITIES, SECRET, WAIT_TIMEOUT, World, free_addr, room, scenario};
 
@@ -63,5 +68,55 @@ fn empty_store_degrades_the_service_until_it_is_accepted() {
         let annotation = table.split_whitespace().find(|word| word.starts_with("warren.chat/accept-store="));
         kubectl(&["annotate", "mucs", "chat", annotation.context("the message has no remedy")?]).await?;
         world.wait_for_condition("mucs", "chat", "Degraded", "False").await.map(drop)
+    });
+}
+
+#[test]
+fn recreated_resource_keeps_a_restored_room_but_not_a_running_one() {
+    scenario(async |cluster| {
+        cluster.require(REQUIRED_CAPABILITIES)?;
+        let world = World::new(cluster, "restored").await?;
+        let acceptor = Acceptor::bind(SECRET).await?;
+        let control = free_addr()?;
+        let mut node = world.node("node", control)?;
+        let mut operator = world.operator("operator", false)?;
+        let tea = room("tea", &json!({"deletionPolicy": "Destroy"}));
+        let address = format!("tea@{}", world.domain());
+        let has_history = async |link: &mut Link, user: &str| {
+            world.wait_for_condition("froom", "tea", "Ready", "True").await?;
+            let jid = format!("{user}@wonderland.lit/home");
+            link.join(&jid, &format!("{address}/{user}"), WAIT_TIMEOUT).await?;
+            // The history precedes the subject, which has arrived.
+            let history = link.expect("the history", Duration::from_millis(100), |stanza| {
+                stanza.attr("to") == Some(&jid) && body_of(stanza).as_deref() == Some("Tea?")
+            });
+            anyhow::Ok(history.await.is_ok())
+        };
+        world.service(&acceptor, control).await?;
+        world.apply(&tea).await?;
+        let mut link = acceptor.accept(WAIT_TIMEOUT).await?;
+        ensure!(!has_history(&mut link, "hatter").await?);
+        let from = "hatter@wonderland.lit/home";
+        link.send(format!("<message type='groupchat' from='{from}' to='{address}'><body>Tea?</body></message>"))
+            .await?;
+        link.expect("the message", WAIT_TIMEOUT, |stanza| body_of(stanza).as_deref() == Some("Tea?")).await?;
+
+        // The stopped node's store stands for a backup.
+        node.signal("KILL")?;
+        node.wait_for_exit().await?;
+        world.kubectl.run(&["delete", "froom/tea", "-n", world.name()]).await?;
+        world.apply(&tea).await?;
+        world.wait_for_condition("froom", "tea", "Accepted", "True").await?;
+        let _node = world.node("node", control)?;
+        link = acceptor.accept(WAIT_TIMEOUT).await?;
+        ensure!(has_history(&mut link, "alice").await?, "the restore has destroyed the room");
+
+        // The operator sees both changes at once, as it may after `kubectl replace --force`.
+        operator.signal("STOP")?;
+        world.kubectl.run(&["delete", "froom/tea", "-n", world.name()]).await?;
+        world.apply(&tea).await?;
+        operator.signal("CONT")?;
+        ensure!(!has_history(&mut link, "hare").await?, "the deletion has not destroyed the room");
+        Ok(())
     });
 }
