@@ -2,7 +2,7 @@
 
 pub mod site;
 pub mod status;
-mod user;
+pub mod user;
 
 use std::time::Duration;
 
@@ -247,7 +247,7 @@ impl Fleet {
     }
 }
 
-async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+pub async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
     let deadline = Instant::now() + TIMEOUT;
     while !condition().await? {
         ensure!(Instant::now() < deadline, "waited {TIMEOUT:?} until {description}");

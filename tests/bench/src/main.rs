@@ -13,6 +13,7 @@ mod hidden_joins;
 mod host;
 mod link;
 mod node;
+mod recovery;
 mod room;
 mod server;
 mod site;
@@ -70,15 +71,20 @@ impl Bound {
         match self.limit {
             _ if !self.holds() => "FAILED",
             Limit::Target(target) if self.ratio < target => "missed",
+            Limit::Informational => "info",
             _ => "ok",
         }
     }
 }
 
+fn summary(bounds: &[Bound]) -> String {
+    let count = |verdict| bounds.iter().filter(|bound| bound.verdict() == verdict).count();
+    format!("{} passed, {} missed, {} failed", count("ok"), count("missed"), count("FAILED"))
+}
+
 fn main() -> ExitCode {
     match measure() {
         Ok(bounds) => {
-            let mut failed = 0;
             for bound in &bounds {
                 let (sign, limit) = match bound.limit {
                     Limit::AtMost(limit) => ("<=", limit),
@@ -90,11 +96,9 @@ fn main() -> ExitCode {
                 };
                 let verdict = bound.verdict();
                 println!("{verdict:<6} {:<58} {:>7.3} {sign} {limit:<5} {}", bound.label, bound.ratio, bound.figures);
-                failed += usize::from(!bound.holds());
             }
-            let informational = bounds.iter().filter(|bound| matches!(bound.limit, Limit::Informational)).count();
-            println!("{} passed, {failed} failed", bounds.len() - failed - informational);
-            if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+            println!("{}", summary(&bounds));
+            if bounds.iter().all(Bound::holds) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -103,8 +107,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the benchmarks named on the command line. Without arguments, runs all except [`fleet`], and those of [`link`],
-/// which need root.
+/// Runs the benchmarks named on the command line. Without arguments, runs all except [`fleet`], [`recovery`], and those
+/// of [`link`], which need root.
 fn measure() -> Result<Vec<Bound>> {
     let names: Vec<String> = std::env::args().skip(1).collect();
     let mut known =
@@ -113,7 +117,7 @@ fn measure() -> Result<Vec<Bound>> {
     known.extend(direct::SEARCH_NAMES);
     known.extend(direct::UPLOAD_NAMES);
     known.extend(link::names());
-    known.extend(["fleet", fleet::status::NAME]);
+    known.extend(["fleet", "recovery", fleet::status::NAME]);
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
         bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments", known.join(", "));
     }
@@ -156,5 +160,20 @@ fn measure() -> Result<Vec<Bound>> {
     if names.iter().any(|name| name == "fleet") {
         bounds.extend(fleet::bounds()?);
     }
+    if names.iter().any(|name| name == "recovery") {
+        bounds.extend(recovery::bounds()?);
+    }
     Ok(bounds)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn summary_does_not_count_a_missed_target_as_passed() {
+        let limits = [Limit::Target(1.0), Limit::Target(1.1), Limit::Target(2.0), Limit::Informational];
+        let bounds = limits.map(|limit| Bound { label: "", ratio: 1.0, limit, figures: String::new() });
+        assert_eq!(summary(&bounds), "1 passed, 1 missed, 1 failed");
+    }
 }

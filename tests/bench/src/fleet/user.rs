@@ -113,6 +113,11 @@ impl User {
         self.send(format!("<message type='groupchat' to='{room}' id='m{number}'>{body}</message>"))
     }
 
+    pub fn post_file(&self, room: &str, number: usize, url: &str) -> Result<()> {
+        let content = format!("<body>Report {number}: {url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>");
+        self.send(format!("<message type='groupchat' to='{room}' id='m{number}'>{content}</message>"))
+    }
+
     fn send(&self, xml: String) -> Result<()> {
         self.output.send(xml).context("a user's connection has ended")
     }

@@ -30,8 +30,13 @@ impl Port {
 
     /// Like [`Self::reserve`], at another of this machine's addresses.
     pub fn reserve_at(ip: IpAddr) -> Result<Self> {
-        let holder = reusable_socket(ip)?;
-        holder.bind(SocketAddr::new(ip, 0)).with_context(|| format!("no free port on {ip}"))?;
+        Self::reserve_addr(SocketAddr::new(ip, 0))
+    }
+
+    /// Reserves the port of `addr`, or any free one if that is 0.
+    pub fn reserve_addr(addr: SocketAddr) -> Result<Self> {
+        let holder = reusable_socket(addr.ip())?;
+        holder.bind(addr).with_context(|| format!("no free port at {addr}"))?;
         let addr = holder.local_addr()?;
         Ok(Self { addr, _holder: holder })
     }

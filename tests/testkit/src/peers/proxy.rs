@@ -149,7 +149,12 @@ impl Proxy {
     /// # Errors
     /// Fails if no port is free.
     pub fn start(upstream: SocketAddr) -> Result<Self> {
-        let port = Arc::new(Port::reserve()?);
+        Self::start_at(Port::reserve()?, upstream)
+    }
+
+    /// Like [`Proxy::start`], but listens on `port`.
+    pub fn start_at(port: Port, upstream: SocketAddr) -> Result<Self> {
+        let port = Arc::new(port);
         let state =
             State { mode: Mode::Pass, generation: 0, latency: [Duration::ZERO; 2], throttles: None, recording: false };
         let shared = Arc::new(Shared {
