@@ -14,7 +14,8 @@ lobby:
 # Name each FederatedRoom RELEASE-NAME instead of NAME, so that releases in one namespace do not collide. The rooms' addresses stay
 # the same. `helm install` and `helm upgrade` do this by themselves for a name that another release uses.
 prefixRoomNames: false
-# Maps NAME to the `spec` of a FederationPeer, which is another site that may share rooms with this one.
+# Maps NAME to the `spec` of a FederationPeer, which is another site that may share rooms with this one. A hub and its standby can
+# have the same entries (docs/pairing-kubernetes.md#a-standby-hub).
 peers: {}
 # Annotations for the MucService, and by NAME for the entries of `rooms` and `peers`, such as {rooms: {lobby: {team: ops}}}.
 annotations:
@@ -31,6 +32,7 @@ pairing:
 # `files: {enabled: true}` lets direct users share files. In the chart's database, files.siteQuotaBytes defaults to 40 % of
 # storage.size, and may be at most half of it.
 # `identitySecretRef: {name: site-identity, key: identity}` gives a rebuilt site its saved identity (docs/site-loss.md).
+# `recovery: {id: rebuild}` fetches the site's rooms, messages and files from its peers, once for each id and database.
 service: {}
 # The type of the XMPP Services. Use LoadBalancer to let clients and other servers connect from outside the cluster. In S2S
 # mode, docs/production.md#loss-of-a-machine recommends further settings under service.networking.
@@ -101,7 +103,8 @@ backup:
   keep: 7
   # The age of the last dump at which the nodes report the problem BackupTooOld.
   maxAge: 26h
-  # The dump from which to create the database if its volume is empty: `latest`, or a file name.
+  # The dump from which to create the database if its volume is empty: `latest`, or a file name. The site then recovers newer messages
+  # from its peers.
   restore: ""
 
 # Users connect to the nodes directly, with a browser or an XMPP client. Further fields of the MucService's `spec.clients`, such as guests,

@@ -13,6 +13,8 @@ data:
     local starting = {AwaitingNodes = true, AwaitingDatabase = true, NotConnected = true, NoOwner = true}
     -- Reasons for which a peer or a room stays disconnected until an administrator acts.
     local refused = {PeerRevoked = true, PeerAuthenticationFailed = true, PeerRejected = true, JoinRefused = true, InvitationExpired = true}
+    -- Warnings that the site lacks data, and will not get it until an administrator acts.
+    local lossy = {RecoveryNeeded = true, RecoveryIncomplete = true}
 
     local function health(state, cause)
       return {status = state, message = cause.reason .. ": " .. (cause.message or "")}
@@ -37,7 +39,7 @@ data:
     end
     for _, problem in ipairs(status.problems or {}) do
       -- A site keeps working while another is offline, which is routine in a fleet.
-      if problem.subject == "pods" or (problem.severity == "Error" and problem.reason ~= "PeerUnreachable") then
+      if problem.subject == "pods" or lossy[problem.reason] or (problem.severity == "Error" and problem.reason ~= "PeerUnreachable") then
         return health("Degraded", problem)
       end
     end
@@ -55,6 +57,10 @@ data:
     end
     if status.updatedReplicas ~= status.replicas then
       return {status = "Progressing", message = "Waiting for the rolling update"}
+    end
+    local recovery = status.recovery or {}
+    if recovery.state == "Running" then
+      return {status = "Progressing", message = "RecoveryRunning: " .. recovery.sourcesDone .. " of " .. recovery.sources .. " peers have finished"}
     end
     return {status = "Healthy", message = ready.message}
   resource.customizations.health.warren.chat_FederationPeer: *check

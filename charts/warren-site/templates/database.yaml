@@ -47,6 +47,7 @@ spec:
         command: {{- list "sh" "-c" (.Files.Get "files/backup/restore.sh") | toYaml | nindent 8 }}
         workingDir: /backups
         env:
+        - {name: AFTER_RESTORE, value: {{ .Files.Get "files/backup/recover.sql" | quote }}}
         - {name: DUMP, value: {{ quote $backup.restore }}}
         - {name: PASSWORD_FILE, value: /etc/warren/password}
         - {name: PGDATA, value: /var/lib/warren/postgres}

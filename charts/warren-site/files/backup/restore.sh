@@ -1,5 +1,6 @@
 #!/bin/sh
-# Creates $PGDATA from the file $DUMP in the working directory, or from the newest dump if that is "latest".
+# Creates $PGDATA from the file $DUMP in the working directory, or from the newest dump if that is "latest". Runs the SQL in
+# $AFTER_RESTORE on it.
 set -eu
 
 fail() {
@@ -30,7 +31,8 @@ echo "host all all all scram-sha-256" >> "$new/pg_hba.conf"
 # Without a TCP listener, no node sees the unfinished database. With a minimal write-ahead log, the data is written only once.
 pg_ctl start --silent -D "$new" --options="-h '' -k $PGHOST -c wal_level=minimal -c max_wal_senders=0"
 status=0
-pg_restore --no-owner --no-acl --single-transaction --dbname=postgres "./$DUMP" || status=$?
+pg_restore --no-owner --no-acl --single-transaction --dbname=postgres "./$DUMP" &&
+    psql --quiet --dbname=postgres --command="$AFTER_RESTORE" || status=$?
 pg_ctl stop --silent --timeout=3600 -D "$new"
 [ "$status" = 0 ] || fail "cannot restore $DUMP. Check storage.size and database.image, or name another of: $*"
 mv "$new" "$PGDATA"

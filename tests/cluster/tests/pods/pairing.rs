@@ -15,7 +15,7 @@ use crate::{
 
 const PAGE: &str = include_str!("../../../../docs/pairing-kubernetes.md");
 pub const HUB_ROOM: &str = "bridge@rooms.hq.example.org";
-const SHIP_ROOM: &str = "bridge@rooms.ship.example.org";
+pub const SHIP_ROOM: &str = "bridge@rooms.ship.example.org";
 pub const INVITE: &str = "peer invite ship.example.org --rooms bridge";
 
 #[test]

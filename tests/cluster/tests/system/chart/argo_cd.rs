@@ -14,7 +14,6 @@ use warren_testkit::{node, peers::Child};
 
 use super::{REPOSITORY, release::Releases};
 
-const SITES: [&str; 3] = ["hq", "aurora", "borealis"];
 const EXTRA_TIME: Duration = Duration::from_mins(5);
 
 #[test]
@@ -23,6 +22,7 @@ fn health_checks_tell_faults_from_startup_and_offline_peers() {
     let unready = |reason| json!([{"type": "Ready", "status": "False", "reason": reason}]);
     let with = |type_, reason| json!({"conditions": [ready, {"type": type_, "reason": reason}]});
     let problem = |reason, severity, subject| json!({"conditions": [ready], "problems": [{"reason": reason, "severity": severity, "subject": subject}]});
+    let recovery = |state| json!({"conditions": [ready], "recovery": {"state": state, "sources": 3, "sourcesDone": 1}});
     let cases = [
         ("MucService", json!({}), "Progressing"),
         ("MucService", json!({"conditions": [ready], "observedGeneration": 1}), "Progressing"),
@@ -34,6 +34,12 @@ fn health_checks_tell_faults_from_startup_and_offline_peers() {
         ("MucService", problem("PeerRevoked", "Error", "hub"), "Degraded PeerRevoked"),
         ("MucService", problem("PeerUnreachable", "Error", "ship"), "Healthy"),
         ("MucService", problem("BackupTooOld", "Warning", "backup"), "Healthy"),
+        ("MucService", problem("RecoveryNeeded", "Warning", "recovery"), "Degraded RecoveryNeeded"),
+        ("MucService", problem("RecoveryIncomplete", "Warning", "ship"), "Degraded RecoveryIncomplete"),
+        ("MucService", recovery("Running"), "Progressing RecoveryRunning: 1 of 3 peers"),
+        // The problem ends when an administrator accepts the loss.
+        ("MucService", recovery("Incomplete"), "Healthy"),
+        ("MucService", problem("StandbyInUse", "Warning", "hub"), "Healthy"),
         ("MucService", with("Degraded", "PeerRevoked"), "Healthy"),
         ("MucService", with("Paused", "PausedByAnnotation"), "Suspended"),
         ("FederationPeer", with("Degraded", "PeerUnreachable"), "Healthy"),
@@ -57,29 +63,63 @@ fn health_checks_tell_faults_from_startup_and_offline_peers() {
 
 #[test]
 fn application_set_installs_the_fleet_and_shows_its_health() {
+    install_example("fleet", &["hq", "aurora", "borealis"], async |cluster, name, site| {
+        // No cert-manager runs, so the operator finds that the certificate is missing.
+        let issued = rcgen::generate_simple_self_signed([format!("rooms.{name}.example.org")])?;
+        let pem = issued.cert.pem();
+        let data = json!({"tls.crt": pem, "ca.crt": pem, "tls.key": issued.signing_key.serialize_pem()});
+        supply_secret(cluster, name, site, "chat-tls", &data).await
+    });
+}
+
+#[test]
+fn application_set_gives_the_standby_the_ships_of_the_hub() {
+    const PEERS: &str = "aurora.example.org borealis.example.org";
+    install_example("paired-fleet", &["hq", "standby", "aurora", "borealis"], async |cluster, name, site| {
+        let (peers, field, value) = match name {
+            "hq" => (format!("{PEERS} standby.example.org"), "standby.addresses[0]", "rooms.standby.example.org:5269"),
+            "standby" => (format!("{PEERS} hub standby.example.org"), "standsBy", "true"),
+            _ => ("hub".to_owned(), "acceptsStandby", "true"),
+        };
+        let path = format!("-o=jsonpath={{.items[*].metadata.name}}: {{.items[*].spec.{field}}}");
+        let found = site.kubectl(&["get", "fpeer", &path]).await?;
+        ensure!(found == format!("{peers}: {value}"), "{name} has {found}");
+        if name != "hq" {
+            supply_secret(cluster, name, site, "hub-pairing", &json!({"secret": name.repeat(8)})).await?;
+        }
+        Ok(())
+    });
+}
+
+/// Applies the ApplicationSet in a directory, and lets `complete` do the administrator's part on each site.
+fn install_example(dir: &str, sites: &[&str], complete: impl AsyncFn(&Cluster, &str, &Releases<'_>) -> Result<()>) {
     run_longer(EXTRA_TIME, async {
         let cluster = Cluster::local().await?;
         let kubectl = cluster.kubectl();
         let certificates = [("Certificate", "certificates", true)];
         install_schemaless(&kubectl, "cert-manager.io", "v1", "Namespaced", &certificates).await?;
-        let argo = ArgoCd::start(&cluster, &SITES).await?;
+        let argo = ArgoCd::start(&cluster, sites).await?;
 
         let git = tempfile::tempdir()?;
         let script = "cp -r \"$0/charts\" \"$0/integrations\" . && git init -q && git add . && \
                       git -c user.name=Test -c user.email=test@example.org commit -qm 'Declare the fleet'";
         ensure!(Command::new("sh").args(["-c", script, REPOSITORY]).current_dir(&git).status()?.success());
-        let set = std::fs::read_to_string(git.path().join("integrations/argo-cd/fleet/applicationset.yaml"))?;
+        let set = std::fs::read_to_string(git.path().join(format!("integrations/argo-cd/{dir}/applicationset.yaml")))?;
         let example_url = "https://git.example.org/warren.git";
         ensure!(set.matches(example_url).count() == set.matches("repoURL").count());
         let set = set.replace(example_url, &format!("file://{}", git.path().display()));
         kubectl.run_with(&["apply", "-f", "-"], &set).await?;
-        Box::pin(check_fleet(&cluster)).await.with_context(|| argo.report())
+        Box::pin(check_fleet(&cluster, sites, complete)).await.with_context(|| argo.report())
     });
 }
 
-async fn check_fleet(cluster: &Cluster) -> Result<()> {
+async fn check_fleet(
+    cluster: &Cluster,
+    names: &[&str],
+    complete: impl AsyncFn(&Cluster, &str, &Releases<'_>) -> Result<()>,
+) -> Result<()> {
     let mut sites = Vec::new();
-    for name in SITES {
+    for name in names {
         let site = Releases::in_namespace(cluster, Namespace::unowned(format!("chat-{name}"))).await?;
         eventually_slow("the site is synced", async || {
             site.run_jobs().await?;
@@ -89,23 +129,25 @@ async fn check_fleet(cluster: &Cluster) -> Result<()> {
         sites.push(site);
     }
 
-    // No cert-manager runs, so the operator finds that the certificates are missing.
     let kubeconfig = format!("--kubeconfig={}", cluster.admin().display());
     let _operator = Child::start(node::program(
         "warren-operator",
         [&*kubeconfig, "--admin=127.0.0.1:0", "--lease-namespace=default"],
     )?)?;
-    for (name, site) in SITES.into_iter().zip(sites) {
-        eventually_slow("the site is degraded", async || expect_application(cluster, name, "Degraded").await).await?;
-        let issued = rcgen::generate_simple_self_signed([format!("rooms.{name}.example.org")])?;
-        let pem = issued.cert.pem();
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "chat-tls"},
-            "stringData": {"tls.crt": pem, "ca.crt": pem, "tls.key": issued.signing_key.serialize_pem()}});
-        site.apply(&secret.to_string()).await?;
+    for (name, site) in names.iter().zip(sites) {
+        complete(cluster, name, &site).await?;
         eventually_slow("only pods are missing", async || expect_application(cluster, name, "Progressing").await)
             .await?;
         site.kubectl(&["wait", "mucs,fpeer,froom", "--all", "--for=condition=Accepted"]).await?;
     }
+    Ok(())
+}
+
+/// Creates a Secret, after Argo CD has shown that the site lacks it.
+async fn supply_secret(cluster: &Cluster, name: &str, site: &Releases<'_>, secret: &str, data: &Value) -> Result<()> {
+    eventually_slow("the site is degraded", async || expect_application(cluster, name, "Degraded").await).await?;
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": secret}, "stringData": data});
+    site.apply(&secret.to_string()).await?;
     Ok(())
 }
 

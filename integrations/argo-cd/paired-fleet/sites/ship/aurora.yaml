@@ -1,0 +1,1 @@
+domain: aurora.example.org

@@ -1,0 +1,1 @@
+domain: borealis.example.org
