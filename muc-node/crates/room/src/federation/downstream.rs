@@ -128,7 +128,7 @@ impl Federation<'_> {
             .as_ref()
             .map(|diff| reconcile::unchanged_occupants(self.room.view(), self.topology(), peer, diff))
         {
-            Some(None) => return self.drive_peering(peer, Event::Lost(Loss::Gap)),
+            Some(None) => return self.handle_outdated_sketch(peer),
             Some(Some(unchanged)) => unchanged,
             None => BTreeSet::new(),
         };

@@ -7,6 +7,7 @@
 //! - `download`: the state and the verification of one such file
 //! - `failure`: why a transfer has failed
 //! - `suppliers`: which peer is asked, and when the room gives up
+//! - `mirror`: the large files on a standby hub
 //! - `fetch`: sends requests, and handles their responses
 //! - `window`: the outstanding requests to one peer, and loss detection
 //! - `pace`: the size of requests
@@ -17,6 +18,7 @@ mod access;
 mod download;
 mod failure;
 mod fetch;
+mod mirror;
 mod pace;
 mod pending;
 mod serve;
@@ -53,8 +55,8 @@ enum Purpose {
     Check(FileId),
     /// A user has asked for a file.
     Demand(FileId),
-    /// This standby's hub has a file that was available only on request.
-    Mirror(FileId),
+    /// The files that this standby's hub may have fetched on request: one, or those up to a log position.
+    Mirror(Option<warren_model::Seq>),
     /// The log entry of a file's message.
     Origin(FileId),
     /// The first request in a peer's queue.
@@ -154,10 +156,16 @@ impl Transfers {
 impl PeerFeature<'_, Transfers> {
     pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
         match event {
-            PeerEvent::SyncStarted(peer, sync) => self.begin_transfers(peer, sync.position),
+            PeerEvent::SyncStarted(peer, sync) => {
+                self.begin_transfers(peer, sync.position);
+                self.rescan_for(peer.domain().as_str());
+            }
             PeerEvent::Disconnected(_) | PeerEvent::Resumed => {}
             PeerEvent::Removed(peer) => self.state.forget_peer(peer),
-            PeerEvent::Interrupted(site) | PeerEvent::Reachable(site) => self.state.recover(site, self.now.mono),
+            PeerEvent::Interrupted(site) | PeerEvent::Reachable(site) => {
+                self.state.recover(site, self.now.mono);
+                self.rescan_for(site);
+            }
         }
     }
 
@@ -221,10 +229,8 @@ impl PeerFeature<'_, Transfers> {
         };
         files.retain(|file| file.room == Some(self.room.info.id()));
         match purpose {
-            Purpose::Mirror(_) => {
-                if let Some(file) = files.pop().filter(|file| file.state == warren_model::files::FileState::OnRequest) {
-                    self.demand_download(file, Demand::Automatic);
-                }
+            Purpose::Mirror(through) => {
+                self.mirror_files(files.into_iter().filter(|file| !changed.contains(&file.id)), through);
             }
             Purpose::List => self.add_listed_files(files, &changed),
             Purpose::Origin(file) => self.finish_origin_read(file, answer),

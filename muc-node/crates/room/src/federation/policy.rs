@@ -63,9 +63,12 @@ impl<'a> Policy<'a> {
     /// The domains of the sites that may join this room, or that this room may join, with duplicates.
     pub(super) fn permitted_sites(self) -> impl Iterator<Item = &'a str> {
         let upstream = self.uplink_candidates().filter(move |room| self.is_allowed_peer(room));
+        // The hub's admission counts even before the standby has a FederationPeer for the site.
+        let delegated =
+            self.info.primary().and(self.info.shares().delegation()).into_iter().flat_map(|it| it.sites.keys());
         let downstream =
             self.info.site().peers.keys().map(AsRef::as_ref).filter(move |domain| self.admits_site(domain));
-        upstream.map(|room| room.domain().as_str()).chain(downstream)
+        upstream.map(|room| room.domain().as_str()).chain(downstream).chain(delegated.map(AsRef::as_ref))
     }
 
     /// Whether rooms of the site `domain` may join this room.

@@ -90,6 +90,7 @@ fn occupant_fingerprint(
 /// The peer skips the occupants with these fingerprints when it lists its occupants again. The map therefore omits any
 /// occupant whose admission this room must check again, such as a user who has since been banned.
 fn peer_fingerprints(view: RoomView<'_>, topology: Topology<'_>, peer: &BareJid) -> BTreeMap<u64, Nick> {
+    let peer = topology.standby_with_occupants_of(peer).unwrap_or(peer);
     let trusts = view.info.trusts_peers();
     let is_still_valid = |occupant: &&Occupant| {
         let user = &occupant.sessions[0].jid;

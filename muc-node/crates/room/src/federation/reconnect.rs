@@ -145,6 +145,10 @@ impl Sender<'_> {
                 // The outage may lose the stanza, and a sync may be what repeats it.
                 self.cancel_pause(&peer);
             }
+            if self.topology().is_served_by_standby(&peer) || self.topology().is_reached_through_standby(&peer) {
+                // No message waits for this peering.
+                continue;
+            }
             self.update_precedence(&peer, has_output);
             if self.room.federation.peering(&peer).is_some_and(|it| it.state() != PeeringState::Up) {
                 self.send_early_copies(&peer);

@@ -13,7 +13,7 @@ mod position;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{PeerConfig, RecordRow};
+use warren_model::{PeerConfig, PeeringState, RecordRow};
 use warren_xmpp::ChildRef;
 
 use self::failback::Failback;
@@ -144,6 +144,18 @@ impl Topology<'_> {
     /// Whether `peer` is this hub's standby, and nobody takes part through it.
     pub(super) fn is_unused_standby(self, peer: &BareJid) -> bool {
         self.policy().is_own_standby(peer) && !self.occupants.any_of_peer(peer)
+    }
+
+    /// Whether this ship's copy is joined to the standby in place of `peer`.
+    pub(super) fn is_served_by_standby(self, peer: &BareJid) -> bool {
+        let state = self.info.standby().and_then(|standby| self.state.peering_state(standby));
+        matches!(state, Some(PeeringState::Syncing | PeeringState::Up)) && self.info.shares().source() == Some(peer)
+    }
+
+    /// On the standby: whether `ship` has left for the hub, through which its occupants are about to appear.
+    pub(super) fn is_returning_ship(self, ship: &BareJid) -> bool {
+        self.state.peering_state(ship) == Some(PeeringState::Idle)
+            && self.info.primary().is_some_and(|hub| self.state.is_up(hub))
     }
 
     /// Whether the standby carries the messages between this room and `peer`, which are a hub and a ship.

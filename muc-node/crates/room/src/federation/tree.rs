@@ -73,6 +73,13 @@ impl Federation<'_> {
         if !self.room.federation.is_warren(peer) {
             return false;
         }
+        if self.room.info.primary() == Some(peer)
+            && previous_peer.as_ref().is_some_and(|ship| self.topology().is_returning_ship(ship))
+        {
+            self.room.occupants.move_to_peer(&nick, peer, remote_nick.as_str());
+            self.room.occupants.persist(&nick, &mut self.room.outbox);
+            return true;
+        }
         if is_leave {
             if !wire::MucUser::read(&stanza.content).codes.contains(&303) {
                 let as_join = self.room.federation.has_uplink_to(peer);

@@ -52,14 +52,20 @@ fn hubs_file_comes_from_any_ship_once_the_standby_has_its_manifest() {
 
 #[test]
 fn standby_copies_a_large_file_when_the_hub_has_fetched_it() {
-    let mut fleet = Fleet::new();
-    fleet.configure(HUB, |_, peer| peer.files.auto_fetch_bytes = Some(100));
-    let file = fleet.post(A);
-    fleet.wait(10);
-    assert_eq!(file.row(&mut fleet.sites[STANDBY]).unwrap().state, FileState::OnRequest);
-    fleet.command(HUB, RoomCommand::FetchFile(file.id));
-    fleet.wait(3);
-    file.assert_stored(&mut fleet.sites[STANDBY]);
+    for is_cut_off in [false, true] {
+        let mut fleet = Fleet::new();
+        fleet.configure(HUB, |_, peer| peer.files.auto_fetch_bytes = Some(100));
+        let file = fleet.post(A);
+        fleet.wait(10);
+        assert_eq!(file.row(&mut fleet.sites[STANDBY]).unwrap().state, FileState::OnRequest);
+        if is_cut_off {
+            fleet.sever(HUB, STANDBY);
+        }
+        fleet.command(HUB, RoomCommand::FetchFile(file.id));
+        fleet.wait(3);
+        fleet.reconnect();
+        file.assert_stored(&mut fleet.sites[STANDBY]);
+    }
 }
 
 #[test]

@@ -145,7 +145,7 @@ impl Fleet {
     pub fn reconnect(&mut self) {
         self.outages.clear();
         self.offline.clear();
-        self.wait(90);
+        self.wait(100);
     }
 
     /// Restarts a site on another store. A hub recovers from its peers.

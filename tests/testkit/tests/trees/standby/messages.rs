@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use warren_model::RoomConfig;
+use warren_model::{PeeringStatus, RoomConfig};
 use warren_store::Model;
 use warren_testkit::memory::Links;
 
-use super::fleet::{A, B, Fleet, HUB, SLOW, STANDBY, assert_has, assert_lacks};
+use super::fleet::{A, B, Fleet, HUB, SLOW, STANDBY, assert_has, assert_lacks, ops};
 
 #[test]
 fn ships_talk_through_the_standby_after_the_hubs_silent_death() {
@@ -85,6 +85,52 @@ fn ships_return_to_a_rebuilt_or_restored_hub_without_a_message_on_their_links() 
         file.assert_stored(&mut fleet.sites[HUB]);
         assert_lacks(&fleet.traffic(A), "<body>");
         assert_lacks(&fleet.log(A), "missing");
+    }
+}
+
+#[test]
+fn slow_ship_returns_within_seconds_of_the_hubs_recovery() {
+    let mut fleet = Fleet::with(SLOW, 2, RoomConfig::default());
+    fleet.lose_hub();
+    fleet.say(A);
+    fleet.replace_store(HUB, Model::default());
+    fleet.clear_traffic();
+    fleet.outages.clear();
+    fleet.wait(30);
+    assert_eq!(fleet.peerings(A), [(ops(HUB), PeeringStatus::Joined)]);
+    fleet.wait(30);
+    fleet.assert_settled();
+    assert_eq!(fleet.traffic(A).matches("<waiting").count(), 1, "only the sync asks for precedence");
+}
+
+#[test]
+fn return_neither_lists_the_other_ships_users_again_nor_shows_them_leaving() {
+    let mut fleet = Fleet::with(Links::Jittery, 4, RoomConfig::default());
+    fleet.join(B, "bob");
+    fleet.lose_hub();
+    fleet.wait(70);
+    fleet.clear_traffic();
+    fleet.to_users.clear();
+    fleet.reconnect();
+    fleet.assert_settled();
+    assert_lacks(&fleet.shown_to(A, "ann"), "unavailable");
+    assert_lacks(&fleet.traffic(A), "@s3.lit");
+    for (site, nodes) in fleet.sites.iter().enumerate() {
+        assert_eq!(nodes.nodes().next().unwrap().room(&ops(site)).unwrap().session_count(), 6, "site {site}");
+    }
+}
+
+#[test]
+fn ship_that_was_admitted_after_the_standby_reports_no_gap_in_an_empty_room() {
+    for site in [HUB, STANDBY] {
+        let mut fleet = Fleet::new();
+        for is_suspended in [true, false] {
+            fleet.configure(site, |_, peer| peer.suspended = is_suspended && peer.domain.contains("s2"));
+            fleet.wait(10);
+        }
+        fleet.lose_hub();
+        assert_has(&fleet.log(A), "continues through the standby");
+        assert_lacks(&fleet.log(A), "type='gap' peer='ops@rooms.s1.lit'");
     }
 }
 

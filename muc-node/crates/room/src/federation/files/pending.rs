@@ -91,7 +91,7 @@ impl PeerFeature<'_, Transfers> {
         self.state.invalidate();
         let Some(download) = self.state.pending.downloads.get(&id) else {
             if self.room.info.primary() == Some(peer) && self.state.reads.len() < MAX_DOWNLOADS {
-                self.read_files(Purpose::Mirror(id), FileQuery::Get(id));
+                self.read_files(Purpose::Mirror(None), FileQuery::Get(id));
             }
             return self.state.pending.hurry_audit(self.now.mono);
         };

@@ -9,7 +9,7 @@ use jid::BareJid;
 use warren_model::files::{FileId, FileState};
 use warren_model::{Query, QueryResult, Seq};
 
-use super::download::Download;
+use super::download::{Download, Step};
 use super::signal::Absence;
 use super::{Purpose, Read, TransferFailure, Transfers};
 use crate::federation::feature::PeerFeature;
@@ -46,7 +46,7 @@ impl PeerFeature<'_, Transfers> {
         let towards_origin = download.search.origin.iter().flat_map(move |origin| {
             state.peers().filter(move |peer| policy.may_relay_ids_of(peer, origin) || policy.is_standby_pair(peer))
         });
-        let relays = upstream.into_iter().chain([source]).chain(towards_origin);
+        let relays = upstream.into_iter().chain([source]).chain(self.room.info.primary()).chain(towards_origin);
         relays.filter(|peer| self.exchanges_files_with(peer))
     }
 
@@ -65,10 +65,18 @@ impl PeerFeature<'_, Transfers> {
         })
     }
 
-    /// The next reachable peer of the current round.
+    /// The next reachable peer of the current round whose link admits the file.
     pub(super) fn supplier_of(&self, download: &Download) -> Option<BareJid> {
         let mut suppliers = self.relays_of(download).chain(self.holders_of(download));
-        suppliers.find(|peer| !download.search.absences.contains_key(*peer) && self.can_fetch_from(peer)).cloned()
+        let exceeds_limit = |peer| {
+            let step = self.file_limits(peer).map(|limits| download.next_step(limits));
+            matches!(step, Some(Step::End(FileState::OnRequest)))
+        };
+        suppliers
+            .find(|peer| {
+                !download.search.absences.contains_key(*peer) && self.can_fetch_from(peer) && !exceeds_limit(*peer)
+            })
+            .cloned()
     }
 
     /// Whether the room has stopped exchanging files with every peer that could supply this one.

@@ -113,6 +113,11 @@ impl Peering {
         self.numbering.is_latest_void = number.is_some() && number == self.numbering.latest;
     }
 
+    /// Downstream side: records that no response to the latest join is expected.
+    pub(in crate::federation) fn abandon_join(&mut self) {
+        self.numbering.is_latest_void = true;
+    }
+
     /// Downstream side: whether the pending join may still get a response, although the peer has asked for another.
     pub(super) fn may_have_crossed_request(&self) -> bool {
         self.row.state == PeeringState::Joining && !self.numbering.is_latest_void

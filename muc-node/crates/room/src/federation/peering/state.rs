@@ -27,6 +27,10 @@ impl Peering {
         self.row.state
     }
 
+    pub(in crate::federation) fn state_entered_at(&self) -> Duration {
+        self.state_entered_at
+    }
+
     pub(in crate::federation) fn is_warren(&self) -> bool {
         self.row.flavour == Flavour::Warren
     }

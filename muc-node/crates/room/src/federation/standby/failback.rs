@@ -17,6 +17,9 @@ use crate::federation::{Federation, Loss, wire};
 
 /// How long the hub lets a ship wait for a standby that has not joined.
 const MAX_WAIT_FOR_STANDBY: Duration = Duration::from_mins(1);
+/// How long the standby keeps the occupants of a ship that has left for the hub. The whole fleet returns at once, and each
+/// ship would otherwise see the users of all others leave and join again.
+const OCCUPANT_GRACE: Duration = Duration::from_secs(30);
 
 /// The times are monotonic.
 #[derive(Debug, Default)]
@@ -103,10 +106,18 @@ impl Federation<'_> {
         let is_hub_up = self.room.federation.is_up(&hub);
         let mut departed = Vec::new();
         let mut served = Vec::new();
+        let mut grace_ends = Vec::new();
         for (ship, peering) in self.room.federation.peerings().filter(|(_, it)| it.direction() == Direction::Downlink) {
             match peering.state() {
                 PeeringState::Up => served.push(ship),
-                PeeringState::Idle => departed.push(ship.clone()),
+                PeeringState::Idle => {
+                    let until = peering.state_entered_at() + OCCUPANT_GRACE;
+                    if is_hub_up && self.now.mono < until && self.room.occupants.any_of_peer(ship) {
+                        grace_ends.push(until);
+                    } else {
+                        departed.push(ship.clone());
+                    }
+                }
                 // The standby cannot dial a ship whose `<gone/>` was lost. The hub keeps the backlog.
                 _ if is_hub_up && peering.has_outlasted_grace(self.policy().peer_timers(ship), self.now.mono) => {
                     departed.push(ship.clone());
@@ -120,6 +131,7 @@ impl Federation<'_> {
             self.failback().served.clone_from(&served);
             self.announcements().announce(&hub, Announcement::Serving(served));
         }
+        self.failback().deadline = grace_ends.into_iter().min();
         for ship in departed {
             self.close_peering(&ship);
         }

@@ -14,7 +14,7 @@ use warren_xmpp::{El, PresenceType, StanzaWriter, ns};
 use crate::federation::peering::{Event, Peering};
 use crate::federation::records::Record;
 use crate::federation::versioned::Retry;
-use crate::federation::{Federation, Loss, wire};
+use crate::federation::{Federation, Loss, Topology, wire};
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The stanza id of a probe, by which an error is told from the rejection of a join.
@@ -43,6 +43,8 @@ pub(super) struct Failover {
     probes: Retry,
     /// The copy may join the hub until this time, although it is joined to the standby.
     ready_until: Duration,
+    /// The standby's occupants have changed while a join of the hub with their sketch was on its way.
+    is_sketch_outdated: bool,
 }
 
 impl Failover {
@@ -73,6 +75,17 @@ impl Failover {
         self.failing_since = None;
         self.probe_at = None;
         self.probes = Retry::default();
+    }
+}
+
+impl<'a> Topology<'a> {
+    /// The standby, if a join of the hub `peer` summarises the occupants who are known through it. Both list the same people.
+    pub(in crate::federation) fn standby_with_occupants_of(self, peer: &BareJid) -> Option<&'a BareJid> {
+        if self.is_served_by_standby(peer) && !self.state.standby.failover.is_sketch_outdated {
+            self.info.standby()
+        } else {
+            None
+        }
     }
 }
 
@@ -139,8 +152,9 @@ impl Federation<'_> {
 
     /// Replaces a join of the hub while the standby serves this copy. Returns false if the join must be sent.
     pub(in crate::federation) fn probe_instead_of_join(&mut self, peer: &BareJid) -> bool {
-        let is_served = self.room.info.standby().is_some_and(|standby| standby != peer && self.is_joined_to(standby));
-        if !is_served || self.now.mono < self.room.federation.standby.failover.ready_until {
+        if !self.topology().is_served_by_standby(peer)
+            || self.now.mono < self.room.federation.standby.failover.ready_until
+        {
             return false;
         }
         self.probe(peer, self.topology().stored_offer_element(peer));
@@ -152,7 +166,7 @@ impl Federation<'_> {
         if *peer == hub && self.room.federation.is_peer(&standby) {
             if self.room.federation.standby.failover.ready_until <= self.now.mono {
                 self.failover().ready_until = self.now.mono + self.policy().peer_timers(peer).ack_timeout;
-                self.drive_peering(peer, Event::RejoinRequested);
+                self.retry_hub(peer);
             }
         } else if *peer == standby
             && self.failover().probes.deadline().is_some()
@@ -160,6 +174,33 @@ impl Federation<'_> {
         {
             self.join_standby(&hub, &standby);
         }
+    }
+
+    /// Repeats the probe of the hub after an offer, because a recovering hub ignores a copy that lacks its offer.
+    pub(in crate::federation) fn probe_after_offer(&mut self, hub: &BareJid) {
+        if self.topology().is_served_by_standby(hub)
+            && self.room.federation.standby.failover.ready_until <= self.now.mono
+        {
+            self.retry_hub(hub);
+        }
+    }
+
+    /// Handles a response whose occupants are relative to a list that this room no longer has.
+    pub(in crate::federation) fn handle_outdated_sketch(&mut self, peer: &BareJid) {
+        if self.topology().standby_with_occupants_of(peer).is_some() {
+            self.failover().is_sketch_outdated = true;
+            self.retry_hub(peer);
+        } else {
+            self.drive_peering(peer, Event::Lost(Loss::Gap));
+        }
+    }
+
+    /// Probes or joins the hub without waiting for a response to the last attempt.
+    fn retry_hub(&mut self, hub: &BareJid) {
+        if let Some(peering) = self.room.federation.peering_mut(hub) {
+            peering.abandon_join();
+        }
+        self.drive_peering(hub, Event::RejoinRequested);
     }
 
     fn join_standby(&mut self, hub: &BareJid, standby: &BareJid) {
@@ -192,6 +233,7 @@ impl Federation<'_> {
             peering.number_join(self.now);
         }
         self.failover().ready_until = Duration::ZERO;
+        self.failover().is_sketch_outdated = false;
         if known.is_none() && self.room.occupants.any_local() && self.room.info.config().announces_outages() {
             let site = peer.domain().as_str();
             let text = format!("This room continues through the standby hub {site}.");

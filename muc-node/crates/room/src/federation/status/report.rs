@@ -204,7 +204,8 @@ impl<'a> Route<'a> {
         let logs_first = self.peering.direction() == Direction::Uplink || self.is_up() && !self.peering.is_replica();
         let is_from_peer = logs_first && message.ingress.as_ref() == Some(self.peer);
         let turn = if is_from_peer { Some(message.seq) } else { message.turn(self.room.federation) };
-        self.status.zip(turn).is_some_and(|(status, turn)| status.ledger.proves(turn, is_from_peer))
+        !message.is_recovered
+            && self.status.zip(turn).is_some_and(|(status, turn)| status.ledger.proves(turn, is_from_peer))
             || self.peering.early.is_stored(message.seq)
             || injected(self.room.hooks.faults().stored_when_sent) && self.is_up()
     }
