@@ -68,7 +68,7 @@ async fn ships_talk_through_the_standby_and_return_to_the_hub() {
 }
 
 #[tokio::test]
-async fn hub_reports_and_recovers_what_a_removed_ship_wrote_through_the_standby() {
+async fn hub_holds_and_reports_what_a_removed_ship_wrote_through_the_standby() {
     let mut fleet = connect(Fleet::new(QUARTET).await).await;
     let [hub, standby, ship, tug] = &mut fleet.sites;
     tug.kill().await;
@@ -79,7 +79,8 @@ async fn hub_reports_and_recovers_what_a_removed_ship_wrote_through_the_standby(
     std::fs::remove_file(hub.path("manifests").join(SHIP_FILE)).unwrap();
     hub.start().await;
     hub.wait_for_finding("status", "UsersNotVouched").await;
-    hub.ok("recover").await;
+    hub.edit(STANDBY_FILE, "- standby.lit", "- standby.lit\n    - ship.lit");
+    hub.ok("reload").await;
     hub.expect_once("ops", &["last words"]).await;
 }
 

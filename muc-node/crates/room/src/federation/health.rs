@@ -111,12 +111,14 @@ impl Sender<'_> {
 
     fn update_health_in(&mut self, peers: impl RangeBounds<BareJid>) {
         let room = &mut self.room;
+        let held = room.federation.held.of_standby(Policy::of(room.info));
         for (peer, peering) in room.federation.peerings_in_mut(peers) {
             let surroundings = Surroundings {
                 peer,
                 policy: Policy::of(room.info),
                 occupants: room.occupants,
                 delivery: room.delivery,
+                held_domain: held.as_ref().filter(|(standby, _)| standby == peer).map(|(_, domain)| &**domain),
                 head: room.log.head(),
                 now: self.now,
             };

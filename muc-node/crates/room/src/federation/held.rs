@@ -12,6 +12,7 @@ use serde_bytes::ByteBuf;
 use warren_model::{LogKind, LogRow, Query, QueryResult, RecordRow, Row, Seq, UnixMs};
 use warren_xmpp::{Content, Head, MessageType, Stanza};
 
+use super::policy::Policy;
 use super::records::Record;
 use super::unheard::Outcome;
 use super::wire::{self, Fmuc};
@@ -116,6 +117,13 @@ impl HeldMessages {
     /// Whether the room is reading held messages from the store.
     pub(super) fn is_scanning(&self) -> bool {
         self.scan.is_some()
+    }
+
+    /// The site's standby and the domain of an author, if messages from there are held. Their ship was removed, so no
+    /// occupant reveals them, and no notice reaches their authors.
+    pub(super) fn of_standby(&self, policy: Policy<'_>) -> Option<(BareJid, Box<str>)> {
+        let (peer, hold) = self.holds.iter().find(|(peer, _)| policy.is_own_standby(peer))?;
+        Some((peer.clone(), hold.domains.first()?.clone()))
     }
 
     fn is_being_erased(&self, held: &HeldMessage) -> bool {

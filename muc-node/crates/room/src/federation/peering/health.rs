@@ -25,6 +25,8 @@ pub(in crate::federation) struct Surroundings<'a> {
     pub policy: Policy<'a>,
     pub occupants: &'a Occupants,
     pub delivery: &'a Delivery,
+    /// If the peer is the site's standby, a domain whose users' messages the room holds back.
+    pub held_domain: Option<&'a str>,
     /// The position of the newest log entry.
     pub head: Seq,
     pub now: Now,
@@ -215,7 +217,9 @@ impl Peering {
             return (if is_total { PeeringStatus::Rejected } else { state }, reason);
         }
         let reason = match state {
-            PeeringStatus::Joined => PeeringReason::Healthy,
+            PeeringStatus::Joined => {
+                room.held_domain.map_or(PeeringReason::Healthy, |domain| PeeringReason::NotVouchedHere(domain.into()))
+            }
             PeeringStatus::Idle if room.policy.is_detached_from(room.peer) => PeeringReason::Detached,
             PeeringStatus::Idle if self.row.direction == Direction::Uplink && self.reconnect.retry_at.is_some() => {
                 PeeringReason::ClosedByPeer
