@@ -160,6 +160,13 @@ impl Sender<'_> {
         }
         let view = self.room.view();
         self.room.federation.lineage.set_permitted(&sites, view);
+        if sites
+            .iter()
+            .any(|site| self.room.info.site().peers.get(site).is_some_and(warren_model::PeerConfig::is_standby))
+        {
+            // The standby's offer states the times of admission, so a reload must not derive later ones.
+            self.room.federation.lineage.on_append(self.room.info, self.room.log, self.room.outbox);
+        }
         let disclosure = &mut self.room.federation.disclosure;
         let has_grown = !sites.is_subset(&disclosure.sites);
         let known = std::mem::replace(&mut disclosure.sites, sites);

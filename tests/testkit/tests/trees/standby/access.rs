@@ -101,6 +101,16 @@ fn standbys_own_users_enter_only_while_the_hub_shares_the_room_with_their_site()
 }
 
 #[test]
+fn restart_of_the_hub_leaves_the_standbys_offer_of_an_unused_room_unchanged() {
+    let mut fleet = Fleet::with(Links::Instant, 2, members(&["bob@s2.lit"]));
+    assert_has(&fleet.traffic(STANDBY), "<offer");
+    fleet.clear_traffic();
+    fleet.restart(HUB);
+    fleet.wait(10);
+    assert_lacks(&fleet.traffic(STANDBY), "<offer");
+}
+
+#[test]
 fn standby_gets_no_room_that_no_ship_has() {
     let mut fleet = Fleet::with(Links::Instant, 2, members(&["ann@s0.lit"]));
     assert!(fleet.room_rows(STANDBY, &ops(STANDBY)).is_none());
