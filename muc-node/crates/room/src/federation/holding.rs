@@ -28,6 +28,11 @@ pub(super) fn is_gone(domain: &str, site: &Site) -> bool {
     peer.is_none_or(|peer| peer.streams.pairing.as_ref().is_some_and(|pairing| pairing.policy.is_revoked))
 }
 
+/// Whether `room` is on the former hub, which the administrator may also name by the domain of its users.
+pub(super) fn is_on_former_hub(room: &BareJid, former_hub: Option<&str>) -> bool {
+    copy::with_parents(room.domain().as_str()).take(2).any(|domain| former_hub == Some(domain))
+}
+
 /// What the stored room `rows` holds for the site `asker`, which may have replaced `former_hub`.
 pub fn holding(rows: &RoomRows, site: &Site, asker: &str, former_hub: Option<&str>) -> Option<Holding> {
     if is_conversation(&rows.room.jid) {
@@ -36,7 +41,8 @@ pub fn holding(rows: &RoomRows, site: &Site, asker: &str, former_hub: Option<&st
     let is_asker = |room: &BareJid| room.domain().as_str() == asker;
     let shares = Shares::from_records(&rows.records);
     if let Some(source) = shares.source() {
-        let is_inherited = former_hub.is_some_and(|hub| source.domain().as_str() == hub && is_gone(hub, site))
+        let is_inherited = is_on_former_hub(source, former_hub)
+            && is_gone(source.domain().as_str(), site)
             && site.peers.get(asker).is_some_and(|peer| peer.subscribe);
         if is_asker(source) || is_inherited {
             let original = on_demand::on_demand_upstream(&rows.room.jid, site).filter(is_asker);

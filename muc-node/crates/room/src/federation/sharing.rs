@@ -96,6 +96,9 @@ struct Source {
     undelivered: BTreeMap<BareJid, String>,
     #[serde(default)]
     notes: Notes,
+    /// The start of the versions that the current offer overrides. A later offer with that start follows the same loss.
+    #[serde(default)]
+    overrides_after: Option<Version>,
     /// The room on a hub that this site has given up, until another hub's offer has arrived.
     #[serde(default)]
     former: Option<BareJid>,

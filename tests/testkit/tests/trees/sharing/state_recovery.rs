@@ -165,6 +165,27 @@ fn late_recovery_finds_the_bans_of_an_open_room_and_undoes_no_later_decision() {
 }
 
 #[test]
+fn standby_keeps_its_snapshot_if_the_rebuilt_hub_restarts_before_the_confirmation() {
+    let config = RoomConfig { members_only: false, ..private() };
+    let mut fleet = Fleet::new(1);
+    add_standby(&mut fleet);
+    fleet.declare(HUB, "ops", config.clone());
+    use_room(&mut fleet);
+    fleet.offline.extend(1..=SPARE);
+    fleet.reinstall(HUB);
+    add_standby(&mut fleet);
+    fleet.declare(HUB, "ops", config);
+    let unconfirmed = fleet.back_up(HUB);
+    fleet.offline.clear();
+    fleet.wait(30);
+    fleet.restore(HUB, unconfirmed);
+    fleet.wait(30);
+    recover(&mut fleet, HUB, &[], None);
+    fleet.wait(90);
+    assert_eq!(affiliation(&mut fleet, HUB, "ops", "spam.lit"), Outcast, "{}", report(&fleet, HUB));
+}
+
+#[test]
 fn open_room_does_not_inherit_a_private_archive() {
     let mut fleet = Fleet::new(1);
     fleet.declare(HUB, "ops", private());

@@ -136,6 +136,7 @@ impl Federation<'_> {
             last_invitation: 0,
             undelivered: BTreeMap::new(),
             notes: Notes::default(),
+            overrides_after: None,
             former: None,
         };
         self.change_shares(|shares| shares.source = Some(source));
@@ -225,6 +226,7 @@ impl Federation<'_> {
             source.is_withdrawn = false;
             source.local_access = None;
             source.notes.clone_from(&offer.notes);
+            source.overrides_after = header.overrides.map(|(after, _)| after);
             source.former = None;
             source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });

@@ -8,14 +8,14 @@ use super::ending::Detachment;
 use super::signal::Header;
 use super::{CopyKind, Source, copy};
 use crate::federation::Federation;
-use crate::federation::holding::is_gone;
+use crate::federation::holding::{is_gone, is_on_former_hub};
 
 impl Federation<'_> {
     /// Applies `recover --former-hub`.
     pub(super) fn maintain_hub_change(&mut self) {
         let recovery = self.room.info.site().recovery.clone();
         let former_hub = recovery.as_ref().and_then(|recovery| recovery.former_hub.as_deref());
-        let is_former = |room: &BareJid| former_hub == Some(room.domain().as_str());
+        let is_former = |room: &BareJid| is_on_former_hub(room, former_hub);
         if self.followed_source().is_some_and(|source| is_former(&source.room)) {
             // The recovery may end before the site has joined its new hub.
             self.store_source(|source| source.former = Some(source.room.clone()));

@@ -156,7 +156,7 @@ impl Offer {
         let is_unexplained = is_first || self.access.is_none() && self.digest != digest;
         // A restore may have erased earlier invitations together with this record. Their copy must be able to object.
         if is_unexplained && !(is_first && kind == CopyKind::Invited) {
-            self.decisions.override_before(version);
+            self.decisions.override_between(self.state.version(), version);
             self.decisions.settle(version);
         }
         let previous = self.access.take().or_else(|| is_unexplained.then(Access::default));

@@ -58,15 +58,15 @@ impl Decisions {
         self.changed.retain(|_, changed| *changed > version);
     }
 
-    /// Lets a copy whose version is unconfirmed and before `end` save its state, before the offer replaces that.
-    pub(super) fn override_before(&mut self, end: Version) {
-        let (after, before) = self.overridden.unwrap_or((self.known, end));
+    /// Lets a copy whose version lies between `start` and `end` save its state, before the offer replaces that.
+    pub(super) fn override_between(&mut self, start: Version, end: Version) {
+        let (after, before) = self.overridden.unwrap_or((start, end));
         self.overridden = Some((after, before.max(end)));
     }
 
     /// Like [`Self::settle`], for a version that the copy has and the room has lost.
     pub(super) fn settle_lost(&mut self, stored: Version) {
-        self.override_before(Version(stored.0.saturating_add(1)));
+        self.override_between(self.known, Version(stored.0.saturating_add(1)));
         self.settle(stored);
     }
 

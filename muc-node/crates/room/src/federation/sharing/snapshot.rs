@@ -162,8 +162,10 @@ impl Source {
     /// version.
     pub(super) fn is_replaced_by(&self, header: &Header) -> bool {
         let is_new_hub = self.kind == CopyKind::Followed && self.session.is_some() && self.session != header.session;
-        let is_overridden =
-            header.overrides.is_some_and(|(after, before)| after < self.version() && self.version() < before);
+        let is_overridden = header
+            .overrides
+            .filter(|(after, _)| Some(*after) != self.overrides_after)
+            .is_some_and(|(after, before)| after < self.version() && self.version() < before);
         is_new_hub || is_overridden || !self.is_same_room(header)
     }
 
