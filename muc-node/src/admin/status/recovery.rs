@@ -19,6 +19,8 @@ const AWAY_REMEDY: &str = "Run `recover` when the site is back, or accept the lo
 const UNABLE_REMEDY: &str = "Upgrade that site and run `recover`, or accept the loss with `recover --end`.";
 const TRUST_REMEDY: &str = "If that site would not forge messages, run `recover --trust SITE`. Otherwise accept the \
                             loss with `recover --end`.";
+const FILES_REMEDY: &str =
+    "Check spec.files of the MucService. If another site still has the files, run `recover --trust` with it.";
 const FAILED_REMEDY: &str = "Remove the cause and run `recover`, or accept the loss with `recover --end`.";
 
 /// Only the leader reports the recovery, because the other nodes lack its progress.
@@ -102,7 +104,7 @@ fn diagnose_source(domain: &str, source: &SourceProgress) -> Option<Finding> {
         (!source.state.is_final(), "the site had not finished when the recovery ended", AWAY_REMEDY),
         (source.untrusted > 0, "messages or members were left out, because the site is not trusted", TRUST_REMEDY),
         (source.failed_rooms > 0, failed.as_str(), FAILED_REMEDY),
-        (source.lost_files > 0, "some files are gone there, or exceed this site's limits", FAILED_REMEDY),
+        (source.lost_files > 0, "some files are gone there, or exceed this site's limits", FILES_REMEDY),
     ];
     let (messages, remedies): (Vec<_>, Vec<_>) =
         causes.into_iter().filter_map(|(applies, message, remedy)| applies.then_some((message, remedy))).unzip();

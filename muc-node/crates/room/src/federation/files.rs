@@ -7,7 +7,7 @@
 //! - `download`: the state and the verification of one such file
 //! - `failure`: why a transfer has failed
 //! - `suppliers`: which peer is asked, and when the room gives up
-//! - `mirror`: the large files on a standby hub
+//! - `revisit`: further attempts at large and at lost files
 //! - `fetch`: sends requests, and handles their responses
 //! - `window`: the outstanding requests to one peer, and loss detection
 //! - `pace`: the size of requests
@@ -18,9 +18,9 @@ mod access;
 mod download;
 mod failure;
 mod fetch;
-mod mirror;
 mod pace;
 mod pending;
+mod revisit;
 mod serve;
 mod signal;
 mod suppliers;
@@ -55,8 +55,10 @@ enum Purpose {
     Check(FileId),
     /// A user has asked for a file.
     Demand(FileId),
-    /// The files that this standby's hub may have fetched on request: one, or those up to a log position.
-    Mirror(Option<warren_model::Seq>),
+    /// An upstream room has a file whose transfer had ended.
+    Revisit,
+    /// The files in this state, up to a log position.
+    Scan(warren_model::files::FileState, warren_model::Seq),
     /// The log entry of a file's message.
     Origin(FileId),
     /// The first request in a peer's queue.
@@ -76,6 +78,7 @@ pub(crate) struct Transfers {
     /// By the domain of the peer's rooms.
     grants: BTreeMap<BareJid, Grant>,
     pending: Pending,
+    retries: revisit::Retries,
     windows: BTreeMap<(BareJid, Lane), Window>,
     requesters: BTreeMap<(BareJid, Lane), Requester>,
     reads: BTreeMap<ReadId, Read>,
@@ -228,10 +231,12 @@ impl PeerFeature<'_, Transfers> {
             _ => Default::default(),
         };
         files.retain(|file| file.room == Some(self.room.info.id()));
+        if matches!(purpose, Purpose::Revisit | Purpose::Scan(..)) {
+            files.retain(|file| !changed.contains(&file.id));
+        }
         match purpose {
-            Purpose::Mirror(through) => {
-                self.mirror_files(files.into_iter().filter(|file| !changed.contains(&file.id)), through);
-            }
+            Purpose::Revisit => files.into_iter().for_each(|file| self.revisit(file)),
+            Purpose::Scan(state, through) => self.continue_scan(files, state, through),
             Purpose::List => self.add_listed_files(files, &changed),
             Purpose::Origin(file) => self.finish_origin_read(file, answer),
             Purpose::Check(file) => self.finish_file_check(file, id, files.first()),

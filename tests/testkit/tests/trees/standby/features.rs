@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use warren_model::RecoveryRequest;
 use warren_model::files::FileState;
 use warren_node::admin::{EraseStep, Response, RoomCommand};
 use warren_room::erasure::{SiteState, stored_site_states};
+use warren_store::Model;
 use warren_xmpp::ns;
 
 use super::fleet::{A, B, Fleet, HUB, STANDBY, assert_has, assert_lacks, ops};
@@ -48,6 +50,35 @@ fn hubs_file_comes_from_any_ship_once_the_standby_has_its_manifest() {
     for site in [STANDBY, A] {
         file.assert_stored(&mut fleet.sites[site]);
     }
+}
+
+#[test]
+fn lost_file_reaches_every_site_when_a_later_recovery_trusts_the_ship_that_has_it() {
+    let mut fleet = Fleet::new();
+    fleet.delay = Some("<get ");
+    let file = fleet.post(HUB);
+    fleet.wait(3);
+    fleet.delay = None;
+    fleet.cut(HUB, STANDBY, Duration::MAX);
+    fleet.cut(HUB, B, Duration::MAX);
+    fleet.wait(15);
+    fleet.lose_hub();
+    fleet.replace_store(HUB, Model::default());
+    fleet.reconnect();
+    fleet.wait(200);
+    for site in [HUB, STANDBY, B] {
+        assert_eq!(file.row(&mut fleet.sites[site]).unwrap().state, FileState::Unavailable, "site {site}");
+    }
+    let request =
+        RecoveryRequest { id: "2".into(), trust: ["rooms.s2.lit".into()].into(), ..RecoveryRequest::default() };
+    fleet.configure(HUB, |service, _| service.recovery = Some(request.clone()));
+    fleet.wait(60);
+    for site in &mut fleet.sites {
+        file.assert_stored(site);
+    }
+    let hub = fleet.sites[HUB].nodes().next().unwrap();
+    assert!(hub.site().recovery.is_none());
+    assert!(hub.recovery().unwrap().sources.values().all(|source| source.lost_files == 0));
 }
 
 #[test]

@@ -43,6 +43,8 @@ pub(super) struct Download {
     /// The peer that was asked last.
     pub supplier: BareJid,
     pub search: Search,
+    /// The file was lost, and a recovery may have found it.
+    pub is_retry: bool,
     pub demand: Demand,
     /// The read that shows whether the last reservation has succeeded.
     pub reservation: Option<ReadId>,
@@ -64,6 +66,7 @@ impl Download {
             supplier: source.clone(),
             source,
             search: Search::default(),
+            is_retry: false,
             reservation: None,
             retry_at: None,
             is_polling: false,

@@ -90,9 +90,7 @@ impl PeerFeature<'_, Transfers> {
     pub(super) fn handle_ready(&mut self, peer: &BareJid, id: FileId) {
         self.state.invalidate();
         let Some(download) = self.state.pending.downloads.get(&id) else {
-            if self.room.info.primary() == Some(peer) && self.state.reads.len() < MAX_DOWNLOADS {
-                self.read_files(Purpose::Mirror(None), FileQuery::Get(id));
-            }
+            self.handle_late_ready(peer, id);
             return self.state.pending.hurry_audit(self.now.mono);
         };
         if self.relays_of(download).any(|relay| relay == peer)
@@ -267,13 +265,6 @@ impl PeerFeature<'_, Transfers> {
         download.set_state(state, self.outbox);
         transfers.cancel(id);
         self.publish_file_change(id);
-        let policy = self.policy();
-        if state == FileState::Complete
-            && download.demand != Demand::Automatic
-            && let Some(standby) = self.room.federation.peers().find(|peer| policy.is_own_standby(peer))
-            && self.exchanges_files_with(standby)
-        {
-            self.send_file_signal(standby, Lane::Preview, &super::FileSignal::Ready(id));
-        }
+        self.report_late_file(&download);
     }
 }

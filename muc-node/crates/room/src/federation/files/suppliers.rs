@@ -34,6 +34,13 @@ pub(super) struct Search {
     unknown_rounds: u32,
 }
 
+impl Search {
+    /// Whether a round has ended without a peer that expects the file.
+    pub(super) fn is_failing(&self) -> bool {
+        self.unknown_rounds > 0
+    }
+}
+
 impl PeerFeature<'_, Transfers> {
     /// The peers whose word on a file counts, in order of preference and with duplicates.
     pub(super) fn relays_of<'a>(&'a self, download: &'a Download) -> impl Iterator<Item = &'a BareJid> {
@@ -56,7 +63,10 @@ impl PeerFeature<'_, Transfers> {
         let recovery = info.site().recovery.as_ref();
         let is_worthwhile = recovery.is_some()
             || info.primary().is_some_and(|hub| download.search.is_mutual || !self.room.federation.is_up(hub));
-        let peers = is_worthwhile.then(|| self.room.federation.peers()).into_iter().flatten();
+        let peers = is_worthwhile
+            .then(|| self.state.retries.sources.iter().chain(self.room.federation.peers()))
+            .into_iter()
+            .flatten();
         peers.filter(move |peer| {
             let is_trusted = recovery.is_some_and(|recovery| recovery.trusted.contains(peer.domain().as_str()));
             // A request reveals the file's id, which is all that a download needs.

@@ -171,6 +171,9 @@ impl Federation<'_> {
         if std::mem::replace(&mut pull.version, version) != version {
             pull.want(range);
             pull.save(source, &mut self.room.outbox);
+            if self.policy().is_uplink_candidate(source) {
+                self.files().retry_lost_files();
+            }
         }
         self.send_recovery_signal(source, &Signal::Noted(version));
     }
@@ -264,6 +267,9 @@ impl Federation<'_> {
         if pull.is_called() && (is_first || self.is_trusted_source(source)) {
             self.schedule_recovery_announcement(source);
         }
+        if pull.is_called() && gate == Gate::Open && self.is_trusted_source(source) {
+            self.files().retry_lost_files_from(source);
+        }
         if let Some(report) = &mut pull.report {
             report.has_messages = true;
         }
@@ -300,7 +306,12 @@ impl Federation<'_> {
         let Some(Pull { report: Some(report), .. }) = self.room.peer_features.recoveries.pulls.get(source) else {
             return;
         };
-        let progress = report.progress(self.unconfirmed_members(source));
+        let mut progress = report.progress(self.unconfirmed_members(source));
+        if progress.failure.is_none() && self.is_trusted_source(source) {
+            let lost = self.room.peer_features.transfers.lost_after_retry();
+            progress.is_done &= lost.is_some();
+            progress.lost_files = progress.lost_files.max(lost.unwrap_or(0));
+        }
         self.room.outbox.push(Effect::Recovery(source.clone(), progress));
         if let Some((after, last)) = report.uncounted {
             let through = last.min(Seq(after.0 + FILE_PAGE_POSITIONS));

@@ -1,0 +1,121 @@
+//! Returns to files whose transfer has ended: the large ones that a standby's hub has since fetched on request, and the
+//! lost ones for which a recovery has found a source.
+
+use std::collections::BTreeSet;
+
+use jid::BareJid;
+use warren_model::Seq;
+use warren_model::files::{FileId, FileQuery, FileRow, FileState};
+
+use super::download::Download;
+use super::signal::{Demand, Lane, Signal};
+use super::{Purpose, Transfers};
+use crate::federation::feature::PeerFeature;
+
+/// The number of log positions whose files one read returns.
+const SCAN_POSITIONS: u64 = 4096;
+/// A `<ready/>` for a file that is not in memory is ignored beyond this many running reads.
+const MAX_READS: usize = 512;
+
+/// The further attempts at lost files.
+#[derive(Debug, Default)]
+pub(super) struct Retries {
+    /// The trusted sources of a recovery, which need no peering.
+    pub sources: BTreeSet<BareJid>,
+    /// The number of files that have failed again since the latest scan began.
+    failures: u64,
+}
+
+impl Transfers {
+    /// The number of files that are still lost, or `None` while the room is trying to get some.
+    pub(in crate::federation) fn lost_after_retry(&self) -> Option<u64> {
+        let is_running =
+            self.is_scanning(FileState::Unavailable) || self.pending.downloads.values().any(|it| it.is_retry);
+        (!is_running).then_some(self.retries.failures)
+    }
+
+    fn is_scanning(&self, state: FileState) -> bool {
+        self.reads.values().any(|read| matches!(read.purpose, Purpose::Scan(wanted, _) if wanted == state))
+    }
+}
+
+impl PeerFeature<'_, Transfers> {
+    /// Asks for the large files again if `site` is this standby's hub, whose `<ready/>` an outage may have lost.
+    pub(super) fn rescan_for(&mut self, site: &str) {
+        if self.room.info.primary().is_some_and(|hub| hub.domain().as_str() == site)
+            && !self.state.is_scanning(FileState::OnRequest)
+        {
+            self.scan_after(FileState::OnRequest, Seq(0));
+        }
+    }
+
+    /// Adds a source that the recovery trusts, and asks it for the lost files.
+    pub(in crate::federation) fn retry_lost_files_from(&mut self, source: &BareJid) {
+        self.grant_for_recovery(source, self.room.log.head());
+        self.state.retries.sources.insert(source.clone());
+        for download in self.state.pending.downloads.values_mut().filter(|download| download.is_polling) {
+            download.is_retry |= download.search.is_failing();
+        }
+        self.retry_lost_files();
+    }
+
+    pub(in crate::federation) fn retry_lost_files(&mut self) {
+        self.state.pending.retry_polling();
+        self.state.invalidate();
+        if !self.state.is_scanning(FileState::Unavailable) {
+            self.state.retries.failures = 0;
+            self.scan_after(FileState::Unavailable, Seq(0));
+        }
+    }
+
+    fn scan_after(&mut self, state: FileState, after: Seq) {
+        if self.room.info.site().files.is_some() && after < self.room.log.head() {
+            let through = Seq(after.0 + SCAN_POSITIONS);
+            self.read_files(
+                Purpose::Scan(state, through),
+                FileQuery::Posted { room: self.room.info.id(), after, through },
+            );
+        }
+    }
+
+    pub(super) fn continue_scan(&mut self, files: Vec<FileRow>, state: FileState, through: Seq) {
+        for file in files.into_iter().filter(|file| file.state == state) {
+            self.revisit(file);
+        }
+        self.scan_after(state, through);
+    }
+
+    /// Handles a `<ready/>` for a file that the room is not fetching.
+    pub(super) fn handle_late_ready(&mut self, peer: &BareJid, id: FileId) {
+        if self.policy().is_uplink_candidate(peer) && self.state.reads.len() < MAX_READS {
+            self.read_files(Purpose::Revisit, FileQuery::Get(id));
+        }
+    }
+
+    pub(super) fn revisit(&mut self, file: FileRow) {
+        let id = file.id;
+        let is_lost = file.state == FileState::Unavailable;
+        if is_lost || file.state == FileState::OnRequest && self.room.info.primary().is_some() {
+            self.demand_download(file, Demand::Automatic);
+            self.state.pending.downloads.entry(id).and_modify(|download| download.is_retry = is_lost);
+        }
+    }
+
+    /// Called when a transfer has ended. Tells the peers that may have stopped asking for the file.
+    pub(super) fn report_late_file(&mut self, download: &Download) {
+        let file = download.row();
+        self.state.retries.failures += u64::from(download.is_retry && file.state == FileState::Unavailable);
+        if file.state != FileState::Complete {
+            return;
+        }
+        let was_lost =
+            download.is_retry || self.room.info.site().recovery.is_some() && download.supplier != download.source;
+        let state = self.room.federation;
+        for peer in state.peers().filter(|peer| **peer != download.supplier) {
+            let was_on_request = download.demand != Demand::Automatic && self.policy().is_own_standby(peer);
+            if (was_lost || was_on_request) && self.may_obtain(peer, file) {
+                self.send_file_signal(peer, Lane::Preview, &Signal::Ready(file.id));
+            }
+        }
+    }
+}
