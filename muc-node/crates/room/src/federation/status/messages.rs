@@ -35,6 +35,8 @@ pub(super) struct Logged {
     pub seq: Seq,
     pub ingress: Option<BareJid>,
     pub is_urgent: bool,
+    /// No sequence carries the message, so no acknowledgement covers it.
+    pub is_recovered: bool,
     pub files: Vec<FileId>,
     /// The stanza id, if the message arrived as an early copy.
     early_id: Option<Box<str>>,
@@ -72,7 +74,14 @@ impl Lookup {
                 let is_urgent = is_urgent_bytes(&message.content);
                 let early_id = if message.early { row.id.clone() } else { None };
                 let files = message.files.clone();
-                Self::Found(Logged { seq: row.seq, ingress: row.ingress.clone(), is_urgent, files, early_id })
+                Self::Found(Logged {
+                    seq: row.seq,
+                    ingress: row.ingress.clone(),
+                    is_urgent,
+                    is_recovered: message.recovered,
+                    files,
+                    early_id,
+                })
             }
             _ => Self::Absent,
         }
