@@ -36,8 +36,8 @@ pub enum Situation {
     RemovedBeforeLoss,
     /// A stanza of a recovery was dropped, delayed or repeated.
     RecoveryStanzaDisturbed,
-    /// Only a peer that was not trusted had a message, and the recovery said so.
-    LeftWithUntrustedPeer,
+    /// A recovery reported that it had left something out, so the administrator repeated it and trusted all peers.
+    RepeatedWithTrust,
 }
 
 impl Situation {

@@ -129,6 +129,9 @@ pub struct CompactPlan {
     pub settle_time: Micros,
 }
 
+/// The additional time for a recovery that has to be repeated with more trust.
+const SECOND_RECOVERY_TIME: Micros = 150 * SEC;
+
 /// Number of faults scheduled per seed.
 pub const FAULTS_PER_SEED: usize = 12;
 
@@ -280,7 +283,14 @@ impl Plan {
 
     /// The time from which the final phase of the run is counted.
     pub fn final_phase_start(&self) -> Micros {
-        self.faults_end + self.compact.map_or(0, |compact| compact.settle_time)
+        let may_recover_twice = self.store_losses().iter().filter_map(|loss| loss.recovery).any(|it| !it.trusts_all);
+        let second_recovery = if may_recover_twice { SECOND_RECOVERY_TIME } else { 0 };
+        self.faults_end + second_recovery + self.compact.map_or(0, |compact| compact.settle_time)
+    }
+
+    /// When the run ends.
+    pub fn end_time(&self) -> Micros {
+        self.final_phase_start() + 440 * SEC
     }
 
     /// Decides whether the room on site 1 is a replica. A replica accepts joins only from other replicas, so the room is

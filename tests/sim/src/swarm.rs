@@ -114,10 +114,10 @@ impl Plan {
         }
     }
 
-    /// Lets each site that loses its store recover. The malicious peer would never respond, and replicas are frozen.
+    /// Lets each site that loses its store recover, except a replica.
     fn with_recoveries(mut self, rng: &mut Rng) -> Self {
         for loss in self.swarm.iter_mut().flat_map(|swarm| &mut swarm.store_losses) {
-            if self.forgery_target != Some(loss.site) && (self.replica.is_none() || loss.site != 1) {
+            if self.replica.is_none() || loss.site != 1 {
                 loss.recovery =
                     Some(RecoveryPlan { trusts_all: true, ..RecoveryPlan::draw(loss.at + loss.downtime, rng) });
             }

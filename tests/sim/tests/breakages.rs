@@ -4,7 +4,7 @@
 use std::io::Write as _;
 
 use warren_sim::plan::Plan;
-use warren_sim::swarm::{RoomKind, RoomPlan, Swarm};
+use warren_sim::swarm::{FleetPlan, RecoveryPlan, RoomKind, RoomPlan, Swarm};
 use warren_sim::{FaultInjection, run, run_plan};
 
 const MAX_SEEDS: u64 = 100;
@@ -183,4 +183,75 @@ fn detects_message_shown_after_the_end_of_access() {
     assert_detected_by_swarm(FaultInjection::OfferNotRequired, "shown after the end of access", |swarm, room| {
         room.kind == RoomKind::Followed && swarm.control.is_some()
     });
+}
+
+/// The plans of fleets without a slow link, whose runs are short.
+fn fleets(is_suitable: impl Fn(&Plan, &FleetPlan) -> bool) -> impl Iterator<Item = Plan> {
+    let plans = (0..10 * MAX_SEEDS).map(Plan::swarm).filter(|plan| plan.compact.is_none());
+    plans.filter(move |plan| plan.fleet().is_some_and(|fleet| is_suitable(plan, fleet))).take(40)
+}
+
+fn violates(plan: Plan, injection: Option<FaultInjection>, rules: &[&str]) -> bool {
+    let violations = run_plan(plan, injection, false).violations;
+    rules.iter().all(|rule| violations.iter().any(|violation| violation.rule == *rule))
+}
+
+fn assert_detected_by_fleet(injection: FaultInjection, rule: &str, is_suitable: impl Fn(&Plan, &FleetPlan) -> bool) {
+    let plan = fleets(is_suitable).find(|plan| violates(plan.clone(), Some(injection), &[rule]));
+    let plan = plan.unwrap_or_else(|| panic!("{} was not detected", injection.name()));
+    let outcome = run_plan(plan, None, false);
+    assert_eq!(outcome.violations, [], "seed {}", outcome.seed);
+}
+
+fn rebuilds_hub(plan: &Plan, fleet: &FleetPlan) -> bool {
+    plan.store_losses().iter().any(|loss| loss.site == fleet.hub && loss.backup_at.is_none())
+}
+
+#[test]
+fn detects_ships_that_do_not_fail_over() {
+    assert_detected_by_fleet(FaultInjection::StandbyNotUsed, "failover too slow", |_, fleet| fleet.drill.is_some());
+}
+
+#[test]
+fn detects_message_that_is_not_recovered() {
+    assert_detected_by_fleet(FaultInjection::OwnMessagesNotRecovered, "message missing", rebuilds_hub);
+}
+
+#[test]
+fn detects_recovered_message_with_another_id() {
+    assert_detected_by_fleet(FaultInjection::RecoveredIdsReplaced, "message id changed", rebuilds_hub);
+}
+
+#[test]
+fn detects_file_that_is_not_recovered() {
+    assert_detected_by_fleet(FaultInjection::FilesNotRecovered, "file missing", |plan, fleet| {
+        plan.files && rebuilds_hub(plan, fleet)
+    });
+}
+
+#[test]
+fn detects_erased_message_that_a_restore_brings_back() {
+    assert_detected_by_fleet(FaultInjection::RemovalsNotRecovered, "removed message visible", |plan, _| {
+        plan.shared_rooms().iter().any(|room| room.erased.is_some())
+            && plan.store_losses().iter().any(|loss| loss.backup_at.is_some())
+    });
+}
+
+#[test]
+fn detects_rebuilt_hub_that_does_not_recover() {
+    let is_detected = |mut plan: Plan| {
+        let loss = &mut plan.swarm.as_mut().unwrap().store_losses[0];
+        loss.recovery.as_mut().unwrap().at = u64::MAX;
+        violates(plan, None, &["recovery never started", "access changed by a loss", "message missing"])
+    };
+    assert!(fleets(rebuilds_hub).any(is_detected));
+}
+
+#[test]
+fn detects_recovery_that_does_not_end() {
+    let mut plan = fleets(rebuilds_hub).next().unwrap();
+    let just_before_the_end = plan.end_time() - 100_000;
+    let recovery = RecoveryPlan { at: just_before_the_end, is_declared: false, trusts_all: false };
+    plan.swarm.as_mut().unwrap().store_losses[0].recovery = Some(recovery);
+    assert!(violates(plan, None, &["recovery never ended"]));
 }

@@ -67,17 +67,12 @@ impl Checker<'_> {
         self.shared.plan.members[message.author].site
     }
 
-    /// Whether what `site` knows of a message counts for the other sites. Unless the administrator trusts it, a ship
+    /// Whether a removal that only `site` knows of counts for the other sites. Unless the administrator trusts it, a ship
     /// counts only for its own users.
     fn is_believed(&self, site: usize, message: &FleetMessage) -> bool {
         !self.fleet.ships.contains(&site)
             || site == self.origin(message)
             || self.recovery.is_none_or(|it| it.loss.site == site || it.loss.recovery.is_some_and(|it| it.trusts_all))
-    }
-
-    fn reports_untrusted_entries(&self) -> bool {
-        let records = self.recovery.iter().flat_map(|recovery| &recovery.records);
-        records.flat_map(|record| record.sources.values()).any(|source| source.untrusted > 0)
     }
 
     /// Every entitled site has the message and its file if any of them has it.
@@ -90,9 +85,6 @@ impl Checker<'_> {
             || message.arrivals.iter().any(|stored| stored.site == self.shared.plan.source);
         if survivors.is_empty() || !is_accepted {
             return;
-        }
-        if !survivors.iter().any(|site| self.is_believed(*site, message)) && self.reports_untrusted_entries() {
-            return findings.coverage.record(Situation::LeftWithUntrustedPeer);
         }
         if !self.sites.is_subset(&holders) {
             let details = format!("{name} is on {holders:?}, but not on {:?}", &self.sites - &holders);

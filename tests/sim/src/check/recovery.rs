@@ -1,4 +1,4 @@
-//! Checks that each recovery runs once and ends, and that a site of a tree gets back what its peers hold.
+//! Checks that each recovery ends, and that a site of a tree gets back what its peers hold.
 
 use warren_model::recovery::SourceState;
 
@@ -13,10 +13,13 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
     }
     for FinalRecovery { loss, records, is_open } in &history.recoveries {
         let site = loss.site;
-        let [record] = &records[..] else {
-            findings.add("recovery did not run once", format!("site {site} has {records:?}"));
+        let Some(record) = records.iter().max_by_key(|record| record.serial) else {
+            findings.add("recovery never started", format!("site {site}"));
             continue;
         };
+        if records.len() > 1 {
+            findings.coverage.record(Situation::RepeatedWithTrust);
+        }
         if *is_open || record.ended.is_none() {
             let open: Vec<_> = record.sources.iter().filter(|(_, source)| !source.state.is_final()).collect();
             findings.add("recovery never ended", format!("site {site} waits for {open:?}"));
@@ -27,7 +30,7 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
             check_main_room(history, site, findings);
             continue;
         };
-        for (domain, source) in &record.sources {
+        for (domain, source) in records.iter().flat_map(|record| &record.sources) {
             if source.state != SourceState::Done || source.failed_rooms > 0 {
                 findings.add("recovery failed", format!("site {site} from {domain}: {source:?}"));
             }

@@ -21,7 +21,7 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
 
 /// Checks that two peers end with the same subject.
 fn check_convergence(history: &History, sites: [usize; 2], findings: &mut Findings) {
-    let subjects = sites.map(|site| last_subject(&history.sites[site].log));
+    let subjects = sites.map(|site| last_subject(history, site));
     let [upstream, downstream] = &subjects;
     // Of two subject changes, the one with the later timestamp wins. The sites therefore converge only if their clocks
     // agree and neither has lost log entries in a database failover.
@@ -40,12 +40,18 @@ fn check_convergence(history: &History, sites: [usize; 2], findings: &mut Findin
     }
 }
 
-fn last_subject(log: &[Entry]) -> Option<String> {
-    log.iter().rev().find_map(|entry| match &entry.kind {
-        EntryKind::Subject(token) => Some(format!("m{token}")),
-        EntryKind::ForgedSubject(text) => Some(text.clone()),
+/// A recovered subject must not replace a newer one.
+fn last_subject(history: &History, site: usize) -> Option<String> {
+    let subjects = history.sites[site].log.iter().filter_map(|entry| match &entry.kind {
+        EntryKind::Subject(token) => Some((entry, format!("m{token}"))),
+        EntryKind::ForgedSubject(text) => Some((entry, text.clone())),
         _ => None,
-    })
+    });
+    let last = subjects.reduce(|current, next| {
+        let is_outdated = history.recovered.contains(&(site, next.0.seq)) && next.0.sent_at <= current.0.sent_at;
+        if is_outdated { current } else { next }
+    });
+    last.map(|(_, text)| text)
 }
 
 /// Checks that every joined client displays the last subject in the room log.
@@ -53,7 +59,7 @@ fn check_client_subjects(history: &History, site: usize, findings: &mut Findings
     if history.sites[site].tail_lost {
         return;
     }
-    let subject = last_subject(&history.sites[site].log);
+    let subject = last_subject(history, site);
     for session in history.sessions.iter().filter(|session| session.site == site && session.alive && session.joined) {
         if session.subject == subject {
             continue;

@@ -68,7 +68,7 @@ impl World {
         } else if self.advance_erasure(talk, &route) {
             return self.trace.line(self.now, || format!("{talk:?} is complete"));
         }
-        if self.now + STEP_INTERVAL < self.end_time() {
+        if self.now + STEP_INTERVAL < self.plan.end_time() {
             self.schedule_in(STEP_INTERVAL, Event::Conversation);
         } else {
             self.history.errors.push(format!("{talk:?} is stuck"));

@@ -5,8 +5,8 @@ use std::time::Duration;
 use warren_model::config::{ComponentConfig, S2sConfig};
 use warren_model::{
     Affiliation, Anonymity, Body, FederationConfig, FlavourHint, Generation, History, LinkProfile, Object, ObjectKind,
-    ObjectName, PeerConfig, PeerLimits, PeerRooms, PeerTimers, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits,
-    ServiceTimers, StandbyRole, Transport, Uplink, Vouch, WriteId,
+    ObjectName, PeerConfig, PeerFiles, PeerLimits, PeerRooms, PeerTimers, RoomConfig, RoomCreation, ServiceConfig,
+    ServiceLimits, ServiceTimers, StandbyRole, Transport, Uplink, Vouch, WriteId,
 };
 use warren_store::{Incarnation, Model, Work};
 
@@ -182,6 +182,7 @@ impl World {
             let domains = sites.iter().flat_map(|site| [Domain::users(*site).name(), direct_domain(*site)]);
             Vouch::Domains(domains.map(Box::from).collect())
         };
+        let has_ship = fleet.ships.contains(&site) || fleet.ships.contains(&peer);
         let base = PeerConfig {
             vouch: Vouch::Any,
             rooms: PeerRooms::Listed,
@@ -189,6 +190,7 @@ impl World {
             shares_user_rooms: !fleet.is_reserve_link([site, peer]),
             presence_summary: fleet.ships.contains(&site) && self.plan.tree.summarises(fleet.hub, site),
             flavour: FlavourHint::Auto,
+            files: if has_ship { self.peer_files() } else { PeerFiles::default() },
             ..self.peer_config(site, peer)
         };
         let is_standby = fleet.standby == Some(site);

@@ -127,7 +127,7 @@ impl World {
 
     /// Performs a user's next action, and schedules the one after it.
     fn act_direct(&mut self, user: usize) {
-        let is_quiet = self.now + QUIET_TIME > self.end_time();
+        let is_quiet = self.now + QUIET_TIME > self.plan.end_time();
         let rng = &mut self.direct.rng;
         let wait = if self.faults_enabled { rng.range(200, 3000) * MS } else { rng.range(3, 9) * SEC };
         let messages = match rng.below(100) {

@@ -1,11 +1,12 @@
 //! The faults of a swarm run that strike a whole site or link at a planned time.
 
+use warren_node::Input;
 use warren_store::Model;
 
 use super::World;
 use super::queue::Event;
-use crate::names::{Location, Micros, SEC, is_compact_route};
-use crate::swarm::{Partition, StoreLoss};
+use crate::names::{Domain, Location, Micros, SEC, is_compact_route};
+use crate::swarm::{FleetPlan, Partition, StoreLoss};
 
 /// How soon the keepalives of a fleet's transport end a silent connection.
 const KEEPALIVE_TIMEOUT: Micros = 30 * SEC;
@@ -19,6 +20,11 @@ pub(crate) enum Disaster {
     /// Holds the backup, if there is one.
     StoreLoss(StoreLoss, Option<Box<Model>>),
     Recovery(StoreLoss),
+    /// The transport of a ship tells all its nodes that the hub is lost. On the compact link, the product's relay does.
+    HubLost {
+        ship: usize,
+        hub: usize,
+    },
     /// Moves the wall clocks of a site by this many milliseconds.
     ClockJump(usize, i64),
 }
@@ -60,6 +66,11 @@ impl World {
                 }
             }
             Disaster::Recovery(loss) => self.request_recovery(loss),
+            Disaster::HubLost { ship, hub } => {
+                for at in Location::all_of(ship) {
+                    self.schedule_input(at, Input::Unreachable(Domain::rooms(hub).name().into()));
+                }
+            }
             Disaster::ClockJump(site, jump_ms) => {
                 self.trace.line(self.now, || format!("site {site}: the CLOCK JUMPS by {jump_ms} ms"));
                 for at in Location::all_of(site) {
@@ -77,6 +88,11 @@ impl World {
         let is_slow = self.compact.is_some() && is_compact_route(one, other);
         let noticed_at = self.now + if is_slow { SLOW_KEEPALIVE_TIMEOUT } else { KEEPALIVE_TIMEOUT };
         for (from, to) in [(one, other), (other, one)] {
+            let has_standby =
+                |fleet: &FleetPlan| to == fleet.hub && fleet.standby.is_some_and(|standby| standby != from);
+            if !is_slow && noticed_at < end && self.plan.fleet().is_some_and(has_standby) {
+                self.queue.push(noticed_at, Event::Disaster(Disaster::HubLost { ship: from, hub: to }));
+            }
             let route = self.routes.between(from, to);
             if partition.is_silent {
                 route.blackout_until = route.blackout_until.max(end);

@@ -38,10 +38,6 @@ impl World {
         }
     }
 
-    pub(super) fn end_time(&self) -> Micros {
-        self.plan.final_phase_start() + 440 * SEC
-    }
-
     pub(super) fn stop_faults(&mut self) {
         self.trace.line(self.now, || "faults END".to_owned());
         self.faults_enabled = false;

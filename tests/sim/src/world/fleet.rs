@@ -170,7 +170,7 @@ impl World {
 
     /// A ship does not pay for the standby while the hub works.
     pub(super) fn check_reserve_silence(&mut self, site: usize, stanza: &Stanza) {
-        if self.now + FINAL_SILENCE > self.end_time()
+        if self.now + FINAL_SILENCE > self.plan.end_time()
             && let Some(fleet) = self.plan.fleet()
             && let Some(from) = stanza.head.from.as_ref().and_then(Domain::of)
             && fleet.is_reserve_link([from.server(), site])

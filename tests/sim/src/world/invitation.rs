@@ -111,7 +111,7 @@ impl World {
             self.trace.line(self.now, || format!("{plot:?} advances to {next:?}"));
         }
         self.invitation = Some(Invitation { stage: next, ..plot });
-        if self.now + STEP_INTERVAL < self.end_time() {
+        if self.now + STEP_INTERVAL < self.plan.end_time() {
             self.schedule_in(STEP_INTERVAL, Event::Invitation);
         } else if next != Stage::Done {
             self.history.errors.push(format!("{plot:?} is stuck, with copies on the sites {copies:?}"));

@@ -202,7 +202,7 @@ impl World {
     /// Runs the simulation to its end, and completes the history.
     pub fn run(&mut self) {
         self.set_up();
-        let end = self.end_time();
+        let end = self.plan.end_time();
         while let Some((at, event)) = self.queue.pop() {
             // A timer may have caused a write just before the end.
             if at > end && (at > end + MAX_OVERTIME || self.is_quiescent()) {

@@ -31,19 +31,27 @@ impl World {
         RecoveryRequest { id: "loss".into(), trust, former_hub: None }
     }
 
-    /// Repeats the request until the store has it.
+    /// Repeats the request until the store has it. If the recovery then leaves something out, starts another one that
+    /// trusts all peers, as `status` advises.
     pub(super) fn request_recovery(&mut self, loss: StoreLoss) {
         let Some(recovery) = loss.recovery else { return };
-        if !self.stored_recoveries(loss.site).is_empty() {
-            return self.trace.line(self.now, || format!("site {}: the RECOVERY has started", loss.site));
-        }
+        let request = match &self.stored_recoveries(loss.site)[..] {
+            [] => Some((self.recovery_request(loss.site, recovery), recovery.is_declared)),
+            [first] if first.ended.is_none() => None,
+            [first] if !first.is_complete() && !recovery.trusts_all => {
+                let request = self.recovery_request(loss.site, RecoveryPlan { trusts_all: true, ..recovery });
+                Some((RecoveryRequest { id: "retry".into(), ..request }, false))
+            }
+            _ => return,
+        };
         self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::Recovery(loss)));
+        let Some((request, is_declared)) = request else { return };
+        self.trace.line(self.now, || format!("site {}: RECOVERY {} is requested", loss.site, request.id));
         let mut processes = self.sites[loss.site].nodes.iter().filter_map(|slot| slot.process.as_ref());
         let Some(leader) = processes.find(|process| process.node.is_leader()).map(|process| process.pid) else {
             return;
         };
-        let request = self.recovery_request(loss.site, recovery);
-        if !recovery.is_declared {
+        if !is_declared {
             let input = Input::Admin { call: self.events, command: Box::new(Command::Recover(request)) };
             return self.schedule_in(MS, Event::Input(leader, Box::new(input)));
         }

@@ -54,7 +54,7 @@ impl World {
     }
 
     pub(super) fn check_fleet_silence(&mut self, site: usize, stanza: &Stanza) {
-        if self.now + FINAL_SILENCE > self.end_time() && is_about_report(stanza) {
+        if self.now + FINAL_SILENCE > self.plan.end_time() && is_about_report(stanza) {
             self.history.errors.push(format!("fleet: site {site} still exchanges reports, although nothing changes"));
         }
     }

@@ -74,12 +74,12 @@ impl World {
             for member in 0..plan.members.len() {
                 self.take_part(room, member);
             }
-            let last_rounds = self.end_time() - QUIET_TIME - CALM_INTERVAL - SEC;
+            let last_rounds = self.plan.end_time() - QUIET_TIME - CALM_INTERVAL - SEC;
             if self.plan.fleet().is_some() && self.now < last_rounds {
                 // Steady chat would hide a recovery or a return that waits for the next message.
                 let wait = CALM_INTERVAL.max(4 * (self.now - self.plan.faults_end));
                 self.queue.push(last_rounds.min(self.now + wait), Event::SharedRoom(room));
-            } else if self.now + CALM_INTERVAL + QUIET_TIME < self.end_time() {
+            } else if self.now + CALM_INTERVAL + QUIET_TIME < self.plan.end_time() {
                 self.schedule_in(CALM_INTERVAL, Event::SharedRoom(room));
             }
             return;
@@ -173,7 +173,9 @@ impl World {
         let is_declared = plan.standby_link().is_some();
         if plan.kind == RoomKind::Conversation {
             // On a site that has lost the conversation, a message would start another one.
-            if !self.history.sites[user.site].tail_lost || self.shared_rows(room, user.site).is_some() {
+            let has_messages =
+                self.history.shared[room].logs.get(&user.site).is_some_and(|log| !log.messages.is_empty());
+            if has_messages || !self.history.sites[user.site].tail_lost {
                 self.write_to_shared_room(room, member);
             }
             return;

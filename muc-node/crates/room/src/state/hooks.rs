@@ -24,6 +24,16 @@ pub struct FaultInjection {
     pub failover_skips_backlog: bool,
     /// Lets messages reach a copy that has not yet applied a loss of access.
     pub offer_not_required: bool,
+    /// Never moves a ship to the standby hub.
+    pub standby_not_used: bool,
+    /// Leaves the site's own messages out of a recovery.
+    pub own_messages_not_recovered: bool,
+    /// Does not fetch the files of recovered messages.
+    pub files_not_recovered: bool,
+    /// Keeps a restored message that the source of a recovery has removed.
+    pub removals_not_recovered: bool,
+    /// Gives a recovered message a new id.
+    pub recovered_ids_replaced: bool,
 }
 
 /// The test switches of a room. All are off in production.
