@@ -38,6 +38,8 @@ pub(super) struct Source {
     unfinished: BTreeMap<BareJid, Task>,
     /// The finished rooms' shares of [`SourceProgress::untrusted`], which fall when other peers supply those entries.
     left_out: BTreeMap<BareJid, u64>,
+    /// Empty until the peer is asked for its list a second time. Then holds since when each room had been absent.
+    absences: BTreeMap<BareJid, Duration>,
     progressed_at: Duration,
 }
 
@@ -66,6 +68,7 @@ impl Source {
             listing,
             unfinished: BTreeMap::new(),
             left_out: BTreeMap::new(),
+            absences: BTreeMap::new(),
             progressed_at: now,
         }
     }
@@ -117,7 +120,7 @@ impl Source {
                 progress: RoomProgress::default(),
                 progressed_at: None,
                 call_at: now,
-                absent_since: None,
+                absent_since: self.absences.get(&entry.source).copied(),
             };
             self.unfinished.insert(entry.source, task);
         }
@@ -194,6 +197,12 @@ impl Source {
                 task.progress.failure =
                     Some("no manifest declares it, it has ended, or the peer is not trusted to create it".to_owned());
             }
+        }
+        if self.absences.is_empty() && self.unfinished.values().any(|task| task.progress.failure.is_some()) {
+            // The room may have been withdrawn or destroyed since the peer listed it, which is no failure.
+            let absences =
+                self.unfinished.iter().filter_map(|(source, task)| Some((source.clone(), task.absent_since?)));
+            *self = Self { absences: absences.collect(), ..Self::new(None, now) };
         }
         self.collect_finished();
     }

@@ -118,23 +118,35 @@ fn silent_standby_delays_a_ship_for_one_minute() {
     assert_eq!(poll(&mut run, 60), ["ops@ship"]);
 }
 
-#[test]
-fn old_peer_and_absent_room_end_the_recovery_as_incomplete() {
+/// A finished recovery in which `ops` stays absent. The standby's second list has `rooms`.
+fn run_with_absent_room(rooms: &str) -> Run {
     let mut run = run_with_ops_at(&["standby"]);
     run.sources.get_mut("ship").unwrap().on_refusal();
     poll(&mut run, 1);
+    let report_absence = |run: &mut Run, second, is_reachable| {
+        let standby = run.sources.get_mut("standby").unwrap();
+        standby.on_absent(&jid("ops@hub"), is_reachable, PeerConfig::default().timers, Duration::from_secs(second));
+        poll(run, second);
+    };
     for (second, is_reachable) in [(1, true), (200, false), (400, true), (520, true)] {
+        report_absence(&mut run, second, is_reachable);
         assert!(!run.is_finished(Duration::MAX));
-        let timers = PeerConfig::default().timers;
-        run.sources.get_mut("standby").unwrap().on_absent(
-            &jid("ops@hub"),
-            is_reachable,
-            timers,
-            Duration::from_secs(second),
-        );
-        poll(&mut run, second);
     }
+    run.sources.get_mut("standby").unwrap().on_page(page("standby", "", rooms).unwrap(), Duration::from_secs(521));
+    poll(&mut run, 521);
+    report_absence(&mut run, 522, true);
     assert!(run.is_finished(Duration::MAX));
+    run
+}
+
+#[test]
+fn room_that_was_withdrawn_during_the_recovery_does_not_fail() {
+    assert!(run_with_absent_room("").record.sources["standby"].is_complete());
+}
+
+#[test]
+fn old_peer_and_absent_room_end_the_recovery_as_incomplete() {
+    let run = run_with_absent_room("<room name='ops'/>");
     assert_eq!(run.record.sources["ship"].state, SourceState::Unable);
     assert!(run.record.sources["standby"].failures[0].starts_with("ops@hub: "));
 }
