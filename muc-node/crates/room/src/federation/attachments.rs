@@ -73,7 +73,13 @@ impl Federation<'_> {
             FileSource::Uploads => attachment::attach_uploads(self.room, logged, content),
             FileSource::Peer { .. } if message.files.is_empty() => {}
             FileSource::Peer { room, .. } => {
+                let own_author = if logged.row.ingress.is_none() { logged.row.jid.as_ref() } else { None };
                 for id in &message.files {
+                    // A backup may hold an upload without its message. The store then ignores the announcement.
+                    if let Some(author) = own_author {
+                        let change = FileChange::Attach { uploader: author.to_bare(), seq: logged.row.seq };
+                        self.room.outbox.persist(Row::File(*id, change));
+                    }
                     let change = FileChange::Announce { source: room.clone(), seq: logged.row.seq };
                     self.room.outbox.persist(Row::File(*id, change));
                 }
