@@ -21,8 +21,10 @@ use fleet::{Fleet, HUB, NORMAL_SHIP, ROOMS, SLOW_SHIP};
 use uplink::Profile;
 
 const DEFAULT_SHIPS: u8 = 30;
-/// Each site writes in the hub's rooms at least once in this time, so a failover cannot be measured as much shorter.
-const ROUND: Duration = Duration::from_secs(30);
+/// Each site writes in the hub's rooms at least once in this time, and those on `Normal` links in its first half.
+const MAX_ROUND: Duration = Duration::from_mins(1);
+/// The duration of the undisturbed chat before the loss, and after the recovery.
+const STEADY_TIME: Duration = Duration::from_secs(30);
 /// The chat counts towards the bytes of the recovery, so its rate must not depend on the number of ships.
 const RECOVERY_MESSAGE_INTERVAL: Duration = Duration::from_secs(3);
 const PHASE_TIMEOUT: Duration = Duration::from_mins(4);
@@ -54,10 +56,10 @@ async fn measure(dir: &Path, ships: u8) -> Result<Vec<Bound>> {
 
 async fn lose_hub(fleet: &mut Fleet) -> Result<Vec<Bound>> {
     let mut chat = Chat::start(fleet).await?;
-    chat.set_interval((ROUND / u32::try_from(fleet.sites.len())?).min(Duration::from_secs(1)));
+    chat.set_interval((MAX_ROUND / u32::try_from(fleet.sites.len())?).min(Duration::from_secs(1)));
     chat.post_files(fleet, &[HUB, NORMAL_SHIP, SLOW_SHIP]).await?;
     chat.talk_privately()?;
-    chat.talk_for(ROUND).await?;
+    chat.talk_for(STEADY_TIME).await?;
     wait_for_delivery(fleet, &mut chat).await.context("before the loss")?;
     let commands = fleet.commands_on_ships();
 
@@ -194,9 +196,9 @@ async fn measure_recovery(fleet: &mut Fleet, chat: &mut Chat) -> Result<[Bound; 
     let messages = chat.messages.len() - first;
 
     let before = fleet.link_bytes();
-    chat.talk_for(ROUND).await?;
+    chat.talk_for(STEADY_TIME).await?;
     let steady = fleet.link_bytes_since(&before)?;
-    let net = bytes.iter().zip(steady).map(|(all, steady)| all - steady * window.div_duration_f64(ROUND));
+    let net = bytes.iter().zip(steady).map(|(all, steady)| all - steady * window.div_duration_f64(STEADY_TIME));
     let [least_net, most_net] = extremes(net);
     let [least, most] = extremes(bytes.into_iter());
     Ok([

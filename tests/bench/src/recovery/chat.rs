@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use warren_testkit::direct::DirectClient;
 use warren_testkit::direct::files::noise;
 
-use super::fleet::{Fleet, HUB, ROOMS};
+use super::fleet::{Fleet, HUB, ROOMS, SLOW_SHIP};
 use super::site::{self, Site};
 use crate::fleet::user::User;
 use crate::fleet::wait_until;
@@ -80,8 +80,10 @@ impl Chat {
         Ok(())
     }
 
+    /// Also begins a new round.
     pub fn disconnect(&mut self, site: usize) {
         self.users.remove(&site);
+        self.turn = 0;
     }
 
     pub fn set_interval(&mut self, interval: Duration) {
@@ -89,15 +91,16 @@ impl Chat {
         self.next_at = Instant::now();
     }
 
-    /// Lets the users take turns in the hub's rooms.
+    /// Lets the users take turns in the hub's rooms. Those on `Slow` links come last in each round.
     pub async fn talk_for(&mut self, time: Duration) -> Result<()> {
+        let mut authors: Vec<_> = self.users.keys().copied().collect();
+        authors.sort_by_key(|site| site % 2 == SLOW_SHIP % 2);
         let end = Instant::now() + time;
         while self.next_at < end {
             sleep_until(self.next_at).await;
             let round = self.turn / self.users.len();
             let position = self.turn % self.users.len();
-            let author = *self.users.keys().nth(position).context("no user is connected")?;
-            self.say(author, (round + position) % ROOMS.len())?;
+            self.say(authors[position], (round + position) % ROOMS.len())?;
             self.turn += 1;
             self.next_at += self.interval;
         }

@@ -20,6 +20,8 @@ pub const HUB: usize = 0;
 pub const STANDBY: usize = 1;
 pub const NORMAL_SHIP: usize = 2;
 pub const SLOW_SHIP: usize = 3;
+/// A real hub has a machine of its own. Here, it would otherwise get no more CPU time than each of its ships.
+const SHIP_NICENESS: u8 = 15;
 const CONCURRENT_STARTS: usize = 4;
 
 pub struct Fleet {
@@ -39,19 +41,19 @@ impl Fleet {
         let mut hub = Site::init(dir, "hq", &["--rooms", &ROOMS[..2].join(",")], dns.addr()).await?;
         let members = (1..=ships).map(ship_name).chain([hub.name.clone()]);
         fs::write(hub.dir.join("officers.yaml"), members_only_room(members).to_string())?;
-        hub.start().await?;
+        hub.start(0).await?;
         // The identity predates the pairings, so it says nothing about the other sites.
         hub.command(&["peer", "save-identity", &dir.join("identity.yaml").to_string_lossy()]).await?;
 
         let mut standby = Site::init(dir, "standby", &[], dns.addr()).await?;
-        standby.start().await?;
+        standby.start(0).await?;
         let standby_link = Proxy::start(hub.s2s.addr())?;
         pair(&hub, &standby, &standby_link, &[&format!("--standby={STANDBY_HOST}:{}", standby.s2s.number())]).await?;
 
         let start_ship = async |number| {
             let uplink = Uplink::start(number, hub.s2s.addr(), standby.s2s.addr()).await?;
             let mut ship = Site::init(dir, &ship_name(number), &[], uplink.dns.addr()).await?;
-            ship.start().await?;
+            ship.start(SHIP_NICENESS).await?;
             pair(&hub, &ship, &uplink.to_hub, &["--rooms", &ROOMS.join(","), uplink.profile.flag()]).await?;
             let manifest = format!("peer-{}.yaml", domain(&ship.name));
             fs::copy(hub.dir.join(&manifest), standby.dir.join(&manifest))?;
@@ -103,7 +105,7 @@ impl Fleet {
         fs::copy(hub.dir.with_file_name("identity.yaml"), hub.dir.join("identity.yaml"))?;
         hub.add_to_service("spec:", "  identitySecretRef: {name: site-identity, key: identity}")?;
         hub.add_to_service("spec:", "  recovery: {id: first}")?;
-        hub.start().await?;
+        hub.start(0).await?;
         self.links_to_hub().for_each(Proxy::heal);
         Ok(())
     }

@@ -10,8 +10,9 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_testkit::direct::files::{Response, request_at};
 use warren_testkit::direct::{Connector, DirectClient, PASSWORD};
-use warren_testkit::node::{NodeProcess, binary, program};
+use warren_testkit::node::{NodeProcess, binary};
 use warren_testkit::peers::Port;
+use warren_testkit::peers::child::Program;
 
 const ACCOUNT: &str = "watch";
 /// `init` puts this in `publicUrl`. The requests go to the plain listener instead, as they would behind a proxy.
@@ -70,8 +71,11 @@ impl Site {
         Ok(fs::write(file, format!("{head}{parent}\n{line}\n{tail}"))?)
     }
 
-    pub async fn start(&mut self) -> Result<()> {
-        let mut node = program("muc-node", ["serve", "--log-format=text", "--store", &self.store()])?;
+    pub async fn start(&mut self, niceness: u8) -> Result<()> {
+        let args = ["-n", &niceness.to_string(), binary()?, "serve", "--log-format=text", "--store", &self.store()]
+            .map(Into::into);
+        let mut node =
+            Program { name: "nice", packages: "coreutils", args: args.into(), env: Vec::new(), logs: Vec::new() };
         for (flag, file) in [("--manifests", ""), ("--c2s-cert", "clients.crt"), ("--c2s-key", "clients.key")] {
             node.args.extend([flag.into(), self.dir.join(file).into()]);
         }
