@@ -4,6 +4,7 @@
 use std::ops::Range;
 
 use warren_model::LinkProfile;
+use warren_sim::coverage::Coverage;
 use warren_sim::history::direct::DirectCounts;
 use warren_sim::plan::Plan;
 use warren_sim::{run, run_plan, run_with_link};
@@ -255,4 +256,23 @@ fn swarm_seeds_pass() {
         let violations = run_plan(Plan::swarm_of_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "seed {seed} with --swarm, in which {situation}: {violations:?}");
     }
+}
+
+#[test]
+fn seeds_with_a_standby_or_a_recovery_pass() {
+    let mut coverage = Coverage::default();
+    for (seed, situation) in [
+        (8, "the standby loses its store"),
+        (23, "a ship with a compact link fails over"),
+        (28, "a site of a tree asks for the delivery status of a recovered message"),
+        (224, "only an untrusted ship has one of the lost hub's files"),
+        (244, "a restored hub recovers a minute after its first offers"),
+        (322, "a user's room is withdrawn from a ship that is recovering"),
+        (356, "a backup has an upload without its message"),
+    ] {
+        let outcome = run_plan(Plan::swarm(seed), None, false);
+        assert_eq!(outcome.violations, [], "seed {seed} with --swarm, in which {situation}");
+        coverage.add(&outcome.coverage);
+    }
+    assert_eq!(coverage.missing(), []);
 }

@@ -41,6 +41,14 @@ fn has_nick_from_lost_tail(lost_tail: &[Entry], entry: &Entry) -> bool {
     entry.returned && lost_tail.iter().any(|lost| bare(&lost.jid) == bare(&entry.jid) && is_change(lost))
 }
 
+/// Whether a recovered entry has the nick under which some site had logged it live, possibly with a suffix.
+fn has_original_nick(history: &History, entry: &Entry) -> bool {
+    history.sites.iter().enumerate().any(|(site, state)| {
+        let live = state.log.iter().filter(|it| !history.recovered.contains(&(site, it.seq)));
+        live.chain(&state.lost_tail).any(|it| it.id == entry.id && entry.nick.starts_with(&it.nick))
+    })
+}
+
 /// Checks that each message is logged with its sender's JID, the sender's nick in that room, and its original
 /// timestamp.
 fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: &mut Findings) {
@@ -66,13 +74,7 @@ fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: 
         let peer = peer.filter(|peer| !history.is_replica(*peer));
         let origin = peer.and_then(|peer| history.sites[peer].log.iter().find(|other| other.id == entry.id));
         let nick_matches = match (nick, origin) {
-            // A recovered message has the nick under which some site had logged it live.
-            _ if history.recovered.contains(&(site, entry.seq)) => {
-                history.sites.iter().enumerate().any(|(other, state)| {
-                    let live = state.log.iter().filter(|it| !history.recovered.contains(&(other, it.seq)));
-                    live.chain(&state.lost_tail).any(|it| it.id == entry.id && entry.nick.starts_with(&it.nick))
-                })
-            }
+            _ if history.recovered.contains(&(site, entry.seq)) => has_original_nick(history, entry),
             (Some(nick), _) => entry.nick == nick || has_nick_from_lost_tail(&history.sites[site].lost_tail, entry),
             // The author has left this room. The logged nick must be the author's nick on the originating site,
             // possibly with a suffix. Either site may also have relayed an entry that its database then lost, and a
@@ -138,7 +140,10 @@ fn check_forged_stanzas(history: &History, site: usize, visits: &Visits<'_>, fin
         let covers_entry = |visit: &&Visit<'_>| visit.from <= entry.seq && entry.seq < visit.until;
         let holder =
             visits.iter().filter(covers_entry).find(|visit| visit.nick == entry.nick && visit.jid != entry.jid);
-        if !is_malicious_peer_user(&entry.jid) || holder.is_some() {
+        // Like any old message, a recovered one keeps a nick that another user has taken since.
+        let is_recovered = history.recovered.contains(&(site, entry.seq));
+        let has_wrong_nick = if is_recovered { !has_original_nick(history, entry) } else { holder.is_some() };
+        if !is_malicious_peer_user(&entry.jid) || has_wrong_nick {
             let text =
                 format!("{location} is from {} as {:?}; other holder of that nick: {holder:?}", entry.jid, entry.nick);
             findings.add("peer impersonated a user", text);
