@@ -130,3 +130,25 @@ fn standby_enforces_the_hubs_service_wide_bans_after_a_restart() {
     assert_has(&fleet.log(B), &text);
     assert_lacks(&fleet.log(B), "spam");
 }
+
+#[test]
+fn hub_that_crashes_before_storing_a_recovered_service_wide_ban_recovers_it_again() {
+    let user: jid::BareJid = "bob@s2.lit".parse().unwrap();
+    let is_banned = |fleet: &Fleet| fleet.sites[HUB].nodes().any(|node| node.site().bans.get(&user).is_some());
+    let mut fleet = Fleet::new();
+    fleet.admin(HUB, Command::BanFromService(Ban { jid: user.clone(), reason: None })).unwrap();
+    fleet.wait(3);
+    // The lost request keeps the room's recovery unfinished.
+    fleet.lose = Some("<archive");
+    fleet.replace_store(HUB, warren_store::Model::default());
+    let is_recovered = (0..100).any(|_| {
+        fleet.advance(Duration::from_millis(200));
+        is_banned(&fleet)
+    });
+    assert!(is_recovered);
+    // This leaves the store as a crash between the room's commit and the ban's does.
+    fleet.admin(HUB, Command::UnbanFromService(user.clone())).unwrap();
+    fleet.restart(HUB);
+    fleet.wait(30);
+    assert!(is_banned(&fleet));
+}

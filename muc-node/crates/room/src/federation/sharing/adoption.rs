@@ -110,6 +110,7 @@ impl Federation<'_> {
         let journal = &self.room.peer_features.offers.state_recovery.journal;
         let has_newest_settings = !journal.overrides(EVERYBODY, version) && version >= journal.trusted;
         if (is_complete || copy == self.room.info.jid()) && version > journal.complete {
+            report.service_bans.clone_from(&snapshot.notes.service_bans);
             self.room.outbox.push(crate::Effect::RecoveredBans(snapshot.notes.service_bans.clone()));
         }
         if is_trusted && has_newest_settings {

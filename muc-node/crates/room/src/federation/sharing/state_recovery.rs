@@ -77,6 +77,8 @@ pub(super) struct CopyReport {
     pub unconfirmed: u64,
     /// The bans that the room would adopt if it trusted the site. They stay in the offer for that site.
     pub bans: BTreeSet<BareJid>,
+    /// The service-wide bans from the standby. The node stores them in a later transaction, which a crash can prevent.
+    pub service_bans: BTreeSet<BareJid>,
 }
 
 impl Record for CopyReport {
@@ -269,6 +271,9 @@ impl Federation<'_> {
 
     /// Requests what the room must know before it takes messages from `peer`. Returns the progress if it takes none now.
     pub(in crate::federation) fn prepare_shared_room(&mut self, peer: &BareJid, is_copy: bool) -> Option<RoomProgress> {
+        if let Some(report) = self.copy_report_of(peer).filter(|report| !report.service_bans.is_empty()) {
+            self.room.outbox.push(crate::Effect::RecoveredBans(report.service_bans.clone()));
+        }
         let source = self.room.info.shares().source().filter(|source| self.policy().is_allowed_peer(source));
         if let Some(source) = source.cloned()
             && !self.room.federation.sharing.has_heard_source
