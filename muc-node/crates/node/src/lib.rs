@@ -334,6 +334,11 @@ impl Node {
         self.host.rooms().filter(|room| room.is_detached_copy()).map(Room::jid)
     }
 
+    /// The rooms that this node's copies follow on hubs that are no longer peers.
+    pub fn lost_sources(&self) -> impl Iterator<Item = &BareJid> {
+        self.host.rooms().filter_map(warren_room::lost_source)
+    }
+
     /// The sites that have responded to this leader, each with its report, or with `None` if it does not report.
     pub fn fleet_reports(&self) -> impl Iterator<Item = (&str, Option<&fleet::Report>)> {
         self.fleet.iter().flat_map(FleetState::reports)

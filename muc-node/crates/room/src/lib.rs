@@ -44,7 +44,8 @@ pub use feature::{
     non_occupant_error,
 };
 pub use federation::holding::{
-    awaits_recovered_room, holding, recreated_config, request_for_offer, revives_destroyed_room,
+    awaits_recovered_room, holding, is_on_former_hub, lost_source, recreated_config, request_for_offer,
+    revives_destroyed_room,
 };
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
 pub use federation::reconnect;

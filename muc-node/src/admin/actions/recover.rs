@@ -68,9 +68,18 @@ fn peer_domain(node: &Node, name: &str) -> Result<Box<str>, Error> {
 /// The lost hub usually has no FederationPeer any more.
 fn hub_domain(node: &Node, name: &str) -> Result<Box<str>, Error> {
     let problem = match DomainPart::new(name) {
-        Ok(domain) if domain.as_str() != node.domain() => return Ok(domain.as_str().into()),
-        Ok(_) => "is this site: omit the flag, which only a hub with another name needs",
-        Err(_) => "is not a domain: give the lost hub's room domain, such as rooms.hq.example",
+        Ok(domain) if domain.as_str() != node.domain() => {
+            let is_known = node.lost_sources().any(|room| warren_room::is_on_former_hub(room, Some(domain.as_str())));
+            match node.lost_sources().next() {
+                Some(room) if !is_known => {
+                    format!("matches no copy: this site's copies have lost the hub {}, so name that", room.domain())
+                }
+                // A new hub has no copy to check the name against.
+                _ => return Ok(domain.as_str().into()),
+            }
+        }
+        Ok(_) => "is this site: omit the flag, which only a hub with another name needs".to_owned(),
+        Err(_) => "is not a domain: give the lost hub's room domain, such as rooms.hq.example".to_owned(),
     };
     Err(Error::new(ErrorKind::Invalid, format!("--former-hub {name} {problem}")))
 }

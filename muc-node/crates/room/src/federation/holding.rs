@@ -17,7 +17,7 @@ use super::wire::Fmuc;
 use super::{Federation, on_demand};
 use crate::io::Site;
 use crate::recovery_call::{Call, Holding};
-use crate::user_created_config;
+use crate::{Room, user_created_config};
 
 /// For how long after the start of a recovery a missing room is expected to return.
 const ABSENCE_GRACE: Duration = Duration::from_mins(10);
@@ -29,8 +29,14 @@ pub(super) fn is_gone(domain: &str, site: &Site) -> bool {
 }
 
 /// Whether `room` is on the former hub, which the administrator may also name by the domain of its users.
-pub(super) fn is_on_former_hub(room: &BareJid, former_hub: Option<&str>) -> bool {
+pub fn is_on_former_hub(room: &BareJid, former_hub: Option<&str>) -> bool {
     copy::with_parents(room.domain().as_str()).take(2).any(|domain| former_hub == Some(domain))
+}
+
+/// The room that a copy follows, if its hub is no longer a peer.
+pub fn lost_source(room: &Room) -> Option<&BareJid> {
+    let shares = room.info.shares();
+    shares.source().filter(|source| !shares.is_invited_copy() && is_gone(source.domain().as_str(), room.info.site()))
 }
 
 /// What the stored room `rows` holds for the site `asker`, which may have replaced `former_hub`.
