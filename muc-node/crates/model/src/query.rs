@@ -153,7 +153,7 @@ pub enum Query {
     SharedRooms {
         /// The domain of the rooms.
         domain: String,
-        /// The room domains of the other sites. If the two differ, all conversations across sites match too.
+        /// The room domains of the other sites. All conversations across sites match, as an ended one has no peering.
         sites: [Box<str>; 2],
         /// The last localpart of the previous page, or an empty string.
         after: String,

@@ -28,6 +28,7 @@ async fn copies_conversations_and_users_rooms_move_to_a_hub_with_another_name() 
 
     for ship in [1, 2] {
         fleet.pair(NEW_HUB, ship, "--rooms ops").await;
+        fleet.sites[ship].assert_fails("recover --former-hub hg.lit", "have lost the hub rooms.hq.lit").await;
         fleet.sites[ship].ok("recover --former-hub hq.lit").await;
     }
     let [_, a, b, hub] = &fleet.sites;
@@ -82,6 +83,10 @@ async fn conversation_returns_to_a_declared_account_but_not_to_a_new_one() -> Re
     conversation_with(ship, "Answer").await;
     assert_eq!(conversation_with(ship, "Question").await.matches("Answer").count(), 1);
     ship.wait_for_finding("status", "its account on this site is a new one").await;
+    // The conversation has now ended on both sites, as it may before the hub lists its rooms for the first time.
+    ship.ok("recover --end").await;
+    ship.ok("recover").await;
+    ship.wait_for_finding("status", "3 of 3 rooms").await;
     for room in ship.ok("rooms").await.split_whitespace().filter(|word| word.starts_with("dm~")) {
         assert!(!ship.ok(&format!("log {room}")).await.contains("Secret"));
     }

@@ -250,8 +250,7 @@ impl Model {
     }
 
     fn shared_rooms(&self, domain: &str, sites: &[Box<str>; 2], after: &str, max: usize) -> Vec<BareJid> {
-        let is_shared =
-            |key: &str| key.starts_with("shares ") || sites[0] != sites[1] && key.starts_with("conversation ");
+        let is_shared = |key: &str| key.starts_with("shares ") || key.starts_with("conversation ");
         let names_site = |key: &str| sites.iter().any(|site| key.ends_with(&format!("@{site}")));
         self.addresses
             .iter()

@@ -37,7 +37,7 @@ pub fn shared_rooms<'a>(domain: &'a str, sites: &[Box<str>; 2], after: &'a str, 
          AND (EXISTS (SELECT 1 FROM peering WHERE peering.room = room.id AND (peer LIKE ?3 OR peer LIKE ?4)) \
          OR EXISTS (SELECT 1 FROM room_record WHERE room_record.room = room.id \
          AND (room_record.key LIKE ?3 OR room_record.key LIKE ?4 OR room_record.key LIKE 'shares %' \
-         OR (?3 <> ?4 AND room_record.key LIKE 'conversation %')))) \
+         OR room_record.key LIKE 'conversation %'))) \
          ORDER BY localpart LIMIT ?5",
         [domain.into(), after.into(), first, second, max.into()],
     )
