@@ -1,6 +1,6 @@
 //! The lifecycle of a node process: starting it, passing it inputs, executing its requests and stopping it.
 
-use warren_model::{Batch, Epoch, RoomWrite};
+use warren_model::{Batch, Epoch, Query, RoomWrite};
 use warren_node::admin::Response;
 use warren_node::host::Epochs;
 use warren_node::{Input, Node, Request, Settings, StoredState};
@@ -138,10 +138,16 @@ impl World {
     }
 
     pub(super) fn execute(&mut self, at: Location, mut requests: Vec<Request>) {
+        let has_recovery = self.plan.has_standby_or_recovery();
         for request in requests.drain(..) {
             let Some(process) = self.process(at) else { break };
             let pid = process.pid;
             match request {
+                // Drawing a delay for this read would change the course of every recorded seed with several nodes.
+                Request::Read(read, query @ Query::Recoveries) if !has_recovery => {
+                    let answer = self.sites[pid.at.site].store.durable().run_query(&query);
+                    self.schedule_in(0, Event::Input(pid, Box::new(Input::Read(read, Ok(answer)))));
+                }
                 Request::Read(read, query) => {
                     let wait = self.rng.range(200, 3000);
                     self.schedule_in(wait, Event::Read(pid, read, query));
