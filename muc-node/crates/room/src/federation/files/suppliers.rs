@@ -110,7 +110,11 @@ impl PeerFeature<'_, Transfers> {
         if search.absences.is_empty() {
             return;
         }
-        let responses: Vec<_> = self.relays_of(download).map(|peer| search.absences.get(peer).copied()).collect();
+        let response = |peer: &BareJid| match search.absences.get(peer).copied() {
+            Some(Absence::Waiting) if self.waits_only_for_this_room(peer, download) => Some(Absence::Unknown),
+            absence => absence,
+        };
+        let responses: Vec<_> = self.relays_of(download).map(response).collect();
         let any = |absence| responses.contains(&Some(absence));
         let may_arrive = (any(Absence::Waiting) || responses.contains(&None)) && !self.is_lost_at_origin(download);
         let retry = self.policy().peer_timers(&download.supplier).retry;
@@ -127,6 +131,13 @@ impl PeerFeature<'_, Transfers> {
             download.postpone(retry, self.now.mono);
             self.check_file(id);
         }
+    }
+
+    /// Whether `peer` has returned the file's message in a recovery, and has no other route to the site of the upload.
+    fn waits_only_for_this_room(&self, peer: &BareJid, download: &Download) -> bool {
+        let Search { origin: Some(origin), is_mutual: true, .. } = &download.search else { return false };
+        let policy = self.policy();
+        *peer == download.source && !policy.is_uplink_candidate(peer) && !policy.may_relay_ids_of(peer, origin)
     }
 
     /// Whether the site of the upload waits for the file itself.
