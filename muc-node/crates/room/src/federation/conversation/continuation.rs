@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::recovery::{MAX_DURATION, RoomProgress};
-use warren_model::{Affiliation, RoomInstance, RoomRows, UnixMs, Vouch};
+use warren_model::{Affiliation, PeerConfig, RoomInstance, RoomRows, UnixMs, Vouch};
 use warren_xmpp::El;
 
 use super::gate::Verdict;
@@ -102,6 +102,14 @@ fn pair<'a>(members: impl Iterator<Item = &'a BareJid>) -> Option<[BareJid; 2]> 
     members.try_into().ok()
 }
 
+/// Whether the peer with the room domain `peer` has the accounts of the domain `users`. A hub also lists those that it
+/// only relays.
+fn hosts_users(peer: &str, users: &str, site: &Site) -> bool {
+    let lists =
+        |config: &PeerConfig| !config.subscribe && matches!(&config.vouch, Vouch::Domains(it) if it.contains(users));
+    with_parents(peer).take(2).any(|domain| domain == users) || site.peers.get(peer).is_some_and(lists)
+}
+
 /// See [`crate::holding`].
 pub(in crate::federation) fn holding(rows: &RoomRows, site: &Site, asker: &str) -> Option<Holding> {
     let mut state = CopyState::restore(&rows.records).next()?.1.with_ends();
@@ -110,7 +118,7 @@ pub(in crate::federation) fn holding(rows: &RoomRows, site: &Site, asker: &str) 
     let side =
         state.sides.iter().position(|it| it.room.as_ref().is_some_and(|room| room.domain().as_str() == asker))?;
     // Only the member's own site misses a conversation that has ended.
-    let is_end = with_parents(asker).take(2).any(|domain| domain == members[side].domain().as_str());
+    let is_end = hosts_users(asker, members[side].domain().as_str(), site);
     if state.returned_at.is_some() || state.has_ended && !(is_end && state.sides[side].session.is_some()) {
         return None;
     }
@@ -208,5 +216,19 @@ impl Federation<'_> {
             Some(_) => Gate::Wait,
             None => Gate::Closed(ENDED),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn site_hosts_the_users_of_its_parent_domain_and_of_those_that_it_lists() {
+        let ship = PeerConfig { vouch: Vouch::Domains(["crew.ship.lit".into()].into()), ..PeerConfig::default() };
+        let site = Site { peers: [("rooms.ship.lit".into(), ship)].into(), ..Site::default() };
+        let hosted =
+            ["ship.lit", "crew.ship.lit", "other.lit"].map(|users| hosts_users("rooms.ship.lit", users, &site));
+        assert_eq!(hosted, [true, true, false]);
     }
 }
