@@ -4,7 +4,7 @@
 use std::io::Write as _;
 
 use warren_sim::plan::Plan;
-use warren_sim::swarm::{FleetPlan, RecoveryPlan, RoomKind, RoomPlan, Swarm};
+use warren_sim::swarm::{FleetPlan, RoomKind, RoomPlan, Swarm};
 use warren_sim::{FaultInjection, run, run_plan};
 
 const MAX_SEEDS: u64 = 100;
@@ -244,14 +244,13 @@ fn detects_rebuilt_hub_that_does_not_recover() {
         loss.recovery.as_mut().unwrap().at = u64::MAX;
         violates(plan, None, &["recovery never started", "access changed by a loss", "message missing"])
     };
-    assert!(fleets(rebuilds_hub).any(is_detected));
+    assert!(fleets(|plan, fleet| rebuilds_hub(plan, fleet) && fleet.standby.is_none()).any(is_detected));
 }
 
 #[test]
 fn detects_recovery_that_does_not_end() {
-    let mut plan = fleets(rebuilds_hub).next().unwrap();
+    let mut plan = fleets(|plan, fleet| rebuilds_hub(plan, fleet) && fleet.standby.is_none()).next().unwrap();
     let just_before_the_end = plan.end_time() - 100_000;
-    let recovery = RecoveryPlan { at: just_before_the_end, is_declared: false, trusts_all: false };
-    plan.swarm.as_mut().unwrap().store_losses[0].recovery = Some(recovery);
+    plan.swarm.as_mut().unwrap().store_losses[0].recovery.as_mut().unwrap().at = just_before_the_end;
     assert!(violates(plan, None, &["recovery never ended"]));
 }

@@ -269,6 +269,8 @@ fn seeds_with_a_standby_or_a_recovery_pass() {
         (244, "a restored hub recovers a minute after its first offers"),
         (322, "a user's room is withdrawn from a ship that is recovering"),
         (356, "a backup has an upload without its message"),
+        (872, "a hub and a ship wait for each other's copy of a lost file"),
+        (931, "only a ship has a message of the lost standby's user"),
     ] {
         let outcome = run_plan(Plan::swarm(seed), None, false);
         assert_eq!(outcome.violations, [], "seed {seed} with --swarm, in which {situation}");

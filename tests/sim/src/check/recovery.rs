@@ -31,7 +31,8 @@ pub(super) fn check(history: &History, findings: &mut Findings) {
             continue;
         };
         for (domain, source) in records.iter().flat_map(|record| &record.sources) {
-            if source.state != SourceState::Done || source.failed_rooms > 0 {
+            let asks_for_trust = source.untrusted > 0 && !source.is_trusted && records.len() > 1;
+            if source.state != SourceState::Done || source.failed_rooms > 0 && !asks_for_trust {
                 findings.add("recovery failed", format!("site {site} from {domain}: {source:?}"));
             }
         }

@@ -20,6 +20,8 @@ pub(crate) enum Disaster {
     /// Holds the backup, if there is one.
     StoreLoss(StoreLoss, Option<Box<Model>>),
     Recovery(StoreLoss),
+    /// An administrator reads the status of this hub, whose standby was lost.
+    HubStatus(usize),
     /// The transport of a ship tells all its nodes that the hub is lost. On the compact link, the product's relay does.
     HubLost {
         ship: usize,
@@ -61,10 +63,14 @@ impl World {
                 let store = backup.map_or_else(|| self.configured_store(loss.site), |backup| *backup);
                 self.replace_store(loss.site, store, loss.backup_at.unwrap_or_default());
                 self.observe_fleet_after_loss();
+                if let Some(hub) = self.plan.fleet().filter(|it| it.standby == Some(loss.site)).map(|it| it.hub) {
+                    self.watch_hub(hub);
+                }
                 if let Some(recovery) = loss.recovery {
                     self.queue.push(recovery.at, Event::Disaster(Disaster::Recovery(loss)));
                 }
             }
+            Disaster::HubStatus(hub) => self.watch_hub(hub),
             Disaster::Recovery(loss) => self.request_recovery(loss),
             Disaster::HubLost { ship, hub } => {
                 for at in Location::all_of(ship) {

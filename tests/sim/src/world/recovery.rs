@@ -10,7 +10,7 @@ use warren_room::payload::Payload;
 use super::World;
 use super::disaster::Disaster;
 use super::finish::read_entries;
-use super::queue::Event;
+use super::queue::{Event, Pid};
 use crate::history::fleet::FinalRecovery;
 use crate::names::{Domain, MS, Micros, SEC};
 use crate::swarm::{RecoveryPlan, StoreLoss};
@@ -47,13 +47,9 @@ impl World {
         self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::Recovery(loss)));
         let Some((request, is_declared)) = request else { return };
         self.trace.line(self.now, || format!("site {}: RECOVERY {} is requested", loss.site, request.id));
-        let mut processes = self.sites[loss.site].nodes.iter().filter_map(|slot| slot.process.as_ref());
-        let Some(leader) = processes.find(|process| process.node.is_leader()).map(|process| process.pid) else {
-            return;
-        };
+        let Some(leader) = self.leader(loss.site) else { return };
         if !is_declared {
-            let input = Input::Admin { call: self.events, command: Box::new(Command::Recover(request)) };
-            return self.schedule_in(MS, Event::Input(leader, Box::new(input)));
+            return self.command_recovery(leader, request);
         }
         for mut object in self.stored_objects(loss.site) {
             if let Body::Service(service) = &mut object.body
@@ -65,6 +61,30 @@ impl World {
                 self.schedule_in(MS, Event::Input(leader, Box::new(input)));
             }
         }
+    }
+
+    /// Starts a recovery on a hub that has kept its store, once its status asks for one.
+    pub(super) fn watch_hub(&mut self, hub: usize) {
+        self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::HubStatus(hub)));
+        let mut processes = self.sites[hub].nodes.iter().filter_map(|slot| slot.process.as_ref());
+        if processes.any(|process| process.node.has_detected_loss())
+            && let Some(leader) = self.leader(hub)
+        {
+            self.trace.line(self.now, || format!("site {hub}: the status asks for a RECOVERY"));
+            let request =
+                self.recovery_request(hub, RecoveryPlan { at: self.now, is_declared: false, trusts_all: true });
+            self.command_recovery(leader, request);
+        }
+    }
+
+    fn leader(&self, site: usize) -> Option<Pid> {
+        let mut processes = self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref());
+        processes.find(|process| process.node.is_leader()).map(|process| process.pid)
+    }
+
+    fn command_recovery(&mut self, leader: Pid, request: RecoveryRequest) {
+        let input = Input::Admin { call: self.events, command: Box::new(Command::Recover(request)) };
+        self.schedule_in(MS, Event::Input(leader, Box::new(input)));
     }
 
     fn stored_recoveries(&self, site: usize) -> Vec<RecoveryRecord> {

@@ -202,15 +202,20 @@ impl Federation<'_> {
             (Request::Compare { range, .. }, Response::Keys(keys)) if keys.len() <= MAX_KEYS => {
                 // The list has no times, so the entries of a range that has partly expired are judged one by one.
                 let skips_relayed = !self.is_trusted_source(source) && range.0.0 >= self.recoverable_since();
+                let mut lacks_relayed = false;
                 for (key, state, is_relayed) in keys {
                     let local = self.archive_index().get(key).map(|(_, item)| item.state);
                     if is_relayed && skips_relayed {
                         if local.is_none() && state == State::Intact {
                             pull.refuse(key);
+                            lacks_relayed = true;
                         }
                     } else if local < Some(state) {
                         session.keys.push_back(key);
                     }
+                }
+                if lacks_relayed && self.policy().is_in_standby_fleet() {
+                    self.room.outbox.push(crate::Effect::LossDetected);
                 }
             }
             (Request::Fetch(keys), Response::Entries(handled, entries))

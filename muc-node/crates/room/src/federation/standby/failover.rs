@@ -246,6 +246,10 @@ impl Federation<'_> {
         if self.room.info.shares().source() == Some(peer) && std::mem::take(&mut self.failover().is_marked) {
             Mark::delete(self.room.info.jid(), &mut self.room.outbox);
             self.forget_restriction();
+            // If the standby has lost its own users' messages, only the ships have them. The hub then reports that.
+            if self.room.info.standby().is_some_and(|standby| self.room.federation.seen.first_from(standby).is_some()) {
+                self.announce_archive();
+            }
         }
     }
 }
