@@ -312,6 +312,20 @@ groups:
     annotations:
       summary: Two running sites have the same identity.
       runbook_url: docs/troubleshooting.md#identityinuse
+  - alert: WarrenStandbyInUse
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="StandbyInUse"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The hub's rooms are running through its standby.
+      runbook_url: docs/troubleshooting.md#standbyinuse
+  - alert: WarrenStandbyNotReady
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="StandbyNotReady"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The standby could not take over for every site.
+      runbook_url: docs/troubleshooting.md#standbynotready
   - alert: WarrenRecoveryNeeded
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="RecoveryNeeded"}) > 0
     for: 5m

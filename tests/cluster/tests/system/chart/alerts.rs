@@ -82,7 +82,7 @@ fn cases() -> Vec<Case> {
     let warnings = "ReloadFailed WeakPassword StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring \
                     CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing \
                     PeerClockSkew ClockJumped MessagesMissing CopyDetached FileQuotaAlmostFull BackupTooOld \
-                    RecoveryNeeded RecoveryRunning RecoveryIncomplete \
+                    RecoveryNeeded RecoveryRunning RecoveryIncomplete StandbyInUse StandbyNotReady \
                     InvitationExpired IdentityMismatch IdentityOutdated IdentityInUse";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
