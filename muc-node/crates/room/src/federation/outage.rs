@@ -284,6 +284,7 @@ impl Federation<'_> {
                 other => other,
             };
         }
+        tracker.track_detachment(self.room.info.shares().is_cut_off(), self.room.occupants.any_local());
         let has_audience = self.room.occupants.any_local() && self.room.info.config().announces_outages();
         if let Some(announcement) = tracker.advance(connection, has_audience, timing, self.now) {
             self.post_outage_notice(remote, tracker.episode(), Some(announcement), digest);

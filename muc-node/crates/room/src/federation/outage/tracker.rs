@@ -142,6 +142,8 @@ pub(super) struct Tracker {
     apparent_delay: Option<Duration>,
     /// The history from before `needed_since` has arrived, so whatever is resent from now on was missed.
     has_history: bool,
+    /// The value of `needed_since` when this copy was detached, for as long as the copy has local occupants.
+    needed_before_detachment: Option<UnixMs>,
     deadline: Option<Duration>,
 }
 
@@ -184,12 +186,19 @@ impl Tracker {
         }
     }
 
+    /// The occupants who stay in a detached copy receive its missed messages as late ones, not as history.
+    pub(super) fn track_detachment(&mut self, is_detached: bool, is_occupied: bool) {
+        let since = self.episode.needed_since.filter(|_| is_detached);
+        self.needed_before_detachment = self.needed_before_detachment.or(since).filter(|_| is_occupied);
+    }
+
     /// Counts a message if it is late. `is_resent` is true if the sender marked the message as delayed.
     pub(super) fn record_message(&mut self, sent_at: UnixMs, is_resent: bool, timing: Timing, now: Now) {
         let Episode { unreachable, opening, late, needed_since, .. } = self.episode;
         // Count every message of a catch-up, so that the period extends to the end of the outage.
         let is_catching_up = unreachable || late.is_some() && opening != Some(Opening::Unstable);
         let is_missed = is_resent && is_catching_up;
+        let needed_since = needed_since.into_iter().chain(self.needed_before_detachment).min();
         let is_history = needed_since.is_some_and(|since| sent_at < since) && !(is_missed && self.has_history);
         let delay = now.wall.since(sent_at);
         if is_history || !is_missed && delay <= timing.late_after {

@@ -49,6 +49,21 @@ fn seconds() -> impl Strategy<Value = u64> {
 }
 
 #[test]
+fn messages_missed_by_a_detached_copy_are_late_only_if_its_occupants_stayed() {
+    for have_stayed in [true, false] {
+        let mut driver = Driver::new(PeerTimers::default());
+        driver.tracker.need_messages_since(START);
+        driver.tracker.track_detachment(true, true);
+        driver.run(Connection::Unused, Duration::from_mins(1));
+        driver.tracker.track_detachment(true, have_stayed);
+        driver.tracker.need_messages_since(driver.now.wall);
+        driver.tracker.track_detachment(false, true);
+        driver.tracker.record_message(START, true, driver.timing, driver.now);
+        assert_eq!(driver.tracker.episode().late.is_some(), have_stayed);
+    }
+}
+
+#[test]
 fn thresholds_grow_with_the_timers_of_a_slow_link() {
     let mut driver = Driver::new(PeerTimers::SLOW);
     driver.tracker.record_message(UnixMs(START.0 - 59_000), false, driver.timing, driver.now);
