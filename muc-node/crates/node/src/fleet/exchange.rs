@@ -25,6 +25,8 @@ impl Reporter {
     /// Returns the report if it must be sent now.
     pub(super) fn poll(&mut self, report: &Report, timers: PeerTimers, now: Now) -> Option<El> {
         let interval = timers.ack_timeout * CHANGE_INTERVAL_ACK_TIMEOUTS;
+        // Earlier changes may have been charged under longer timers.
+        self.next_change = self.next_change.min(now.mono + interval * CHANGE_BURST);
         if self.next_change <= now.mono + interval * (CHANGE_BURST - 1) && self.published.set(report.clone(), now) {
             self.next_change = self.next_change.max(now.mono) + interval;
         }

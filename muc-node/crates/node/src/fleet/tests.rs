@@ -160,3 +160,15 @@ fn only_the_service_of_a_peer_takes_part() {
     let senders = [DOMAINS[SHIP], "ops@rooms.ship.lit", "rooms.ship.lit/x", "rooms.other.lit"];
     assert_eq!(senders.map(|from| accepts(&report_from(from, ""), &pair.sites[HUB])), [true, false, false, false]);
 }
+
+#[test]
+fn change_is_not_delayed_by_the_timers_of_an_earlier_profile() {
+    let mut pair = Pair::new();
+    let timers = &mut pair.sites[SHIP].peers.get_mut(DOMAINS[HUB]).unwrap().timers;
+    let normal = *timers;
+    timers.ack_timeout = Duration::from_mins(5);
+    pair.run(60);
+    pair.sites[SHIP].peers.get_mut(DOMAINS[HUB]).unwrap().timers = normal;
+    pair.set_error("StoreFull");
+    assert_eq!(pair.run(70), 1);
+}
