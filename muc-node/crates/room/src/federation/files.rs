@@ -55,10 +55,8 @@ enum Purpose {
     Check(FileId),
     /// A user has asked for a file.
     Demand(FileId),
-    /// This peer has a file whose transfer had ended.
-    Revisit(BareJid),
-    /// A file of this site whose message was recovered.
-    Restored,
+    /// An upstream room has a file whose transfer had ended.
+    Revisit,
     /// The files in this state, up to a log position.
     Scan(warren_model::files::FileState, warren_model::Seq),
     /// The log entry of a file's message.
@@ -233,12 +231,11 @@ impl PeerFeature<'_, Transfers> {
             _ => Default::default(),
         };
         files.retain(|file| file.room == Some(self.room.info.id()));
-        if matches!(purpose, Purpose::Revisit(_) | Purpose::Scan(..)) {
+        if matches!(purpose, Purpose::Revisit | Purpose::Scan(..)) {
             files.retain(|file| !changed.contains(&file.id));
         }
         match purpose {
-            Purpose::Revisit(peer) => files.into_iter().for_each(|file| self.finish_late_ready(&peer, file)),
-            Purpose::Restored => files.iter().for_each(|file| self.report_restored_upload(file)),
+            Purpose::Revisit => files.into_iter().for_each(|file| self.revisit(file)),
             Purpose::Scan(state, through) => self.continue_scan(files, state, through),
             Purpose::List => self.add_listed_files(files, &changed),
             Purpose::Origin(file) => self.finish_origin_read(file, answer),

@@ -87,37 +87,12 @@ impl PeerFeature<'_, Transfers> {
 
     /// Handles a `<ready/>` for a file that the room is not fetching.
     pub(super) fn handle_late_ready(&mut self, peer: &BareJid, id: FileId) {
-        let may_supply = self.policy().is_uplink_candidate(peer) || self.exchanges_files_with(peer);
-        if may_supply && self.state.reads.len() < MAX_READS {
-            self.read_files(Purpose::Revisit(peer.clone()), FileQuery::Get(id));
+        if self.policy().is_uplink_candidate(peer) && self.state.reads.len() < MAX_READS {
+            self.read_files(Purpose::Revisit, FileQuery::Get(id));
         }
     }
 
-    /// A downstream room may restart only the failed transfer of a file that it has announced.
-    pub(super) fn finish_late_ready(&mut self, peer: &BareJid, file: FileRow) {
-        if self.policy().is_uplink_candidate(peer)
-            || file.state == FileState::Unavailable && file.source.as_ref() == Some(peer)
-        {
-            self.revisit(file);
-        }
-    }
-
-    /// Checks whether the backup had a file of this site, whose message was just recovered.
-    pub(in crate::federation) fn check_restored_upload(&mut self, id: FileId) {
-        self.read_files(Purpose::Restored, FileQuery::Get(id));
-    }
-
-    /// The peers may have given up on the file while this room lacked its message.
-    pub(super) fn report_restored_upload(&mut self, file: &FileRow) {
-        let state = self.room.federation;
-        for peer in state.peers() {
-            if file.state == FileState::Complete && self.may_obtain(peer, file) {
-                self.send_file_signal(peer, Lane::Preview, &Signal::Ready(file.id));
-            }
-        }
-    }
-
-    fn revisit(&mut self, file: FileRow) {
+    pub(super) fn revisit(&mut self, file: FileRow) {
         let id = file.id;
         let is_lost = file.state == FileState::Unavailable;
         if is_lost || file.state == FileState::OnRequest && self.room.info.primary().is_some() {
