@@ -34,7 +34,9 @@ async fn copies_conversations_and_users_rooms_move_to_a_hub_with_another_name() 
     let [_, a, b, hub] = &fleet.sites;
     hub.ok("recover --former-hub hq.lit --trust a.lit").await;
     for site in [a, b, hub] {
-        site.expect_once("ops", &["from the old hub", "meanwhile"]).await;
+        // A recovered message can arrive after a newer one that a sync has delivered.
+        site.expect_once("ops", &["from the old hub"]).await;
+        site.expect_once("ops", &["meanwhile"]).await;
     }
     a.wait_for(&format!("log {ROOM}"), "Anyone?").await;
     conversation_with(a, "Meanwhile").await;
