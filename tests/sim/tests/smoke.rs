@@ -228,7 +228,7 @@ fn hub_repeats_a_lost_status_question_for_a_ship() {
 
 #[test]
 fn status_covers_a_site_that_joins_after_the_answer() {
-    assert_slow_tree_passes(1_800_410_196);
+    assert_slow_tree_passes(1_800_410_204);
 }
 
 #[test]
