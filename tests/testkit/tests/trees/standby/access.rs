@@ -146,7 +146,7 @@ fn hub_that_crashes_before_storing_a_recovered_service_wide_ban_recovers_it_agai
         is_banned(&fleet)
     });
     assert!(is_recovered);
-    // This leaves the store as a crash between the room's commit and the ban's does.
+    // Simulates a crash after the room's commit, but before the ban was stored.
     fleet.admin(HUB, Command::UnbanFromService(user.clone())).unwrap();
     fleet.restart(HUB);
     fleet.wait(30);

@@ -57,7 +57,7 @@ pub(crate) fn site_states(room: &Room) -> BTreeMap<&str, SiteState> {
         let known = sites.entry(remote.domain().as_str()).or_insert(state);
         *known = state.max(*known);
     }
-    // A standby that nobody uses is no site of the room to its readers.
+    // An unused standby is omitted from the sites that users see.
     sites.retain(|site, state| match room.info.site().peers.get(*site) {
         Some(peer) if peer.is_standby() => room.occupants.any_peer(|room| room.domain().as_str() == *site),
         Some(peer) if peer.is_reserve() => *state != SiteState::Idle,
