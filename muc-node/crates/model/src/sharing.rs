@@ -1,4 +1,4 @@
-//! Decides whether `spec.rooms` of a FederationPeer shares a room with that peer.
+//! Decides whether `spec.rooms` of a FederationPeer, or a room's setting for all sites, shares the room with that peer.
 //!
 //! Validation alone cannot guarantee these rules. On Kubernetes, a change to a peer can make a room's resource invalid,
 //! and the nodes then keep the room's last valid version beside the new peer.
@@ -9,7 +9,9 @@ use crate::{Anonymity, PeerConfig, PeerRooms, RoomConfig};
 
 /// The settings of a room that decide whether a peer's `spec.rooms` covers it. The default describes a user's room.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub struct Shareability {
+    is_for_all_sites: bool,
     is_declared: bool,
     has_password: bool,
     lacks_jid_exposure: bool,
@@ -33,6 +35,7 @@ impl From<&RoomConfig> for Shareability {
         // FederatedRoom was deleted still records the omission, so the deletion does not share it.
         let omits_federation = config.federation.is_none() && (is_declared || config.unset.federation);
         Self {
+            is_for_all_sites: config.is_for_all_sites(),
             is_declared,
             has_password: config.password.is_some(),
             lacks_jid_exposure: omits_federation && config.anonymity == Anonymity::SemiAnonymous,
@@ -53,7 +56,9 @@ impl Shareability {
             PeerRooms::All => self.is_declared,
             _ => room.node().is_some_and(|name| peer.rooms.contains(name.as_str())),
         };
-        if !is_selected {
+        let is_in_fleet = if self.is_declared { peer.offers_rooms } else { peer.gets_public_rooms() };
+        let is_for_all = self.is_for_all_sites && is_in_fleet && !self.has_password;
+        if !is_selected && !is_for_all {
             Err(NotShared::NotSelected)
         } else if self.lacks_jid_exposure {
             Err(NotShared::JidExposureUndecided)

@@ -1,7 +1,7 @@
 // Requests that manage a room (XEP-0045, XEP-0425).
 import { fetchList } from "./discovery";
 import { parseForm, submission, type Values } from "./forms";
-import { Failure, type Link } from "./link";
+import { Failure, failedWith, type Link } from "./link";
 import * as ns from "./ns";
 import { attr, childText, type Element, newId, xml } from "./stanza";
 
@@ -46,21 +46,26 @@ export const invite = (link: Link, room: string, to: string) =>
     link,
     room,
     xml("message", { to: room, id: newId() }, xml("x", { xmlns: ns.MUC_USER }, xml("invite", { to }))),
+    // A copy forwards an owner's invitation to the room's site. Unlike a ping, this request takes the same route.
+    () =>
+      fetchAffiliated(link, room, "owner").catch((error: unknown) => {
+        if (!failedWith(error, "forbidden", "recipient-unavailable")) throw error;
+      }),
   );
 
 export const ping = (link: Link, room: string) => link.request("get", room, xml("ping", { xmlns: ns.PING }));
 
 /**
  * Fails if the room refuses the message or cannot be reached. A room handles stanzas in order, so a refusal precedes
- * the response to a ping.
+ * the response to `probe`.
  */
-export async function sendChecked(link: Link, room: string, message: Element) {
+export async function sendChecked(link: Link, room: string, message: Element, probe: () => Promise<unknown> = () => ping(link, room)) {
   let failure: Failure | undefined;
   const stopListening = link.listen((stanza) => {
     if (attr(stanza, "id") === attr(message, "id") && attr(stanza, "type") === "error")
       failure = Failure.parse(stanza.getChild("error"));
   });
   link.send(message);
-  await ping(link, room).finally(stopListening);
+  await probe().finally(stopListening);
   if (failure) throw failure;
 }

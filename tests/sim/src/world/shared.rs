@@ -13,6 +13,7 @@ use warren_room::conversation::creation_request;
 use warren_room::stored_config;
 use warren_xmpp::{Stanza, ns};
 
+use super::owners::OwnerState;
 use super::queue::Event;
 use super::{Envelope, World};
 use crate::history::shared::{Access, Showing, parse_shared_token};
@@ -31,6 +32,7 @@ const QUIET_TIME: Micros = 130 * SEC;
 /// What the simulator knows of a shared room, beyond its record in the history.
 pub(super) struct SharedState {
     rng: Rng,
+    pub owners: OwnerState,
     /// The room's address on each site.
     addresses: Vec<BareJid>,
     accounts: Vec<BareJid>,
@@ -48,6 +50,7 @@ impl SharedState {
     pub(super) fn new(plan: &Plan, room: &RoomPlan) -> Self {
         Self {
             rng: Rng::for_name(plan.seed, room.name()),
+            owners: OwnerState::new(plan, room),
             addresses: plan.tree.sites().map(|site| room.address(site)).collect(),
             accounts: (0..room.members.len()).map(|member| room.account(member)).collect(),
             listed: BTreeSet::new(),
@@ -62,6 +65,9 @@ impl World {
     /// Performs the next action in a shared room, and schedules the one after it.
     pub(super) fn act_in_shared_room(&mut self, room: usize) {
         let plan = self.history.shared[room].plan.clone();
+        if plan.creation.is_some_and(|creation| !self.create_for_all_sites(room, &plan, creation)) {
+            return self.schedule_in(SEC, Event::SharedRoom(room));
+        }
         let is_private = plan.kind == RoomKind::Conversation;
         let is_set_up = !is_private && self.set_up_shared_room(room, &plan);
         if self.plan.fleet().is_some() {
@@ -70,6 +76,7 @@ impl World {
             }
             self.act_in_fleet_room(room, &plan);
         }
+        self.act_as_remote_owner(room, &plan);
         if !self.faults_enabled {
             for member in 0..plan.members.len() {
                 self.take_part(room, member);
@@ -101,7 +108,7 @@ impl World {
         let rows = self.shared_rows(room, plan.source);
         // The owner waits for the room to be recovered, because a join would create another one.
         if rows.is_none()
-            && matches!(plan.kind, RoomKind::Invited { .. })
+            && (matches!(plan.kind, RoomKind::Invited { .. }) || plan.creation.is_some())
             && self.plan.fleet().is_some()
             && !self.history.shared[room].logs.is_empty()
         {
@@ -163,7 +170,9 @@ impl World {
         let account = &self.shared[room].accounts[member];
         let query =
             format!("<query xmlns='{}'><item jid='{account}' affiliation='{affiliation}'/></query>", ns::MUC_ADMIN);
-        self.send_as_owner(room, "iq", "set", &query);
+        let is_permanent = self.history.shared[room].plan.members[member].is_permanent;
+        let owner = if is_permanent || affiliation == "outcast" { OWNER } else { self.acting_owner(room) };
+        self.send_request(room, owner, "iq", "set", &query);
     }
 
     /// Joins the room if the user's site has it, or writes a message.
@@ -223,9 +232,13 @@ impl World {
     }
 
     pub(super) fn send_as_owner(&mut self, room: usize, kind: &str, type_: &str, content: &str) {
+        self.send_request(room, OWNER, kind, type_, content);
+    }
+
+    pub(super) fn send_request(&mut self, room: usize, member: usize, kind: &str, type_: &str, content: &str) {
         let head = format!("{kind} type='{type_}' id='owner{}'", self.now);
-        if let Some(stanza) = self.build_stanza(room, OWNER, &head, &format!("{content}</{kind}>")) {
-            self.send_as_member(room, OWNER, stanza);
+        if let Some(stanza) = self.build_stanza(room, member, &head, &format!("{content}</{kind}>")) {
+            self.send_as_member(room, member, stanza);
         }
     }
 

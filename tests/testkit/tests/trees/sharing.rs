@@ -1,11 +1,13 @@
 //! Rooms that follow a hub, and rooms that users share by invitation.
 
 mod access;
+mod all_sites;
 mod detached;
 mod fleet;
 mod followed;
 mod guards;
 mod invited;
+mod owners;
 mod state_recovery;
 mod status;
 mod versions;

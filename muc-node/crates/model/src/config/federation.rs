@@ -19,6 +19,9 @@ pub struct FederationConfig {
     /// this room.
     #[serde(default)]
     pub downlinks: BTreeSet<Box<str>>,
+    /// Every peer to which this site offers rooms may join.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub all_sites: bool,
     /// For each peer domain, how kicks, bans and message moderation by that peer's moderators affect this room. An
     /// entry overrides the policy in the peer's `FederationPeer`.
     #[serde(default)]

@@ -186,6 +186,25 @@ impl RoomConfig {
         self.urgent.unwrap_or(self.owners.urgent)
     }
 
+    /// Whether the room's `FederatedRoom`, or otherwise an owner, shares it with all sites.
+    pub fn is_for_all_sites(&self) -> bool {
+        match self.owners.user_created {
+            Some(_) => self.owners.all_sites,
+            None => self.federation.as_ref().is_some_and(|federation| federation.all_sites),
+        }
+    }
+
+    /// The users in whose bookmarks the room appears.
+    pub fn bookmark(&self) -> Option<BookmarkFor> {
+        let wanted = match self.owners.user_created {
+            Some(_) => self.owners.bookmark?,
+            None if !self.clients.bookmark => return None,
+            None if self.is_for_all_sites() => BookmarkFor::Everybody,
+            None => BookmarkFor::Members,
+        };
+        Some(if self.members_only || self.password.is_some() { BookmarkFor::Members } else { wanted })
+    }
+
     /// The upstream rooms that this room joins, if any.
     pub fn uplink(&self) -> Option<&Uplink> {
         self.federation.as_ref()?.uplink.as_ref()
@@ -230,6 +249,7 @@ impl fmt::Debug for RoomConfig {
 /// clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent field of the configuration form")]
 pub struct OwnersConfig {
     /// Set if no `FederatedRoom` declares the room.
     #[serde(rename = "made")]
@@ -255,6 +275,12 @@ pub struct OwnersConfig {
     /// The owners' policy for urgent messages. Use [`RoomConfig::urgent_policy`] to get the effective value.
     #[serde(skip_serializing_if = "UrgentPolicy::is_default")]
     pub urgent: UrgentPolicy,
+    /// An owner has shared the room with all sites. Use [`RoomConfig::is_for_all_sites`] to get the effective value.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub all_sites: bool,
+    /// Set by an owner, or by the source of a copy. Use [`RoomConfig::bookmark`] to get the effective value.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bookmark: Option<BookmarkFor>,
     /// The room's language, as an `xml:lang` tag.
     pub language: String,
     /// The room's hats (XEP-0317), keyed by URI.
@@ -263,6 +289,30 @@ pub struct OwnersConfig {
     /// Set in rooms imported from Prosody, so that their occupant ids (XEP-0421) stay the same.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub occupant_id_salt: Option<OccupantIdSalt>,
+}
+
+/// The direct users in whose bookmarks a room appears.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BookmarkFor {
+    /// Its members, admins and owners.
+    Members,
+    /// Every account that is not banned.
+    Everybody,
+}
+
+impl BookmarkFor {
+    /// The name in offers and records.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Members => "members",
+            Self::Everybody => "all",
+        }
+    }
+
+    /// The inverse of [`Self::as_str`].
+    pub fn parse(name: &str) -> Option<Self> {
+        [Self::Members, Self::Everybody].into_iter().find(|value| value.as_str() == name)
+    }
 }
 
 /// The secret from which Prosody derives a room's occupant ids (XEP-0421). Anyone who knows it can link an occupant id

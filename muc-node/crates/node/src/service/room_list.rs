@@ -11,6 +11,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::Registry;
 use warren_model::conversation::is_conversation;
+use warren_model::peer::route_to;
 use warren_model::query::RoomSummary;
 use warren_model::{Now, Query, RoomConfig, ServiceLimits, UnixMs};
 use warren_room::{CopyKind, EMPTY_ROOM_TTL, Site, copy, stored_config};
@@ -25,11 +26,14 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_WAITING_REQUESTS: usize = 1000;
 /// Maximum number of copies of each kind from a peer without `limits.maxRooms`.
 const DEFAULT_MAX_COPIES_PER_PEER: u32 = 1000;
+/// Maximum number of rooms that the users of one other site have created on this hub.
+const MAX_HOSTED_ROOMS_PER_SITE: usize = 100;
 /// The number of rooms per store query.
 const PAGE_SIZE: usize = 1000;
 
 /// The cached data of one room.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct ListEntry {
     title: Box<str>,
     hidden: bool,
@@ -38,6 +42,7 @@ struct ListEntry {
     /// The user whose quota the room counts against.
     creator: Option<BareJid>,
     on_demand: bool,
+    all_sites: bool,
     /// For an empty on-demand room (a local mirror of a peer's room), the time when it became empty.
     empty_since: Option<UnixMs>,
     /// The room of another site that this one joins.
@@ -58,6 +63,7 @@ impl ListEntry {
             user_created: creation.is_some(),
             creator,
             on_demand: creation.is_some_and(|creation| creation.on_demand),
+            all_sites: config.owners.all_sites,
             empty_since,
             upstream: config.uplink().map(|uplink| uplink.room.clone()),
         })
@@ -71,6 +77,8 @@ pub(super) enum ListRequest {
     Disco(Stanza),
     /// A direct user's request to another site's address of a room.
     Locate(Stanza),
+    /// A site's subscription, which concerns the rooms that users have created for all sites.
+    Subscribe(Stanza),
     /// An administrator's command to list all rooms, starting at this address.
     AdminList(Stanza, String),
     /// An administrator's command to destroy this room, with the reason.
@@ -244,6 +252,28 @@ impl RoomList {
     pub(super) fn is_invited_copy(&self, room: &BareJid, site: &Site) -> bool {
         let is_copy = |entry: &ListEntry| entry.user_created && entry.creator.is_none() && !entry.on_demand;
         self.entries.get(room).is_some_and(is_copy) && copy::kind_at(room, site) == CopyKind::Invited
+    }
+
+    /// The rooms that users have created for all sites.
+    pub(super) fn for_all_sites(&self) -> impl Iterator<Item = &BareJid> {
+        self.entries.iter().filter(|(_, room)| room.all_sites).map(|(jid, _)| jid)
+    }
+
+    /// Returns the error text if this hub cannot host another room for the site of `by`. That site can invent users, so
+    /// the quota of a user does not bound it.
+    pub(super) fn check_site_quota(&self, by: &BareJid, site: &Site) -> Result<(), String> {
+        let site_of = |user: &BareJid| {
+            let peer = route_to(&site.peers, user.domain().as_str())?;
+            (peer.gets_public_rooms() && !site.home_domains.contains(user.domain().as_str())).then_some(&peer.domain)
+        };
+        let Some(peer) = site_of(by) else { return Ok(()) };
+        let creators = self.entries.values().filter_map(|room| room.creator.as_ref());
+        if creators.filter(|creator| site_of(creator) == Some(peer)).count() >= MAX_HOSTED_ROOMS_PER_SITE {
+            return Err(format!(
+                "it hosts {MAX_HOSTED_ROOMS_PER_SITE} rooms for this site; ask its administrator to destroy one"
+            ));
+        }
+        Ok(())
     }
 
     /// Each room of another site that an undeclared room joins, with that local room.

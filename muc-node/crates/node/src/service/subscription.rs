@@ -13,6 +13,7 @@ use warren_xmpp::{
     result_reply,
 };
 
+use super::room_list::ListRequest;
 use crate::delivery::send_reply;
 use crate::{Node, inbound};
 
@@ -82,13 +83,23 @@ pub(super) fn handle_request(node: &mut Node, stanza: &Stanza, now: Now) -> bool
         if peer.is_standby() { is_offered(room, registry, node.config.site()) } else { registry.admits(peer, room) }
     };
     let rooms: Vec<_> = registry.rooms().map(|(room, _)| room).filter(is_affected).cloned().collect();
+    let offers_public_rooms = node.config.site().peers.values().any(warren_model::PeerConfig::gets_public_rooms);
+    notify_rooms(node, head, rooms, now);
+    if offers_public_rooms {
+        super::serve_or_queue(node, ListRequest::Subscribe(stanza.clone()), now);
+    } else {
+        send_reply(&mut node.egress, result_reply(head, None));
+    }
+    true
+}
+
+/// Passes the request with this head to `rooms`.
+pub(super) fn notify_rooms(node: &mut Node, head: &Head, rooms: Vec<BareJid>, now: Now) {
     let content = Content::empty().with(El::ns("fmuc", ns::FMUC).child(El::ns("subscribe", ns::WARREN_FMUC)));
     for room in rooms {
         let head = Head { from: head.from.clone(), to: Some(room.into()), ..Head::new(PresenceType::Available) };
         inbound::route(node, Stanza::new(head, content.clone()), now);
     }
-    send_reply(&mut node.egress, result_reply(head, None));
-    true
 }
 
 /// Whether `room` must be loaded, so that it can offer itself.

@@ -11,7 +11,7 @@ use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, IqType, ns};
 
 use super::affiliation::{self, AFFILIATIONS_FULL, MAX_AFFILIATION_BYTES};
 use super::settings::{ControlledBy, ROLES, Setting, format_roles, parse_roles};
-use super::{Feature, Incoming, register, role};
+use super::{Feature, Incoming, register, remote_owner, role};
 use crate::confusables::skeletons;
 use crate::room::Room;
 use crate::state::{Affiliations, Nick, Occupant, Occupants, Refusal, RoomInfo, RoomView};
@@ -59,6 +59,8 @@ pub(super) struct Actor {
     pub role: Role,
     /// `None` if the user is not an occupant.
     pub nick: Option<Nick>,
+    /// The user is an owner or admin who acts from a copy of the room.
+    pub is_remote: bool,
 }
 
 impl Actor {
@@ -114,6 +116,7 @@ pub(super) fn resolve_actor(view: RoomView<'_>, incoming: &Incoming<'_>) -> Acto
         affiliation: view.affiliation(&user),
         role: occupant.map_or(Role::None, |occupant| occupant.role),
         nick: occupant.map(|occupant| occupant.nick.clone()),
+        is_remote: remote_owner::is_forwarded(incoming) || remote_owner::has_rank(view, &incoming.from),
         user,
     }
 }
@@ -161,6 +164,9 @@ fn apply_admin_items(room: &mut Room, incoming: &Incoming<'_>) -> Result<(), Ref
             Change::Role { nick, role, reason } => role::set(room, &nick, role, reason, actor.nick.as_ref()),
             Change::Affiliation { user, value, reason, nick } => {
                 affiliation::set_by_admin(room, &user, value, reason.as_deref(), actor.nick.as_ref());
+                if actor.is_remote && value == Affiliation::Outcast {
+                    room.federation().queue_ban(&user, &actor.user);
+                }
                 if let Some(nick) = nick {
                     register::assign_reserved_nick(&room.info, &mut room.affiliations, &mut room.outbox, &user, &nick);
                 }
@@ -183,6 +189,9 @@ pub(super) fn validate_changes(
     let mut list = affiliations.trial();
     for change in changes {
         actor.may_change()?;
+        if actor.is_remote {
+            remote_owner::may_change(info, occupants, &list, &actor, change)?;
+        }
         match change {
             Change::Role { nick, role, .. } => {
                 role::may_set_role(info, occupants, &list, &actor, nick, *role)?;

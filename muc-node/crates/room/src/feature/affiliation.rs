@@ -7,10 +7,11 @@ use warren_xmpp::{Condition, ErrorType};
 
 use super::admin::{Actor, FORBIDDEN, NOT_ALLOWED};
 use super::{affiliation_versions, groups, leave, register, role};
+use crate::federation::sharing::all_sites;
 use crate::io::Effect;
 use crate::payload::{Cause, Leave};
 use crate::room::Room;
-use crate::state::{Affiliations, Nick, Refusal, RoomInfo};
+use crate::state::{Affiliations, Nick, Occupant, Occupants, Refusal, RoomInfo};
 
 /// The memory limit of a room's affiliation list. It fits 10,000 members with reserved nicks in any script.
 pub(crate) const MAX_AFFILIATION_BYTES: usize = 4 << 20;
@@ -32,7 +33,14 @@ pub(super) fn may_set_affiliation(
     if actor.affiliation < Affiliation::Admin {
         return Err(FORBIDDEN);
     }
+    if all_sites::destination(info).is_some()
+        && (value != Affiliation::Outcast || affiliations.listed(user) >= Affiliation::Admin)
+    {
+        return Err((ErrorType::Wait, Condition::RecipientUnavailable, all_sites::IS_MOVING));
+    }
+    let is_queued_ban = actor.is_remote && value == Affiliation::Outcast;
     if info.shares().source().is_some()
+        && !is_queued_ban
         && (value >= Affiliation::Member || affiliations.get(user).is_some_and(|row| row.managed))
     {
         return Err((
@@ -84,10 +92,8 @@ pub(crate) fn set(
     actor: Option<&Nick>,
     managed: bool,
 ) {
-    let before: Vec<(Nick, Affiliation)> = room
-        .occupants
-        .local()
-        .filter(|occupant| entry_applies_to(user, &occupant.bare()))
+    let before: Vec<(Nick, Affiliation)> = affected_occupants(&room.occupants, user)
+        .filter(|occupant| occupant.is_local())
         .map(|occupant| (occupant.nick.clone(), room.affiliation(&occupant.bare())))
         .collect();
     affiliation_versions::track_affiliation_change(
@@ -126,10 +132,8 @@ pub(crate) fn set(
         register::release_nicks_of_domain(&mut room.affiliations, &mut room.outbox, user);
     }
     let actor: Option<Box<str>> = actor.map(|nick| Box::from(&**nick));
-    let remote_nicks: Vec<Nick> = room
-        .occupants
-        .iter()
-        .filter(|occupant| !occupant.is_local() && entry_applies_to(user, &occupant.bare()))
+    let remote_nicks: Vec<Nick> = affected_occupants(&room.occupants, user)
+        .filter(|occupant| !occupant.is_local())
         .map(|occupant| occupant.nick.clone())
         .collect();
     for nick in remote_nicks {
@@ -137,6 +141,29 @@ pub(crate) fn set(
         room.federation()
             .recheck_remote_occupant(&nick, &Leave { cause, reason, actor: actor.clone(), ..Leave::default() });
     }
+    update_occupants(room, before, reason, actor.as_deref());
+}
+
+/// The local occupants whom `site` appoints or dismisses as service administrators, with their present affiliations.
+pub(crate) fn of_changing_admins(room: &Room, site: &crate::Site) -> Vec<(Nick, Affiliation)> {
+    let old = room.info.site();
+    if old.admins().eq(site.admins()) {
+        return Vec::new();
+    }
+    room.occupants
+        .local()
+        .filter(|occupant| old.is_admin(&occupant.bare()) != site.is_admin(&occupant.bare()))
+        .map(|occupant| (occupant.nick.clone(), room.affiliation(&occupant.bare())))
+        .collect()
+}
+
+/// Gives each occupant whose affiliation differs from `before` the matching role, or removes the occupant.
+pub(crate) fn update_occupants(
+    room: &mut Room,
+    before: Vec<(Nick, Affiliation)>,
+    reason: Option<&str>,
+    actor: Option<&str>,
+) {
     for (nick, old) in before {
         let Some(occupant) = room.occupants.get(&nick) else { continue };
         let new = room.affiliation(&occupant.bare());
@@ -149,12 +176,13 @@ pub(crate) fn set(
             _ => None,
         };
         if let Some(cause) = cause {
-            let leave = Leave { cause, reason: reason.map(Into::into), actor: actor.clone(), ..Leave::default() };
+            let leave =
+                Leave { cause, reason: reason.map(Into::into), actor: actor.map(Into::into), ..Leave::default() };
             leave::remove_occupant(room, &nick, &leave);
             continue;
         }
         let role = room.info.role_after_affiliation_change(occupant.role, old, new);
-        role::publish_role_change(room, &nick, role, reason.map(Into::into), actor.clone());
+        role::publish_role_change(room, &nick, role, reason.map(Into::into), actor.map(Into::into));
     }
 }
 
@@ -175,6 +203,17 @@ pub(super) fn set_by_admin(
     if value != Affiliation::Outcast {
         room.federation().sender().on_ban_lifted(user, false);
     }
+}
+
+/// The occupants to whom an entry may apply, in join order.
+fn affected_occupants<'a>(occupants: &'a Occupants, entry: &BareJid) -> std::vec::IntoIter<&'a Occupant> {
+    let mut affected: Vec<_> = if is_domain_entry(entry) {
+        occupants.iter().filter(|occupant| entry_applies_to(entry, &occupant.bare())).collect()
+    } else {
+        occupants.of_account(entry).collect()
+    };
+    affected.sort_by_key(|occupant| occupant.first_join_seq);
+    affected.into_iter()
 }
 
 pub(super) fn is_domain_entry(entry: &BareJid) -> bool {

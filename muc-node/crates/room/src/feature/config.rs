@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use warren_model::{Affiliation, Anonymity, Generation, LogKind, RoomConfig, UserCreated};
+use warren_model::{Affiliation, Anonymity, Generation, LogKind, RecordRow, RoomConfig, Row, UserCreated};
 
 use super::{affiliation, groups, leave};
 use crate::payload::{Cause, ConfigChange, Leave, Payload};
@@ -27,6 +27,10 @@ pub(crate) fn change(room: &mut Room, config: RoomConfig) {
     let old = room.info.replace_config(config.clone(), &room.log, &mut room.outbox);
     let codes = if is_new { Vec::new() } else { change_status_codes(&old, &config) };
 
+    let bookmark = bookmark_record(&config);
+    if bookmark != bookmark_record(&old) {
+        room.outbox.persist(bookmark.map_or_else(|| Row::RecordGone(RecordRow::BOOKMARK.into()), Row::Record));
+    }
     room.log.trim_history(&room.info);
     match &config.owners.user_created {
         None => reconcile_affiliations(room, &config),
@@ -63,6 +67,14 @@ pub(crate) fn change(room: &mut Room, config: RoomConfig) {
         room.federation().note_settings_change(&old);
     }
     room.federation().on_config_change(&old);
+}
+
+/// The accounts read a declared room's bookmark from its FederatedRoom instead.
+fn bookmark_record(config: &RoomConfig) -> Option<RecordRow> {
+    config.owners.user_created.as_ref()?;
+    let prefix = if config.owners.all_sites { "user:" } else { "" };
+    let body = format!("{prefix}{} {}", config.bookmark()?.as_str(), config.title);
+    Some(RecordRow { key: RecordRow::BOOKMARK.into(), body: body.into_bytes() })
 }
 
 /// Logs and broadcasts a configuration change with these status codes.

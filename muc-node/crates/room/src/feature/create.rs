@@ -10,7 +10,7 @@ use warren_model::{Affiliation, History, Now, OwnersConfig, RoomConfig, RoomCrea
 use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
 use super::{Incoming, config, conversation, destroy, service_ban};
-use crate::federation::sharing::copy;
+use crate::federation::sharing::{all_sites, copy};
 use crate::federation::{holding, on_demand};
 use crate::io::{Deletion, Site};
 use crate::room::Room;
@@ -27,6 +27,9 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
     }
     if let Some(service) = holding::recreator(stanza, site) {
         return Ok(service);
+    }
+    if all_sites::is_move_request(stanza) {
+        return all_sites::authorize_move(stanza, site).map_err(Cow::from);
     }
     if let (Some(from), Some(to)) = (&head.from, &head.to) {
         match (copy::is_offer(stanza), copy::authorize(&to.to_bare(), &from.to_bare(), site)) {

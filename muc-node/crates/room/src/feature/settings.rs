@@ -14,8 +14,9 @@ use warren_xmpp::{Condition, Content, El, ErrorType, IqType, ns};
 use super::admin::{self, Change, max_changes};
 use super::{
     Feature, Incoming, affiliation, archive, config, destroy, disco, invite, join, presence_broadcast, private,
-    subject, urgent,
+    remote_owner, subject, urgent,
 };
+use crate::federation::sharing::all_sites;
 use crate::federation::{outage, shared};
 use crate::io::Deletion;
 use crate::room::Room;
@@ -26,6 +27,7 @@ pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 /// All settings, in the order of the form.
 const SETTINGS: &[&[Setting]] = &[
     disco::SETTINGS,
+    all_sites::SETTINGS,
     join::SETTINGS,
     archive::SETTINGS,
     subject::SETTINGS,
@@ -232,7 +234,7 @@ fn build_settings_form(info: &RoomInfo, affiliations: &Affiliations) -> DataForm
         );
         fields.push(fixed(&text));
     }
-    for setting in SETTINGS.iter().copied().flatten() {
+    for setting in SETTINGS.iter().copied().flatten().filter(|setting| !all_sites::omits(info, setting)) {
         let value = (setting.get)(info.config());
         if is_read_only_setting(info, setting) {
             let shown = match setting.kind {
@@ -290,6 +292,15 @@ fn apply_settings_form(room: &mut Room, incoming: &Incoming<'_>, fields: &Conten
         let text = format!("this room follows {source}: change the settings there");
         return Err((ErrorType::Cancel, Condition::NotAllowed, text));
     }
+    if remote_owner::is_forwarded(incoming) && remote_owner::changes_sharing(room.info.config(), &config) {
+        let site = room.info.site().people.site_name(&room.info.site().domain);
+        let text = format!(
+            "only an owner or an administrator at {site} can set a password, or change how the room is shared or kept"
+        );
+        return Err((ErrorType::Cancel, Condition::NotAllowed, text));
+    }
+    all_sites::review_form(&room.info, &incoming.from, &mut config)
+        .map_err(|text| (ErrorType::Cancel, Condition::NotAllowed, text.to_owned()))?;
     if room.info.site().archive_disabled && room.info.config().archive_disabled && !config.archive_disabled {
         return Err((
             ErrorType::Cancel,

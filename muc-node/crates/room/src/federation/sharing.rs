@@ -10,10 +10,12 @@
 //! - `snapshot`, `state_recovery`, `adoption`: how a recovering source gets its identity, members and settings back
 //! - `hub_change`: copies that move to another hub, or become the original room
 //! - `invitations`: invitations for users of other sites, and the routes to them
+//! - `all_sites`, `remote_owners`: users' rooms for all sites, and owners who use a copy
 //! - `terms`, `signal`: the content of an offer, and the XML forms
 
 mod access;
 mod adoption;
+pub(crate) mod all_sites;
 mod checks;
 pub mod copy;
 mod delegation;
@@ -21,6 +23,7 @@ mod ending;
 mod hub_change;
 mod invitations;
 mod offers;
+mod remote_owners;
 mod restore;
 mod restriction;
 pub(super) mod signal;
@@ -102,6 +105,9 @@ struct Source {
     /// The room on a hub that this site has given up, until another hub's offer has arrived.
     #[serde(default)]
     former: Option<BareJid>,
+    /// The users whom remote owners have banned here, each with that owner, until the source has decided.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    queued_bans: BTreeMap<BareJid, BareJid>,
 }
 
 impl Source {
@@ -218,6 +224,9 @@ pub(crate) struct Sharing {
     reports: Retry,
     /// Asks for a new offer while the source is lost.
     probes: Retry,
+    /// Repeats [`Source::queued_bans`].
+    ban_requests: Retry,
+    move_request: Retry,
     /// Whether the source has confirmed this copy's offer since the room was loaded, so that no restore lies between.
     has_heard_source: bool,
     has_announced_restore: bool,
@@ -237,7 +246,10 @@ impl Sharing {
     }
 
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        self.reports.deadline().into_iter().chain(self.probes.deadline()).min()
+        [&self.reports, &self.probes, &self.ban_requests, &self.move_request]
+            .into_iter()
+            .filter_map(Retry::deadline)
+            .min()
     }
 }
 
@@ -252,7 +264,9 @@ impl Federation<'_> {
             return false;
         }
         let peer = from.to_bare();
-        self.handle_error_from_copy(&peer, stanza) || self.handle_error_from_source(&peer, stanza)
+        self.handle_move_error(&peer, stanza)
+            || self.handle_error_from_copy(&peer, stanza)
+            || self.handle_error_from_source(&peer, stanza)
     }
 
     /// Sees each other stanza of a peer first. Returns true if the stanza needs no further handling.
@@ -322,6 +336,7 @@ impl Federation<'_> {
             }
             Signal::Newer(objection) => self.handle_objection(peer, version, objection),
             Signal::Restrict(part) => self.handle_restriction(peer, version, part),
+            Signal::Move(part) => self.handle_move_request(peer, stanza, part),
             Signal::Unknown => self.handle_unknown(peer, id),
             Signal::Undelivered { invitee, reason } => self.handle_undelivered(peer, invitee, reason),
             Signal::Noted(invitee) => self.handle_noted(peer, invitee),
@@ -341,6 +356,8 @@ impl Federation<'_> {
         self.expire_snapshot();
         self.maintain_hub_change();
         self.maintain_detachment();
+        self.maintain_move();
+        self.maintain_remote_owners();
         self.update_routes();
         self.offers().update_offers();
         if self.room.info.shares().active_source().is_some_and(|source| !source.undelivered.is_empty()) {
@@ -355,6 +372,8 @@ impl Federation<'_> {
         self.offers().send_due_checks();
         self.send_due_delivery_reports();
         self.send_due_probe();
+        self.send_due_move_request();
+        self.send_due_bans();
     }
 
     /// Ends the backoff of what a copy sends to its source on the site `domain`, which has become reachable.
@@ -363,6 +382,10 @@ impl Federation<'_> {
         if self.room.info.shares().source().is_some_and(|source| source.domain().as_str() == domain) {
             self.room.federation.sharing.reports.hurry(self.now.mono);
             self.room.federation.sharing.probes.hurry(self.now.mono);
+            self.room.federation.sharing.ban_requests.hurry(self.now.mono);
+        }
+        if all_sites::destination(&self.room.info) == Some(domain) {
+            self.room.federation.sharing.move_request.hurry(self.now.mono);
         }
     }
 

@@ -12,11 +12,12 @@ import { Control } from "./data-form";
 import { Dialog } from "./dialog";
 
 const BASICS = ["roomname", "roomdesc"];
+const SHARING = ["all-sites", "bookmark"];
 const PERMISSIONS = ["moderatedroom", "changesubject", "allowinvites", "allowpm", "urgent-senders"];
 const PRIVACY = ["publicroom", "enablearchiving", "whois", "roomsecret"];
 /** An empty password requires none, and "Members and bans" lists the owners and admins. */
 const ELSEWHERE = ["FORM_TYPE", "membersonly", "passwordprotectedroom", "roomadmins", "roomowners"];
-const PLACED = [...BASICS, ...PERMISSIONS, ...PRIVACY, ...ELSEWHERE];
+const PLACED = [...BASICS, ...SHARING, ...PERMISSIONS, ...PRIVACY, ...ELSEWHERE];
 
 const keyOf = ({ name }: Field) => name.replace(/^(muc#(roomconfig_)?|\{.*\})/, "");
 
@@ -83,6 +84,7 @@ function Settings({ fields, onSubmit }: { fields: Field[]; onSubmit: (changes: V
             />
           </fieldset>
         )}
+        {pick(SHARING).map(control)}
         <div>
           {section(t.permissions, pick(PERMISSIONS))}
           {section(t.privacy, pick(PRIVACY))}

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use warren_model::{ClientsConfig, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, Vouch};
+use warren_model::{Affiliation, ClientsConfig, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, Vouch};
 use warren_node::Input;
 use warren_store::Model;
 use warren_testkit::memory::{Links, Network, to_xml};
@@ -118,6 +118,21 @@ impl Fleet {
         self.apply(site, service, vec![peer], Vec::new());
     }
 
+    /// Allows remote owners and users' rooms for all sites on both ends of a ship's link.
+    pub fn allow_owners(&mut self, ship: usize) {
+        for (site, other) in [(HUB, ship), (ship, HUB)] {
+            self.set_peer(site, other, |peer| {
+                peer.remote_owners = true;
+                peer.shares_public_rooms = true;
+            });
+        }
+    }
+
+    pub fn affiliation(&mut self, site: usize, room: &str, user: &str) -> Affiliation {
+        let rows = self.stored(site, room).unwrap().affiliations;
+        rows.iter().find(|row| row.jid.as_str() == user).map(|row| row.value).unwrap_or_default()
+    }
+
     /// Applies or deletes a FederatedRoom, and waits three seconds.
     pub fn declare(&mut self, site: usize, room: &str, config: impl Into<Option<RoomConfig>>) {
         let jid = address(site, room);
@@ -190,12 +205,17 @@ impl Fleet {
         }
     }
 
-    /// Lets both ends of the link to the hub notice an outage, and then its end.
-    pub fn reconnect(&mut self, ship: usize) {
+    /// Lets both ends of the link to the hub notice an outage.
+    pub fn cut_off(&mut self, ship: usize) {
         self.offline.insert(ship);
         self.probe(ship, HUB);
         self.probe(HUB, ship);
         self.wait(10);
+    }
+
+    /// Like [`Self::cut_off`], and then ends the outage.
+    pub fn reconnect(&mut self, ship: usize) {
+        self.cut_off(ship);
         self.offline.remove(&ship);
         self.wait(20);
     }
@@ -246,9 +266,18 @@ impl Fleet {
 
     /// Submits the configuration form with the field `muc#roomconfig_NAME`.
     pub fn configure(&mut self, user: User, room: &str, name: &str, value: &str) {
-        let field = format!("<field var='muc#roomconfig_{name}'><value>{value}</value></field>");
-        let form = format!("<x xmlns='jabber:x:data' type='submit'>{field}</x>");
-        assert_has(&self.query(user, room, ns::MUC_OWNER, &form), "type='result'");
+        assert_has(&self.submit(user, room, &[(&format!("muc#roomconfig_{name}"), value)]), "type='result'");
+    }
+
+    pub fn submit(&mut self, user: User, room: &str, fields: &[(&str, &str)]) -> String {
+        let fields: Vec<_> =
+            fields.iter().map(|(var, value)| format!("<field var='{var}'><value>{value}</value></field>")).collect();
+        self.query(
+            user,
+            room,
+            ns::MUC_OWNER,
+            &format!("<x xmlns='jabber:x:data' type='submit'>{}</x>", fields.concat()),
+        )
     }
 
     /// The first page of the archive, or the error.

@@ -19,7 +19,7 @@ fn private() -> RoomConfig {
     members_only(&[("ann@s0.lit", Owner), ("ann@s1.lit", Member)])
 }
 
-fn recover(fleet: &mut Fleet, site: usize, trust: &[usize], former_hub: Option<usize>) {
+pub fn recover(fleet: &mut Fleet, site: usize, trust: &[usize], former_hub: Option<usize>) {
     let request = RecoveryRequest {
         id: fleet.now(site).wall.0.to_string().into(),
         trust: trust.iter().map(|site| domain(*site).into()).collect(),
@@ -33,7 +33,7 @@ fn report(fleet: &Fleet, site: usize) -> String {
 }
 
 #[track_caller]
-fn assert_complete(fleet: &Fleet, site: usize) {
+pub fn assert_complete(fleet: &Fleet, site: usize) {
     let record = fleet.sites[site].nodes().next().unwrap().recovery().unwrap();
     assert!(record.ended.is_some() && record.is_complete(), "{record:?}");
 }
@@ -43,11 +43,6 @@ fn assert_counts(fleet: &mut Fleet, site: usize, room: &str, expected: &[(&str, 
     let log = fleet.log(site, room);
     let found: Vec<_> = expected.iter().map(|(text, _)| (*text, log.matches(text).count())).collect();
     assert_eq!(found, expected, "site {site}: {} {}", fleet.problems(site), report(fleet, site));
-}
-
-fn affiliation(fleet: &mut Fleet, site: usize, room: &str, user: &str) -> Affiliation {
-    let rows = fleet.stored(site, room).unwrap().affiliations;
-    rows.iter().find(|row| row.jid.as_str() == user).map(|row| row.value).unwrap_or_default()
 }
 
 fn add_standby(fleet: &mut Fleet) {
@@ -103,7 +98,7 @@ fn hub_gets_members_bans_and_settings_from_its_standby_whenever_the_recovery_sta
         fleet.offline.clear();
         fleet.wait(150);
         let users = ["bob@s2.lit", "bob@s0.lit", "bob@s1.lit", "spam.lit", "eve@s0.lit"];
-        let found = users.map(|user| affiliation(&mut fleet, HUB, "ops", user));
+        let found = users.map(|user| fleet.affiliation(HUB, "ops", user));
         assert_eq!(found, [Member, Owner, Outcast, Outcast, Affiliation::None], "{}", report(&fleet, HUB));
         let config = warren_room::stored_config(&fleet.stored(HUB, "ops").unwrap().room.config).unwrap();
         assert_eq!(config.owners.private_messages, warren_model::PrivateMessages::Nobody);
@@ -126,9 +121,9 @@ fn untrusted_ship_restores_only_the_bans_of_its_own_users() {
     fleet.declare(HUB, "ops", private());
     recover(&mut fleet, HUB, &[], None);
     fleet.wait(100);
-    let found = ["bob@s1.lit", "bob@s2.lit", "spam.lit"].map(|user| affiliation(&mut fleet, HUB, "ops", user));
+    let found = ["bob@s1.lit", "bob@s2.lit", "spam.lit"].map(|user| fleet.affiliation(HUB, "ops", user));
     assert_eq!(found, [Outcast, Affiliation::None, Affiliation::None]);
-    assert_eq!(affiliation(&mut fleet, 1, "ops", "spam.lit"), Outcast);
+    assert_eq!(fleet.affiliation(1, "ops", "spam.lit"), Outcast);
     assert_has(&report(&fleet, HUB), "only that site knows the room's members");
     fleet.say(ANN, "ops", "afterwards");
     assert_counts(&mut fleet, HUB, "ops", &[(">afterwards", 1)]);
@@ -157,7 +152,7 @@ fn late_recovery_finds_the_bans_of_an_open_room_and_undoes_no_later_decision() {
     fleet.restart(HUB);
     recover(&mut fleet, HUB, &[2], None);
     fleet.wait(60);
-    let found = ["bob@s1.lit", "bob@s2.lit", "spam.lit"].map(|user| affiliation(&mut fleet, HUB, "ops", user));
+    let found = ["bob@s1.lit", "bob@s2.lit", "spam.lit"].map(|user| fleet.affiliation(HUB, "ops", user));
     assert_eq!(found, [Outcast, Affiliation::None, Outcast]);
     fleet.set_affiliation(OWNER, "ops", "bob@s1.lit", "none");
     fleet.wait(3);
@@ -182,7 +177,7 @@ fn standby_keeps_its_snapshot_if_the_rebuilt_hub_restarts_before_the_confirmatio
     fleet.wait(30);
     recover(&mut fleet, HUB, &[], None);
     fleet.wait(90);
-    assert_eq!(affiliation(&mut fleet, HUB, "ops", "spam.lit"), Outcast, "{}", report(&fleet, HUB));
+    assert_eq!(fleet.affiliation(HUB, "ops", "spam.lit"), Outcast, "{}", report(&fleet, HUB));
 }
 
 #[test]
@@ -365,7 +360,7 @@ fn standby_or_ship_becomes_the_hub_without_a_command_on_the_other_ships() {
         recover(&mut fleet, new_hub, &[], Some(HUB));
         fleet.offline.remove(&1);
         fleet.wait(120);
-        let found = ["bob@s2.lit", "spam.lit"].map(|user| affiliation(&mut fleet, new_hub, "ops", user));
+        let found = ["bob@s2.lit", "spam.lit"].map(|user| fleet.affiliation(new_hub, "ops", user));
         assert_eq!(found, [Member, Outcast]);
         for site in 1..=new_hub {
             assert_counts(&mut fleet, site, "ops", &[(">earlier", 2), (">missed", 60), (">meanwhile", 1)]);

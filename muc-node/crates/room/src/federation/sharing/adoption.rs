@@ -166,7 +166,7 @@ impl Federation<'_> {
         identity.is_recreated || info.is_declared() && copy::kind_at(copy, info.site()) == CopyKind::Followed
     }
 
-    fn adopt_settings(&mut self, notes: &Notes) {
+    pub(super) fn adopt_settings(&mut self, notes: &Notes) {
         let old = self.room.info.config();
         let mut new = notes.applied_to(old.clone());
         if self.room.info.is_declared() {
@@ -180,6 +180,8 @@ impl Federation<'_> {
             if old.outage_notices.is_some() {
                 new.owners.outage_notices_disabled = old.owners.outage_notices_disabled;
             }
+            new.owners.all_sites = false;
+            new.owners.bookmark = None;
             new = RoomConfig { owners: new.owners, ..old.clone() };
         } else if let Some(creation) = &mut new.owners.user_created {
             creation.temporary = false;

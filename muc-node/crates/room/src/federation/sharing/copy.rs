@@ -16,7 +16,7 @@ pub use super::ending::response_from_tombstone;
 use super::signal::{self, Objection, Part, Signal, element, id_of, version_of};
 use super::snapshot::Notes;
 use super::terms::Assembly;
-use super::{CopyKind, Source};
+use super::{CopyKind, Source, all_sites};
 use crate::feature::{affiliation, config};
 use crate::federation::control::Control;
 use crate::federation::on_demand::{on_demand_upstream, split_on_demand_name};
@@ -117,12 +117,17 @@ impl Federation<'_> {
         if holding::recreator(stanza, self.room.info.site()).is_some() {
             return self.store_identity(|identity| identity.is_recreated = true);
         }
+        if all_sites::is_move_request(stanza)
+            && let Some(from) = &stanza.head.from
+        {
+            return self.start_hosting(from.to_bare());
+        }
         let Some(from) = stanza.head.from.as_ref().filter(|_| is_offer(stanza)) else { return };
         let Ok(kind) = authorize(self.room.info.jid(), &from.to_bare(), self.room.info.site()) else { return };
         self.become_copy(from.to_bare(), kind);
     }
 
-    fn become_copy(&mut self, room: BareJid, kind: CopyKind) {
+    pub(super) fn become_copy(&mut self, room: BareJid, kind: CopyKind) {
         let source = Source {
             room,
             kind,
@@ -138,6 +143,7 @@ impl Federation<'_> {
             notes: Notes::default(),
             overrides_after: None,
             former: None,
+            queued_bans: BTreeMap::new(),
         };
         self.change_shares(|shares| shares.source = Some(source));
     }
@@ -168,6 +174,7 @@ impl Federation<'_> {
             config::change(self.room, config);
             self.become_copy(peer.clone(), kind);
         }
+        self.finish_move(peer, &part.header);
         self.follow_new_hub(peer, &part.header);
         let source = self.room.info.shares().source.clone().ok_or(NAME_IN_USE)?;
         let is_same_room = source.is_same_room(&part.header);
@@ -190,8 +197,9 @@ impl Federation<'_> {
             self.object(peer, is_same_room.then_some(&offer.entries));
             return Ok(());
         }
-        // The members of a new room at the source's address must not inherit a private archive.
-        if !is_same_room && self.room.info.config().members_only {
+        // The members of a new room at the source's address must not inherit a private archive, and a user who chooses
+        // that address must not become the owner of an open one.
+        if !is_same_room && (self.room.info.config().members_only || offer.is_for_all_sites()) {
             self.detach(Detachment::Lost);
             return Err(OTHER_ORIGIN);
         }
@@ -228,6 +236,10 @@ impl Federation<'_> {
             source.notes.clone_from(&offer.notes);
             source.overrides_after = header.overrides.map(|(after, _)| after);
             source.former = None;
+            if !old.is_same_room(header) {
+                // A source that has forgotten its owners would refuse their bans, which therefore stay on this site.
+                source.queued_bans.clear();
+            }
             source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });
         self.room.federation.sharing.has_heard_source = true;
@@ -244,7 +256,7 @@ impl Federation<'_> {
             self.apply_offer(peer, old.kind, &offer);
         }
         self.enforce_delegation();
-        if old.is_withdrawn {
+        if old.is_withdrawn || old.session.is_none() && header.moved.is_some() {
             self.remove_entries(|row| !row.managed && row.value >= Affiliation::Member);
         }
         self.set_detachment(part.is_detached.then_some(Detachment::Upstream));
@@ -299,8 +311,12 @@ impl Federation<'_> {
         {
             config.title = crate::display_name(&origin, "").into_owned();
         }
+        if kind == CopyKind::Invited || self.room.info.shares().is_closed_to_users() {
+            config.owners.hidden = true;
+            config.owners.all_sites = false;
+            config.owners.bookmark = None;
+        }
         config.members_only |= kind == CopyKind::Invited;
-        config.owners.hidden |= kind == CopyKind::Invited || self.room.info.shares().is_closed_to_users();
         config.history.max_age = config.history.max_age.into_iter().chain(config.retention.max_age).min();
         if let Some(creation) = &mut config.owners.user_created {
             creation.archive_disabled_by_service = site.archive_disabled && !config.archive_disabled;
@@ -309,11 +325,12 @@ impl Federation<'_> {
         config.archive_disabled |= site.archive_disabled;
         // Add members before the room closes and remove them after it opens, so that no occupant is removed needlessly.
         for (user, value) in &offer.entries {
+            let value = self.ranked(user, *value);
             let is_kept = self.room.affiliations.get(user).is_some_and(|row| {
-                if row.managed { row.value == *value } else { row.value == Affiliation::Outcast && row.value != *value }
+                if row.managed { row.value == value } else { row.value == Affiliation::Outcast && row.value != value }
             });
             if !is_kept {
-                affiliation::set(self.room, user, *value, None, None, true);
+                affiliation::set(self.room, user, value, None, None, true);
             }
         }
         if config != *self.room.info.config() {

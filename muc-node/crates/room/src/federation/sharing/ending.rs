@@ -110,7 +110,7 @@ impl Federation<'_> {
             _ if source.is_withdrawn => {}
             Withdrawal::Detach => self.detach(Detachment::Released),
             Withdrawal::NoMember => {
-                self.remove_offered_entries(|_, value| value == Affiliation::Member);
+                self.remove_offered_entries(|_, value| value >= Affiliation::Member);
                 let closed = RoomConfig { members_only: true, ..self.room.info.config().clone() };
                 config::change(self.room, closed);
                 self.end_copy(peer);
@@ -120,7 +120,10 @@ impl Federation<'_> {
     }
 
     fn end_copy(&mut self, source: &BareJid) {
-        let local = RoomConfig { federation: None, ..self.room.info.config().clone() };
+        let mut local = RoomConfig { federation: None, ..self.room.info.config().clone() };
+        // Otherwise each ended room of a user would stay in the directory of every site.
+        local.owners.hidden |= std::mem::take(&mut local.owners.all_sites);
+        local.owners.bookmark = None;
         let access = if local.members_only { LocalAccess::Members } else { LocalAccess::Open };
         config::change(self.room, local);
         self.close_peering(source);
@@ -146,7 +149,7 @@ impl Federation<'_> {
     /// Deletes a withdrawn copy of a user's room, once the sites beyond this one have confirmed their own withdrawals.
     pub(crate) fn destroy_ended_copy(&mut self) -> bool {
         let shares = self.room.info.shares();
-        let is_due = shares.is_invited_copy() && !self.room.peer_features.offers.keeps_loaded(shares);
+        let is_due = shares.is_invited_copy() && !self.room.peer_features.offers.keeps_loaded(&self.room.info);
         if is_due && !self.room.lifecycle.is_closed() {
             // The tombstone keeps the version, so that an older offer does not create the copy again.
             if let Some(version) = shares.source.as_ref().map(Source::version).filter(|it| *it != Version::NONE) {

@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
 use warren_model::peer::route_to;
+use warren_model::people::Lookup;
 use warren_model::{Affiliation, PeerConfig, Vouch};
 use warren_xmpp::{Content, El};
 
 use super::signal::element;
 use super::terms::{Invitation, MAX_INVITATIONS};
-use super::{CopyKind, MAX_REASON_CHARS, copy, truncate};
+use super::{CopyKind, MAX_REASON_CHARS, all_sites, copy, truncate};
 use crate::feature::{affiliation, config, invite};
 use crate::federation::{Federation, Topology};
 use crate::io::Site;
@@ -23,6 +24,13 @@ pub(super) fn next_site<'a>(site: &'a Site, user: &BareJid) -> Option<&'a PeerCo
         return None;
     }
     route_to(&site.peers, domain)
+}
+
+/// Whether this site lacks the account `user`, and may reveal that to `peer`. Other sites' lists may be outdated.
+fn is_reported_missing(site: &Site, peer: &BareJid, user: &BareJid) -> bool {
+    site.direct_domain.as_deref() == Some(user.domain().as_str())
+        && site.peers.get(peer.domain().as_str()).is_some_and(|peer| peer.shares_people)
+        && site.people.person(user) == Lookup::Missing
 }
 
 impl Federation<'_> {
@@ -42,7 +50,9 @@ impl Federation<'_> {
         }
         let refusal = |reason: &str| format!("{to} cannot be invited: {reason}");
         let copy = self.topology().copy_for_invitation(peer).map_err(|reason| refusal(&reason))?;
-        if !site.is_home_user(from) {
+        let is_remote_owner = self.room.affiliations.listed(&from.to_bare()) >= Affiliation::Admin
+            && next_site(site, &from.to_bare()).is_some_and(|peer| peer.remote_owners);
+        if !site.is_home_user(from) && !is_remote_owner {
             return Err(refusal("only users of this site may invite people from other sites"));
         }
         if copy::kind_at(&copy, site) == CopyKind::Invited {
@@ -91,10 +101,13 @@ impl Federation<'_> {
         self.change_source(|source| drop(source.undelivered.remove(&to)));
         let site = self.room.info.site();
         let required = if self.room.info.config().members_only { Affiliation::Member } else { Affiliation::None };
-        let next = if !self.policy().may_vouch(source, &from) {
+        let is_remote_owner = self.room.affiliations.listed(&from) >= Affiliation::Admin;
+        let next = if !self.policy().may_vouch(source, &from) && !is_remote_owner {
             Err(format!("{} does not accept the users of {}", site.domain, from.domain()))
         } else if self.room.affiliation(&to) < required {
             Err(format!("{} does not admit this user to the room", site.domain))
+        } else if is_reported_missing(site, source, &to) {
+            Err(format!("{} has no such person", site.people.site_name(&site.domain)))
         } else if site.is_home_user(&to) {
             let content = Content::empty().with(El::new("invite").child(El::new("reason").text(&reason)));
             for element in content.iter() {
@@ -212,7 +225,10 @@ impl Federation<'_> {
                 offer.store(copy, &mut self.room.outbox);
             }
         }
-        self.change_source(|source| drop(source.undelivered.remove(user)));
+        self.change_source(|source| {
+            source.undelivered.remove(user);
+            source.queued_bans.retain(|_, by| by != user);
+        });
     }
 }
 
@@ -225,6 +241,9 @@ impl Topology<'_> {
         let is_user_room = info.shares().is_invited_copy() || !info.is_declared() && info.config().uplink().is_none();
         if info.config().password.is_some() {
             return Err("a room with a password cannot be shared with another site".to_owned());
+        }
+        if all_sites::destination(info).is_some() {
+            return Err(all_sites::IS_MOVING.to_owned());
         }
         if peer.suspended {
             return Err(format!("the administrator of {here} has suspended the link to {there}"));

@@ -10,7 +10,7 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use warren_model::conversation::is_conversation;
-use warren_model::{Affiliation, AffiliationRow, Now, PeeringState, RecordRow, RoomConfig};
+use warren_model::{Affiliation, AffiliationRow, Now, PeerConfig, PeeringState, RecordRow, RoomConfig};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, El, ErrorType, Stanza, StanzaError};
 
@@ -23,12 +23,12 @@ use super::signal::{Header, Withdrawal, element, id_of, version_of};
 use super::snapshot::Entry;
 use super::state_recovery::StateRecovery;
 use super::terms::{self, Invitation};
-use super::{CopyKind, MAX_REASON_CHARS, Shares, Source, copy, presence, truncate};
+use super::{CopyKind, MAX_REASON_CHARS, Source, copy, presence, truncate};
 use crate::federation::feature::{PeerEvent, PeerFeature};
 use crate::federation::records::Record;
 use crate::federation::{Federation, JoinRefusal, PeeringEvent, Topology, wire};
 use crate::io::Effect;
-use crate::state::Outbox;
+use crate::state::{Outbox, RoomInfo};
 
 /// What a room offers to other sites.
 #[derive(Debug, Default)]
@@ -64,8 +64,10 @@ impl Offers {
     }
 
     /// Whether the room must stay loaded. It has to notice changes of the peers, and each load costs a resync per site.
-    pub(crate) fn keeps_loaded(&self, shares: &Shares) -> bool {
-        shares.source().is_some() || !self.by_copy.values().all(Offer::has_ended)
+    pub(crate) fn keeps_loaded(&self, info: &RoomInfo) -> bool {
+        info.shares().source().is_some()
+            || info.config().owners.all_sites
+            || !self.by_copy.values().all(Offer::has_ended)
     }
 }
 
@@ -210,13 +212,20 @@ struct Terms<'a> {
     is_members_only: bool,
     withdrawal: Option<Withdrawal>,
     delegation: Option<Delegation>,
+    /// Owners and admins may act from the copy.
+    grants_ranks: bool,
 }
 
 impl Terms<'_> {
     fn items(&self, config: &RoomConfig) -> Vec<El> {
         let settings = terms::settings_element(config, self.is_members_only);
         let entries = self.entries.iter().map(|row| Entry::of(row, config).to_element(&row.jid));
-        std::iter::once(settings).chain(entries).chain(self.delegation.iter().flat_map(Delegation::items)).collect()
+        let ranks = self.grants_ranks.then(|| El::new("remote-owners"));
+        std::iter::once(settings)
+            .chain(ranks)
+            .chain(entries)
+            .chain(self.delegation.iter().flat_map(Delegation::items))
+            .collect()
     }
 }
 
@@ -315,7 +324,7 @@ impl PeerFeature<'_, Offers> {
             return None;
         }
         if self.needs_delegation(copy) {
-            return Some(self.terms_for_standby(copy));
+            return Some(self.terms_for_standby(copy, peer));
         }
         let belongs = |user: &BareJid| {
             peer.vouch.covers(user.domain().as_str())
@@ -331,19 +340,18 @@ impl PeerFeature<'_, Offers> {
         } else {
             Some(Withdrawal::Unshared)
         };
-        Some(Terms { entries, is_members_only, withdrawal, delegation: None })
+        Some(Terms { entries, is_members_only, withdrawal, delegation: None, grants_ranks: peer.remote_owners })
     }
 
     /// The standby gets every room that a ship has, with all members.
-    fn terms_for_standby(&self, copy: &BareJid) -> Terms<'_> {
+    fn terms_for_standby(&self, copy: &BareJid, peer: &PeerConfig) -> Terms<'_> {
         let info = self.room.info;
         let delegation = self.delegation_for(copy);
         let entries: Vec<_> = self.room.affiliations.iter().filter(|row| row.value != Affiliation::None).collect();
         let is_members_only =
             info.config().members_only || self.state.by_copy.get(copy).is_some_and(|offer| offer.is_members_only);
         let is_own_member = |row: &&AffiliationRow| {
-            row.value >= Affiliation::Member
-                && next_site(info.site(), &row.jid).is_some_and(warren_model::PeerConfig::is_standby)
+            row.value >= Affiliation::Member && next_site(info.site(), &row.jid).is_some_and(PeerConfig::is_standby)
         };
         let withdrawal = if self.offers_to_ships().next().is_some() {
             None
@@ -352,7 +360,7 @@ impl PeerFeature<'_, Offers> {
         } else {
             (is_members_only && !entries.iter().any(is_own_member)).then_some(Withdrawal::NoMember)
         };
-        Terms { entries, is_members_only, withdrawal, delegation: Some(delegation) }
+        Terms { entries, is_members_only, withdrawal, delegation: Some(delegation), grants_ranks: peer.remote_owners }
     }
 
     /// Schedules each offer that has changed or is unconfirmed. It is not sent at once, so a room that has just been
@@ -530,7 +538,7 @@ impl PeerFeature<'_, Offers> {
 
     /// Gives the offer a new version after the peering with `copy` was deleted. If the copy misses `<left/>`, only the
     /// offer makes it join again.
-    fn renew_offer(&mut self, copy: &BareJid) {
+    pub(super) fn renew_offer(&mut self, copy: &BareJid) {
         if let Some(offer) = self.state.by_copy.get_mut(copy).filter(|offer| !offer.is_withdrawn) {
             offer.state.overtake(Version::NONE, self.now);
             offer.store(copy, self.outbox);

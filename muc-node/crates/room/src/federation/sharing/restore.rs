@@ -101,7 +101,8 @@ impl LostChanges {
 impl Federation<'_> {
     /// The copy's objection to a source that offers `offered`.
     pub(super) fn objection_to(&self, offered: &BTreeMap<BareJid, Affiliation>) -> Objection {
-        let stored: BTreeMap<_, _> = self.offered_entries().map(|row| (&row.jid, row.value)).collect();
+        let stored: BTreeMap<_, _> =
+            self.offered_entries().map(|row| (&row.jid, row.value.min(Affiliation::Member))).collect();
         let removed =
             offered.iter().filter(|(user, value)| **value == Affiliation::Member && !stored.contains_key(user));
         let differing = stored.iter().filter(|(user, value)| offered.get(**user) != Some(*value));

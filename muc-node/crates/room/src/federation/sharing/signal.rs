@@ -19,6 +19,8 @@ pub(in crate::federation) enum Signal {
     Check,
     Offer(Box<Part>),
     Restrict(Box<Part>),
+    /// The sender asks its hub to host it.
+    Move(Box<Part>),
     Withdraw(Box<Header>, Withdrawal),
     /// The copy has this version. `has_versions` is false if it applies offers in the order of their arrival.
     Accepted {
@@ -49,6 +51,7 @@ impl Signal {
             "withdraw" if flag("members-only") => withdraw(Withdrawal::NoMember),
             "withdraw" if flag("destroyed") => withdraw(Withdrawal::Destroyed),
             "withdraw" => withdraw(Withdrawal::Unshared),
+            "move" => Self::Move(Part::read(child)?.into()),
             "detach" => withdraw(Withdrawal::Detach),
             "accepted" => Self::Accepted { has_versions: flag("versions") },
             "newer" => Self::Newer(Objection::read(child)),
@@ -89,6 +92,8 @@ pub(in crate::federation) struct Header {
     pub(super) session: Option<String>,
     /// The instance of the original room, if the sender is a copy of it or has recovered it.
     pub(super) origin: Option<String>,
+    /// The instance of the receiving room, if the sender was created at its request.
+    pub(super) moved: Option<String>,
     /// The sender may have issued the versions between these two before a restore, and no longer know them.
     pub(super) unseen: Option<(Version, Version)>,
     /// Like `unseen`, but the copy must not object.
@@ -108,6 +113,7 @@ impl Header {
         Self {
             session: id("session"),
             origin: id("origin"),
+            moved: id("moved"),
             unseen,
             overrides,
             is_recovering: element.attr("recovering").is_some(),
@@ -118,6 +124,7 @@ impl Header {
         element
             .attr_opt("session", self.session.as_deref())
             .attr_opt("origin", self.origin.as_deref())
+            .attr_opt("moved", self.moved.as_deref())
             .attr_opt("recovering", self.is_recovering.then_some("true"))
             .attr_opt("overrides", self.overrides.map(|(after, before)| format!("{after} {before}")))
             .attr_opt("unseen", self.unseen.map(|(after, before)| format!("{after} {before}")))

@@ -40,7 +40,6 @@ impl Entry {
         Self { value, is_declared: false }
     }
 
-    /// A copy treats owners and admins as members, because ownership does not cross sites.
     pub(super) fn to_element(self, user: &BareJid) -> El {
         self.named(if self.value == Affiliation::Outcast { "outcast" } else { "member" }, user)
     }
@@ -53,7 +52,7 @@ impl Entry {
     }
 }
 
-/// The parts of an offer that a copy keeps without applying them.
+/// The parts of an offer that a copy keeps beside its own settings and affiliations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Notes {
@@ -62,6 +61,8 @@ pub(super) struct Notes {
     /// No manifest declares the original room. The entries then include the users of its own site.
     pub is_created: bool,
     pub members_may_invite: bool,
+    /// The source lets owners and admins act from this copy.
+    pub grants_ranks: bool,
     pub entries: BTreeMap<BareJid, Entry>,
     /// Empty except in an [`Snapshot`] of the standby.
     pub service_bans: BTreeSet<BareJid>,
@@ -75,6 +76,7 @@ impl Notes {
                 terms::apply_settings(item, &mut config);
                 self.settings = serialised_settings(&config);
             }
+            "remote-owners" => self.grants_ranks = true,
             "created" => {
                 self.is_created = true;
                 self.members_may_invite = item.attr("invites").is_some();
@@ -88,6 +90,14 @@ impl Notes {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// The affiliation in the original room of an entry that is offered as a member or an outcast.
+    pub(super) fn ranked(&self, user: &BareJid, offered: Affiliation) -> Affiliation {
+        match self.entries.get(user) {
+            Some(entry) if offered == Affiliation::Member && user.node().is_some() => entry.value.max(offered),
+            _ => offered,
         }
     }
 

@@ -12,6 +12,7 @@ use warren_xmpp::El;
 
 use super::access::{Key, key_of};
 use super::adoption::Journal;
+use super::all_sites::MovedFrom;
 use super::signal::{Header, Part, element, id_of, version_of};
 use super::snapshot::{Entry, Snapshot, created_element};
 use super::terms::Assembly;
@@ -36,6 +37,8 @@ pub(super) struct Identity {
     pub is_certain: bool,
     /// A recovery has created this room, and not a user who has merely chosen the same name.
     pub is_recreated: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub moved_from: Option<MovedFrom>,
 }
 
 impl Record for Identity {
@@ -134,6 +137,7 @@ impl PeerFeature<'_, Offers> {
         Header {
             origin: header.origin.or_else(|| inherited.cloned()),
             session: header.session,
+            moved: identity.moved_from.as_ref().filter(|from| from.room == *copy).and_then(|from| from.session.clone()),
             unseen: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.unseen(offer.state.version())),
             overrides: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.overridden),
             is_recovering: self.awaits_state_of(copy),

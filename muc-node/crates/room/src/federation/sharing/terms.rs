@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_model::{Affiliation, Anonymity, History, PrivateMessages, Role, RoomConfig, UrgentPolicy, UrgentSenders};
+use warren_model::{
+    Affiliation, Anonymity, BookmarkFor, History, PrivateMessages, Role, RoomConfig, UrgentPolicy, UrgentSenders,
+};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
 use super::delegation::Delegation;
@@ -59,7 +61,7 @@ pub(super) fn address(element: &ChildRef<'_>, name: &str) -> Option<BareJid> {
     BareJid::new(&element.attr(name)?).ok()
 }
 
-/// Owners and admins become members, because ownership does not cross sites.
+/// An entry without its rank.
 pub(super) fn entry_element(user: &BareJid, affiliation: Affiliation) -> El {
     El::new(if affiliation == Affiliation::Outcast { "outcast" } else { "member" }).attr("jid", user.as_str())
 }
@@ -88,6 +90,8 @@ pub(super) fn settings_element(config: &RoomConfig, is_members_only: bool) -> El
         .attr_opt("private-messages", private_messages.map(|(_, name)| name))
         .attr_opt("urgent", (urgent.senders != UrgentSenders::default()).then_some(urgent.senders.as_str()))
         .attr_opt("urgent-prefix", flag(urgent.prefix))
+        .attr_opt("all-sites", flag(config.owners.all_sites))
+        .attr_opt("bookmark", config.bookmark().map(BookmarkFor::as_str))
         .attr_opt("shown-roles", shown_roles)
         .attr_opt("member-list", member_list)
         .text(&truncate(&config.description, MAX_DESCRIPTION_CHARS))
@@ -119,6 +123,8 @@ pub(super) fn apply_settings(settings: &ChildRef<'_>, config: &mut RoomConfig) {
         senders: settings.attr("urgent").as_deref().map(UrgentSenders::from_name).unwrap_or_default(),
         prefix: flag("urgent-prefix"),
     };
+    config.owners.all_sites = flag("all-sites");
+    config.owners.bookmark = settings.attr("bookmark").as_deref().and_then(BookmarkFor::parse);
     config.owners.shown_roles = roles("shown-roles");
     config.owners.member_list = roles("member-list");
 }
@@ -188,6 +194,11 @@ impl Assembly {
 
     pub(super) fn is_members_only(&self) -> bool {
         self.first_part.find("settings", ns::WARREN_FMUC).is_some_and(|it| it.attr("members-only").is_some())
+    }
+
+    /// Whether a user has created the room for all sites.
+    pub(super) fn is_for_all_sites(&self) -> bool {
+        self.first_part.find("settings", ns::WARREN_FMUC).is_some_and(|it| it.attr("all-sites").is_some())
     }
 
     pub(super) fn apply_settings(&self, config: &mut RoomConfig) {
