@@ -48,22 +48,6 @@ for (const [type, attempts] of [
   });
 }
 
-test("a rejoin presents the resume position, and keeps the occupants unless the room resets them", async () => {
-  const { link, client, room } = await inRoom();
-  link.deliver(presence("bob"));
-  client.onOffline();
-  await Promise.all([room.enter(), link.acceptJoin()]);
-  assert.deepEqual(link.sent.at(-1)?.getChild("presence-session")?.attrs, {
-    xmlns: ns.PRESENCE_SESSION,
-    type: "resume",
-    session: "s",
-    id: "7",
-  });
-  assert.ok(room.occupancy.occupants.has("bob"));
-  link.deliver(`<presence type='unavailable' from='${ROOM}'/>`);
-  assert.equal(room.occupancy.occupants.size, 0);
-});
-
 test("an open room reads its archive again after a recovery", async () => {
   const { link, room } = await inRoom();
   room.history.atStart = room.history.atEnd = true;
@@ -81,7 +65,7 @@ test("a bookmark does not re-create its room", async () => {
 test("messages that arrive during a count are counted once", async () => {
   const { link, room } = await inRoom();
   link.respond = () => {
-    const mention = groupchat("2", "bob", "<body>for ME</body>");
+    const mention = groupchat("2", "bob", `<body>for ME</body><mention xmlns='${ns.NOTICE}' id='me'/>`);
     link.deliver(
       groupchat("1", "bob", "<body>some</body>"),
       mention,

@@ -53,10 +53,7 @@ export class FakeLink implements Link {
 
   async acceptJoin(codes = [110, 170]) {
     await settle();
-    this.deliver(
-      presence("me", codes),
-      `<message type='groupchat' from='${ROOM}'><subject/><presence-session xmlns='${ns.PRESENCE_SESSION}' session='s' id='7'/></message>`,
-    );
+    this.deliver(presence("me", codes), `<message type='groupchat' from='${ROOM}'><subject/></message>`);
     await settle();
   }
 }

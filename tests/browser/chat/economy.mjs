@@ -143,4 +143,10 @@ test("rejoining a crowded room after 20 changes takes at most 15 KB with the log
   await user.waitFor(".people", `${crowd.length + 2} people`);
   console.log(`reconnect to ${crowd.length + 2} people: ${ship.web.bytes} bytes`);
   assert.ok(ship.web.bytes <= 15_000);
+
+  await user.press(".people");
+  await user.waitFor(".person", "Bob");
+  await user.fill(".people-list input", "person 1-29");
+  await user.waitForNo(".person", "Bob");
+  assert.deepEqual(await user.texts(".person .author"), ["Person 1-29"]);
 });

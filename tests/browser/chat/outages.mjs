@@ -110,6 +110,7 @@ test("a reconnect fetches the missed messages and people, and drops erased messa
   hq.web.restore();
   await alice.waitForMessage("missed");
   await alice.press(".people");
+  await alice.waitFor(".person", "Erin");
   assert.deepEqual(await alice.texts("article .text, .person bdi"), ["missed", "alice", "Erin"]);
   await until("the cache is clean", async () => !(await alice.stored()).includes("my home address"));
 });

@@ -3,21 +3,29 @@ import assert from "node:assert/strict";
 import { inspect } from "./inspect.mjs";
 import { bot, device, hq, ship, test } from "./world.mjs";
 
-test("people are listed by site, and the summarised ones are fetched on request", async () => {
+test("people are listed by site, absent ones stay listed, and the summarised ones are fetched on request", async () => {
   const writer = await bot("erin");
   await writer.join(hq.room("operations"), "Erin Okafor");
   await (await bot("erin")).join(hq.room("operations"), "Silent Sam");
   // A new connection brings the total at once, instead of within a minute.
   await ship.kill();
   await ship.start();
+  const absent = await device("olga", ship);
+  await absent.join(ship.room("operations"));
   const user = await device("petra", ship);
   await user.join(ship.room("operations"));
   await user.waitFor(".facts .site[data-state=reachable]");
   await writer.say(hq.room("operations"), "Who is on watch?");
   await user.press(".people");
-  await user.waitFor(".site-group", "Other sites");
   await user.waitFor(".person", "Erin Okafor");
-  assert.deepEqual(await user.texts(".people-list bdi"), ["This site", "petra", "Other sites", "Erin Okafor"]);
+  await absent.page.goto("about:blank");
+  await user.waitFor(".person[data-presence=absent]", "olga");
+  assert.deepEqual(await user.texts(".people-list h4, .person .author"), [
+    ...["Here now · 2", "Erin Okafor", "petra"],
+    ...["Not here · 1", "olga"],
+    "Other sites · 1",
+  ]);
+  await user.waitFor(".people", "4 people");
 
   await user.press(".ask-sites", "List everyone by site");
   await user.press(".site-group", hq.domain);

@@ -217,8 +217,8 @@ impl Accounts {
     }
 
     async fn answer(&self, account: &BareJid, iq: &Stanza) -> Result<()> {
-        if let Some(text) = people::request(iq).map(|request| request.attr("search").unwrap_or_default().into_owned()) {
-            self.respond(iq, self.list_people(account, iq, text).await?);
+        if let Some(request) = people::request(iq) {
+            self.respond(iq, self.list_people(account, iq, request).await?);
             return Ok(());
         }
         if let Some(inquiry) = Inquiry::parse(iq) {
@@ -459,14 +459,45 @@ pub(super) fn load_data(
         }
     }
     for (room, title) in declared_bookmarks(db, row, settings)? {
-        data.declare_bookmark(room, title);
+        data.declare_bookmark(room, &title);
     }
     Ok(data)
 }
 
-/// The rooms that bookmark themselves for an account, with their titles. An invited guest has only the room of its
-/// invitation. Other guests are members of no room, so they get the bookmarked rooms that are open to everybody.
-pub(super) fn declared_bookmarks<'a>(
+/// The maximum number of rooms that other users can add to an account's bookmarks. Each costs a join at every login.
+pub(super) const MAX_BOOKMARKS_BY_USERS: usize = 30;
+
+/// The rooms that bookmark themselves for an account, with their titles. Guests get only declared ones.
+pub(super) fn declared_bookmarks(
+    db: &mut Snapshot<'_>,
+    row: &AccountRow,
+    settings: &ClientSettings,
+) -> Result<Vec<(BareJid, String)>> {
+    let declared = manifest_bookmarks(db, row, settings)?;
+    let mut bookmarks: Vec<_> = declared.into_iter().map(|(room, title)| (room, title.to_owned())).collect();
+    let rooms = db.bookmarked_rooms()?;
+    if rooms.is_empty() || row.room.is_some() || row.name.starts_with(GUEST_PREFIX) {
+        return Ok(bookmarks);
+    }
+    let user = address(&row.name, &settings.clients)?;
+    let mut affiliations = BTreeMap::new();
+    // The user's entry overrides the domain's.
+    for entry in [BareJid::from_parts(None, user.domain()), user] {
+        affiliations.extend(db.bookmarked_affiliations(&entry)?.into_iter().filter(|(_, it)| *it != Affiliation::None));
+    }
+    let rooms = rooms.into_iter().filter(|room| match affiliations.get(room.jid.as_str()) {
+        Some(value) => *value >= Affiliation::Member,
+        None => room.audience == warren_model::BookmarkFor::Everybody,
+    });
+    let (by_users, by_hub): (Vec<_>, Vec<_>) = rooms.partition(|room| room.is_by_user);
+    let rooms = by_hub.into_iter().chain(by_users.into_iter().take(MAX_BOOKMARKS_BY_USERS));
+    bookmarks.extend(rooms.map(|room| (room.jid, room.title)));
+    Ok(bookmarks)
+}
+
+/// The bookmarks from FederatedRooms. An invited guest has only the room of its invitation. Other guests are members of
+/// no room, so they get the bookmarked rooms that are open to everybody.
+fn manifest_bookmarks<'a>(
     db: &mut Snapshot<'_>,
     row: &AccountRow,
     settings: &'a ClientSettings,
@@ -474,22 +505,27 @@ pub(super) fn declared_bookmarks<'a>(
     if let Some(room) = &row.room {
         return Ok(vec![(room.clone(), settings.rooms.get(room).map_or("", |room| &*room.title))]);
     }
-    let mut rooms = settings.rooms.iter().filter(|(_, room)| room.clients.bookmark).peekable();
     if row.name.starts_with(GUEST_PREFIX) {
+        let rooms = settings.rooms.iter().filter(|(_, room)| room.clients.bookmark);
         return Ok(rooms.filter(|(_, room)| room.open).map(|(jid, room)| (jid.clone(), &*room.title)).collect());
     }
-    if rooms.peek().is_none() {
+    if settings.rooms.is_empty() {
         return Ok(Vec::new());
     }
     let user = address(&row.name, &settings.clients)?;
     let domain = BareJid::from_parts(None, user.domain());
     let undeclared: BTreeMap<_, _> = db.undeclared_affiliations(&user)?.into_iter().collect();
-    let rooms = rooms.filter(|(jid, room)| {
+    let mut candidates = settings.rooms.bookmark_candidates(&row.groups, [&user, &domain]);
+    candidates.extend(undeclared.keys());
+    let rooms = candidates.into_iter().filter_map(|jid| settings.rooms.get_key_value(jid));
+    let rooms = rooms.filter(|(_, room)| room.clients.bookmark).filter(|(jid, room)| {
         let own =
             undeclared.get(*jid).filter(|value| **value != Affiliation::None).or_else(|| room.affiliations.get(&user));
         match own.or_else(|| room.affiliations.get(&domain)) {
             Some(Affiliation::Outcast) => false,
-            Some(Affiliation::None) | None => room.clients.groups.keys().any(|group| row.groups.contains(&**group)),
+            Some(Affiliation::None) | None => {
+                room.is_for_everybody || room.clients.groups.keys().any(|group| row.groups.contains(&**group))
+            }
             Some(_) => true,
         }
     });

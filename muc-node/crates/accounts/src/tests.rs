@@ -71,6 +71,14 @@ impl Host for Recorder {
         Box::pin(async {})
     }
 
+    fn set_people(&self, _: Option<Names>) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
+    fn people(&self) -> BoxFuture<'_, Arc<People>> {
+        Box::pin(async { Arc::default() })
+    }
+
     fn set_blocklists(&self, _: Arc<Blocklists>) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
@@ -113,8 +121,12 @@ impl Site {
         };
         let service = r#"{"domain": "rooms.example.org", "home_domains": ["example.org"], "component": null}"#;
         let service: ServiceConfig = serde_json::from_str(service).unwrap();
-        let settings =
-            watch::Sender::new(Some(Arc::new(ClientSettings { service, clients, rooms: [].into(), peers: [].into() })));
+        let settings = watch::Sender::new(Some(Arc::new(ClientSettings {
+            service,
+            clients,
+            rooms: warren_model::ClientRooms::default(),
+            peers: [].into(),
+        })));
         let site = Self { path, settings, store: Mutex::new(store), lane, _dir: dir };
         site.create_room(ROOM_ID.0, ROOM);
         site

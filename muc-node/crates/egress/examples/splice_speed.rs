@@ -51,6 +51,7 @@ impl Bench {
             sees_real_jids: false,
             moderator: false,
             annotated: false,
+            receives_presence: true,
             join_seq: Seq(1),
         };
         let jids: Vec<_> = (0..rooms).filter_map(|n| BareJid::new(&format!("room{n}@rooms.lit")).ok()).collect();

@@ -12,7 +12,7 @@ use jid::BareJid;
 use smallvec::SmallVec;
 use warren_model::{Now, RoomId, Seq};
 use warren_xmpp::Template;
-use warren_xmpp::broadcast::Broadcast;
+use warren_xmpp::broadcast::{Audience, Broadcast};
 use warren_xmpp::direct::{ConnectionId, GatewayId, SessionAddress};
 
 use crate::confirmation::Row;
@@ -192,7 +192,8 @@ fn split(group: &Group, broadcast: &Broadcast) -> SmallVec<[(GatewayId, Copies);
             sessions.push(connection);
         } else {
             // Most broadcasts need only one list, which then never grows.
-            let mut sessions = Vec::with_capacity(if lists.is_empty() { group.recipients().len() - index } else { 0 });
+            let is_main_list = lists.is_empty() && broadcast.variants.audience == Audience::All;
+            let mut sessions = Vec::with_capacity(if is_main_list { group.recipients().len() - index } else { 0 });
             sessions.push(connection);
             lists.push((gateway, template, sessions));
         }

@@ -1,6 +1,8 @@
 //! A *group* is the set of one room's client sessions at one remote domain. These sessions, its *members*, are the
 //! recipients of the room's broadcasts.
 
+use std::collections::BTreeSet;
+
 use jid::Jid;
 use warren_model::Seq;
 use warren_xmpp::broadcast::{GroupChange, Member, SessionId};
@@ -23,6 +25,9 @@ const MODERATOR: u8 = 2;
 /// The recipient is due for a test whether its client is still connected.
 const GHOST_CHECK: u8 = 4;
 const ANNOTATED: u8 = 8;
+const RECEIVES_PRESENCE: u8 = 16;
+/// The join position of a tombstone. No broadcast is later, so none reaches it.
+const REMOVED: Seq = Seq(u64::MAX);
 
 impl Recipient {
     pub(crate) fn sees_real(&self) -> bool {
@@ -37,6 +42,14 @@ impl Recipient {
         self.flags & ANNOTATED != 0
     }
 
+    pub(crate) fn receives_presence(&self) -> bool {
+        self.flags & RECEIVES_PRESENCE != 0
+    }
+
+    pub(crate) fn is_removed(&self) -> bool {
+        self.joined == REMOVED
+    }
+
     pub(crate) fn is_marked(&self) -> bool {
         self.flags & GHOST_CHECK != 0
     }
@@ -46,7 +59,10 @@ impl Recipient {
 /// one buffer (the arena), so that a broadcast reads memory sequentially.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Group {
+    /// A leave makes its entry a tombstone until the next compaction, so that it does not move all later entries.
     recipients: Vec<Recipient>,
+    tombstones: usize,
+    presence_recipients: BTreeSet<SessionId>,
     /// The location of each recipient that is a direct user, in the order of `recipients`.
     session_addresses: Vec<Option<SessionAddress>>,
     arena: Vec<u8>,
@@ -58,9 +74,18 @@ pub(crate) struct Group {
 
 impl Group {
     pub(crate) fn is_empty(&self) -> bool {
-        self.recipients.is_empty()
+        self.len() == 0
     }
 
+    pub(crate) fn len(&self) -> usize {
+        self.recipients.len() - self.tombstones
+    }
+
+    pub(crate) fn presence_recipients(&self) -> &BTreeSet<SessionId> {
+        &self.presence_recipients
+    }
+
+    /// All entries, including tombstones.
     pub(crate) fn recipients(&self) -> &[Recipient] {
         &self.recipients
     }
@@ -102,11 +127,18 @@ impl Group {
         if member.annotated {
             flags |= ANNOTATED;
         }
+        if member.receives_presence {
+            flags |= RECEIVES_PRESENCE;
+            self.presence_recipients.insert(member.session);
+        } else {
+            self.presence_recipients.remove(&member.session);
+        }
         let session_address = SessionAddress::parse(member.jid.as_str().as_bytes());
         match self.find(member.session) {
             Ok(index) => {
                 self.session_addresses[index] = session_address;
                 let recipient = self.recipients[index];
+                self.tombstones -= usize::from(recipient.is_removed());
                 // Usually only the flags differ.
                 let (offset, len) = if self.address(&recipient) == escaped(&member.jid) {
                     (recipient.offset, recipient.len)
@@ -135,15 +167,18 @@ impl Group {
     }
 
     fn remove(&mut self, session: SessionId) {
-        if let Ok(index) = self.find(session) {
+        if let Ok(index) = self.find(session)
+            && !self.recipients[index].is_removed()
+        {
             self.garbage += self.recipients[index].len as usize;
-            self.recipients.remove(index);
-            self.session_addresses.remove(index);
+            self.recipients[index] = Recipient { session, flags: 0, offset: 0, len: 0, joined: REMOVED };
+            self.tombstones += 1;
+            self.presence_recipients.remove(&session);
             self.compact();
         }
     }
 
-    fn find(&self, session: SessionId) -> Result<usize, usize> {
+    pub(crate) fn find(&self, session: SessionId) -> Result<usize, usize> {
         // Session ids increase with each join, so a new session almost always sorts last.
         if self.recipients.last().is_none_or(|last| last.session < session) {
             return Err(self.recipients.len());
@@ -168,6 +203,10 @@ impl Group {
         if self.garbage <= self.arena.len() / 2 {
             return;
         }
+        let mut recipients = self.recipients.iter();
+        self.session_addresses.retain(|_| recipients.next().is_some_and(|recipient| !recipient.is_removed()));
+        self.recipients.retain(|recipient| !recipient.is_removed());
+        self.tombstones = 0;
         let mut arena = Vec::with_capacity(self.arena.len() - self.garbage);
         for recipient in &mut self.recipients {
             let offset = recipient.offset as usize;
@@ -183,10 +222,10 @@ impl Group {
     /// Marks all recipients for a ghost check, which tests whether their clients are still connected. Returns their
     /// number.
     pub(crate) fn mark_all(&mut self) -> usize {
-        for recipient in &mut self.recipients {
+        for recipient in self.recipients.iter_mut().filter(|recipient| !recipient.is_removed()) {
             recipient.flags |= GHOST_CHECK;
         }
-        self.recipients.len()
+        self.len()
     }
 
     /// The number of recipients that are still marked for a ghost check.
@@ -231,12 +270,14 @@ mod tests {
             sees_real_jids: false,
             moderator: false,
             annotated: false,
+            receives_presence: true,
             join_seq: Seq(1),
         }
     }
 
     fn addresses(group: &Group) -> Vec<&str> {
-        group.recipients().iter().map(|recipient| std::str::from_utf8(group.address(recipient)).unwrap()).collect()
+        let members = group.recipients().iter().filter(|recipient| !recipient.is_removed());
+        members.map(|recipient| std::str::from_utf8(group.address(recipient)).unwrap()).collect()
     }
 
     #[test]

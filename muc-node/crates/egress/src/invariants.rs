@@ -134,7 +134,8 @@ fn path_is_scheduled(egress: &Egress, route: &Route, slot: usize) -> Result<(), 
 fn groups_match_released_members(egress: &Egress, route: &Route, slot: usize) -> Result<(), String> {
     let mut groups: BTreeMap<RoomId, Vec<SessionId>> = BTreeMap::new();
     for (room, group) in &route.groups {
-        groups.insert(*room, group.recipients().iter().map(|recipient| recipient.session).collect());
+        let members = group.recipients().iter().filter(|recipient| !recipient.is_removed());
+        groups.insert(*room, members.map(|recipient| recipient.session).collect());
     }
     for item in route.queue.iter() {
         match item {
@@ -160,7 +161,11 @@ fn groups_match_released_members(egress: &Egress, route: &Route, slot: usize) ->
     let mut released = BTreeMap::new();
     for (room, entry) in &egress.rooms {
         released.extend(
-            entry.paths.iter().filter(|members| members.slot == slot).map(|members| (*room, members.sessions.clone())),
+            entry
+                .paths
+                .iter()
+                .filter(|members| members.slot == slot)
+                .map(|members| (*room, members.sessions.iter().copied().collect::<Vec<_>>())),
         );
     }
     ensure(groups == released, || format!("groups {groups:?}, but the rooms released {released:?}"))

@@ -1,6 +1,6 @@
 //! The [`Egress`] type: round-robin writing, connection state, timers and delivery watermarks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,11 +48,13 @@ pub(crate) struct RoomEntry {
 }
 
 /// A room's sessions at one remote domain, including the effect of joins and leaves that are still queued. `slot` is
-/// the domain's index in `Table::routes`, and `sessions` is sorted.
+/// the domain's index in `Table::routes`.
 #[derive(Debug)]
 pub(crate) struct Members {
     pub slot: usize,
-    pub sessions: Vec<SessionId>,
+    pub sessions: BTreeSet<SessionId>,
+    /// The sessions that do not receive the presences of other occupants.
+    pub without_presence: BTreeSet<SessionId>,
 }
 
 impl Egress {

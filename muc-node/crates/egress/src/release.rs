@@ -1,5 +1,6 @@
 //! Distributes the rooms' committed output to the queues of the remote domains.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -72,13 +73,16 @@ impl Egress {
     fn broadcast(&mut self, room: RoomId, batch: Option<Batch>, broadcast: &Arc<Broadcast>, now: Duration) {
         let Some(entry) = self.rooms.get(&room) else { return };
         let row = broadcast.seq.map(|seq| Row { room, jid: Arc::clone(&entry.jid), seq, batch });
-        // A presence that only its own occupant may see (`Audience::Own`) is queued only for the domain that has that
-        // occupant's sessions.
-        let own = broadcast.variants.own.as_ref().filter(|_| broadcast.variants.audience == Audience::Own);
-        let has_recipients = |members: &&Members| {
-            own.is_none_or(|(own, _)| own.iter().any(|session| members.sessions.binary_search(session).is_ok()))
-        };
-        for members in entry.paths.iter().filter(has_recipients) {
+        for members in &entry.paths {
+            let recipients = match broadcast.variants.audience {
+                Audience::All | Audience::Moderators => members.sessions.len(),
+                Audience::Presence | Audience::Others => members.sessions.len() - members.without_presence.len(),
+                Audience::Own => 0,
+            };
+            let mut own = broadcast.variants.own.iter().flat_map(|(own, _)| own);
+            if recipients == 0 && !own.any(|session| members.sessions.contains(session)) {
+                continue;
+            }
             let Some((route, cx)) = self.table.route_and_context(members.slot) else { continue };
             let remote = &*route.path.remote;
             if broadcast.only.as_deref().is_some_and(|only| only != remote) {
@@ -102,7 +106,7 @@ impl Egress {
                 },
             };
             let item = Item::Broadcast { room, broadcast: Arc::clone(broadcast), row };
-            self.table.push(members.slot, item, splice::spliced_len(broadcast, members.sessions.len()), now);
+            self.table.push(members.slot, item, splice::spliced_len(broadcast, recipients), now);
         }
     }
 
@@ -151,20 +155,24 @@ impl Egress {
         let entry =
             self.rooms.entry(room).or_insert_with(|| RoomEntry { jid: Arc::new(jid.clone()), paths: SmallVec::new() });
         let index = entry.paths.iter().position(|members| members.slot == slot).unwrap_or_else(|| {
-            entry.paths.push(Members { slot, sessions: Vec::new() });
+            entry.paths.push(Members { slot, sessions: BTreeSet::new(), without_presence: BTreeSet::new() });
             entry.paths.len() - 1
         });
-        let sessions = &mut entry.paths[index].sessions;
+        let Members { sessions, without_presence, .. } = &mut entry.paths[index];
         let bytes = match &change {
             GroupChange::Reset(members) => {
                 *sessions = members.iter().map(|member| member.session).collect();
-                sessions.sort_unstable();
-                sessions.dedup();
+                *without_presence =
+                    members.iter().filter(|member| !member.receives_presence).map(|member| member.session).collect();
                 members.iter().map(|member| member.jid.as_str().len()).sum()
             }
             GroupChange::Put(member) => {
-                if let Err(at) = sessions.binary_search(&member.session) {
-                    sessions.insert(at, member.session);
+                if member.receives_presence {
+                    without_presence.remove(&member.session);
+                } else {
+                    without_presence.insert(member.session);
+                }
+                if sessions.insert(member.session) {
                     // A join proves that the domain has sent a stanza. Egress needs that proof before it writes to a
                     // domain that ignores pings. Record it here, because the join presence may have arrived before
                     // egress had any state for the domain.
@@ -173,9 +181,8 @@ impl Egress {
                 member.jid.as_str().len()
             }
             GroupChange::Remove(session) => {
-                if let Ok(at) = sessions.binary_search(session) {
-                    sessions.remove(at);
-                }
+                sessions.remove(session);
+                without_presence.remove(session);
                 0
             }
         };

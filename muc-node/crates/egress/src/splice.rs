@@ -63,16 +63,42 @@ pub(crate) fn recipients<'a>(
     let before = broadcast.seq.unwrap_or(Seq(u64::MAX));
     let Variants { audience: who, own, .. } = &broadcast.variants;
     let (who, own) = (*who, own.as_ref().filter(|_| *who != Audience::All).map(|(own, _)| own.clone()));
-    let rest = group.recipients()[first.min(group.recipients().len())..].iter().enumerate();
-    rest.filter(move |(_, recipient)| {
+    let all = group.recipients();
+    let (indexes, scanned) = match sparse_candidates(group, &broadcast.variants, first) {
+        Some(indexes) => (indexes, &all[..0]),
+        None => (Vec::new(), &all[first.min(all.len())..]),
+    };
+    let indexed = indexes.into_iter().map(move |index| (index - first, &all[index]));
+    indexed.chain(scanned.iter().enumerate()).filter(move |(_, recipient)| {
+        let is_own = || own.as_ref().is_some_and(|own| own.contains(&recipient.session));
         recipient.joined < before
             && match who {
                 Audience::All => true,
                 Audience::Moderators => recipient.moderator(),
-                Audience::Own => own.as_ref().is_some_and(|own| own.contains(&recipient.session)),
-                Audience::Others => own.as_ref().is_none_or(|own| !own.contains(&recipient.session)),
+                Audience::Own => is_own(),
+                Audience::Presence => recipient.receives_presence() || is_own(),
+                Audience::Others => recipient.receives_presence() && !is_own(),
             }
     })
+}
+
+/// The sorted indexes, from `first` on, of the sessions that may be in the audience. `None` if a scan is faster.
+fn sparse_candidates(group: &Group, variants: &Variants, first: usize) -> Option<Vec<usize>> {
+    const SCANNED_ENTRIES_PER_LOOKUP: usize = 32;
+    let others = group.presence_recipients();
+    let others = match variants.audience {
+        Audience::Own => None,
+        Audience::Presence | Audience::Others if others.len() * SCANNED_ENTRIES_PER_LOOKUP < group.len() => {
+            Some(others)
+        }
+        _ => return None,
+    };
+    let sessions = variants.own.iter().flat_map(|(own, _)| own).chain(others.into_iter().flatten());
+    let mut indexes: Vec<_> =
+        sessions.filter_map(|session| group.find(*session).ok()).filter(|index| *index >= first).collect();
+    indexes.sort_unstable();
+    indexes.dedup();
+    Some(indexes)
 }
 
 /// When a multicast stanza's list of recipients (XEP-0033) reaches this size, the stanza is written and a new list
@@ -88,8 +114,7 @@ pub(crate) const MAX_MULTICAST_COPY_BYTES: usize = 512 << 10;
 pub(crate) fn can_multicast(group: &Group, broadcast: &Broadcast) -> bool {
     let Variants { plain, full, own, .. } = broadcast.annotated.as_ref().unwrap_or(&broadcast.variants);
     let all = [Some(plain), full.as_ref(), own.as_ref().map(|(_, own)| own)];
-    group.recipients().len() > 1
-        && all.into_iter().flatten().all(|template| template.len() < Limits::MAX_OUTGOING_BYTES / 2)
+    group.len() > 1 && all.into_iter().flatten().all(|template| template.len() < Limits::MAX_OUTGOING_BYTES / 2)
 }
 
 /// Like [`broadcast`], but sends each version of the stanza once, to the recipients' server, with a list of the
@@ -246,6 +271,7 @@ mod tests {
             sees_real_jids: n == 3,
             moderator: n == 3 || n == 4,
             annotated: n == 2 || n == 3,
+            receives_presence: true,
             join_seq: Seq(u64::from(n) * 10),
         };
         let mut group = Group::default();
@@ -296,6 +322,34 @@ mod tests {
         assert!(written(&broadcast).is_empty());
         broadcast.variants.own = Some((smallvec![SessionId(5)], template("o")));
         assert_eq!(written(&broadcast), ["u5@x.lit/r o"]);
+    }
+
+    #[test]
+    fn presence_reaches_the_same_sessions_by_scan_and_by_index() {
+        for size in [10, 1000] {
+            let member = |n| Member {
+                session: SessionId(n),
+                jid: Jid::new(&format!("u{n}@x.lit/r")).unwrap(),
+                sees_real_jids: false,
+                moderator: false,
+                annotated: false,
+                receives_presence: [1, 3, 7].contains(&n),
+                join_seq: Seq(1),
+            };
+            let mut group = Group::default();
+            group.apply(Seq(1), &GroupChange::Reset((0..size).map(member).collect()));
+            group.apply(Seq(2), &GroupChange::Remove(SessionId(3)));
+            let mut broadcast = plain(None);
+            broadcast.variants.own = Some((smallvec![SessionId(7), SessionId(5), SessionId(3)], template("o")));
+            let mut offsets = |audience, first| -> Vec<usize> {
+                broadcast.variants.audience = audience;
+                assert_eq!(sparse_candidates(&group, &broadcast.variants, first).is_some(), size == 1000);
+                recipients(&group, &broadcast, first).map(|(offset, _)| offset).collect()
+            };
+            assert_eq!(offsets(Audience::Presence, 0), [1, 5, 7]);
+            assert_eq!(offsets(Audience::Presence, 2), [3, 5]);
+            assert_eq!(offsets(Audience::Others, 0), [1]);
+        }
     }
 
     #[test]

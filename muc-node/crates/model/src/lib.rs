@@ -8,6 +8,7 @@ pub mod backlog;
 pub mod backoff;
 pub mod ban;
 pub mod blocking;
+mod client_rooms;
 pub mod clock_guard;
 pub mod cluster;
 pub mod config;
@@ -22,6 +23,7 @@ pub mod limits;
 pub mod network;
 pub mod object;
 pub mod peer;
+pub mod people;
 pub mod query;
 pub mod recovery;
 pub mod rows;
@@ -32,13 +34,14 @@ pub mod write;
 
 pub use ban::{Ban, ServiceBans};
 pub use blocking::{Blocklist, Blocklists};
+pub use client_rooms::ClientRooms;
 pub use cluster::{Assignment, Claim, ClusterView, NodeRow, NodeState, Owner};
 pub use config::{
-    Affiliation, Anonymity, ClientLimits, ClientsConfig, ComponentConfig, Contacts, DeclaredAccount, FederationConfig,
-    FilesConfig, Guests, Hat, History, OidcConfig, OutagePolicy, OwnersConfig, PeerFiles, PrivateMessages, ProxyConfig,
-    RemoteMembers, Retention, RoomClients, RoomConfig, RoomCreation, S2sConfig, ScramCredentials, ScramKeys,
-    ServiceConfig, ServiceTimers, Staff, Transport, Uplink, UrgentPolicy, UrgentPosts, UrgentSenders, UserCreated,
-    Webhook,
+    Affiliation, Anonymity, BookmarkFor, ClientLimits, ClientsConfig, ComponentConfig, Contacts, DeclaredAccount,
+    FederationConfig, FilesConfig, FirstAdminLink, Guests, Hat, History, OidcConfig, OutagePolicy, OwnersConfig,
+    PeerFiles, PrivateMessages, ProxyConfig, RemoteMembers, Retention, RoomClients, RoomConfig, RoomCreation,
+    S2sConfig, ScramCredentials, ScramKeys, ServiceConfig, ServiceTimers, Staff, Transport, Uplink, UrgentPolicy,
+    UrgentPosts, UrgentSenders, UserCreated, Webhook,
 };
 pub use defaults::{Defaults, Unset};
 pub use groups::{GUEST_PREFIX, Group, Groups};

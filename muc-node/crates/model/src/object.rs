@@ -179,7 +179,7 @@ pub struct ClientSettings {
     /// The value of `service.clients`.
     pub clients: ClientsConfig,
     /// The declared rooms that have groups, a bookmark or webhooks.
-    pub rooms: BTreeMap<BareJid, Arc<ClientRoom>>,
+    pub rooms: crate::ClientRooms,
     /// The other sites, by the domain of their rooms.
     pub peers: BTreeMap<Box<str>, PeerConfig>,
 }
@@ -195,13 +195,16 @@ pub struct ClientRoom {
     pub affiliations: BTreeMap<BareJid, Affiliation>,
     /// Whether the room needs neither a membership nor a password.
     pub open: bool,
+    /// Whether the room also bookmarks itself for the accounts that are not members.
+    pub is_for_everybody: bool,
 }
 
 impl From<&RoomConfig> for ClientRoom {
     fn from(config: &RoomConfig) -> Self {
         let affiliations = if config.clients.bookmark { config.affiliations.clone() } else { BTreeMap::new() };
         let open = !config.members_only && config.password.is_none();
-        Self { title: (*config.title).into(), clients: config.clients.clone(), affiliations, open }
+        let is_for_everybody = config.bookmark() == Some(crate::BookmarkFor::Everybody);
+        Self { title: (*config.title).into(), clients: config.clients.clone(), affiliations, open, is_for_everybody }
     }
 }
 

@@ -98,7 +98,9 @@ fn dispatch(node: &mut Node, mut stanza: Stanza, source: Source, now: Now) -> Pr
     // peer sites have their own limits.
     let peers = &node.config.site().peers;
     let from_user = stanza.head.from.as_ref().is_some_and(|from| !peers.contains_key(from.domain().as_str()));
-    let checked = from_user.then(|| node.admission.check_fanout(&stanza, node.cluster.sessions_in(&room, &node.host)));
+    let checked = from_user.then(|| {
+        node.admission.check_fanout(&stanza, node.cluster.recipients_in(&room, stanza.head.kind(), &node.host))
+    });
     let estimate = match checked.transpose() {
         Ok(estimate) => estimate,
         Err(Refused(error)) => return Progress::Done(error),

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::config::ServiceTimers;
+use warren_model::people::People;
 use warren_model::recovery::{Recovery, RoomProgress};
 use warren_model::{
-    Ban, Blocklists, FilesConfig, GUEST_PREFIX, Generation, Groups, PeerConfig, Query, QueryResult, Retention,
+    Ban, Blocklists, FilesConfig, GUEST_PREFIX, Generation, Group, Groups, PeerConfig, Query, QueryResult, Retention,
     RoomConfig, RoomCreation, Row, Secret, Seq, ServiceBans, ServiceLimits, Staff, UnixMs,
 };
 use warren_xmpp::Stanza;
@@ -47,6 +48,8 @@ pub struct Site {
     pub groups: Option<Arc<Groups>>,
     /// The addresses that the direct users block. `None` until the node has read them.
     pub blocklists: Option<Arc<Blocklists>>,
+    /// The names and the people of this site and of the others in its fleet.
+    pub people: Arc<People>,
     /// The limits for files and their base URL, if the site stores any.
     pub files: Option<FilesConfig>,
     /// The key with which a room recognises the uploader of a file.
@@ -70,6 +73,22 @@ impl Site {
         user.as_str().starts_with(GUEST_PREFIX) && self.direct_domain.as_deref() == Some(user.domain().as_str())
     }
 
+    /// The service administrators, by address and by group.
+    pub(crate) fn admins(&self) -> impl Iterator<Item = &BareJid> {
+        self.staff.admins.iter().chain(self.groups.iter().flat_map(|groups| groups.members(&Group::Admins)))
+    }
+
+    /// Whether `user` is a service administrator.
+    pub fn is_admin(&self, user: &BareJid) -> bool {
+        self.staff.admins.contains(user)
+            || self.groups.as_ref().is_some_and(|groups| groups.members(&Group::Admins).contains(user))
+    }
+
+    /// Whether `user` is a direct user other than a guest.
+    pub(crate) fn is_account(&self, user: &Jid) -> bool {
+        self.direct_domain.as_deref() == Some(user.domain().as_str()) && !self.is_guest(user)
+    }
+
     /// Whether `user` is one of the site's own users.
     pub fn is_home_user(&self, user: &Jid) -> bool {
         self.home_domains.contains(user.domain().as_str()) && !self.is_guest(user)
@@ -78,7 +97,7 @@ impl Site {
     /// The service-wide ban of a user whose address this site has authenticated. The service's administrators are
     /// exempt.
     pub(crate) fn ban_of_local_user(&self, user: &Jid) -> Option<&Ban> {
-        self.bans.covering(user).filter(|_| !self.staff.admins.contains(&user.to_bare()))
+        self.bans.covering(user).filter(|_| !self.is_admin(&user.to_bare()))
     }
 }
 

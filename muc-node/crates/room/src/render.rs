@@ -11,10 +11,10 @@ use warren_xmpp::broadcast::{Audience, SessionId, Variants};
 use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, Template, ns};
 
 use crate::feature::fast_reconnect::{self, JoinMode};
-use crate::feature::{affiliation_versions, hats};
+use crate::feature::{affiliation_versions, hats, webhook};
 use crate::payload::{Cause, HistoryLimits, Leave, Message, NickChange, Payload};
 use crate::state::{DecodedRow, Occupant, Occupants, RoomInfo, RoomView};
-use crate::{attachment, notice};
+use crate::{attachment, mention, notice};
 
 /// A message that is delivered more than this long after it was sent gets a `<delay/>` (XEP-0203).
 pub(crate) const DELAY_THRESHOLD: Duration = Duration::from_secs(10);
@@ -172,7 +172,7 @@ impl RoomView<'_> {
             plain: if is_non_anonymous { full.clone() } else { self.render_presence(p, false, &[], None) },
             full: (!is_non_anonymous).then_some(full),
             own: (!own.is_empty()).then(|| (own, self.render_self_presence(p, &[], reflection))),
-            audience: if p.hidden { Audience::Own } else { Audience::All },
+            audience: if p.hidden { Audience::Own } else { Audience::Presence },
         }
     }
 
@@ -212,11 +212,27 @@ impl RoomView<'_> {
             ns::SID,
             &[("by", self.info.jid().as_str()), ("id", &self.info.id_of(row))],
         );
+        for element in mention::wire::for_clients(self, message, &mention::of(self, row, message)) {
+            writer = writer.el(element);
+        }
         let occupant_id = self.occupants.id_of_author(logged, self.info);
         if !occupant_id.is_empty() {
             writer = writer.leaf("occupant-id", ns::OCCUPANT_ID, &[("id", &occupant_id)]);
         }
+        if let Some(account) = self.public_author(logged) {
+            writer = writer.leaf("author", ns::WARREN_FMUC, &[("jid", account)]);
+        }
         writer.finish()
+    }
+
+    /// The bare JID of a message's author, if every reader may see it. Clients get it in `<author/>`, whose namespace
+    /// every release has removed from the messages of users and peers.
+    pub(crate) fn public_author(self, logged: &DecodedRow) -> Option<&str> {
+        let user = logged.row.jid.as_ref()?;
+        if !self.info.is_non_anonymous() || logged.row.nick.is_empty() || webhook::is_webhook(self.occupants, user) {
+            return None;
+        }
+        user.as_str().split('/').next()
     }
 
     /// Renders the response to a join, in the order of XEP-0045 7.1: the other occupants, the self-presence, the
@@ -248,8 +264,10 @@ impl RoomView<'_> {
         }
         let full = self.info.sees_real_jids(occupant.role);
         let has_changed = |other: &&Occupant| other.nick != occupant.nick && other.seq >= mode.since();
-        for other in self.occupants.visible().filter(has_changed) {
-            chunks.push_with(&self.render_presence(&self.current_presence(other), full, &[], None), before);
+        if !occupant.sessions.iter().any(|session| session.jid == *jid && session.presence_on_request) {
+            for other in self.occupants.visible().filter(has_changed) {
+                chunks.push_with(&self.render_presence(&self.current_presence(other), full, &[], None), before);
+            }
         }
         let mut own_statuses: SmallVec<[u16; 4]> = SmallVec::new();
         if self.info.config().anonymity == Anonymity::NonAnonymous {

@@ -14,15 +14,15 @@ use warren_model::{
     Affiliation, Direction, Epoch, Generation, LogKind, Now, PeeringStatus, Role, RoomConfig, RoomId, RoomRows, Seq,
     Undelivered, UnixMs,
 };
-use warren_xmpp::broadcast::{Output, Variants};
+use warren_xmpp::broadcast::{Audience, Output, Variants};
 use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::command::{self, Response, RoomCommand};
 use crate::feature::{
-    self, FeatureState, Incoming, activity, archive, blocking, change_notices, config, create, destroy, grace, groups,
-    pending_joins, retract, service_ban, service_settings,
+    self, FeatureState, Incoming, activity, affiliation, archive, blocking, change_notices, config, create, destroy,
+    grace, groups, pending_joins, retract, service_ban, service_settings,
 };
-use crate::federation::sharing::Shares;
+use crate::federation::sharing::{Shares, all_sites};
 use crate::federation::{Federation, FederationState, PeerFeatures, PeeringHealth, Topology};
 use crate::ids::Keys;
 use crate::io::{Deletion, Effect, Input, Site};
@@ -170,12 +170,15 @@ impl Room {
             }
             Input::Config { uid, generation, config } => config::apply_declaration(self, uid, generation, &config),
             Input::Site(site) => {
+                let admins = affiliation::of_changing_admins(self, &site);
                 let old = self.info.replace_site(site);
                 self.log.trim_history(&self.info);
+                self.features.members.invalidate();
                 service_settings::apply(self);
                 let sessions_before = self.occupants.session_count();
                 service_ban::enforce(self);
                 groups::reconcile_changes(self);
+                affiliation::update_occupants(self, admins, None, None);
                 blocking::conceal_members(self);
                 let removed_occupants = self.occupants.session_count() < sessions_before;
                 self.federation().on_site_change(&old);
@@ -248,6 +251,7 @@ impl Room {
             self.federation().continue_background_work();
             groups::reconcile_noted(self);
             change_notices::flush(self);
+            feature::members::flush(self);
             self.federation().sender().review_reconnections(first_effect);
             self.federation().sender().update_health(first_effect);
             self.federation().announce_outages();
@@ -278,7 +282,7 @@ impl Room {
         self.occupants.is_empty()
             && self.topology().unlisted_occupants() == 0
             && self.delivery.is_idle()
-            && !self.peer_features.offers.keeps_loaded(self.info.shares())
+            && !self.peer_features.offers.keeps_loaded(&self.info)
             && !self.features.is_resuming_join()
             && !self.federation.is_reading()
             && !self.peer_features.is_reading()
@@ -334,6 +338,7 @@ impl Room {
             .flat_map(|occupant| occupant.sessions.iter().map(|session| session.jid.domain().as_str()))
             .chain(self.federation.peers().map(|peer| peer.domain().as_str()))
             .chain(self.peer_features.offers.domains())
+            .chain(all_sites::destination(&self.info))
             .chain(self.info.standby().map(|standby| standby.domain().as_str()))
     }
 
@@ -374,6 +379,11 @@ impl Room {
     /// The number of copies that a broadcast needs: one for each local session, and one for each peer with occupants.
     pub fn recipient_count(&self) -> usize {
         self.occupants.recipient_count()
+    }
+
+    /// Like [`Self::recipient_count`], for a presence.
+    pub fn presence_recipient_count(&self) -> usize {
+        self.occupants.presence_recipient_count()
     }
 
     /// The number of sessions that the service-wide bans of `site` would remove.
@@ -505,6 +515,10 @@ impl Room {
     /// stanza now, because the resend will include it.
     pub(crate) fn broadcast(&mut self, seq: Option<Seq>, variants: impl Into<Variants>) {
         let except = if seq.is_some() { self.delivery.replaying() } else { SmallVec::new() };
-        broadcast::on_paths(&self.info, &self.occupants, &mut self.outbox, (None, except), seq, variants.into());
+        let variants = variants.into();
+        if variants.audience == Audience::Presence {
+            self.features.members.note_presence();
+        }
+        broadcast::on_paths(&self.info, &self.occupants, &mut self.outbox, (None, except), seq, variants);
     }
 }

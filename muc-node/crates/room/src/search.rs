@@ -9,6 +9,7 @@ use warren_model::{LogKind, LogRow};
 use warren_xmpp::{Content, ns};
 
 use self::words::Words;
+pub use self::words::fold_name;
 pub(crate) use self::words::{continues_word, is_word_by_itself};
 use crate::attachment;
 use crate::feature::retract;

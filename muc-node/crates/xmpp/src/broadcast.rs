@@ -223,12 +223,15 @@ pub enum Audience {
     Moderators,
     /// The sessions that the stanza is about (see [`Variants::own`]).
     Own,
-    /// All sessions except those that the stanza is about.
+    /// The sessions with [`Member::receives_presence`], and those that the stanza is about.
+    Presence,
+    /// The sessions with [`Member::receives_presence`], except those that the stanza is about.
     Others,
 }
 
 /// One client session in a room. Its properties determine which broadcasts it receives, and in which version.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Member {
     /// The session's id.
     pub session: SessionId,
@@ -240,6 +243,8 @@ pub struct Member {
     pub moderator: bool,
     /// Whether the session uses fast reconnect (XEP-0311), and therefore receives [`Broadcast::annotated`].
     pub annotated: bool,
+    /// Whether the session receives the presences of other occupants.
+    pub receives_presence: bool,
     /// The sequence number of the session's join in the room log.
     pub join_seq: Seq,
 }

@@ -66,6 +66,8 @@ pub const WARREN_FMUC: &str = "urn:warren:fmuc:0";
 pub const WARREN_CONVERSATIONS: &str = "urn:warren:conversations:0";
 /// The search for accounts to invite.
 pub const WARREN_PEOPLE: &str = "urn:warren:people:0";
+/// A room's list of members, and presence on request.
+pub const WARREN_MEMBERS: &str = "urn:warren:members:0";
 /// The sites that share a room, and their reachability.
 pub const WARREN_SITES: &str = "urn:warren:sites:0";
 /// The numbers of unread messages and mentions in a room.
@@ -116,6 +118,8 @@ pub const REGISTER: &str = parsers::REGISTER;
 pub const COMMANDS: &str = "http://jabber.org/protocol/commands";
 /// Form type of the service administration commands (XEP-0133).
 pub const ADMIN: &str = "http://jabber.org/protocol/admin";
+/// The hash of an avatar in a presence (XEP-0153).
+pub const VCARD_UPDATE: &str = "vcard-temp:x:update";
 /// vCards and their avatars (XEP-0054).
 pub const VCARD: &str = parsers::VCARD;
 /// Publish-subscribe, which also carries user avatars (XEP-0060, XEP-0084).

@@ -9,8 +9,10 @@ import * as ns from "../xmpp/ns";
 import { attr, bare, childText, type Element, newId, resource, xml } from "../xmpp/stanza";
 import { Blocklist } from "./blocklist";
 import type { Account, Alert, Context } from "./context";
+import { Directory } from "./directory";
 import type { FileService } from "./files";
 import { Invitations } from "./invitations";
+import { labelOf } from "./people";
 import { PrivateChats } from "./private-chats";
 import { Room } from "./room";
 import { OUTBOX_PREFIX, type Store } from "./store";
@@ -20,6 +22,7 @@ const ROOMS_KEY = "rooms";
 export class Client implements Context {
   readonly rooms = new Map<string, Room>();
   readonly blocklist = new Blocklist(this);
+  readonly directory: Directory;
   readonly invitations: Invitations;
   readonly privateChats: PrivateChats;
   preferences: stored.Preferences = { words: [], sound: true, notify: {} };
@@ -44,6 +47,7 @@ export class Client implements Context {
     readonly tabStore: Store,
     readonly files: FileService,
   ) {
+    this.directory = new Directory(this);
     this.invitations = new Invitations(this);
     this.privateChats = new PrivateChats(this, tabStore);
     for (const bookmark of store.get<stored.Bookmark[]>(ROOMS_KEY) ?? []) this.#add(bookmark);
@@ -100,6 +104,7 @@ export class Client implements Context {
   }
 
   onOffline() {
+    this.directory.expire();
     this.connected = false;
     this.rooms.forEach((room) => room.interrupt(Failure.offline()));
     this.changed();
@@ -112,7 +117,7 @@ export class Client implements Context {
     this.#unsaved = false;
     this.store.set(
       ROOMS_KEY,
-      this.sortedRooms.map(({ jid, name, partner, bookmark }) => ({ jid, name, partner, nick: bookmark.nick })),
+      this.sortedRooms.map(({ jid, name, bookmark: { partner, nick } }) => ({ jid, name, partner, nick })),
     );
     this.rooms.forEach((room) => room.save());
   }
@@ -131,8 +136,10 @@ export class Client implements Context {
     return room;
   }
 
-  async create(name: string, description: string, access: "public" | "private") {
-    const jid = `${localpartFor(name) ?? newId()}@${this.account.roomDomain}`;
+  async create(name: string, description: string, access: "public" | "private", allSites?: { listed: boolean }) {
+    // Such a room has one address on all sites, and any of them may already use the plain name.
+    const localpart = localpartFor(allSites ? `${[...name].slice(0, 40).join("")} ${newId().slice(-4)}` : name);
+    const jid = `${localpart ?? newId()}@${this.account.roomDomain}`;
     if (this.rooms.get(jid)?.occupancy.joined) throw new Failure("room-exists");
     const room = this.#add({ jid, name });
     await room.enter({
@@ -143,7 +150,11 @@ export class Client implements Context {
       "muc#roomconfig_publicroom": [String(access === "public")],
       "muc#roomconfig_membersonly": [String(access === "private")],
       // People can start a conversation only with someone whose address they see.
-      ...(access === "private" && { "muc#roomconfig_whois": ["anyone"] }),
+      "muc#roomconfig_whois": ["anyone"],
+      ...(allSites && {
+        "{urn:warren:fmuc:0}all-sites": ["true"],
+        "{urn:warren:fmuc:0}bookmark": [String(allSites.listed)],
+      }),
     });
     if (room.refusal) {
       this.#remove(room);
@@ -245,6 +256,8 @@ export class Client implements Context {
       if (room) this.#deliver(room, stanza);
     } else if (delivery && type === "headline" && !resource(from)) {
       room?.delivery.receive(delivery);
+    } else if (stanza.getChild("changed", ns.MEMBERS) && type === "headline" && !resource(from)) {
+      room?.members.outdate();
     } else if (!resource(from)) {
       this.#receiveFromService(from, stanza);
     } else if (room) {
@@ -289,7 +302,9 @@ export class Client implements Context {
     if (details?.getChild("invite")) {
       if (!this.rooms.get(from)?.occupancy.joined) void this.invitations.receive(from, details);
     } else if (decline) {
-      this.announce(t.declinedBy(attr(decline, "from"), childText(decline, "reason")));
+      void this.directory
+        .resolve(bare(attr(decline, "from")))
+        .then((person) => this.announce(t.declinedBy(labelOf(person), childText(decline, "reason"))));
     } else if (body && (this.rooms.get(from)?.occupancy.joined ?? true)) {
       // For a room in the list, unread marks replace the notifications from the time before the join.
       this.announce(body);

@@ -1,4 +1,4 @@
-// The user's presence in a room, and the other occupants. A rejoin receives only the changes (XEP-0311).
+// The user's presence in a room, and the known occupants.
 import { Failure } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
 import { type Occupant, parseOccupant, STATUS, statusCodes } from "../xmpp/presence";
@@ -8,15 +8,13 @@ import type { Context } from "./context";
 const JOIN_TIMEOUT_MS = 60_000;
 
 export class Occupancy {
+  /** Complete only in a conversation. Elsewhere, `Members.follow` adds the people on the screen. */
   readonly occupants = new Map<string, Occupant>();
   self?: Occupant;
   joined = false;
   archived = true;
   /** The latest join has created the room. */
   created = false;
-  /** The latest join has resumed the previous one, so the room's configuration is unchanged. */
-  resumed = false;
-  #position?: { session: string; id: string };
   #finishJoin?: (failure?: Failure) => void;
   #hasSelfPresence = false;
 
@@ -27,20 +25,17 @@ export class Occupancy {
   ) {}
 
   /** Returns after the room's whole response, which ends with the subject. */
-  join(nick: string, password: string | undefined, historyLength: number) {
+  join(nick: string, password: string | undefined, historyLength: number, presence: "all" | "on-request") {
     if (!this.context.link.online) return Promise.reject(Failure.offline());
-    this.resumed = !!this.#position;
-    if (!this.resumed) this.occupants.clear();
+    this.occupants.clear();
+    const options = presence === "all" ? [] : ["presence-on-request", "stay-listed"];
     const muc = xml(
       "x",
       { xmlns: ns.MUC },
       xml("history", { maxstanzas: historyLength }),
       password && xml("password", {}, password),
+      options.map((name) => xml(name, { xmlns: ns.MEMBERS })),
     );
-    const resume = xml("presence-session", {
-      xmlns: ns.PRESENCE_SESSION,
-      ...(this.#position && { type: "resume", ...this.#position }),
-    });
     this.#hasSelfPresence = false;
     return new Promise<void>((resolve, reject) => {
       const timer = setTimeout(() => this.interrupt(), JOIN_TIMEOUT_MS);
@@ -51,7 +46,7 @@ export class Occupancy {
         if (failure) reject(failure);
         else resolve();
       };
-      this.announce(nick, [muc, resume]);
+      this.announce(nick, [muc]);
     });
   }
 
@@ -71,9 +66,11 @@ export class Occupancy {
 
   leave(nick: string) {
     if (this.joined || this.#finishJoin)
-      this.context.link.send(xml("presence", { to: `${this.room}/${nick}`, type: "unavailable" }));
+      this.context.link.send(
+        xml("presence", { to: `${this.room}/${nick}`, type: "unavailable" }, xml("unlist", { xmlns: ns.MEMBERS })),
+      );
     this.interrupt();
-    this.#forgetOccupants();
+    this.occupants.clear();
   }
 
   interrupt() {
@@ -83,8 +80,6 @@ export class Occupancy {
 
   /** Takes every stanza from the room. */
   receive(stanza: Element) {
-    const position = stanza.getChild("presence-session", ns.PRESENCE_SESSION);
-    if (attr(position, "id")) this.#position = { session: attr(position, "session"), id: attr(position, "id") };
     if (stanza.is("presence")) this.#receivePresence(stanza);
     else if (this.#hasSelfPresence && stanza.getChild("subject") && !stanza.getChild("body")) this.#finishJoin?.();
   }
@@ -98,11 +93,10 @@ export class Occupancy {
       if (this.#finishJoin) this.#finishJoin(failure);
       else if (this.joined) this.context.report(failure, this.room);
     } else if (type === "unavailable") {
-      if (!occupant.nick) return this.#forgetOccupants();
       this.occupants.delete(occupant.nick);
       if (this.joined && codes.includes(STATUS.self) && !codes.includes(STATUS.renamed)) {
         this.joined = false;
-        this.#forgetOccupants();
+        this.occupants.clear();
         this.onRemoved(removalCause(presence, codes));
       }
     } else if (!type && occupant.nick) {
@@ -114,12 +108,6 @@ export class Occupancy {
       this.archived = codes.includes(STATUS.archived);
       this.created = codes.includes(STATUS.created);
     }
-  }
-
-  #forgetOccupants() {
-    this.occupants.clear();
-    this.#position = undefined;
-    this.resumed = false;
   }
 }
 

@@ -2,13 +2,15 @@
 import { matches } from "../text/format";
 import { foldAddress } from "../text/words";
 import { invite } from "../xmpp/administration";
-import { fetchPeople, type Named } from "../xmpp/discovery";
+import type { Named } from "../xmpp/discovery";
 import { Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
+import { checkAddress, type Person } from "../xmpp/people";
 import { domain, localpart } from "../xmpp/stanza";
 import type { Client } from "./client";
 import type { Account } from "./context";
 
 const MAX_CANDIDATES = 50;
+const MAX_SEARCHED_ROOMS = 10;
 
 export const addressOf = (account: Account, name: string) =>
   foldAddress(name.includes("@") ? name : `${name}@${domain(account.jid)}`);
@@ -17,41 +19,50 @@ export const isRemote = (account: Account, jid = "") => !!jid && domain(jid) !==
 
 const isReachable = (account: Account, jid: string) => !!jid && (!!account.otherSites || !isRemote(account, jid));
 
-const isColleague = (account: Account, jid: string) => !isRemote(account, jid) && !jid.startsWith("guest-");
+export const isGuest = (jid: string) => jid.startsWith("guest-");
 
 export const canConverse = (account: Account, jid: string) =>
-  !!account.conversations && isReachable(account, jid) && !jid.startsWith("guest-");
+  !!account.conversations && isReachable(account, jid) && !isGuest(jid);
 
 export const matchesPerson = ({ jid, name }: Named, search: string) =>
   matches(name, search) || matches(search.includes("@") ? jid : localpart(jid), search);
 
-/** Searches the user's rooms and conversations, and the site's list of people if it has one. */
-export async function findPeople({ account, link, sortedRooms }: Client, search: string) {
-  const known = sortedRooms.flatMap(
-    (room) => room.partner ?? [...room.occupancy.occupants.values()].map(({ jid, nick }) => ({ jid, name: nick })),
-  );
-  const listed = account.people ? await fetchPeople(link, search).catch(ignoreFailure) : [];
-  const people = new Map<string, Named>();
-  for (const person of [...(listed ?? []), ...known]) {
+/** Names a person in plain text. */
+export const labelOf = ({ name, site }: Person) => (site ? `${name} (${site})` : name);
+
+export const isAddress = (text: string) => /^[^\s@/]+@[^\s@/]+$/.test(text);
+
+async function checkPerson({ link }: Client, jid: string) {
+  if (!isAddress(jid)) return "missing";
+  // No list has guests, and the node refuses this query from a guest.
+  return isGuest(jid) ? "unknown" : ((await checkAddress(link, jid).catch(ignoreRefusal)) ?? "unknown");
+}
+
+/** Searches the fleet's list, and the user's rooms and conversations. A typed address counts unless it is wrong. */
+export async function findPeople(client: Client, search: string) {
+  const { account, directory, sortedRooms } = client;
+  const listed = account.people ? await directory.search(search) : await searchRooms(client, search);
+  const people = new Map<string, Person>();
+  for (const person of [...listed, ...sortedRooms.flatMap((room) => room.partner ?? room.knownPeople)]) {
     if (!people.has(person.jid) && isReachable(account, person.jid) && matchesPerson(person, search))
       people.set(person.jid, person);
+  }
+  const typed = addressOf(account, search);
+  if (!people.has(typed) && (search.includes("@") || !account.people)) {
+    const state = await checkPerson(client, typed).catch(ignoreFailure);
+    if (state === "found" || (state === "unknown" && people.size === 0)) people.set(typed, directory.person(typed));
   }
   people.delete(account.jid);
   return [...people.values()].slice(0, MAX_CANDIDATES);
 }
 
-/** Adds what the user has typed, if it can be the username of someone whom `people` lacks. */
-export function withTyped(account: Account, people: Named[], search: string) {
-  const jid = addressOf(account, search);
-  const isCovered =
-    account.people && !isRemote(account, jid) ? people.length > 0 : people.some((person) => person.jid === jid);
-  return isCovered || !/^\S+$/.test(search) ? people : [...people, { jid, name: search }];
+async function searchRooms({ sortedRooms }: Client, search: string) {
+  const rooms = sortedRooms.filter((room) => !room.partner && room.state === "ready").slice(0, MAX_SEARCHED_ROOMS);
+  const found = rooms.map(async (room) => (await room.members.search(search)).map((member) => room.authorOf(member)));
+  return (await Promise.all(found)).flat();
 }
 
-export async function invitePerson({ account, link }: Client, room: string, jid: string) {
-  if (!/^[^\s@/]+@[^\s@/]+$/.test(jid)) throw new Failure("unknown-person");
-  // The node refuses this query from a guest.
-  const found = isColleague(account, jid) ? await fetchPeople(link, jid).catch(ignoreRefusal) : undefined;
-  if (found?.length === 0) throw new Failure("unknown-person");
-  await invite(link, room, jid);
+export async function invitePerson(client: Client, room: string, jid: string) {
+  if ((await checkPerson(client, jid)) === "missing") throw new Failure("unknown-person");
+  await invite(client.link, room, jid);
 }

@@ -63,11 +63,19 @@ export class PrivateChats {
   }
 
   send(room: Room, chat: PrivateChat, text: string) {
-    const recipient = recipientOf(room, chat);
-    if (!recipient) throw Failure.offline();
-    const stanza = message("chat", `${room.jid}/${recipient.nick}`, newId(), textContent(room.jid, { text }));
-    const id = attr(stanza, "id");
-    sendChecked(this.context.link, room.jid, stanza).catch(() => this.#fail(id));
+    if (room.state !== "ready") throw Failure.offline();
+    const id = newId();
+    const deliver = async () => {
+      const found = await room.members.lookUp({ ids: [chat.person] });
+      const recipient = found.find((other) => other.id === chat.person);
+      if (!recipient) throw Failure.offline();
+      await sendChecked(
+        this.context.link,
+        room.jid,
+        message("chat", `${room.jid}/${recipient.nick}`, id, textContent(room.jid, { text })),
+      );
+    };
+    deliver().catch(() => this.#fail(id));
     this.#add(chat, {
       id,
       stored: false,

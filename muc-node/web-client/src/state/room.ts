@@ -1,7 +1,7 @@
 // One room of the user's list. It keeps the occupancy, the history, the unread counts and the outbox in step.
 import { t } from "../text/catalogue";
 import { summaryOf } from "../text/format";
-import { findWord, mentionUri } from "../text/mentions";
+import { hasPhrase } from "../text/words";
 import type { Bookmark } from "../xmpp/account";
 import { ping, submitForm } from "../xmpp/administration";
 import { readArchive } from "../xmpp/archive";
@@ -16,9 +16,11 @@ import { attr, type Element, localpart } from "../xmpp/stanza";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
 import { followsRecovery, History } from "./history";
+import { Mentions } from "./mentions";
+import { Members } from "./members";
 import { Occupancy } from "./occupancy";
 import { Outbox } from "./outbox";
-import { isRemote } from "./people";
+import { isRemote, labelOf } from "./people";
 import { CACHE_PREFIX } from "./store";
 import type { Message } from "./transcript";
 import { Typing } from "./typing";
@@ -40,24 +42,28 @@ interface Snapshot {
 export class Room {
   readonly jid: string;
   readonly occupancy: Occupancy;
+  readonly members: Members;
   readonly history: History;
   readonly unread: Unread;
   readonly outbox: Outbox;
   readonly uploads: Uploads;
   readonly delivery: Delivery;
   readonly typing: Typing;
+  readonly mentions: Mentions;
   state: "waiting" | "entering" | "ready" | "refused" | "left" = "waiting";
   refusal?: Failure;
   info?: RoomInfo;
+  /** The settings may have changed while the user was not in the room. */
+  isInfoStale = true;
   sites: Site[] = [];
-  /** The number of people on other sites who are not among the occupants. */
-  unlisted = 0;
+  /** A hub has not yet listed the sites behind it. */
+  mayHaveMoreSites = false;
   topic: string;
   ownId?: string;
   /** A message has put this conversation into the list, and may precede the join. */
   alertsOnEntry = false;
   /** The newest urgent message from someone else, until the user dismisses it. */
-  pinned?: { id: string; nick: string };
+  pinned?: Pick<Entry, "id" | "jid" | "nick">;
   #needsRecount = false;
   #saved = "";
 
@@ -71,22 +77,40 @@ export class Room {
     this.topic = cached?.topic ?? "";
     this.ownId = cached?.ownId;
     this.occupancy = new Occupancy(context, jid, (cause) => this.interrupt(cause));
+    this.members = new Members(context, jid, this.occupancy);
     this.history = new History(
       (cursor, max) => readArchive(context.link, jid, cursor, max),
       () => context.changed(),
       cached?.entries,
     );
-    this.unread = new Unread(context, jid);
+    this.unread = new Unread(context, jid, (entry) => this.weigh(entry));
     this.unread.count = cached?.count ?? 0;
     this.unread.mentions = cached?.mentions ?? 0;
     this.outbox = new Outbox(context, jid);
     this.uploads = new Uploads(context, this);
     this.delivery = new Delivery(context, jid);
     this.typing = new Typing(context, jid);
+    this.mentions = new Mentions(this);
   }
 
   get partner() {
-    return this.bookmark.partner;
+    const { partner } = this.bookmark;
+    return partner && this.context.directory.person(partner.jid, partner.name);
+  }
+
+  authorOf({ jid, nick }: Pick<Entry, "jid" | "nick">) {
+    return this.context.directory.person(jid, nick);
+  }
+
+  /** The known occupants and the authors of the loaded messages. */
+  get knownPeople() {
+    const all = [...this.history.messages.filter(({ kind }) => kind === "text"), ...this.occupancy.occupants.values()];
+    return [...new Map(all.map((one) => [one.jid || one.nick, one])).values()].map((one) => this.authorOf(one));
+  }
+
+  /** The name, with the other person's site in a conversation. */
+  get label() {
+    return this.partner?.site ? labelOf(this.partner) : this.name;
   }
 
   get presentPartner() {
@@ -140,12 +164,6 @@ export class Room {
     this.context.changed();
   }
 
-  /** The people who are in the room or have written recently. */
-  get names() {
-    const authors = this.history.messages.filter(({ kind }) => kind === "text").map(({ nick }) => nick);
-    return [...new Set([...this.occupancy.occupants.keys(), ...authors])];
-  }
-
   get hasUnsent() {
     return this.outbox.items.length + this.uploads.items.length > 0;
   }
@@ -170,13 +188,12 @@ export class Room {
   }
 
   weigh(entry: Entry): Weight {
-    if (entry.kind !== "text" || entry.removal || this.isOwn(entry)) return "none";
-    if (entry.urgent) return "mention";
+    if (entry.removal || this.isOwn(entry)) return "none";
     const { account, preferences } = this.context;
-    const uris = [`xmpp:${account.jid}`, mentionUri(this.jid, this.nick)];
-    const body = `${entry.reply?.quote ?? ""} ${summaryOf(entry)}`;
-    const isNamed = [this.nick, ...preferences.words].some((word) => findWord(body, word) >= 0);
-    return isNamed || entry.mentions?.some((uri) => uris.includes(uri)) ? "mention" : "message";
+    const own = entry.mentioned?.find(({ jid, id }) => (jid ? jid === account.jid : id === this.ownId));
+    if (entry.kind !== "text") return own && !own.repeated ? "mention" : "none";
+    const hasWord = (word: string) => hasPhrase(`${entry.reply?.quote ?? ""} ${summaryOf(entry)}`, word);
+    return own || entry.urgent || preferences.words.some(hasWord) ? "mention" : "message";
   }
 
   /** Joins the room. With `configuration`, the room must be new. The outcome is in `state` and `refusal`. */
@@ -197,7 +214,8 @@ export class Room {
         });
       }
       if (!this.occupancy.joined) return;
-      if (this.info && !this.occupancy.resumed) void this.refreshInfo();
+      this.isInfoStale = true;
+      this.members.reset();
       this.state = "ready";
       if (this.alertsOnEntry && this.unread.count > 0) this.#alertOfNewest().catch(ignoreFailure);
       this.alertsOnEntry = false;
@@ -212,13 +230,18 @@ export class Room {
   }
 
   async #join(configuration?: Values) {
-    // Counting first shows the marks of all rooms before their occupant lists arrive. A rejoin has no such list.
+    // Counting first shows the marks of all rooms early, and shows whether the room has an archive.
     const isRejoin = this.occupancy.self && this.occupancy.archived;
     const countError = isRejoin ? undefined : await this.#recount().catch((error: unknown) => error);
     if (this.state !== "entering") throw Failure.offline();
     const mayLackArchive = failedWith(countError, "service-unavailable", "forbidden");
     if (mayLackArchive && !this.occupancy.self) this.history.clear();
-    await this.occupancy.join(this.nick, this.bookmark.password, mayLackArchive ? JOIN_HISTORY_MESSAGES : 0);
+    await this.occupancy.join(
+      this.nick,
+      this.bookmark.password,
+      mayLackArchive ? JOIN_HISTORY_MESSAGES : 0,
+      this.bookmark.partner ? "all" : "on-request",
+    );
     try {
       // A join creates a missing room. An old bookmark must not bring back a private room as a public one.
       if (this.occupancy.created !== !!configuration)
@@ -286,19 +309,17 @@ export class Room {
     const info = await fetchRoomInfo(this.context.link, this.jid).catch(ignoreFailure);
     if (!info) return;
     this.info = info;
+    this.isInfoStale = false;
     this.occupancy.archived = info.archived;
     this.context.changed();
-  }
-
-  get headcount() {
-    return this.occupancy.occupants.size + this.unlisted;
   }
 
   async refreshSites() {
     const result = await fetchSites(this.context.link, this.jid).catch(ignoreFailure);
     if (!result) return;
     this.sites = result.sites;
-    this.unlisted = result.unlisted;
+    this.mayHaveMoreSites = result.partial;
+    if (result.unlisted !== this.members.unlisted) this.members.outdate();
     this.context.changed();
   }
 
@@ -331,9 +352,11 @@ export class Room {
     if (!this.unread.receive(entry.id, this.weigh(entry))) return;
     if (followsRecovery(entry) && this.occupancy.archived) this.history.clear();
     this.history.receive(entry);
-    if (entry.urgent && this.weigh(entry) !== "none") this.pinned = { id: entry.id, nick: entry.nick };
+    if (entry.urgent && entry.kind === "text" && this.weigh(entry) !== "none")
+      this.pinned = { id: entry.id, jid: entry.jid, nick: entry.nick };
     if (entry.kind === "notice" && this.info) void this.refreshSites();
     if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
+    if (entry.kind === "correction" && this.unread.mentions > 0) this.#needsRecount = true;
     this.#alert(entry);
   }
 
@@ -347,7 +370,7 @@ export class Room {
     const weight = this.weigh(entry);
     if (weight !== "none" && (this.notify === "all" || (this.notify === "mentions" && weight === "mention"))) {
       this.alertsOnEntry = false;
-      const title = this.partner ? t.privateFrom(this.name) : t.personInRoom(entry.nick, this.name);
+      const title = this.partner ? t.privateFrom(this.label) : t.personInRoom(labelOf(this.authorOf(entry)), this.name);
       const alert = { room: this.jid, title, text: summaryOf(entry) };
       this.context.alert(entry.urgent ? { ...alert, title: `${t.urgent} · ${title}`, urgent: true } : alert);
     }
@@ -362,8 +385,7 @@ export class Room {
   }
 
   send(draft: Draft) {
-    const mentions = this.names.filter((nick) => findWord(draft.text, `@${nick}`) >= 0);
-    this.outbox.add({ ...draft, mentions });
+    this.outbox.add(draft);
     if (this.state === "ready") this.outbox.flush();
   }
 

@@ -1,58 +1,30 @@
-// The people in a room, by site. Those whom this site does not list are fetched from the other sites on request.
+// The present and absent people of a room. Those whom this site does not list are fetched from other sites on request.
 import type { ComponentChildren } from "preact";
-import { useCallback, useEffect, useState } from "preact/hooks";
+import { useCallback, useState } from "preact/hooks";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
-import { compareNames, matches } from "../text/format";
-import { fetchPeopleBySite, type PeopleQuery, type SitePeople } from "../xmpp/discovery";
-import { ignoreFailure } from "../xmpp/link";
-import type { Occupant } from "../xmpp/presence";
-import { domain } from "../xmpp/stanza";
+import { compareNames } from "../text/format";
+import { fetchPeopleBySite, type PeopleQuery } from "../xmpp/discovery";
+import type { Member } from "../xmpp/members";
 import { Avatar } from "./avatar";
-import { Filter, Shortened } from "./controls";
+import { Filter, Problem, Shortened } from "./controls";
 import { Person } from "./dialogs/person";
 import { useLoaded, useShell } from "./hooks";
+import { PersonName } from "./person-name";
 
 const MAX_LISTED_PEOPLE = 50;
 const MAX_LISTED_SITES = 10;
-/** The list of a larger room is longer and changes more often, so it is refreshed less often. */
-const REFRESH_MS_PER_PERSON = 10;
-const MIN_REFRESH_MS = 300;
-/** A list of sites is easier to scan if they do not all start with the same word. */
-const ROOM_SERVICE_LABEL = /^rooms\./;
-
-/** The sites of the room's occupants. The node answers this itself, without using a link. */
-function useOccupantSites(room: Room) {
-  const { link } = useShell().client;
-  const [sites, setSites] = useState<SitePeople[]>();
-  useEffect(() => {
-    const { occupants } = room.occupancy;
-    let current = true;
-    let fetchedFor = "";
-    const refresh = async () => {
-      if (!current) return;
-      const state = [room.unlisted > 0, ...occupants.keys()].join("\n");
-      if (state !== fetchedFor && room.sites.length > 0) {
-        fetchedFor = state;
-        const result = await fetchPeopleBySite(link, room.jid, { hops: 0, search: "" }).catch(ignoreFailure);
-        if (current) setSites(result?.truncated ? undefined : result?.sites);
-      }
-      setTimeout(() => void refresh(), MIN_REFRESH_MS + occupants.size * REFRESH_MS_PER_PERSON);
-    };
-    void refresh();
-    return () => void (current = false);
-  }, [link, room]);
-  return sites;
-}
+const MIN_PEOPLE_FOR_FILTER = 10;
 
 /** Renders its content only while it is open, so a closed group requests nothing. */
 function Group(props: { name: string; count?: number; open: boolean; children: ComponentChildren }) {
+  const { directory } = useShell().client;
   const [choice, setChoice] = useState<boolean>();
   const open = choice ?? props.open;
   return (
     <>
       <button class="row site-group" aria-expanded={open} onClick={() => setChoice(!open)}>
-        <bdi class="grow">{props.name.replace(ROOM_SERVICE_LABEL, "")}</bdi>
+        <bdi class="grow">{directory.siteName(props.name)}</bdi>
         <small>{props.count}</small>
       </button>
       {open && props.children}
@@ -60,21 +32,40 @@ function Group(props: { name: string; count?: number; open: boolean; children: C
   );
 }
 
-function Occupants({ room, people }: { room: Room; people: Occupant[] }) {
+function personOf(room: Room, member: Member) {
+  const { nick, site } = member;
+  if (room.info?.showsAddresses && member.jid) return room.authorOf(member);
+  // The people behind the upstream site can be on any site.
+  const siteName = site && (site === room.members.upstream ? t.otherSites : room.context.directory.siteName(site));
+  return { jid: "", name: nick, site: siteName ?? "" };
+}
+
+function Rows({ room, title, count, members }: { room: Room; title: string; count?: number; members: Member[] }) {
   const { showDialog } = useShell();
+  if (members.length === 0) return null;
+  const rows = members.map((member) => ({ member, person: personOf(room, member) }));
+  rows.sort((a, b) => compareNames(a.person.name, b.person.name));
   return (
-    <Shortened items={people} limit={MAX_LISTED_PEOPLE}>
-      {(person) => (
-        <button key={person.nick} class="row person" onClick={() => showDialog(<Person room={room} person={person} />)}>
-          <Avatar name={person.nick} jid={`${room.jid}/${person.nick}`} hash={person.avatar} />
-          <span class="grow">
-            <bdi>{person.nick}</bdi>
-            <small>{person.status || (person.show && t.availabilities.get(person.show))}</small>
+    <>
+      <h4>{count ? `${title} · ${count}` : title}</h4>
+      {rows.map(({ member, person }) => (
+        <button
+          key={`${member.jid} ${member.nick}`}
+          class="row person"
+          data-presence={member.role ? (member.show ? "away" : "here") : "absent"}
+          onClick={() => showDialog(<Person room={room} person={member} />)}
+        >
+          <span class="presence-mark">
+            <Avatar name={person.name} seed={person.jid} jid={`${room.jid}/${member.nick}`} hash={member.avatar} />
           </span>
-          <small>{person.role !== "participant" && t.roles.get(person.role)}</small>
+          <span class="grow">
+            <PersonName person={person} />
+            <small>{member.status || (member.show && t.availabilities.get(member.show))}</small>
+          </span>
+          <small>{member.role !== "participant" && t.roles.get(member.role)}</small>
         </button>
-      )}
-    </Shortened>
+      ))}
+    </>
   );
 }
 
@@ -138,57 +129,40 @@ function OnRequest({ room, search }: { room: Room; search: string }) {
   );
 }
 
-function Groups(props: { room: Room; sites: SitePeople[]; people: Occupant[]; search: string }) {
-  const { room, sites, people, search } = props;
-  const peopleOf = (site?: SitePeople) => {
-    const nicks = new Set(site?.nicks);
-    return people.filter(({ nick }) => nicks.has(nick));
-  };
-  const own = sites.find((site) => site.domain === domain(room.jid));
-  const upstream = sites.find((site) => site.upstream);
-  const groups = [own, ...sites.filter((site) => site !== own && site !== upstream)]
-    .map((site) => ({ name: site && site !== own ? site.domain : t.thisSite, members: peopleOf(site), site }))
-    .filter(({ members }) => members.length > 0);
-  const elsewhere = peopleOf(upstream);
-  return (
-    <>
-      <Shortened items={groups} limit={MAX_LISTED_SITES}>
-        {({ name, members, site }) => (
-          <Group
-            key={name}
-            name={name}
-            count={members.length}
-            open={site === own || people.length <= MAX_LISTED_PEOPLE}
-          >
-            <Occupants room={room} people={members} />
-          </Group>
-        )}
-      </Shortened>
-      {upstream && (
-        <Group name={t.otherSites} count={search ? undefined : elsewhere.length + room.unlisted} open>
-          <Occupants room={room} people={elsewhere} />
-          {room.unlisted > 0 && !search && <small>{t.summaryHint}</small>}
-          <OnRequest key={search} room={room} search={search} />
-        </Group>
-      )}
-    </>
-  );
-}
-
 export function People({ room }: { room: Room }) {
-  const [filter, setFilter] = useState("");
-  const sites = useOccupantSites(room);
-  const people = [...room.occupancy.occupants.values()]
-    .filter(({ nick }) => matches(nick, filter))
-    .sort((a, b) => compareNames(a.nick, b.nick));
+  const [{ search, length }, setQuery] = useState({ search: "", length: MAX_LISTED_PEOPLE });
+  const { members } = room;
+  const { version, total, present, absent, unlisted } = members;
+  const { value, error } = useLoaded(
+    useCallback(async () => ({ version, ...(await members.list(search, length)) }), [members, version, search, length]),
+  );
+  const people = value?.people ?? [];
   return (
     <section class="people-list">
-      <h3>{t.people(room.headcount)}</h3>
-      {(filter || room.headcount > MAX_LISTED_PEOPLE) && <Filter label={t.filterPeople} onChange={setFilter} />}
-      {sites && sites.length > 1 ? (
-        <Groups room={room} sites={sites} people={people} search={filter.trim()} />
-      ) : (
-        <Occupants room={room} people={people} />
+      {total > 0 && <h3>{t.people(total)}</h3>}
+      {(search || total >= MIN_PEOPLE_FOR_FILTER) && (
+        <Filter
+          label={t.filterPeople}
+          onChange={(text) => setQuery({ search: text.trim(), length: MAX_LISTED_PEOPLE })}
+        />
+      )}
+      <Problem error={error} />
+      <Rows room={room} title={t.hereNow} count={search ? 0 : present} members={people.filter(({ role }) => role)} />
+      <Rows room={room} title={t.notHere} count={search ? 0 : absent} members={people.filter(({ role }) => !role)} />
+      {value?.people.length === 0 && <small role="status">{t.noMatches}</small>}
+      {value?.more && (
+        <button class="row more" onClick={() => setQuery({ search, length: length + MAX_LISTED_PEOPLE })}>
+          {t.showMore}
+        </button>
+      )}
+      {unlisted > 0 && !search && (
+        <>
+          <h4>{`${t.otherSites} · ${unlisted}`}</h4>
+          <small>{t.summaryHint}</small>
+        </>
+      )}
+      {members.upstream && (unlisted > 0 || !room.info?.showsAddresses) && (
+        <OnRequest key={search} room={room} search={search} />
       )}
     </section>
   );

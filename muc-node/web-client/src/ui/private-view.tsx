@@ -10,6 +10,7 @@ import { formatMoment, formatTime } from "../text/format";
 import { localpart } from "../xmpp/stanza";
 import { Avatar } from "./avatar";
 import { Composer } from "./composer";
+import { useFollowedPeople } from "./follow-people";
 import { Header } from "./header";
 import { useShell } from "./hooks";
 import { IconButton } from "./icon";
@@ -17,6 +18,7 @@ import { MessageText } from "./message";
 
 export function PrivateView({ chat, room }: { chat: PrivateChat; room?: Room }) {
   const { privateChats } = useShell().client;
+  useFollowedPeople(room, chat.person);
   const ref = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => ref.current?.scrollTo(0, ref.current.scrollHeight), [chat.entries]);
   useLayoutEffect(() => {

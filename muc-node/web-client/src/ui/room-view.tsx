@@ -4,10 +4,12 @@ import { navigate } from "../browser/route";
 import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
+import type { Site } from "../xmpp/discovery";
 import { Composer, type Intent } from "./composer";
 import { ConversationDetails } from "./conversation-details";
 import { useDeliveryStatus } from "./delivery";
 import { Details } from "./details";
+import { useFollowedPeople } from "./follow-people";
 import { Header } from "./header";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
@@ -18,27 +20,36 @@ import { jumpToLatest } from "./scrolling";
 import { UrgentBar } from "./urgent";
 
 const SITES_INTERVAL_MS = 15_000;
-const RECOUNT_DELAY_MS = 200;
+const HUB_RESPONSE_MS = 1000;
 const MAX_HEADER_SITES = 3;
 
+function SiteFact({ room, site }: { room: Room; site: Site }) {
+  // Without a connection, the state is unknown.
+  const state = room.state === "ready" ? site.state : undefined;
+  const text = t.siteStates.get(state ?? "");
+  return (
+    <span class="site" data-state={state} title={text}>
+      <bdi>{room.context.directory.siteName(site.domain)}</bdi>
+      {text && state !== "reachable" && state !== "indirect" && ` · ${text}`}
+    </span>
+  );
+}
+
 function Facts({ room }: { room: Room }) {
-  const { sites } = room;
+  const { sites, mayHaveMoreSites } = room;
+  useEffect(() => {
+    if (!mayHaveMoreSites) return;
+    const timer = setTimeout(() => void room.refreshSites(), HUB_RESPONSE_MS);
+    return () => clearTimeout(timer);
+  }, [room, mayHaveMoreSites]);
   return (
     <p class="facts">
       {sites.length > 0 && <span title={t.sharedHint}>{t.sharedWith}</span>}
-      {sites.slice(0, MAX_HEADER_SITES).map(({ domain, state }) =>
-        // Without a connection, the state is unknown.
-        room.state === "ready" ? (
-          <span key={domain} class="site" data-state={state}>
-            {domain} · {t.siteStates.get(state)}
-          </span>
-        ) : (
-          <span key={domain} class="site">
-            {domain}
-          </span>
-        ),
-      )}
+      {sites.slice(0, MAX_HEADER_SITES).map((site) => (
+        <SiteFact key={site.domain} room={room} site={site} />
+      ))}
       {sites.length > MAX_HEADER_SITES && <span>{t.andMore(sites.length - MAX_HEADER_SITES)}</span>}
+      {mayHaveMoreSites && <span>{t.possiblyMoreSites}</span>}
       {room.info && (
         <span class="access">
           {room.info.membersOnly ? t.private : t.public} · {room.occupancy.archived ? t.archived : t.notArchived}
@@ -74,32 +85,26 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
   const { occupancy, typing, partner } = room;
   const ready = room.state === "ready";
   useDeliveryStatus(room);
+  useFollowedPeople(room);
 
   useEffect(() => {
     if (!ready) return;
     if (room.partner) return void blocklist.refresh();
-    if (!room.info) void room.refreshInfo();
-    // A room that is known not to be shared can wait for the timer.
-    if (!room.info || room.sites.length > 0 || !room.occupancy.resumed) void room.refreshSites();
+    if (room.isInfoStale) void room.refreshInfo();
+    void room.refreshSites();
     const timer = setInterval(() => document.hidden || void room.refreshSites(), SITES_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [room, ready, blocklist]);
-
-  // A new occupant may be someone who was counted as unlisted until now.
-  const listed = occupancy.occupants.size;
-  useEffect(() => {
-    if (room.unlisted === 0) return;
-    const timer = setTimeout(() => void room.refreshSites(), RECOUNT_DELAY_MS);
-    return () => clearTimeout(timer);
-  }, [room, listed]);
 
   const send = (text: string, urgent: boolean) => {
     room.context.report(undefined, room.jid);
     if (intent?.kind === "edit") {
       const { target, senderId, reply, files } = intent.message;
-      room.send({ text, urgent, files, replaces: target ?? senderId, reply: reply && { id: reply.id, nick: "" } });
+      const draft = { text, urgent, files, replaces: target ?? senderId, reply: reply && { id: reply.id, nick: "" } };
+      room.send(room.mentions.attach(draft));
     } else {
-      const draft = { text, urgent, reply: intent && { id: intent.message.id, nick: intent.message.nick } };
+      const reply = intent && { id: intent.message.id, nick: intent.message.nick };
+      const draft = room.mentions.attach({ text, urgent, reply });
       if (room.uploads.chosen.length > 0) room.uploads.send(draft);
       else room.send(draft);
       jumpToLatest(room);
@@ -110,14 +115,13 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     if (message) setIntent({ kind: "edit", message });
   };
   const subtitle = room.topic || room.info?.description;
-  const address = partner?.jid === room.name ? "" : partner?.jid;
   const Panel = partner ? ConversationDetails : Details;
   const readOnly = occupancy.self?.role === "visitor" ? t.readOnly : undefined;
 
   return (
     <>
       <section class="view" data-room={room.jid} data-state={room.state}>
-        <Header title={room.name} subtitle={partner ? address : subtitle && <StyledLine text={subtitle} />}>
+        <Header title={room.label} subtitle={partner ? partner.jid : subtitle && <StyledLine text={subtitle} />}>
           <IconButton
             icon="search"
             label={t.searchHere}
@@ -130,7 +134,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
             onClick={() => setShowsDetails(!showsDetails)}
           >
             <Icon name={partner ? "info" : "people"} />
-            {ready && !partner ? t.people(room.headcount) : t.details}
+            {ready && !partner && room.members.total > 0 ? t.people(room.members.total) : t.details}
           </button>
         </Header>
         {partner ? <ConversationFacts room={room} /> : <Facts room={room} />}
@@ -139,7 +143,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
         <Report place={room.jid} />
         <Composer
           draftKey={room.jid}
-          label={t.writeTo(room.name)}
+          label={t.writeTo(room.label)}
           blocked={partner && blocklist.all.includes(partner.jid) ? t.youBlock(room.name) : readOnly}
           room={room}
           intent={intent}

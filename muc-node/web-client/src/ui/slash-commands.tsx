@@ -1,10 +1,10 @@
 // The slash commands of the message box. Each is a shortcut to something that a button also does.
 import { navigate } from "../browser/route";
-import { addressOf, invitePerson } from "../state/people";
+import { addressOf, invitePerson, isAddress } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
-import { splitName } from "../text/commands";
-import { foldAddress } from "../text/words";
+import { possibleNames, splitName } from "../text/commands";
+import { foldAddress, foldCase } from "../text/words";
 import { setRights, setTopic } from "../xmpp/administration";
 import { locateRoom } from "../xmpp/discovery";
 import { Help } from "./dialogs/help";
@@ -27,21 +27,33 @@ interface Call extends Shell {
   rest: string;
 }
 
-function target({ room, rest }: Call) {
-  const { occupants } = room.occupancy;
+async function target({ room, rest }: Call) {
+  const found = await room.members.lookUp({ nicks: possibleNames(rest) });
+  // An address selects its account, even if another person has it as a nickname.
+  const hasAddress = isAddress(rest.replace(/\s.*/s, ""));
+  const occupants = new Map(hasAddress ? [] : found.map((person) => [person.nick, person]));
   const { name, rest: text } = splitName(rest, [...occupants.keys()]);
   if (!name) throw new Error(t.nameMissing);
-  return { name, person: occupants.get(name), text };
+  const person = occupants.get(name);
+  // Nicknames are unique, but the names in the transcript are not.
+  const readings = possibleNames(rest)
+    .filter(({ length }) => length >= name.length)
+    .map(foldCase);
+  const hasNamesake = room.knownPeople.some(
+    (other) => other.jid && other.jid !== person?.jid && readings.includes(foldCase(other.name)),
+  );
+  if (person && hasNamesake) throw new Error(t.ambiguousName(name));
+  return { name, person, text };
 }
 
-const setRole = (role: string) => (call: Call) => {
-  const { name, person, text } = target(call);
+const setRole = (role: string) => async (call: Call) => {
+  const { name, person, text } = await target(call);
   if (!person) throw new Error(t.nobodyNamed(name));
   return setRights(call.client.link, call.room.jid, { nick: name, role }, text);
 };
 
-const setAffiliation = (affiliation: string) => (call: Call) => {
-  const { name, person, text } = target(call);
+const setAffiliation = (affiliation: string) => async (call: Call) => {
+  const { name, person, text } = await target(call);
   if (!person && !name.includes("@")) throw new Error(t.nobodyNamed(name));
   if (person && !person.jid) throw new Error(t.addressHidden(name));
   return setRights(call.client.link, call.room.jid, { jid: person?.jid ?? name, affiliation }, text);
@@ -49,8 +61,9 @@ const setAffiliation = (affiliation: string) => (call: Call) => {
 
 async function invite({ client, showDialog, room, rest }: Call) {
   if (!rest) return showDialog(<Invite room={room} />);
-  await invitePerson(client, room.jid, addressOf(client.account, rest));
-  client.report(t.invitedPerson(rest), room.jid);
+  const jid = addressOf(client.account, rest);
+  await invitePerson(client, room.jid, jid);
+  client.report(t.invitedPerson(jid), room.jid);
 }
 
 async function join({ client, rest }: Call) {
@@ -64,7 +77,7 @@ async function join({ client, rest }: Call) {
 
 async function msg(call: Call) {
   if (!call.rest) return call.showDialog(<NewConversation />);
-  const { name, person, text } = target(call);
+  const { name, person, text } = await target(call);
   if (person) return writePrivately(call.client, call.room, person, text);
   // An absent person's name in a room may be the username of someone else, so only a full address will do.
   if (!name.includes("@")) throw new Error(t.nobodyNamed(name));

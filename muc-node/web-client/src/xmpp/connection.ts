@@ -1,5 +1,5 @@
-// XMPP over WebSocket. It omits stream management, which can resume only on the same node. The outbox, the archive and
-// XEP-0311 recover on any node.
+// XMPP over WebSocket. It omits stream management, which can resume only on the same node. The outbox and the
+// archive recover on any node.
 import { Client } from "@xmpp/client-core";
 import installCallee from "@xmpp/iq/callee.js";
 import installCaller from "@xmpp/iq/caller.js";

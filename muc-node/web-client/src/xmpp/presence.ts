@@ -22,6 +22,9 @@ export const statusCodes = (stanza: Element) =>
     ?.getChildren("status")
     .map((status) => attr(status, "code")) ?? [];
 
+export const parseHats = (parent: Element) =>
+  parent.getChild("hats", ns.HATS)?.getChildren("hat").map((hat) => attr(hat, "title")) ?? [];
+
 export function parseOccupant(presence: Element) {
   const item = presence.getChild("x", ns.MUC_USER)?.getChild("item");
   return {
@@ -33,10 +36,6 @@ export function parseOccupant(presence: Element) {
     show: childText(presence, "show"),
     status: childText(presence, "status"),
     avatar: childText(presence.getChild("x", ns.VCARD_UPDATE), "photo"),
-    hats:
-      presence
-        .getChild("hats", ns.HATS)
-        ?.getChildren("hat")
-        .map((hat) => attr(hat, "title")) ?? [],
+    hats: parseHats(presence),
   };
 }

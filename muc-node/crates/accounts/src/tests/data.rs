@@ -67,7 +67,7 @@ async fn room_bookmarks_itself_for_its_members() {
         let affiliations = entry.map(|(jid, value)| (jid.parse().unwrap(), value)).into_iter().collect();
         (
             format!("{name}@rooms.example.org").parse().unwrap(),
-            Arc::new(ClientRoom { title: name.into(), clients, affiliations, open: false }),
+            Arc::new(ClientRoom { title: name.into(), clients, affiliations, open: false, is_for_everybody: false }),
         )
     };
     let rooms = [
@@ -77,7 +77,7 @@ async fn room_bookmarks_itself_for_its_members() {
         room("banned", "sre", Some(("ann@example.org", Affiliation::Outcast))),
         room("foreign", "other", None),
     ];
-    site.configure(|settings| settings.rooms = rooms.into());
+    site.configure(|settings| settings.rooms = rooms.into_iter().collect());
     for name in ["by-group", "by-name", "by-domain"] {
         node.expect(&format!("name='{name}' autojoin='true'")).await;
     }

@@ -38,6 +38,7 @@ pub fn member(session: u32, domain: &str, join_seq: u64) -> Member {
         sees_real_jids: false,
         moderator: false,
         annotated: false,
+        receives_presence: true,
         join_seq: Seq(join_seq),
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 use jid::BareJid;
+use warren_xmpp::ns::VCARD_UPDATE;
 use warren_xmpp::{El, MessageType, Stanza, StanzaWriter, Template};
 
 use super::pep::DISPLAYED;
@@ -12,7 +13,6 @@ use super::{AccountData, Collection, blocking, bookmarks};
 use crate::outgoing::start_tag;
 
 const PUBSUB_EVENT: &str = "http://jabber.org/protocol/pubsub#event";
-const VCARD_UPDATE: &str = "vcard-temp:x:update";
 /// The parts of the profile that have notifications: the collection, its node, and the element that announces a removal
 /// when it is empty. The avatar's image has none, because clients fetch it after its metadata changes (XEP-0084).
 const PROFILE: [(Collection, &str, Option<&str>); 3] = [

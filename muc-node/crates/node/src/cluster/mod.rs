@@ -179,11 +179,13 @@ impl ClusterState {
         self.sessions.iter().copied().find(|node| warren_egress::is_ping_of(ping_tag(*node), id))
     }
 
-    /// The number of clients joined to a room. For a room on another node, the value may be about a second old, and is
-    /// 0 if the room is small.
-    pub(crate) fn sessions_in(&self, room: &BareJid, host: &RoomHost) -> usize {
+    /// The number of clients in a room that receive this kind of stanza. For a room on another node, the value counts
+    /// all clients, may be about a second old, and is 0 if the room is small.
+    pub(crate) fn recipients_in(&self, room: &BareJid, kind: warren_xmpp::Kind, host: &RoomHost) -> usize {
         let elsewhere = || self.remote_sizes.get(&self.owner(Shard::of(room)).node?)?.get(room).copied();
-        host.room(room).map(Room::recipient_count).or_else(elsewhere).unwrap_or(0)
+        let count =
+            if kind == warren_xmpp::Kind::Presence { Room::presence_recipient_count } else { Room::recipient_count };
+        host.room(room).map(count).or_else(elsewhere).unwrap_or(0)
     }
 
     /// Broadcasts the sizes of this node's large rooms if they have changed. The node that receives a stanza from the

@@ -10,6 +10,9 @@ use jid::{BareJid, Jid};
 /// period starts only then.
 pub(super) const DISCONNECT_TIME: Duration = Duration::from_secs(20);
 
+/// After a restart, all sessions expire together. Removing them in one step would delay the messages of all rooms.
+const MAX_REMOVALS_PER_TICK: usize = 2000;
+
 /// The time since which each session in each room has been an orphan.
 #[derive(Debug, Default)]
 pub(super) struct Orphans(BTreeMap<(BareJid, Jid), Duration>);
@@ -22,6 +25,7 @@ impl Orphans {
 
     /// Removes and returns the orphans whose grace period has ended.
     pub(super) fn take_expired(&mut self, grace: Duration, now: Duration) -> Vec<(BareJid, Jid)> {
-        self.0.extract_if(.., |_, since| now >= *since + grace).map(|(orphan, _)| orphan).collect()
+        let expired = self.0.extract_if(.., |_, since| now >= *since + grace);
+        expired.take(MAX_REMOVALS_PER_TICK).map(|(orphan, _)| orphan).collect()
     }
 }

@@ -61,8 +61,7 @@ pub(super) fn track_affiliation_change(
         return;
     }
     pending_notices.queue_affiliation(user, old, info, occupants);
-    let mut sessions = occupants.local().flat_map(|occupant| &occupant.sessions);
-    if affiliations.tracks_version() || sessions.any(|session| session.caches_affiliations) {
+    if affiliations.tracks_version() || occupants.has_restored_caching_session() {
         affiliations.record_change(user, old, new, info.keys());
     }
 }

@@ -49,6 +49,9 @@ const MAX_QUEUED_PER_USER: usize = 20;
 const MAX_QUERY_BYTES: usize = 16 << 10;
 const MAX_RUNNING_PER_ROOM: usize = 16;
 const MAX_QUEUED_PER_ROOM: usize = 500;
+/// All direct users query a common room at once after a restart. Each may queue one small query up to this length.
+const MAX_QUEUED_WITH_DIRECT_USERS: usize = 20_000;
+const MAX_SMALL_QUERY_BYTES: usize = 2 << 10;
 
 /// A room's running and queued archive queries.
 #[derive(Debug, Default)]
@@ -56,6 +59,7 @@ pub(crate) struct Archive {
     running: BTreeMap<ReadId, RunningQuery>,
     counting: BTreeMap<ReadId, (Head, UnreadCount)>,
     queued: VecDeque<Stanza>,
+    queued_by_user: BTreeMap<BareJid, usize>,
     /// When the next queued query may start. It is cached, because the node asks for the room's next deadline after
     /// every input.
     due: Option<Duration>,
@@ -74,8 +78,8 @@ impl Archive {
 
     /// Whether the same user already has a query running.
     fn is_busy(&self, from: &Jid) -> bool {
-        let user: BareJid = from.to_bare();
-        self.reads().any(|(_, head)| head.from.as_ref().is_some_and(|other| other.to_bare() == user))
+        let is_same_user = |other: &Jid| other.node() == from.node() && other.domain() == from.domain();
+        self.reads().any(|(_, head)| head.from.as_ref().is_some_and(is_same_user))
     }
 
     /// Starts a query. Queues it instead in three cases: the room is running too many queries, this user already has
@@ -92,13 +96,24 @@ impl Archive {
         if stanza.content.bytes().len() > MAX_QUERY_BYTES {
             return outbox.refuse(head, ErrorType::Modify, Condition::BadRequest, "this query is too long");
         }
-        if self.is_full() || self.is_busy(from) || outbox.is_throttled(from) {
-            let (user, queued) = (from.to_bare(), &self.queued);
-            let queued_by_user = queued.iter().filter(|other| sender_of(other).is_some_and(|a| a.to_bare() == user));
-            if queued.len() >= MAX_QUEUED_PER_ROOM || queued_by_user.count() >= MAX_QUEUED_PER_USER {
+        let is_user_limited = self.is_busy(from) || outbox.is_throttled(from);
+        if self.is_full() || is_user_limited {
+            let user = from.to_bare();
+            let queued_by_user = self.queued_by_user.get(&user).copied().unwrap_or(0);
+            let is_only_query = queued_by_user == 0 && !is_user_limited;
+            let max = if is_only_query
+                && view.info.site().is_account(from)
+                && stanza.memory_size() <= MAX_SMALL_QUERY_BYTES
+            {
+                MAX_QUEUED_WITH_DIRECT_USERS
+            } else {
+                MAX_QUEUED_PER_ROOM
+            };
+            if self.queued.len() >= max || queued_by_user >= MAX_QUEUED_PER_USER {
                 let text = "too many concurrent queries: wait for the responses";
                 return outbox.refuse(head, ErrorType::Wait, Condition::ResourceConstraint, text);
             }
+            self.queued_by_user.insert(user, queued_by_user + 1);
             self.queued.push_back(stanza.clone());
             return self.due = self.compute_deadline(outbox);
         }
@@ -146,7 +161,12 @@ impl Archive {
         if !self.is_full()
             && let Some(at) = self.queued.iter().position(|stanza| sender_of(stanza).is_some_and(is_due))
         {
-            return self.queued.remove(at);
+            let stanza = self.queued.remove(at)?;
+            let user = sender_of(&stanza)?.to_bare();
+            if let Some(count @ 2..) = self.queued_by_user.remove(&user) {
+                self.queued_by_user.insert(user, count - 1);
+            }
+            return Some(stanza);
         }
         self.due = self.compute_deadline(outbox);
         None
@@ -239,7 +259,7 @@ pub fn open_archive_queries(room: &Room) -> impl Iterator<Item = (Option<ReadId>
 /// Handles the result of a store read.
 pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
     if let Some((head, mut count)) = room.features.archive.counting.remove(&read) {
-        if let Some(query) = count.advance(answer, &room.info, room.log.order()) {
+        if let Some(query) = count.advance(answer, room.view()) {
             room.features.archive.counting.insert(room.outbox.query_store(Reader::Archive, query), (head, count));
         } else {
             room.outbox.send_result(&head, Some(count.to_element()));

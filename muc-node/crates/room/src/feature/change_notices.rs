@@ -93,7 +93,8 @@ pub(super) fn send_to_list_readers(
 ) {
     for occupant in view.occupants.local() {
         let Some(bans) = affiliation_versions::may_read_bans(view.info, view.affiliations, occupant) else { continue };
-        for session in occupant.sessions.iter().filter(|session| session.caches_affiliations == caching) {
+        let sessions = occupant.sessions.iter().filter(|session| caching || !session.presence_on_request);
+        for session in sessions.filter(|session| session.caches_affiliations == caching) {
             for chunk in chunks_for(&session.jid, &stanzas[usize::from(bans)]) {
                 outbox.send(&session.jid, chunk);
             }
@@ -106,10 +107,14 @@ fn send_real_jids(view: RoomView<'_>, outbox: &mut Outbox, nick: &Nick) {
     let Some(occupant) = view.occupants.get(nick).filter(|o| o.is_local() && view.info.sees_real_jids(o.role)) else {
         return;
     };
+    let sessions = || occupant.sessions.iter().filter(|session| !session.presence_on_request);
+    if sessions().next().is_none() {
+        return;
+    }
     let others = view.occupants.visible().filter(|other| other.nick != *nick);
     let texts: Vec<_> =
         others.map(|other| view.render_presence(&view.current_presence(other), true, &[], None)).collect();
-    for client in occupant.sessions.iter().map(|session| &session.jid) {
+    for client in sessions().map(|session| &session.jid) {
         if outbox.is_behind(client) {
             continue;
         }

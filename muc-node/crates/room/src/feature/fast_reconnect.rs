@@ -15,7 +15,7 @@ use jid::{BareJid, Jid};
 use warren_model::{Epoch, LogKind, LogRow, Query, QueryResult, Seq};
 use warren_xmpp::{El, Stanza, ns};
 
-use super::pending_joins;
+use super::{members, pending_joins};
 use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::reader::Reader;
@@ -220,13 +220,14 @@ struct Position {
 }
 
 /// Whether a joining client asks for stanzas to carry their room log position, so that it can resume later.
+/// A client without presences gets no position, because a position implies a complete list of occupants.
 pub(crate) fn wants_annotation(join: &Stanza) -> bool {
-    join.content.has("presence-session", ns::PRESENCE_SESSION)
+    join.content.has("presence-session", ns::PRESENCE_SESSION) && !members::wants_presence_on_request(join)
 }
 
 fn requests_resume(join: &Stanza) -> bool {
     let element = join.content.find("presence-session", ns::PRESENCE_SESSION);
-    element.and_then(|element| element.attr("type")).as_deref() == Some("resume")
+    element.and_then(|element| element.attr("type")).as_deref() == Some("resume") && wants_annotation(join)
 }
 
 /// Renders `<presence-session session='…' id='…'/>`, which tells a client where it can resume. `id` is the room log

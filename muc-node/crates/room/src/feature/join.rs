@@ -14,7 +14,7 @@ use warren_xmpp::{Condition, Content, El, ErrorType, PresenceType, Stanza, Stanz
 use super::fast_reconnect::{self, wants_annotation};
 use super::pending_joins::PendingJoins;
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
-use super::{Feature, Incoming, affiliation_versions, leave, nick, presence, sanitize_presence};
+use super::{Feature, Incoming, affiliation_versions, leave, members, nick, presence, sanitize_presence};
 use crate::federation::on_demand;
 use crate::payload::{HistoryLimits, Join, Payload};
 use crate::render::Reflection;
@@ -302,6 +302,10 @@ pub(super) fn answer_rejoin(room: &mut Room, from: &Jid, nick: &Nick, join: &Sta
         return;
     }
     fast_reconnect::annotate_client(room, from, wants_annotation(join));
+    if members::apply_join_options(room, from, nick, join) {
+        room.occupants.persist_session(nick, from, &mut room.outbox);
+        room.occupants.put_in_group(nick, room.log.head(), &room.info, &mut room.outbox);
+    }
     let list_bytes = affiliation_versions::send_list_on_join(room, from, nick, join);
     let mode = room.features.reconnects.take_join_mode(join);
     let Some(occupant) = room.occupants.get(nick) else { return };
@@ -370,6 +374,7 @@ fn complete_join(room: &mut Room, incoming: &Incoming<'_>, nick: &Nick, limits: 
     let logged = add_session(room, nick, &incoming.from, sanitize_presence(&incoming.stanza.content), history);
     let seq = logged.row.seq;
     room.occupants.set_annotated(&incoming.from, wants_annotation(incoming.stanza));
+    members::apply_join_options(room, &incoming.from, nick, incoming.stanza);
     let list_bytes = affiliation_versions::send_list_on_join(room, &incoming.from, nick, incoming.stanza);
     room.occupants.persist_session(nick, &incoming.from, &mut room.outbox);
     let mode = room.features.reconnects.take_join_mode(incoming.stanza);

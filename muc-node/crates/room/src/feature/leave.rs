@@ -4,7 +4,7 @@ use jid::Jid;
 use warren_model::{LogKind, Row};
 use warren_xmpp::{PresenceType, ns};
 
-use super::{Feature, Incoming, MAX_PRESENCE_BYTES, fast_reconnect, notify, presence};
+use super::{Feature, Incoming, MAX_PRESENCE_BYTES, fast_reconnect, members, notify, presence};
 use crate::payload::{Cause, Leave, Moved, Payload};
 use crate::render::{Reflection, leave_presence, status_bytes};
 use crate::room::Room;
@@ -21,6 +21,9 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return false;
     }
     room.features.pending_joins.remove(&incoming.from);
+    if incoming.stanza.content.has("unlist", ns::WARREN_MEMBERS) {
+        members::unlist(&mut room.affiliations, &mut room.outbox, &incoming.from.to_bare());
+    }
     // An unavailable presence from a non-occupant is ignored (XEP-0045 17.3). An occupant's session is removed
     // whichever nick the presence is addressed to, because the client has gone offline.
     if let Some(nick) = &incoming.sender {
@@ -59,6 +62,9 @@ pub(crate) fn remove_session(room: &mut Room, nick: &Nick, jid: &Jid, details: &
     let Some(session) = room.occupants.remove(nick, jid) else { return };
     room.outbox.persist(Row::OccupantGone { jid: jid.clone(), nick: Box::from(&**nick) });
     if ingress.is_none() {
+        if leave.cause == Cause::Kicked {
+            members::unlist(&mut room.affiliations, &mut room.outbox, &jid.to_bare());
+        }
         // Remember the nick, so that the member is notified of mentions while absent. This is done only for local
         // occupants, because otherwise every federated site would send a notification.
         notify::record_last_nick(&mut room.affiliations, &mut room.outbox, &jid.to_bare(), nick);

@@ -28,6 +28,7 @@ pub(crate) mod invite;
 mod iq;
 pub(crate) mod join;
 pub(crate) mod leave;
+pub(crate) mod members;
 pub(crate) mod message;
 pub(crate) mod moderate;
 pub(crate) mod nick;
@@ -40,6 +41,7 @@ pub(crate) mod presence;
 mod presence_broadcast;
 pub(crate) mod private;
 mod register;
+pub(crate) mod remote_owner;
 pub(crate) mod repeats;
 pub(crate) mod retract;
 pub(crate) mod role;
@@ -87,6 +89,7 @@ pub(crate) struct FeatureState {
     erased_users: erased_users::ErasedUsers,
     grants: groups::Grants,
     invitations: invite::Invitations,
+    pub(crate) members: members::MemberList,
     nick_rate: nick::NickRate,
     notifier: notify::Notifier,
     pending_joins: pending_joins::PendingJoins,
@@ -129,6 +132,7 @@ impl FeatureState {
         self.repeats.on_append(logged, digest, info, outbox);
         self.retractions.on_append(logged, info, outbox);
         self.reconnects.on_append(logged);
+        self.members.on_append(&logged.row);
     }
 
     /// The earliest time at which the room can answer a rate-limited join, start a queued archive query or notify of
@@ -207,6 +211,7 @@ pub(crate) const ALL: &[Feature] = &[
     subject::FEATURE,
     message::FEATURE,
     private::FEATURE,
+    remote_owner::FEATURE,
     invite::FEATURE,
     voice_request::FEATURE,
     leave::FEATURE,
@@ -225,6 +230,7 @@ pub(crate) const ALL: &[Feature] = &[
     ping::FEATURE,
     sites::FEATURE,
     people::FEATURE,
+    members::FEATURE,
     delivery::FEATURE,
     notify_preference::FEATURE,
     hats::FEATURE,

@@ -104,6 +104,7 @@ fn merge_occupant(room: &mut Room, old: &Nick, new: &Nick, request: &Incoming<'_
     for session in sessions {
         let logged = join::add_session(room, new, &session.jid, session.presence, None);
         room.occupants.set_annotated(&session.jid, session.annotated);
+        room.occupants.set_presence_on_request(&session.jid, session.presence_on_request);
         if let Some(added) = room.occupants.get_mut(new).and_then(|occupant| occupant.sessions.last_mut()) {
             added.caches_affiliations = session.caches_affiliations;
         }

@@ -14,21 +14,17 @@ use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
 use super::pending_joins::PendingJoins;
 use super::{activity, archive};
-use crate::attachment;
-use crate::federation::{FederationState, Topology};
+use crate::federation::{FederationState, Topology, peers_for_user};
 use crate::io::Effect;
-use crate::payload::{Message, Payload};
+use crate::payload::{Mention, Message, Payload};
 use crate::render::DELAY_THRESHOLD;
-use crate::state::{Affiliations, DecodedRow, Occupants, Outbox, RoomInfo, RoomView, mention_key};
+use crate::state::{Affiliations, DecodedRow, Occupants, Outbox, RoomInfo, RoomView};
+use crate::{attachment, mention};
 
 pub(crate) use late::send_late_mentions;
 
-/// The maximum number of mentioned users that one message notifies.
-const MAX_MENTIONED: usize = 100;
 /// The rate limit for notifications from one room to one user.
 const USER_RATE: Rate = Rate::per_minute(60);
-/// Only this many characters of a message are searched for nicks and included in a notification.
-const MAX_TEXT_CHARS: usize = 4096;
 /// If a message is larger than this, its notification has only the text and omits the forwarded original.
 const MAX_FORWARDED_BYTES: usize = 16 << 10;
 
@@ -62,7 +58,10 @@ impl Notifier {
         outbox: &mut Outbox,
     ) {
         let Payload::Message(message) = &logged.payload else { return };
-        if view.affiliations.is_empty() && view.affiliations.mentions().subscribers().is_empty() {
+        let mentioned: BTreeSet<_> =
+            message.mentions.iter().flatten().filter_map(|it| user_to_notify(view, it)).collect();
+        let subscribers = view.affiliations.mentions().subscribers();
+        if mentioned.is_empty() && subscribers.is_empty() {
             return;
         }
         let age = view.now.wall.since(logged.written_at());
@@ -73,23 +72,21 @@ impl Notifier {
             return;
         }
         let linked = attachment::with_local_links(view.info.site(), &message.content, &message.files);
-        let Some(body) = &new_text(linked.as_ref().unwrap_or(content)) else { return };
+        let Some(body) = &mention::text_of(linked.as_ref().unwrap_or(content)) else { return };
 
-        let mentioned = find_mentioned_users(view, federation, content, body);
-        let subscribers = view.affiliations.mentions().subscribers();
-        if mentioned.is_empty() && subscribers.is_empty() {
-            return;
-        }
         let is_absent_reader = |user: &&BareJid| {
             is_absent_reader(view, federation, pending_joins, user)
                 && logged.row.jid.as_ref().is_none_or(|author| !super::blocking::blocks(view.info, user, author))
         };
-        let mentioned: Vec<BareJid> = mentioned.iter().filter(is_absent_reader).take(MAX_MENTIONED).cloned().collect();
+        let mentioned: Vec<BareJid> = mentioned.into_iter().filter(is_absent_reader).cloned().collect();
         if age > MAX_MESSAGE_AGE {
             return self.late.add(mentioned, logged, view.now.mono);
         }
-        let others: Vec<BareJid> =
-            subscribers.iter().filter(|user| !mentioned.contains(user)).filter(is_absent_reader).cloned().collect();
+        let others = if content.has_ns(ns::CORRECT) {
+            Vec::new()
+        } else {
+            subscribers.iter().filter(|user| !mentioned.contains(user)).filter(is_absent_reader).cloned().collect()
+        };
         for (users, is_mention) in [(mentioned, true), (others, false)] {
             if !users.is_empty() {
                 let text = format!("{}: {body}", logged.row.nick);
@@ -134,7 +131,11 @@ fn is_absent_reader(view: RoomView<'_>, federation: &FederationState, joins: &Pe
 
 /// Records the nick that a member used before leaving, so that later mentions of that nick notify the member.
 pub(super) fn record_last_nick(affiliations: &mut Affiliations, outbox: &mut Outbox, account: &BareJid, nick: &str) {
-    let Some(row) = affiliations.get(account).filter(|row| row.value >= Affiliation::Member) else { return };
+    let Some(row) =
+        affiliations.get(account).filter(|row| row.value >= Affiliation::Member || super::members::is_only_listed(row))
+    else {
+        return;
+    };
     let last_nick = (nick.len() <= MAX_LAST_NICK_BYTES).then(|| Box::from(nick));
     if row.last_nick == last_nick {
         return;
@@ -154,20 +155,15 @@ pub(super) fn is_present(occupants: &Occupants, pending_joins: &PendingJoins, ac
     occupants.of_account(account).next().is_some() || pending_joins.clients_of(account).next().is_some()
 }
 
-/// The users that the message mentions, by a reference (XEP-0372) or by nick. Omits users who do not accept
-/// notifications.
-fn find_mentioned_users(
-    view: RoomView<'_>,
-    federation: &FederationState,
-    content: &Content,
-    text: &str,
-) -> BTreeSet<BareJid> {
-    let referred = referenced_jids(content).filter_map(|jid| resolve_mention(view, federation, &jid));
-    let named = view.affiliations.mentions().accounts_named_in(text, view.occupants).into_iter().cloned();
-    referred
-        .chain(named)
-        .filter(|user| view.affiliations.get(user).is_some_and(|row| accepts_notifications(view.info, row)))
-        .collect()
+/// The mentioned user, if this room is responsible for the notification and the user accepts it.
+fn user_to_notify<'a>(view: RoomView<'a>, mention: &Mention) -> Option<&'a BareJid> {
+    let row = view.affiliations.get(mention.user.as_ref()?)?;
+    // Every site has the same mentions, and an offered room also has the same members on every site.
+    let is_copy = view.info.shares().source().is_some();
+    let is_notified_elsewhere = row.nick.is_none()
+        && row.last_nick.is_none()
+        && peers_for_user(view.info, &row.jid).any(|peer| !mention.by_address || is_copy || peer.offers_rooms);
+    (!mention.repeated && !is_notified_elsewhere && accepts_notifications(view.info, row)).then_some(&row.jid)
 }
 
 /// Whether the user of this affiliation entry receives notifications while absent. In a user-created room, the user
@@ -178,38 +174,6 @@ pub(super) fn accepts_notifications(info: &RoomInfo, row: &AffiliationRow) -> bo
     !is_conversation(info.jid())
         && row.notify != Notify::Nothing
         && (info.is_declared() || row.nick.is_some() || row.last_nick.is_some())
-}
-
-/// The first [`MAX_TEXT_CHARS`] of a message's body. `None` if it has no text, or modifies an earlier message.
-pub(super) fn new_text(content: &Content) -> Option<String> {
-    if content.has_ns(ns::CORRECT) || content.has_ns(ns::REACTIONS) || super::retract::target(content).is_some() {
-        return None;
-    }
-    let mut body = content.find("body", ns::CLIENT).map(|body| body.text()).filter(|body| !body.is_empty())?;
-    if let Some((end, _)) = body.char_indices().nth(MAX_TEXT_CHARS) {
-        body.truncate(end);
-    }
-    Some(body)
-}
-
-/// The addresses in the XMPP URIs (RFC 5122) of a message's mentions (XEP-0372).
-pub(super) fn referenced_jids(content: &Content) -> impl Iterator<Item = Jid> {
-    let references = content.iter().filter(|child| {
-        child.is("reference", ns::REFERENCE) && child.attr("type").is_some_and(|type_| type_ == "mention")
-    });
-    references.take(MAX_MENTIONED).filter_map(|child| {
-        let uri = child.attr("uri")?;
-        Jid::new(&percent_decode(uri.strip_prefix("xmpp:")?.split('?').next()?)?).ok()
-    })
-}
-
-/// The user that a mention refers to. `jid` is either the user's JID, or an occupant JID in this room or a peer room.
-fn resolve_mention(view: RoomView<'_>, federation: &FederationState, jid: &Jid) -> Option<BareJid> {
-    let user = jid.to_bare();
-    if user != *view.info.jid() && !federation.is_peer(&user) {
-        return Some(user);
-    }
-    view.affiliations.mentions().account_of(&mention_key(jid.resource()?.as_str()), view.occupants).cloned()
 }
 
 /// Renders the notification of a message. If the message mentions the recipient, the notification also includes the
@@ -228,8 +192,14 @@ fn render_notification(
         .lang(message.lang.as_deref())
         .el(El::new("body").text(body));
     if is_mention && message.content.len() <= MAX_FORWARDED_BYTES {
-        text = text
-            .el(El::ns("mentions", ns::MENTIONS).child(archive::render_forwarded(view, &id, logged, message, false)));
+        text = text.el(El::ns("mentions", ns::MENTIONS).child(archive::render_forwarded(
+            view,
+            &id,
+            logged,
+            message,
+            &[],
+            false,
+        )));
     }
     text.finish()
 }

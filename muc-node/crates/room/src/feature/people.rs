@@ -13,7 +13,7 @@ use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, Kind, StanzaError,
 
 use super::{Feature, Incoming};
 use crate::room::Room;
-use crate::state::Occupant;
+use crate::state::{Occupant, RoomInfo};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
@@ -80,10 +80,12 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 }
 
 /// The upstream room that may be asked. Its list would reveal the occupants whom this room hides.
-fn upstream_source(room: &Room) -> Option<&BareJid> {
-    let hides_people =
-        [Role::Visitor, Role::Participant, Role::Moderator].iter().any(|role| room.info.hides_role(*role));
-    if hides_people { None } else { room.topology().warren_upstream() }
+pub(super) fn upstream_source(room: &Room) -> Option<&BareJid> {
+    if hides_people(&room.info) { None } else { room.topology().warren_upstream() }
+}
+
+pub(super) fn hides_people(info: &RoomInfo) -> bool {
+    [Role::Visitor, Role::Participant, Role::Moderator].iter().any(|role| info.hides_role(*role))
 }
 
 /// The number of people whom a client can list only by request.

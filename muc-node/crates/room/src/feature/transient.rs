@@ -1,9 +1,13 @@
 //! Transient messages, such as typing notifications. They are delivered at most once and never logged.
 
 use jid::BareJid;
+use warren_xmpp::broadcast::{Audience, Variants};
 use warren_xmpp::{ChildRef, Content, Head, MessageType, StanzaWriter, ns};
 
 use crate::room::Room;
+
+/// In a larger room, clients with presence on request receive no typing notifications or read markers.
+const MAX_OCCUPANTS_FOR_TYPING: usize = 100;
 
 /// Whether a message has only ephemeral content (XEP-0085, XEP-0184, XEP-0301, XEP-0333) or a no-store hint (XEP-0334).
 pub fn is_transient_message(content: &Content) -> bool {
@@ -28,7 +32,11 @@ pub(crate) fn broadcast(room: &mut Room, nick: &str, head: &Head, content: &Cont
         .raw(content.bytes())
         .leaf("occupant-id", ns::OCCUPANT_ID, &[("id", &occupant.occupant_id)])
         .finish();
-    room.broadcast(None, text);
+    let is_activity =
+        (content.has_ns(ns::CHAT_STATES) || content.has_ns(ns::CHAT_MARKERS)) && !content.has("body", ns::CLIENT);
+    let is_large = room.occupants.len() > MAX_OCCUPANTS_FOR_TYPING;
+    let audience = if is_activity && is_large { Audience::Others } else { Audience::All };
+    room.broadcast(None, Variants { audience, ..text.into() });
     room.federation().sender().federate_transient_message(nick, head, content, from);
 }
 

@@ -107,7 +107,7 @@ impl<'a> Topology<'a> {
     pub(crate) fn unlisted_occupants(self) -> usize {
         let Some(upstream) = self.warren_upstream() else { return 0 };
         let Some(total) = self.state.peering(upstream).and_then(|peering| peering.summary.total) else { return 0 };
-        (total as usize).saturating_sub(self.occupants.of_peer(upstream).count())
+        (total as usize).saturating_sub(self.occupants.sessions_of_peer(upstream))
     }
 
     /// What this room offers in a join of `peer`. The two members of a conversation always see each other.

@@ -5,6 +5,11 @@ use icu_properties::props::ExtendedPictographic;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::is_combining_mark;
 
+/// A name without case, accents and punctuation, for sorting and for substring searches.
+pub fn fold_name(name: &str) -> String {
+    Words::of(name).0.trim().to_owned()
+}
+
 /// The words of a text, without case and accents. Each word has one space before and after it, so that a substring test
 /// finds whole words in sequence.
 #[derive(Debug)]

@@ -19,7 +19,7 @@ pub(crate) use mentions::{MentionIndex, mention_key};
 pub(crate) use versions::mask_ban;
 
 /// A room's affiliation list, with one entry for each user or domain. An entry whose affiliation is `none` only
-/// reserves a nick.
+/// reserves a nick, or keeps an absent user in the list of people.
 #[derive(Debug, Default)]
 pub(crate) struct Affiliations {
     entries: BTreeMap<BareJid, AffiliationRow>,
@@ -27,6 +27,8 @@ pub(crate) struct Affiliations {
     reserved_nicks: BTreeMap<Box<str>, BareJid>,
     mentions: MentionIndex,
     versions: Versions,
+    /// The addresses whose entries have changed since [`Self::take_changed`].
+    changed: Vec<BareJid>,
 }
 
 impl Affiliations {
@@ -39,7 +41,16 @@ impl Affiliations {
         for row in rows.into_values() {
             list.insert(row);
         }
+        list.changed = Vec::new();
         list
+    }
+
+    pub(crate) fn take_changed(&mut self) -> Vec<BareJid> {
+        std::mem::take(&mut self.changed)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.entries.len()
     }
 
     /// The entry with exactly this JID.
@@ -66,12 +77,14 @@ impl Affiliations {
         let nick_skeletons = row.nick.as_deref().map(skeletons).into_iter().flatten();
         self.reserved_nicks.extend(nick_skeletons.map(|skeleton| (skeleton, row.jid.clone())));
         self.mentions.extend([&row]);
+        self.changed.push(row.jid.clone());
         self.entries.insert(row.jid.clone(), row);
     }
 
     /// Removes a user's entry, including its reserved nick and notification preference, from memory only.
     pub(crate) fn remove(&mut self, user: &BareJid) -> Option<AffiliationRow> {
         let row = self.entries.remove(user)?;
+        self.changed.push(user.clone());
         for skeleton in row.nick.as_deref().map(skeletons).into_iter().flatten() {
             if self.reserved_nicks.get(&skeleton) == Some(user) {
                 self.reserved_nicks.remove(&skeleton);
@@ -96,7 +109,7 @@ impl Affiliations {
     /// The effective affiliation of a user. A service administrator is an owner of every room, except conversations and
     /// the rooms of other sites' users.
     pub(crate) fn effective(&self, user: &BareJid, info: &RoomInfo) -> Affiliation {
-        if info.site().staff.admins.contains(user) && !is_conversation(info.jid()) && !info.shares().is_invited_copy() {
+        if info.site().is_admin(user) && !is_conversation(info.jid()) && !info.shares().is_invited_copy() {
             return Affiliation::Owner;
         }
         if info.shares().delegation().is_some_and(|delegation| !delegation.admits_users || delegation.bans(user)) {

@@ -15,6 +15,7 @@ use warren_xmpp::broadcast::SessionId;
 
 use super::{DecodedRow, RoomInfo};
 use crate::confusables::skeletons;
+use crate::mention::NameIndex;
 
 /// A nick, as prepared by resourceprep (XEP-0045 17.1).
 pub type Nick = Arc<str>;
@@ -51,6 +52,8 @@ pub struct Session {
     pub annotated: bool,
     /// Whether the client caches the affiliation list and receives versioned updates (XEP-0463).
     pub caches_affiliations: bool,
+    /// Whether the client has asked not to receive the presences of other occupants.
+    pub presence_on_request: bool,
 }
 
 /// A user in the room under one nick, with all sessions that share the nick.
@@ -143,9 +146,14 @@ pub struct Occupants {
     remote: HashMap<BareJid, HashMap<Jid, Nick>>,
     /// The nicks, keyed by their [`skeletons`], for finding lookalike nicks.
     by_skeleton: NickIndex,
+    names: NameIndex,
     next_session: u32,
     /// The number of sessions that have [`Session::annotated`] set.
     annotated_sessions: usize,
+    /// The number of sessions that have [`Session::presence_on_request`] set.
+    on_request_sessions: usize,
+    /// Whether a session with [`Session::caches_affiliations`] was loaded from the store.
+    restored_caching_session: bool,
 }
 
 impl Occupants {
@@ -162,6 +170,26 @@ impl Occupants {
     /// The number of local sessions, plus one for each peer room that has occupants.
     pub fn recipient_count(&self) -> usize {
         self.local.len() + self.remote.len()
+    }
+
+    /// Like [`Self::recipient_count`], for a presence.
+    pub fn presence_recipient_count(&self) -> usize {
+        self.recipient_count() - self.on_request_sessions
+    }
+
+    /// The index for finding mentioned nicks.
+    pub(crate) fn names(&self) -> &NameIndex {
+        &self.names
+    }
+
+    /// All occupants, ordered by nick.
+    pub fn sorted(&self) -> impl Iterator<Item = &Occupant> {
+        self.by_nick.values()
+    }
+
+    /// The number of sessions that joined through the federated room `peer`.
+    pub fn sessions_of_peer(&self, peer: &BareJid) -> usize {
+        self.remote.get(peer).map_or(0, HashMap::len)
     }
 
     /// Whether the room has no occupants.
@@ -285,7 +313,9 @@ impl Occupants {
 
     /// The remote occupant that has this nick in the room `peer`.
     pub fn by_peer_nick(&self, peer: &BareJid, peer_nick: &str) -> Option<&Occupant> {
-        self.of_peer(peer).find(|occupant| matches!(&occupant.home, Home::Peer { nick, .. } if **nick == *peer_nick))
+        let matches = |occupant: &&Occupant| occupant.peer() == Some(peer) && **occupant.home_nick() == *peer_nick;
+        // Only an occupant with an alias needs the scan.
+        self.get(peer_nick).filter(matches).or_else(|| self.of_peer(peer).find(matches))
     }
 
     /// Adds a session. If the nick is unused, `new_occupant` creates its occupant.
@@ -297,6 +327,7 @@ impl Occupants {
             occupant.first_join_seq = join_seq;
             self.order.insert(join_seq, nick.clone());
             self.by_skeleton.insert(skeletons(nick), nick);
+            self.names.insert(nick);
             self.by_account.insert([account_key(jid)], nick);
             self.local_len += usize::from(occupant.is_local());
             if !occupant.hidden {
@@ -311,6 +342,7 @@ impl Occupants {
             presence,
             annotated: false,
             caches_affiliations: false,
+            presence_on_request: false,
         });
         match &occupant.home {
             Home::Local => {
@@ -345,12 +377,23 @@ impl Occupants {
         true
     }
 
+    /// Sets [`Session::presence_on_request`] for a local client. Returns whether the setting changed.
+    pub fn set_presence_on_request(&mut self, jid: &Jid, on_request: bool) -> bool {
+        let occupant = self.local.get(jid).and_then(|nick| self.by_nick.get_mut(nick));
+        let session = occupant.and_then(|occupant| occupant.sessions.iter_mut().find(|session| session.jid == *jid));
+        let Some(session) = session else { return false };
+        let previous = std::mem::replace(&mut session.presence_on_request, on_request);
+        self.on_request_sessions = self.on_request_sessions + usize::from(on_request) - usize::from(previous);
+        previous != on_request
+    }
+
     /// Removes a session, and also the occupant if that was its last session.
     pub fn remove(&mut self, nick: &str, jid: &Jid) -> Option<Session> {
         let occupant = self.by_nick.get_mut(nick)?;
         let at = occupant.sessions.iter().position(|session| &session.jid == jid)?;
         let session = occupant.sessions.remove(at);
         self.annotated_sessions -= usize::from(session.annotated);
+        self.on_request_sessions -= usize::from(session.presence_on_request);
         match &occupant.home {
             Home::Local => {
                 let domain = jid.domain().as_str();
@@ -373,6 +416,7 @@ impl Occupants {
             self.local_len -= usize::from(occupant.is_local());
             self.by_nick.remove(nick);
             self.by_skeleton.remove(skeletons(nick), nick);
+            self.names.remove(nick);
             self.by_account.remove([account_key(jid)], nick);
         }
         Some(session)
@@ -397,6 +441,8 @@ impl Occupants {
         self.order.insert(occupant.first_join_seq, new.clone());
         self.by_skeleton.remove(skeletons(old), old);
         self.by_skeleton.insert(skeletons(new), new);
+        self.names.remove(old);
+        self.names.insert(new);
         let account = account_key(&occupant.sessions[0].jid);
         self.by_account.remove([account.clone()], old);
         self.by_account.insert([account], new);

@@ -194,8 +194,11 @@ impl Outbox {
             Effect::Out(Output::Broadcast(broadcast)) => {
                 // A broadcast to a subset, such as the moderators, is counted once, because the subset is assumed to be
                 // small.
-                let recipients =
-                    if broadcast.variants.audience == Audience::All { occupants.recipient_count() } else { 1 };
+                let recipients = match broadcast.variants.audience {
+                    Audience::All => occupants.recipient_count(),
+                    Audience::Presence => occupants.presence_recipient_count(),
+                    _ => 1,
+                };
                 broadcast.variants.plain.len() * recipients
             }
             Effect::Out(Output::Send { bytes, .. }) => bytes.len(),

@@ -18,7 +18,7 @@ fn config(roles: Option<&[Role]>) -> RoomConfig {
 
 fn join_is_broadcast(harness: &mut RoomHarness, name: &str) -> bool {
     let effects = harness.join(&format!("{name}@users.lit/pc"), name);
-    effects.broadcasts().any(|broadcast| broadcast.variants.audience == Audience::All)
+    effects.broadcasts().any(|broadcast| broadcast.variants.audience == Audience::Presence)
 }
 
 /// Submits the setting as the owner, and returns whether the room accepted it.

@@ -73,6 +73,7 @@ const STEPS: &[Step] = &[
         "CREATE TABLE IF NOT EXISTS pairing_state (id int8 PRIMARY KEY, body bytea NOT NULL)",
     ),
     Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
+    Step::new("add the people of a fleet", PEOPLE),
 ];
 
 fn latest_schema() -> u32 {
@@ -289,6 +290,27 @@ const PEER_GAPS: &str = "ALTER TABLE peering
     ADD COLUMN IF NOT EXISTS gap_last_at int8 NOT NULL DEFAULT 0";
 const PEER_STATUS: &str = "CREATE TABLE IF NOT EXISTS peer_status \
     (domain text PRIMARY KEY, last_contact int8 NOT NULL, reported_at int8 NOT NULL, report text NOT NULL)";
+
+// With `log_message`, archive queries and unread counts skip the joins and leaves between messages.
+const PEOPLE: &str = "
+CREATE INDEX IF NOT EXISTS log_message ON log (room, seq) WHERE kind <= 2;
+CREATE TABLE IF NOT EXISTS account_link (
+    id int8 PRIMARY KEY,
+    token_hash bytea NOT NULL UNIQUE,
+    purpose int2 NOT NULL,
+    account text,
+    group_names text NOT NULL,
+    created_by text,
+    expires_at int8 NOT NULL,
+    ended boolean NOT NULL
+);
+CREATE INDEX IF NOT EXISTS account_link_account ON account_link (account);
+CREATE INDEX IF NOT EXISTS room_record_bookmark ON room_record (room) WHERE key = 'bookmark';
+CREATE TABLE IF NOT EXISTS site_list (
+    peer text NOT NULL, site text NOT NULL, checksum int8 NOT NULL, body text NOT NULL, PRIMARY KEY (peer, site)
+);
+CREATE TABLE IF NOT EXISTS account_unlisted (account text COLLATE \"C\" PRIMARY KEY);
+";
 const ACCOUNT_REJECTIONS: &str =
     r#"CREATE TABLE IF NOT EXISTS account_rejection (account text COLLATE "C" PRIMARY KEY, since int8 NOT NULL)"#;
 const VCARD: &str = "ALTER TABLE room ADD COLUMN IF NOT EXISTS vcard bytea NOT NULL DEFAULT ''";

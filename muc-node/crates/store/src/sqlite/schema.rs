@@ -64,6 +64,7 @@ const STEPS: &[Step] = &[
         "CREATE TABLE IF NOT EXISTS pairing_state (id INTEGER PRIMARY KEY, body BLOB NOT NULL)",
     ),
     Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
+    Step::new("add the people of a fleet", PEOPLE),
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -254,6 +255,27 @@ ALTER TABLE peering ADD COLUMN gap_last_at INTEGER NOT NULL DEFAULT 0;
 ";
 const PEER_STATUS: &str = "CREATE TABLE IF NOT EXISTS peer_status \
     (domain text PRIMARY KEY, last_contact int8 NOT NULL, reported_at int8 NOT NULL, report text NOT NULL)";
+
+// With `log_message`, archive queries and unread counts skip the joins and leaves between messages.
+const PEOPLE: &str = "
+CREATE INDEX IF NOT EXISTS log_message ON log (room, seq) WHERE kind <= 2;
+CREATE TABLE IF NOT EXISTS account_link (
+    id INTEGER PRIMARY KEY,
+    token_hash BLOB NOT NULL UNIQUE,
+    purpose INTEGER NOT NULL,
+    account TEXT,
+    group_names TEXT NOT NULL,
+    created_by TEXT,
+    expires_at INTEGER NOT NULL,
+    ended INTEGER NOT NULL
+);
+CREATE INDEX IF NOT EXISTS account_link_account ON account_link (account);
+CREATE INDEX IF NOT EXISTS room_record_bookmark ON room_record (room) WHERE key = 'bookmark';
+CREATE TABLE IF NOT EXISTS site_list (
+    peer TEXT NOT NULL, site TEXT NOT NULL, checksum INTEGER NOT NULL, body TEXT NOT NULL, PRIMARY KEY (peer, site)
+);
+CREATE TABLE IF NOT EXISTS account_unlisted (account TEXT PRIMARY KEY);
+";
 const ACCOUNT_REJECTIONS: &str =
     "CREATE TABLE IF NOT EXISTS account_rejection (account TEXT PRIMARY KEY, since INTEGER NOT NULL);";
 const VCARD: &str = "ALTER TABLE room ADD COLUMN vcard BLOB NOT NULL DEFAULT x'';";

@@ -39,11 +39,17 @@ export default {
   public: "Öffentlich",
   publicHint: "Alle können den Raum finden und ihm beitreten.",
   private: "Privat",
+  thisSiteHint: "Alle an diesem Standort können den Raum finden und beitreten.",
+  allSites: "Alle Standorte",
+  allSitesHint: "Alle an jedem Standort können den Raum finden und beitreten.",
+  listedHint: "Wer möchte, kann den Raum wieder verlassen.",
   privateHint: "Nur Eingeladene können beitreten. Sie sehen gegenseitig ihre Adressen.",
 
   details: "Details",
   people: (count) => (count === 1 ? "1 Person" : `${count} Personen`),
   filterPeople: "Person suchen",
+  hereNow: "Anwesend",
+  notHere: "Nicht anwesend",
   thisSite: "Dieser Standort",
   otherSites: "Andere Standorte",
   summaryHint: "Um Bandbreite zu sparen, erscheinen Personen hier erst, wenn sie schreiben.",
@@ -56,7 +62,9 @@ export default {
   andMore: (count) => `und ${count} weitere`,
   sharedWith: "Geteilt mit",
   sharedHint: "Jeder beteiligte Standort erhält Ihre Nachrichten und erfährt Ihre Adresse.",
+  possiblyMoreSites: "und möglicherweise weiteren Standorten",
   siteStates: {
+    indirect: "über einen anderen Standort",
     reachable: "erreichbar",
     unreachable: "nicht erreichbar",
     connecting: "wird verbunden",
@@ -85,6 +93,8 @@ export default {
   advanced: "Erweitert",
   settings: {
     roomname: "Name",
+    "all-sites": "Mit allen Standorten teilen",
+    bookmark: "Bei allen zur Raumliste hinzufügen",
     roomdesc: "Beschreibung",
     moderatedroom: "Nichtmitglieder brauchen zum Schreiben die Erlaubnis eines Moderators",
     changesubject: "Alle dürfen das Thema ändern",
@@ -93,7 +103,7 @@ export default {
     "urgent-senders": "Wer dringende Nachrichten senden darf",
     publicroom: "In der Raumliste anzeigen",
     enablearchiving: "Alle, die beitreten dürfen, können das Archiv lesen",
-    whois: "Wer Adressen sehen darf",
+    whois: "Wer Adressen sehen darf, auch bei früheren Nachrichten",
     roomsecret: "Passwort (optional)",
     lang: "Sprachcode, etwa de",
     persistentroom: "Raum behalten, wenn er leer ist",
@@ -379,8 +389,10 @@ export default {
   unblock: "Blockierung aufheben",
   blockedPeople: "Blockierte Personen",
   youBlock: (person) => `Sie haben ${person} blockiert. Unter „Details“ können Sie das aufheben.`,
-  pickAccount:
-    "Hat die Person ein Konto an Ihrem Standort, wählen Sie es im nächsten Schritt. Schreiben Sie sonst ohne Speicherung.",
+  guestTag: "Gast",
+  nicknameHere: (nick) => `Spitzname hier: ${nick}`,
+  ambiguousName: (name) =>
+    `Mehrere Personen hier heißen ${name}. Wählen Sie den Namen über einer Nachricht oder verwenden Sie die vollständige Adresse.`,
   writeUnstored: "Ohne Speicherung schreiben",
   notStored: "Nicht gespeichert",
   writePrivately: "Privat schreiben",
@@ -395,6 +407,7 @@ export default {
   account: "Konto",
   logOut: "Abmelden",
   logOutUnsent: "Einige Ihrer Nachrichten wurden nicht gesendet. Abmelden und sie verwerfen?",
+  administration: "Verwaltung",
   preferences: "Einstellungen",
   availability: "Verfügbarkeit",
   availabilities: {
@@ -452,7 +465,8 @@ export default {
     blocked: "Sie haben diese Person blockiert.",
     "too-old": "Diese Nachricht wartet seit mindestens einem Tag, und der Raum hat sie vielleicht schon.",
     "room-exists": "Ein Raum mit diesem Namen existiert bereits.",
-    "unknown-person": "An diesem Standort gibt es kein Konto mit diesem Namen.",
+    "unknown-person":
+      "Diese Adresse steht nicht in der Personenliste. Prüfen Sie die Schreibweise oder suchen Sie nach dem Namen.",
     "upload-interrupted": "Das Hochladen wurde unterbrochen. Prüfen Sie Ihre Verbindung.",
     "proxy-limit":
       "Der Proxy dieses Standorts lehnt Dateien dieser Größe ab. Ein Administrator kann die Grenze erhöhen.",

@@ -48,6 +48,7 @@ fn group_member(info: &RoomInfo, role: Role, session: &Session) -> Member {
         sees_real_jids: info.sees_real_jids(role),
         moderator: role == Role::Moderator,
         annotated: session.annotated,
+        receives_presence: !session.presence_on_request,
         join_seq: session.join_seq,
     }
 }

@@ -55,6 +55,10 @@ impl Occupants {
         };
         self.add(&nick, &row.jid, row.join_seq, new_occupant);
         self.set_annotated(&row.jid, stored.annotated);
+        if home == Home::Local {
+            self.set_presence_on_request(&row.jid, stored.on_request);
+        }
+        self.restored_caching_session |= stored.caches_affiliations;
         let Some(occupant) = self.get_mut(&nick) else { return };
         if let Some(session) = occupant.sessions.last_mut() {
             session.presence = stored.presence.clone();
@@ -64,6 +68,11 @@ impl Occupants {
             occupant.presence = stored.presence;
         }
         occupant.seq = occupant.seq.max(stored.seq);
+    }
+
+    /// Whether the room was loaded with a client that caches the affiliation list (XEP-0463).
+    pub(crate) fn has_restored_caching_session(&self) -> bool {
+        self.restored_caching_session
     }
 
     /// Writes one session of the occupant `nick` to the store.
@@ -110,6 +119,7 @@ fn presence_to_store(occupant: &Occupant, session: &Session) -> Vec<u8> {
     let note = El::ns("presence-session", ns::PRESENCE_SESSION).attr("id", occupant.seq.0.to_string());
     let note = note.attr_opt("type", session.annotated.then_some("resume"));
     let note = note.attr_opt("lists", session.caches_affiliations.then_some("true"));
+    let note = note.attr_opt("on-request", session.presence_on_request.then_some("true"));
     let note = note.attr_opt("hidden", occupant.hidden.then_some("true"));
     // Marks the session whose presence the other occupants see.
     let note = note.attr_opt("shown", (session.presence == occupant.presence).then_some("true"));
@@ -126,6 +136,7 @@ struct StoredPresence {
     hidden: bool,
     caches_affiliations: bool,
     shown: bool,
+    on_request: bool,
 }
 
 fn presence_from_store(row: &OccupantRow, head: Seq) -> StoredPresence {
@@ -144,6 +155,7 @@ fn presence_from_store(row: &OccupantRow, head: Seq) -> StoredPresence {
         hidden,
         caches_affiliations,
         shown,
+        on_request: has_attr("on-request"),
         presence: presence.filter(|child| child.ns != ns::PRESENCE_SESSION),
     }
 }
