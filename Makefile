@@ -24,7 +24,7 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
+.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
@@ -160,6 +160,10 @@ endif
 bench-fleet:     ## Run a hub and SHIPS paired nodes (100) through outages; measure the hub's cost and one link's bytes
 	$(BUILD)
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench fleet
+
+bench-office:    ## Restart a node with PEOPLE web clients (10000), and with a tenth of them; measure their return and their chat
+	$(BUILD)
+	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench office
 
 bench-recovery:  ## Destroy and rebuild the hub of a standby and SHIPS ships (30); measure the failover, the losses and the bytes
 	$(BUILD)

@@ -13,6 +13,7 @@ mod hidden_joins;
 mod host;
 mod link;
 mod node;
+mod office;
 mod recovery;
 mod room;
 mod server;
@@ -107,8 +108,8 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the benchmarks named on the command line. Without arguments, runs all except [`fleet`], [`recovery`], and those
-/// of [`link`], which need root.
+/// Runs the benchmarks named on the command line. Without arguments, runs all except [`fleet`], [`office`],
+/// [`recovery`], and those of [`link`], which need root.
 fn measure() -> Result<Vec<Bound>> {
     let names: Vec<String> = std::env::args().skip(1).collect();
     let mut known =
@@ -117,7 +118,7 @@ fn measure() -> Result<Vec<Bound>> {
     known.extend(direct::SEARCH_NAMES);
     known.extend(direct::UPLOAD_NAMES);
     known.extend(link::names());
-    known.extend(["fleet", "recovery", fleet::status::NAME]);
+    known.extend(["fleet", "office", "recovery", fleet::status::NAME]);
     if let Some(unknown) = names.iter().find(|name| !known.contains(&name.as_str())) {
         bail!("unknown benchmark {unknown}: choose from {}, or pass no arguments", known.join(", "));
     }
@@ -159,6 +160,9 @@ fn measure() -> Result<Vec<Bound>> {
     }
     if names.iter().any(|name| name == "fleet") {
         bounds.extend(fleet::bounds()?);
+    }
+    if names.iter().any(|name| name == "office") {
+        bounds.extend(office::bounds()?);
     }
     if names.iter().any(|name| name == "recovery") {
         bounds.extend(recovery::bounds()?);

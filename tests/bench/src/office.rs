@@ -1,0 +1,224 @@
+//! A company on one node: the cost of everybody's return after a restart, and the delays of the chat that follows.
+
+mod browser;
+mod site;
+mod socket;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use tokio::sync::{Semaphore, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, interval, sleep};
+use warren_testkit::direct::DirectNode;
+
+use crate::time::{CpuSnapshot, peak_memory_kib};
+use crate::{Bound, Limit};
+use site::{COMMON_ROOM, FIRST_TEAM, TEAM_SIZE, TEAMS_PER_PERSON};
+
+const DEFAULT_PEOPLE: u32 = 10_000;
+/// The first logins are spread out, as in a morning.
+const CONCURRENT_ARRIVALS: usize = 100;
+/// Longer than `reconnectGrace`, so that the rooms remove the sessions from before the restart during the chat.
+const CHAT_SECONDS: u32 = 80;
+const COMMON_INTERVAL_SECONDS: u32 = 10;
+const TIMEOUT: Duration = Duration::from_mins(10);
+
+/// What the browsers have observed since the node started.
+#[derive(Default)]
+struct Tally {
+    /// For each person whose rooms are ready, the bytes received until then.
+    ready_bytes: Vec<u32>,
+    /// The failed connections and the refused requests, by cause.
+    retries: BTreeMap<String, u32>,
+    /// Why a connection has ended after its rooms were ready.
+    lost: Option<String>,
+    team_delays: Vec<Duration>,
+    common_delays: Vec<Duration>,
+}
+
+/// The state that the browsers share.
+struct Office {
+    people: u32,
+    connector: socket::Connector,
+    /// Each message carries the time since this instant.
+    epoch: Instant,
+    /// A browser holds a permit until its rooms are ready.
+    arrivals: Semaphore,
+    is_return: bool,
+    tally: Mutex<Tally>,
+}
+
+impl Office {
+    fn tally(&self) -> MutexGuard<'_, Tally> {
+        self.tally.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn wait_for(&self, what: &str, expected: u32, count: impl Fn(&Tally) -> usize) -> Result<()> {
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            sleep(Duration::from_millis(20)).await;
+            let tally = self.tally();
+            let count = u32::try_from(count(&tally))?;
+            ensure!(tally.lost.is_none(), "a connection has ended: {:?}", tally.lost);
+            if count == expected {
+                return Ok(());
+            }
+            ensure!(count < expected && Instant::now() < deadline, "{count} of {expected} {what}; {:?}", tally.retries);
+        }
+    }
+}
+
+/// The running browsers. They disconnect when this value is dropped.
+struct Browsers {
+    office: Arc<Office>,
+    /// Each makes one person write to the room with the given index.
+    keyboards: Vec<mpsc::UnboundedSender<u32>>,
+    _tasks: JoinSet<()>,
+}
+
+impl Browsers {
+    /// Returns when all rooms of all people are ready.
+    async fn connect(people: u32, connector: socket::Connector, is_return: bool) -> Result<Self> {
+        let arrivals = Semaphore::new(if is_return { people as usize } else { CONCURRENT_ARRIVALS });
+        let office =
+            Arc::new(Office { people, connector, epoch: Instant::now(), arrivals, is_return, tally: Mutex::default() });
+        let mut tasks = JoinSet::new();
+        let mut keyboards = Vec::new();
+        for person in 0..people {
+            let (keyboard, input) = mpsc::unbounded_channel();
+            tasks.spawn(browser::run(office.clone(), person, input));
+            keyboards.push(keyboard);
+        }
+        office.wait_for("people are ready", people, |tally| tally.ready_bytes.len()).await?;
+        let event = if is_return { "returned" } else { "arrived" };
+        println!(
+            "{people} people have {event} after {:.1?}; retries: {:?}",
+            office.epoch.elapsed(),
+            office.tally().retries
+        );
+        Ok(Self { office, keyboards, _tasks: tasks })
+    }
+
+    fn max_bytes(&self) -> u32 {
+        self.office.tally().ready_bytes.iter().copied().max().unwrap_or_default()
+    }
+
+    /// Fails unless the number of deliveries is exact.
+    async fn chat(&self) -> Result<()> {
+        /// A prime, so that consecutive authors are in different teams.
+        const AUTHOR_STRIDE: u32 = 7919;
+        let people = self.office.people;
+        let per_second = people / 100;
+        let mut ticks = interval(Duration::from_secs(1) / per_second);
+        for number in 0..per_second * CHAT_SECONDS {
+            ticks.tick().await;
+            let keyboard = &self.keyboards[(number * AUTHOR_STRIDE % people) as usize];
+            let lost = || format!("a connection has ended: {:?}", self.office.tally().lost);
+            keyboard.send(FIRST_TEAM + number % TEAMS_PER_PERSON).with_context(lost)?;
+            if number % (per_second * COMMON_INTERVAL_SECONDS) == 0 {
+                keyboard.send(COMMON_ROOM).with_context(lost)?;
+            }
+        }
+        let in_teams = per_second * CHAT_SECONDS * TEAM_SIZE;
+        self.office.wait_for("deliveries in teams", in_teams, |tally| tally.team_delays.len()).await?;
+        let in_common = CHAT_SECONDS / COMMON_INTERVAL_SECONDS * people;
+        self.office.wait_for("deliveries in the common room", in_common, |tally| tally.common_delays.len()).await
+    }
+}
+
+struct Figures {
+    cpu_per_person: Duration,
+    first_visit_bytes: u32,
+    return_bytes: u32,
+    peak_kib: u32,
+    delays: [Bound; 2],
+}
+
+/// Runs the benchmark with the number of people in the environment variable `PEOPLE`, and first with a tenth of them.
+pub fn bounds() -> Result<Vec<Bound>> {
+    let people = std::env::var("PEOPLE").map_or(Some(DEFAULT_PEOPLE), |text| text.parse().ok());
+    let people = people.filter(|people| (1000..=DEFAULT_PEOPLE).contains(people) && people % 1000 == 0);
+    let people = people.context("PEOPLE must be a multiple of 1000, at most 10000")?;
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let run = async |people| {
+        let (mut node, connector) = site::start(people).await?;
+        measure(&mut node, connector, people).await.with_context(|| node.report())
+    };
+    let small = runtime.block_on(run(people / 10))?;
+    let large = runtime.block_on(run(people))?;
+    let required = [
+        Bound {
+            label: "CPU time per person for the return, large : small office",
+            ratio: large.cpu_per_person.div_duration_f64(small.cpu_per_person),
+            limit: Limit::AtMost(1.5),
+            figures: format!(
+                "{:.2?} at {people} : {:.2?} at {}",
+                large.cpu_per_person,
+                small.cpu_per_person,
+                people / 10
+            ),
+        },
+        Bound {
+            label: "most KB that a person receives until all rooms are ready",
+            ratio: f64::from(large.return_bytes.max(large.first_visit_bytes)) / 1000.0,
+            limit: Limit::AtMost(40.0),
+            figures: format!(
+                "{} bytes at the return, {} at the first visit",
+                large.return_bytes, large.first_visit_bytes
+            ),
+        },
+        Bound {
+            label: "the node's peak memory, MiB",
+            ratio: (large.peak_kib >> 10).into(),
+            limit: Limit::AtMost(768.0),
+            figures: format!("{} MiB at {} people", small.peak_kib >> 10, people / 10),
+        },
+    ];
+    Ok(required.into_iter().chain(small.delays).chain(large.delays).collect())
+}
+
+async fn measure(node: &mut DirectNode, connector: socket::Connector, people: u32) -> Result<Figures> {
+    let browsers = Browsers::connect(people, connector.clone(), false).await?;
+    let first_visit_bytes = browsers.max_bytes();
+    let first_peak_kib = peak_memory_kib(node.pid().context("the node has exited")?)?;
+    node.stop().await?;
+    drop(browsers);
+
+    node.start_again().await?;
+    let pid = node.pid().context("the node has exited")?;
+    let started = CpuSnapshot::of(&[pid])?;
+    let browsers = Browsers::connect(people, connector, true).await?;
+    let returned = CpuSnapshot::of(&[pid])?;
+    let start_cpu = CpuSnapshot::of(&[])?.until(&started);
+    let return_cpu = started.until(&returned);
+    println!("CPU time: {start_cpu:.2?} for the node's start, {return_cpu:.2?} for the return");
+    browsers.chat().await?;
+    println!("CPU time: {:.2?} for {CHAT_SECONDS} s of chat", returned.until(&CpuSnapshot::of(&[pid])?));
+
+    let return_bytes = browsers.max_bytes();
+    let mut tally = browsers.office.tally();
+    Ok(Figures {
+        cpu_per_person: (start_cpu + return_cpu) / people,
+        first_visit_bytes,
+        return_bytes,
+        peak_kib: first_peak_kib.max(peak_memory_kib(pid)?),
+        delays: [
+            report_delays("median delay in a team, ms", people, &mut tally.team_delays),
+            report_delays("median delay in the common room, ms", people, &mut tally.common_delays),
+        ],
+    })
+}
+
+fn report_delays(label: &'static str, people: u32, delays: &mut [Duration]) -> Bound {
+    delays.sort_unstable();
+    let percentile = |percent: usize| delays[(delays.len() - 1) * percent / 100];
+    Bound {
+        label,
+        ratio: percentile(50).as_secs_f64() * 1000.0,
+        limit: Limit::Informational,
+        figures: format!("{people} people: p99 {:.1?}, maximum {:.1?}", percentile(99), percentile(100)),
+    }
+}
