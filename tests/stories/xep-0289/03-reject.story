@@ -29,6 +29,7 @@ hamlet sends
   <message type='groupchat' to='elsinore@talk.denmark.lit' id='m1'><body>Words, words, words</body></message>
 hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/Hamlet' id='m1'><body>Words, words, words</body>
-    <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/></message>
+    <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/>
+    <author xmlns='urn:warren:fmuc:0' jid='hamlet@denmark.lit'/></message>
 denmark sends nothing
 alice receives nothing

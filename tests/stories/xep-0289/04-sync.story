@@ -65,15 +65,18 @@ hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/Alice' id='m1'>
     <body>This is an old message from the history</body>
     <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/>
+    <author xmlns='urn:warren:fmuc:0' jid='alice@wonderland.lit'/>
     <delay xmlns='urn:xmpp:delay' from='elsinore@talk.denmark.lit' stamp='{t1}'/>
     <delay xmlns='urn:xmpp:delay' from='rabbithole@rooms.wonderland.lit' stamp='{t1}'/></message>
   <message type='groupchat' from='elsinore@talk.denmark.lit/Hatter' id='m2'>
     <body>This is another old message from the history</body>
     <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{two}'/>
+    <author xmlns='urn:warren:fmuc:0' jid='hatter@wonderland.lit'/>
     <delay xmlns='urn:xmpp:delay' from='elsinore@talk.denmark.lit' stamp='{t2}'/>
     <delay xmlns='urn:xmpp:delay' from='rabbithole@rooms.wonderland.lit' stamp='{t2}'/></message>
   <message type='groupchat' from='elsinore@talk.denmark.lit/Hatter' id='s1'><subject>This is the subject</subject>
     <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{three}'/>
+    <author xmlns='urn:warren:fmuc:0' jid='hatter@wonderland.lit'/>
     <delay xmlns='urn:xmpp:delay' from='elsinore@talk.denmark.lit' stamp='{t3}'/>
     <delay xmlns='urn:xmpp:delay' from='rabbithole@rooms.wonderland.lit' stamp='{t3}'/></message>
 denmark sends nothing

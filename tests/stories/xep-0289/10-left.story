@@ -30,5 +30,6 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m1'><body>Alone again</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m1'><body>Alone again</body>
-    <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
+    <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/>
+    <author xmlns='urn:warren:fmuc:0' jid='alice@wonderland.lit'/></message>
 wonderland sends nothing

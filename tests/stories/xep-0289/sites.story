@@ -47,7 +47,7 @@ hamlet sends
   <iq type='get' id='s4' to='elsinore@talk.denmark.lit'><sites xmlns='urn:warren:sites:0'/></iq>
 hamlet receives
   <iq type='result' id='s4' from='elsinore@talk.denmark.lit'>
-    <sites xmlns='urn:warren:sites:0'>
+    <sites xmlns='urn:warren:sites:0' partial='true'>
       <site domain='rooms.verona.lit' state='unreachable'/>
       <site domain='rooms.wonderland.lit' state='reachable'/></sites></iq>
 
@@ -66,4 +66,19 @@ hamlet sends
 hamlet receives
   <iq type='result' id='s6' from='elsinore@talk.denmark.lit'>
     <sites xmlns='urn:warren:sites:0'>
+      <site domain='rooms.verona.lit' state='indirect'/>
       <site domain='rooms.wonderland.lit' state='reachable'/></sites></iq>
+
+# The list of the sites behind the hub is available during an outage.
+cut wonderland denmark
+hamlet sends
+  <message type='groupchat' to='elsinore@talk.denmark.lit' id='m2'><body>Anyone?</body></message>
+time 1m
+swallow
+hamlet sends
+  <iq type='get' id='s7' to='elsinore@talk.denmark.lit'><sites xmlns='urn:warren:sites:0'/></iq>
+hamlet receives
+  <iq type='result' id='s7' from='elsinore@talk.denmark.lit'>
+    <sites xmlns='urn:warren:sites:0'>
+      <site domain='rooms.verona.lit' state='indirect'/>
+      <site domain='rooms.wonderland.lit' state='unreachable'/></sites></iq>

@@ -154,10 +154,12 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
         one_of(config.moderated, "muc_moderated", "muc_unmoderated"),
         one_of(config.password.is_some(), "muc_passwordprotected", "muc_unsecured"),
     ];
+    let is_direct_user = view.info.site().direct_domain.as_deref() == Some(requester.domain().as_str());
     let anonymity = match config.anonymity {
         // Clients encrypt by default in a members-only, non-anonymous room, and would wait for ever for the members'
         // OMEMO keys, which accounts do not store.
         _ if is_conversation(view.info.jid()) => None,
+        Anonymity::NonAnonymous if config.members_only && is_direct_user => None,
         Anonymity::NonAnonymous => Some("muc_nonanonymous"),
         Anonymity::SemiAnonymous => Some("muc_semianonymous"),
     };

@@ -16,11 +16,15 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return false;
     }
     if archive::admit_reader(room, incoming) {
-        let sites = site_states(room).into_iter().take(MAX_LISTED_SITES);
+        let indirect = room.federation().status().poll_indirect_sites();
+        let sites = site_states(room, &indirect.domains).into_iter().take(MAX_LISTED_SITES);
         let sites = sites.map(|(domain, state)| El::new("site").attr("domain", domain).attr("state", state.as_str()));
         let unlisted = people::unlisted(room);
         let unlisted = (unlisted > 0).then(|| unlisted.to_string());
-        let result = El::ns("sites", ns::WARREN_SITES).attr_opt("unlisted", unlisted).children(sites);
+        let result = El::ns("sites", ns::WARREN_SITES)
+            .attr_opt("unlisted", unlisted)
+            .attr_opt("partial", indirect.is_partial.then_some("true"))
+            .children(sites);
         room.outbox.send_result(&incoming.stanza.head, Some(result));
     }
     true

@@ -12,6 +12,7 @@
 //! - `report`: the status of one message
 //! - `review`: sends the due questions, answers and notifications
 //! - `signal`: the elements between sites
+//! - `site_list`: the sites behind the peers
 
 mod answers;
 mod estimate;
@@ -21,6 +22,7 @@ mod messages;
 pub(crate) mod report;
 mod review;
 pub(crate) mod signal;
+mod site_list;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -93,6 +95,8 @@ struct PeerStatus {
     next_answer_at: Duration,
     /// The version of this room's site list that the peer has.
     known_version: Option<String>,
+    next_list_question_at: Duration,
+    next_list_answer_at: Duration,
 }
 
 /// All state of the delivery status in one room.
@@ -242,6 +246,9 @@ impl PeerFeature<'_, DeliveryStatus> {
     fn handle_status_question(&mut self, peer: &BareJid, question: &Question) {
         let Some(known) = self.state.peers.get_mut(peer) else { return };
         known.known_version.clone_from(&question.version);
+        if question.ids.is_empty() {
+            return self.send_site_list(peer);
+        }
         for id in &question.ids {
             add_watch(&mut known.watches, id, MAX_WATCHES_PER_PEER, self.now.mono);
         }

@@ -1,6 +1,7 @@
 //! The current state of each site that shares the room.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use warren_model::PeeringState;
 
@@ -14,6 +15,8 @@ use crate::room::Room;
 pub(crate) enum SiteState {
     /// The site may take part, but the rooms are not connected and do not need to be.
     Idle,
+    /// The site takes part through a peer, which reports no outage of it.
+    Indirect,
     Reachable,
     Connecting,
     Refused,
@@ -24,6 +27,7 @@ impl SiteState {
     pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Idle => "idle",
+            Self::Indirect => "indirect",
             Self::Reachable => "reachable",
             Self::Connecting => "connecting",
             Self::Refused => "refused",
@@ -32,8 +36,8 @@ impl SiteState {
     }
 }
 
-/// The states by domain. A site behind a peer is included only while that peer reports it as unreachable.
-pub(crate) fn site_states(room: &Room) -> BTreeMap<&str, SiteState> {
+/// The states by domain. `indirect` holds the sites behind the peers.
+pub(crate) fn site_states<'a>(room: &'a Room, indirect: &'a BTreeSet<Arc<str>>) -> BTreeMap<&'a str, SiteState> {
     let mut sites: BTreeMap<_, _> =
         Policy::of(&room.info).permitted_sites().map(|site| (site, SiteState::Idle)).collect();
     let trackers = &room.federation.outages.trackers;
@@ -57,10 +61,14 @@ pub(crate) fn site_states(room: &Room) -> BTreeMap<&str, SiteState> {
         let known = sites.entry(remote.domain().as_str()).or_insert(state);
         *known = state.max(*known);
     }
+    for site in indirect {
+        let known = sites.entry(site).or_insert(SiteState::Indirect);
+        *known = SiteState::Indirect.max(*known);
+    }
     // An unused standby is omitted from the sites that users see.
     sites.retain(|site, state| match room.info.site().peers.get(*site) {
         Some(peer) if peer.is_standby() => room.occupants.any_peer(|room| room.domain().as_str() == *site),
-        Some(peer) if peer.is_reserve() => *state != SiteState::Idle,
+        Some(peer) if peer.is_reserve() => *state > SiteState::Indirect,
         _ => true,
     });
     sites

@@ -195,7 +195,11 @@ impl<'a> Route<'a> {
         self.peering.state() == PeeringState::Up
     }
 
-    fn relays(&self) -> bool {
+    pub(super) fn sites_behind(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.behind.iter().flatten().copied()
+    }
+
+    pub(super) fn relays(&self) -> bool {
         self.status.is_some_and(|status| self.peering.direction() == Direction::Uplink || status.ledger.relays())
     }
 
@@ -271,7 +275,7 @@ impl<'a> Route<'a> {
     }
 
     /// Whether the peer no longer connects this room to other sites.
-    fn is_replaced(&self) -> bool {
+    pub(super) fn is_replaced(&self) -> bool {
         self.peering.direction() == Direction::Downlink
             || self.room.federation.uplinks().any(|uplink| uplink.state() == PeeringState::Up)
     }
@@ -322,7 +326,7 @@ impl<'a> Routes<'a> {
         for route in self.all.iter().filter(|route| route.peer != asker) {
             sites.insert(&route.site);
             if route.relays() {
-                sites.extend(route.behind.iter().flatten().copied());
+                sites.extend(route.sites_behind());
             }
         }
         let mut bytes = 0;

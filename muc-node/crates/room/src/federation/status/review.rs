@@ -54,20 +54,20 @@ impl Schedule {
 }
 
 /// The timers for one peer.
-struct Pace {
+pub(super) struct Pace {
     is_slow: bool,
     /// The minimum time between two questions, and between two answers.
-    interval: Duration,
+    pub interval: Duration,
     /// How long a first answer waits for confirmations, so that one answer usually suffices.
     patience: Duration,
     /// The age at which an unanswered question is repeated. A timer does this, because slow peers rarely ask again.
     retry: Duration,
     /// The age at which a new request repeats an answered question.
-    refresh: Duration,
+    pub refresh: Duration,
 }
 
 impl Pace {
-    fn of(room: FederationView<'_>, peer: &BareJid) -> Self {
+    pub(super) fn of(room: FederationView<'_>, peer: &BareJid) -> Self {
         let timeout = Policy::of(room.info).peer_timers(peer).ack_timeout;
         let retry = timeout * 2;
         if room.info.has_slow_link(peer) {
@@ -304,7 +304,7 @@ impl PeerFeature<'_, DeliveryStatus> {
     }
 
     /// The status passes a backlog, but not an urgent message.
-    fn send_status_signal(&mut self, peer: &BareJid, signal: El) {
+    pub(super) fn send_status_signal(&mut self, peer: &BareJid, signal: El) {
         self.send_control_as(peer, PeerClass::Live, wire::control_element().child(signal));
     }
 }
