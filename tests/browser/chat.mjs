@@ -2,7 +2,7 @@
 //
 //   node chat.mjs OPTIONS
 //
-// OPTIONS is the JSON of `Options` in chat/world.mjs. muc-node/tests/node/web/system/chat.rs has a test for each story.
+// OPTIONS is the JSON of `Options` in chat/options.mjs. muc-node/tests/node/web/system/chat.rs lists the stories.
 import { options, runStory } from "./chat/world.mjs";
 
 const [file, phrase = ""] = options.story.split("::");

@@ -62,8 +62,9 @@ test("a conversation starts from the switcher or the room list, and a block stop
   await dave.press("dialog button", "Unblock");
   await dave.waitForNo("dialog button", "Unblock");
   await dave.page.type("dialog input", "nobody\n");
-  await dave.waitFor("dialog [role=alert]");
+  await dave.waitFor("dialog .empty", "Nothing matches");
   await dave.fill("dialog input", "alice");
+  await dave.waitFor("[aria-selected=true]", "alice@");
   await dave.page.keyboard.press("Enter");
   await dave.waitForNo("dialog");
   await alice.press(".pending button", "Send again");
@@ -81,7 +82,7 @@ test("a conversation with a user of another site says where it is stored", async
   await alice.page.keyboard.press("Enter");
   await alice.waitFor(".welcome", "every site between them");
   await alice.write("Your leave is approved");
-  await sven.press(".sidebar .unread", `alice@${hq.domain}`);
+  await sven.press(".sidebar .unread", `alice${hq.domain}`);
   await sven.waitForMessage("approved");
   await sven.waitFor(".facts", "every site on the route");
   await sven.write("See you in port");

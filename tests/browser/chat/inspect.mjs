@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import axe from "axe-core";
-import { DESKTOP, options, PHONE } from "./world.mjs";
+import { DESKTOP, options, PHONE } from "./options.mjs";
 
 /** Runs in the page. Describes the controls that overlap each other or leave the screen. */
 function layoutFaults() {
@@ -43,7 +43,7 @@ async function accessibilityFaults() {
   return serious.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.target).join(", ")}`);
 }
 
-/** @type {(user: import("./world.mjs").User, name: string) => Promise<void>} */
+/** @type {(user: import("../web-client.mjs").Visitor, name: string) => Promise<void>} */
 export async function inspect({ page }, name) {
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
   for (const size of [PHONE, DESKTOP]) {

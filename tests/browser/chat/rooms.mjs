@@ -34,9 +34,8 @@ test("a private room admits a colleague who is picked from a list", async () => 
   await alice.choose("Invite people");
   await alice.press(`[data-listing="dave@${hq.domain}"] button`);
   await alice.waitFor("dialog [role=status]", "Invited");
-  await alice.fill("dialog input", "nobody");
-  await alice.press(`[data-listing="nobody@${hq.domain}"] button`);
-  await alice.waitFor("dialog [role=alert]", "no account with that name");
+  await alice.fill("dialog input", `nobody@${hq.domain}`);
+  await alice.waitFor("dialog .empty", "not in the list of people");
   await alice.page.keyboard.press("Escape");
   await dave.waitFor(".invitation", "alice invited you to Budget");
   await dave.press(".invitation button", "Join");
@@ -142,7 +141,7 @@ test("a site without a list of people reports an unknown invitee", async () => {
   const user = await device("ines", ship);
   await user.create("Galley", "private", ship);
   await user.write("/invite bobb");
-  await user.waitFor(".composer [role=alert]", "no account with that name");
+  await user.waitFor(".composer [role=alert]", "not in the list of people");
   await user.write("/invite bob");
   await user.waitFor(".report", "You have invited bob");
 });

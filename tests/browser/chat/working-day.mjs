@@ -42,7 +42,12 @@ test("a new user gets through a working day on two sites", async () => {
 
   await priya.press("article button", "Maya");
   await inspect(priya, "day-person");
-  await priya.press("dialog button", "Write privately");
+  // The room is anonymous, so the card leads to no account.
+  await priya.waitFor("dialog .primary", "Write without storing");
+  await priya.waitForNo("dialog button", "Write privately");
+  await priya.page.keyboard.press("Escape");
+  await priya.press(".sidebar button", "New conversation");
+  await priya.fill("dialog input", "Lindqvist");
   await priya.waitFor("dialog [aria-selected=true]", "maya@");
   await priya.page.keyboard.press("Enter");
   await priya.waitFor("h1", "Maya");

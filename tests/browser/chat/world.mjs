@@ -5,22 +5,10 @@ import os from "node:os";
 import path from "node:path";
 import { launch, Visitor } from "../web-client.mjs";
 import { Bot } from "./bot.mjs";
+import { DESKTOP, options, PHONE } from "./options.mjs";
 import { PASSWORD, Site, until } from "./site.mjs";
 
-/**
- * @typedef {object} Options
- * @property {string} story A file of this directory and a phrase of a story's title, as in `rooms::reserves_a_name`.
- * @property {string} binary The path of `muc-node`.
- * @property {number[]} ports Ten free ports.
- * @property {string} screenshots The directory for screenshots and the nodes' logs.
- * @property {string} [client] The built web client, unless it is in the node's default place.
- * @property {boolean} [thorough] Uses the full sizes, and checks and saves each screen in both themes at both widths.
- */
-
-/** @type {Options} */
-export const options = JSON.parse(process.argv[2] ?? "");
-export const DESKTOP = { width: 1280, height: 800 };
-export const PHONE = { width: 390, height: 800 };
+export { DESKTOP, options, PHONE };
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), "warren-chat-"));
 export const hq = new Site("hq", options.ports.slice(0, 5), directory, options);

@@ -1,6 +1,7 @@
 // What the parts of the protocol state share.
 import type { Preferences } from "../xmpp/account";
 import type { Link } from "../xmpp/link";
+import type { Directory } from "./directory";
 import type { FileService } from "./files";
 import type { Store } from "./store";
 
@@ -13,9 +14,13 @@ export interface Account {
   invitedTo?: string | null;
   cache?: boolean;
   people?: boolean;
+  /** The user may open the administration pages. */
+  admin?: boolean;
   conversations?: boolean;
   /** Invitations and conversations can reach the users of other sites. */
   otherSites?: boolean;
+  /** Whether the user may create a room for all sites. */
+  allSites?: boolean;
   /** Present if the user may upload files. */
   upload?: { maxBytes: number } | null;
 }
@@ -34,7 +39,9 @@ export interface Context {
   readonly link: Link;
   readonly files: FileService;
   readonly store: Store;
+  readonly tabStore: Store;
   readonly account: Account;
+  readonly directory: Directory;
   readonly preferences: Preferences;
   readonly availability: { show: string; status: string };
   changed(): void;

@@ -1,10 +1,11 @@
 // The invitations that the user has not answered. The node delivers each once, so they are stored.
 import { t } from "../text/catalogue";
-import { fetchPeople, fetchRoomInfo } from "../xmpp/discovery";
+import { fetchRoomInfo } from "../xmpp/discovery";
 import { ignoreFailure } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
 import { attr, bare, childText, type Element, localpart, xml } from "../xmpp/stanza";
 import type { Context } from "./context";
+import { labelOf } from "./people";
 
 const MAX_INVITATIONS = 100;
 const KEY = "invitations";
@@ -27,15 +28,15 @@ export class Invitations {
 
   /** `details` is the `muc#user` element of a mediated invitation. */
   async receive(room: string, details: Element) {
-    const { link } = this.context;
+    const { link, directory } = this.context;
     const invite = details.getChild("invite");
     const inviter = bare(attr(invite, "from"));
-    const [info, people] = await Promise.all([
+    const [info, person] = await Promise.all([
       fetchRoomInfo(link, room).catch(ignoreFailure),
-      fetchPeople(link, localpart(inviter)).catch(ignoreFailure),
+      directory.resolve(inviter),
     ]);
     const roomName = info?.name || localpart(room);
-    const inviterName = people?.find(({ jid }) => jid === inviter)?.name ?? inviter;
+    const inviterName = labelOf(person);
     const reason = childText(invite, "reason");
     this.remove(room);
     this.#replace([

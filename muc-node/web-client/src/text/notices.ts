@@ -19,8 +19,10 @@ function fill(template: string | undefined, { sites, more, messages, start, end,
 }
 
 /** The node's English text stands in for whatever the catalogue cannot express, so that nothing is lost. */
-export function wordNotice({ notice = "", peer, facts = [], text, at }: Entry) {
-  const known = facts.length > 0 ? facts : [{ type: notice, sites: peer ? [peer] : [] }];
+export function wordNotice(entry: Entry, siteName = (domain: string) => domain) {
+  const { notice = "", peer, text, at } = entry;
+  const facts = entry.facts?.map((fact) => ({ ...fact, sites: fact.sites.map(siteName) })) ?? [];
+  const known = facts.length > 0 ? facts : [{ type: notice, sites: peer ? [siteName(peer)] : [] }];
   const headlines = known.flatMap((fact) => fill(t.noticeHeadlines.get(fact.type), fact, at) ?? []);
   const details = facts.flatMap((fact) => fill(t.noticeDetails.get(fact.type), fact, at) ?? []);
   if (headlines.length === 0) return { headline: text, details: [] };

@@ -24,8 +24,10 @@ function Picture({ jid, hash }: { jid: string; hash: string }) {
   return value ? <img src={value} alt="" /> : null;
 }
 
-export function Avatar({ name, jid, hash }: { name: string; jid?: string; hash?: string }) {
-  const hue = FIRST_HUE + [...name].reduce((sum, character) => ((sum + character.charCodeAt(0)) * 69) % HUES, 0);
+/** `seed` is the account, so that two people of the same name differ in colour. */
+export function Avatar({ name, seed, jid, hash }: { name: string; seed?: string; jid?: string; hash?: string }) {
+  const hue =
+    FIRST_HUE + [...(seed || name)].reduce((sum, character) => ((sum + character.charCodeAt(0)) * 69) % HUES, 0);
   return (
     <span
       class="avatar"

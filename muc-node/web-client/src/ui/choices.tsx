@@ -2,9 +2,10 @@
 import type { ComponentChild } from "preact";
 import { useId, useState } from "preact/hooks";
 import { t } from "../text/catalogue";
-import type { Named } from "../xmpp/discovery";
+import type { Person } from "../xmpp/people";
 import { Avatar } from "./avatar";
 import { arrowStep } from "./hooks";
+import { PersonName } from "./person-name";
 
 export const MAX_CHOICES = 8;
 
@@ -14,15 +15,20 @@ interface Choice {
   pick: () => void;
 }
 
-export function personChoice({ jid, name }: Named, pick: (jid: string) => void): Choice {
-  const label = (
+export function PersonLabel({ person }: { person: Person }) {
+  return (
     <>
-      <Avatar name={name} />
-      <bdi class="grow">{name}</bdi>
-      {jid !== name && <small>{jid}</small>}
+      <Avatar name={person.name} seed={person.jid} />
+      <span class="grow">
+        <PersonName person={person} />
+        <small>{person.jid}</small>
+      </span>
     </>
   );
-  return { key: jid, label, pick: () => pick(jid) };
+}
+
+export function personChoice(person: Person, pick: (jid: string) => void): Choice {
+  return { key: person.jid, label: <PersonLabel person={person} />, pick: () => pick(person.jid) };
 }
 
 export function useChoices(items: Choice[], pickKeys = ["Enter"]) {

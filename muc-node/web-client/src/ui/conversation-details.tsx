@@ -18,7 +18,7 @@ export function ConversationDetails({ room, onClose }: { room: Room; onClose: ()
   const setNotify = (level: string) => run(() => client.updatePreferences(({ notify }) => (notify[room.jid] = level)));
   const block = (
     <FormDialog
-      title={t.blockPerson(room.name)}
+      title={t.blockPerson(room.label)}
       action={t.block}
       danger
       onSubmit={() => blocklist.change("block", jid)}
@@ -34,9 +34,9 @@ export function ConversationDetails({ room, onClose }: { room: Room; onClose: ()
       </header>
       <section class="stack">
         <div class="profile">
-          <Avatar name={room.name} jid={jid} hash={room.presentPartner?.avatar} />
+          <Avatar name={room.name} seed={jid} jid={jid} hash={room.presentPartner?.avatar} />
           <p>
-            <b>{room.name}</b>
+            <b>{room.label}</b>
             {jid !== room.name && <small>{jid}</small>}
             <small>{room.presentPartner?.status}</small>
           </p>

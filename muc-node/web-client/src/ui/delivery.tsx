@@ -1,5 +1,6 @@
 // The mark on a message that some site lacks, and the list of sites that it opens.
 import { useEffect, useState } from "preact/hooks";
+import type { Directory } from "../state/directory";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
@@ -30,10 +31,11 @@ export function useDeliveryStatus(room: Room) {
   }, [room, isActive]);
 }
 
-function summarise({ sites, partial }: Status) {
+function summarise({ sites, partial }: Status, directory: Directory) {
   const failed = sites.filter(hasFailed);
   const waiting = sites.filter(isWaiting);
-  const name = (some: SiteStatus[]) => (some.length === 1 && some[0] ? some[0].domain : t.siteCount(some.length));
+  const name = (some: SiteStatus[]) =>
+    some.length === 1 && some[0] ? directory.siteName(some[0].domain) : t.siteCount(some.length);
   const waits = waiting.map(({ waitSeconds }) => waitSeconds);
   const onlyFile = (some: SiteStatus[]) => some.every(({ state }) => state.startsWith("file-"));
   const parts = [];
@@ -47,7 +49,7 @@ export function DeliveryMark({ room, message, tabIndex }: Props & { tabIndex: nu
   const { showDialog } = useShell();
   const { status, mark } = room.delivery.of(message);
   if (!status || !mark) return null;
-  const label = summarise(status);
+  const label = summarise(status, room.context.directory);
   const open = (event: Event) => {
     // The mark may be gone when the dialog returns the focus.
     (event.currentTarget as HTMLElement).closest("article")?.focus();
@@ -61,7 +63,7 @@ export function DeliveryMark({ room, message, tabIndex }: Props & { tabIndex: nu
   );
 }
 
-function Group({ state, sites }: { state: string; sites: SiteStatus[] }) {
+function Group({ state, sites }: { state: string; sites: (SiteStatus & { name: string })[] }) {
   if (sites.length === 0) return null;
   return (
     <section class="delivery-group" data-state={state}>
@@ -70,9 +72,11 @@ function Group({ state, sites }: { state: string; sites: SiteStatus[] }) {
       </h3>
       <small>{t.deliveryHints.get(state)}</small>
       <Shortened items={sites} limit={MAX_SITES_PER_STATE}>
-        {({ domain, waitSeconds }) => (
+        {({ domain, name, waitSeconds }) => (
           <p key={domain}>
-            <span class="site">{domain}</span>
+            <bdi class="site" title={domain}>
+              {name}
+            </bdi>
             {waitSeconds > 0 && <small>{formatWait(waitSeconds)}</small>}
           </p>
         )}
@@ -85,9 +89,11 @@ export function DeliveryDialog({ room, message }: Props) {
   const { client } = useShell();
   const [filter, setFilter] = useState("");
   const { status } = room.delivery.of(message);
-  const own: SiteStatus = { domain: `${client.account.roomDomain} · ${t.thisSite}`, state: "stored", waitSeconds: 0 };
-  const sites = [own, ...[...(status?.sites ?? [])].sort((a, b) => compareNames(a.domain, b.domain))];
-  const shown = sites.filter(({ domain }) => matches(domain, filter));
+  const named = (site: SiteStatus) => ({ ...site, name: client.directory.siteName(site.domain) });
+  const own = named({ domain: client.account.roomDomain, state: "stored", waitSeconds: 0 });
+  const others = status?.sites.map(named).sort((a, b) => compareNames(a.name, b.name)) ?? [];
+  const sites = [{ ...own, name: `${own.name} · ${t.thisSite}` }, ...others];
+  const shown = sites.filter(({ name }) => matches(name, filter));
   const stored = sites.filter(({ state }) => state === "stored").length;
   return (
     <Dialog title={t.deliveryStatus}>

@@ -2,7 +2,8 @@
 import { type ComponentChild, createContext } from "preact";
 import { useCallback, useContext, useEffect, useLayoutEffect, useState } from "preact/hooks";
 import type { Client } from "../state/client";
-import { findPeople, matchesPerson } from "../state/people";
+import { findPeople, isAddress, matchesPerson } from "../state/people";
+import { t } from "../text/catalogue";
 
 export interface Shell {
   client: Client;
@@ -34,11 +35,16 @@ export function useLoaded<T>(load: () => Promise<T>) {
   return state;
 }
 
+/** `absence` explains a finished search without results. */
 export function usePeople(search: string) {
   const { client } = useShell();
-  const { value = [] } = useLoaded(useCallback(() => findPeople(client, search.trim()), [client, search]));
+  const text = search.trim();
+  const { value } = useLoaded(useCallback(async () => ({ text, all: await findPeople(client, text) }), [client, text]));
   // Enter must not pick a person from the response to an earlier search.
-  return value.filter((person) => matchesPerson(person, search));
+  const people = value?.all.filter((person) => value.text === text || matchesPerson(person, text)) ?? [];
+  const isWrongAddress = isAddress(text) && text !== client.account.jid;
+  const reason = !client.connected ? t.searchOffline : isWrongAddress ? t.failures.get("unknown-person") : t.noMatches;
+  return { people, absence: text && value?.text === text && people.length === 0 ? reason : undefined };
 }
 
 /** Tracks the progress and the failure of an action that the user starts. */

@@ -1,6 +1,7 @@
 // One message, with its reactions and the actions on it.
 import { useState } from "preact/hooks";
 import { href } from "../browser/route";
+import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
@@ -9,24 +10,25 @@ import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { DeliveryDialog, DeliveryMark } from "./delivery";
 import { EmojiButton } from "./dialogs/emoji-picker";
-import { NewConversation } from "./dialogs/new-conversation";
 import { Person } from "./dialogs/person";
 import { DeleteMessage } from "./dialogs/room-actions";
 import { FileCard } from "./file";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
+import { PersonName } from "./person-name";
 import { StyledText } from "./styled";
 import { UrgentLabel } from "./urgent";
 
 const QUICK_REACTIONS = ["👍", "✅", "🎉"];
 
 export function MessageText({ message, tabIndex }: { message: Message; tabIndex?: number }) {
-  const { removal, text, nick, mentions, unstyled } = message;
-  const action = text.startsWith("/me ") && { prefix: `* ${nick} `, text: text.slice(4) };
+  const { removal, text, nick, mentioned, unstyled } = message;
+  const { name } = useShell().client.directory.person(message.jid, nick);
+  const action = text.startsWith("/me ") && { prefix: `* ${name} `, text: text.slice(4) };
   if (removal) return <p class="removed">{removal.moderated ? t.moderated(removal.reason) : t.deleted}</p>;
   return (
     <>
-      {text && <StyledText text={text} {...action} mentions={mentions} unstyled={unstyled} tabIndex={tabIndex} />}
+      {text && <StyledText text={text} {...action} mentions={mentioned} unstyled={unstyled} tabIndex={tabIndex} />}
       {(message.versions.length > 1 || message.kind === "correction") && <small>{t.edited}</small>}
     </>
   );
@@ -46,7 +48,7 @@ function Reactions({ room, message, tabIndex }: { room: Room; message: Message; 
         const authors = reactions.filter((reaction) => reaction.emojis?.includes(emoji));
         const label = t.reactedBy(
           emoji,
-          authors.map(({ nick }) => nick),
+          authors.map((author) => labelOf(room.authorOf(author))),
         );
         return (
           <button
@@ -118,18 +120,16 @@ interface Props extends ActionProps {
 }
 
 export function RoomMessage({ room, message, original, grouped, late, linked, onIntent }: Props) {
-  const { client, showDialog } = useShell();
+  const { showDialog } = useShell();
   const [hovered, setHovered] = useState(false);
   const [focused, setFocused] = useState(false);
   const { id, nick, at, writtenAt = at, reply } = message;
   const holder = room.occupancy.occupants.get(nick);
   const occupant = holder?.id === message.author ? holder : undefined;
-  const profile = occupant ? (
-    <Person room={room} person={occupant} />
-  ) : (
-    client.account.conversations && <NewConversation name={nick} />
-  );
-  const author = <bdi class="author">{nick}</bdi>;
+  const person = room.authorOf(message);
+  const profile = <Person room={room} person={occupant ?? { id: message.author, nick, jid: person.jid }} />;
+  // The header of a conversation already names the site.
+  const author = <PersonName person={room.partner ? { ...person, site: "" } : person} />;
   // The arrow keys select a message, and Tab then reaches its controls.
   const tabIndex = focused ? 0 : -1;
   const emphasis = message.urgent ? "urgent" : room.weigh(message) === "mention" && "mention";
@@ -147,9 +147,9 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
         )
       }
     >
-      {!grouped && <Avatar name={nick} jid={`${room.jid}/${nick}`} hash={occupant?.avatar} />}
+      {!grouped && <Avatar name={person.name} seed={person.jid} jid={`${room.jid}/${nick}`} hash={occupant?.avatar} />}
       <header>
-        {profile && !grouped && !room.partner ? (
+        {!grouped && !room.partner ? (
           <button class="plain" tabIndex={tabIndex} onClick={() => showDialog(profile)}>
             {author}
           </button>
@@ -169,7 +169,7 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
       {reply && (
         <a class="quote" tabIndex={tabIndex} href={href({ room: room.jid, message: reply.id })}>
           <Icon name="reply" />
-          {original && <bdi>{original.nick}</bdi>}
+          {original && <bdi>{labelOf(room.authorOf(original))}</bdi>}
           <span class="grow">{original ? summaryOf(original) || t.deleted : t.earlierMessage}</span>
         </a>
       )}

@@ -1,8 +1,10 @@
 // A notice of the room, or a change of topic: one line, with details on request.
+import { labelOf } from "../state/people";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { formatMoment, formatTime } from "../text/format";
 import { wordNotice } from "../text/notices";
+import { useShell } from "./hooks";
 import { Icon } from "./icon";
 import { StyledLine } from "./styled";
 
@@ -11,10 +13,13 @@ const GOOD_NEWS = ["restored", "reattached", "recovered", "standby", "late", "pu
 const MIXED_NEWS = ["sites", "unheard"];
 
 export function Notice({ message }: { message: Message }) {
-  const { kind, nick, text, notice = "", writtenAt } = message;
+  const { directory } = useShell().client;
+  const { kind, jid, nick, text, notice = "", writtenAt } = message;
   const at = writtenAt ?? message.at;
   const { headline, details } =
-    kind === "topic" ? { headline: t.topicSet(nick, text), details: [] } : wordNotice(message);
+    kind === "topic"
+      ? { headline: t.topicSet(labelOf(directory.person(jid, nick)), text), details: [] }
+      : wordNotice(message, (site) => directory.siteName(site));
   const isGood = GOOD_NEWS.includes(MIXED_NEWS.includes(notice) ? (message.facts?.[0]?.type ?? "") : notice);
   const attributes = { class: notice && !isGood ? "notice warning" : "notice", "data-type": message.notice };
   const line = (

@@ -3,6 +3,7 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Avatar } from "./avatar";
 import { Icon } from "./icon";
+import { SiteTag } from "./person-name";
 
 export function RoomLabel({ room }: { room: Room }) {
   const { partner, presentPartner } = room;
@@ -11,10 +12,15 @@ export function RoomLabel({ room }: { room: Room }) {
   const hasFailure = room.outbox.items.some((item) => item.held) || room.uploads.items.some((item) => item.error);
   return (
     <>
-      {partner ? <Avatar name={room.name} jid={partner.jid} hash={presentPartner?.avatar} /> : <Icon name="room" />}
+      {partner ? (
+        <Avatar name={room.name} seed={partner.jid} jid={partner.jid} hash={presentPartner?.avatar} />
+      ) : (
+        <Icon name="room" />
+      )}
       <bdi class="grow" title={partner?.jid}>
         {room.name}
       </bdi>
+      {partner && <SiteTag person={partner} />}
       {(hasFailure || (room.hasUnsent && room.state !== "ready")) && <small>{t.unsent}</small>}
       {mentions > 0 && !partner && (
         <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>

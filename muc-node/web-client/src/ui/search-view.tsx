@@ -2,6 +2,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { href, navigate, type Route } from "../browser/route";
 import type { Client } from "../state/client";
+import { isAddress, labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import { MAX_RESULTS, Search } from "../state/search";
 import { t } from "../text/catalogue";
@@ -12,14 +13,15 @@ import type { Entry } from "../xmpp/entry";
 import { Avatar } from "./avatar";
 import { Input, Select } from "./controls";
 import { Header } from "./header";
-import { arrowStep, useShell } from "./hooks";
+import { arrowStep, usePeople, useShell } from "./hooks";
 import { Icon } from "./icon";
+import { PersonName } from "./person-name";
 import { emphasise, StyledText } from "./styled";
 
 const MAX_SUGGESTED_AUTHORS = 200;
 const MAX_NAMED_FAILURES = 3;
 
-const knownNames = (client: Client) => [...new Set(client.sortedRooms.flatMap((room) => room.names))];
+const knownPeople = (client: Client) => client.sortedRooms.flatMap((room) => room.knownPeople);
 
 /** Reads a date field in the user's time zone. */
 const timeOn = (day: string | undefined, time: string) => (day ? Date.parse(`${day}T${time}`) || undefined : undefined);
@@ -27,10 +29,13 @@ const timeOn = (day: string | undefined, time: string) => (day ? Date.parse(`${d
 function startSearch(client: Client, { text = "", within, author = "", from, until }: Route) {
   const rooms = client.sortedRooms.filter((room) => room.state !== "refused" && room.occupancy.archived);
   // A room compares names exactly.
-  const spellings = knownNames(client).filter((name) => foldCase(name) === foldCase(author));
+  const spellings = knownPeople(client)
+    .map(({ name }) => name)
+    .filter((name) => foldCase(name) === foldCase(author));
   const search = new Search(client, within ? [within] : rooms.map(({ jid }) => jid), {
     text,
     author: spellings.includes(author) ? author : (spellings[0] ?? author),
+    account: isAddress(author) && spellings.length === 0 ? author : undefined,
     start: timeOn(from, "00:00:00"),
     end: timeOn(until, "23:59:59.999"),
   });
@@ -39,14 +44,15 @@ function startSearch(client: Client, { text = "", within, author = "", from, unt
 }
 
 function Result({ jid, room, entry, text }: { jid: string; room?: Room; entry: Entry; text: string }) {
+  const person = useShell().client.directory.person(entry.jid, entry.nick);
   return (
     <a class="message result" href={href({ room: jid, message: entry.id })}>
-      <Avatar name={entry.nick} />
+      <Avatar name={person.name} seed={person.jid} />
       <div class="byline">
-        <bdi class="author">{entry.nick}</bdi>
+        <PersonName person={person} />
         <span class="place">
           <Icon name={room?.partner ? "conversation" : "room"} />
-          <bdi class="grow">{room?.name ?? jid}</bdi>
+          <bdi class="grow">{room?.label ?? jid}</bdi>
         </span>
         <time class="time">{formatDate(entry.writtenAt ?? entry.at)}</time>
       </div>
@@ -122,7 +128,9 @@ export function SearchView({ route }: { route: Route }) {
     if (href(next) === address) setRepeats(repeats + 1);
     else navigate(next);
   };
-  const scopes = new Map([["", t.everywhere], ...client.sortedRooms.map(({ jid, name }) => [jid, name] as const)]);
+  const { people } = usePeople(form.author ?? "");
+  const authors = new Map([...people, ...knownPeople(client)].map((one) => [one.jid || one.name, labelOf(one)]));
+  const scopes = new Map([["", t.everywhere], ...client.sortedRooms.map(({ jid, label }) => [jid, label] as const)]);
   return (
     <section class="view">
       <Header title={t.searchMessages} />
@@ -153,11 +161,9 @@ export function SearchView({ route }: { route: Route }) {
             <Input label={t.untilDate} type="date" min={form.from} {...field("until")} />
           </div>
           <datalist id="authors">
-            {knownNames(client)
-              .slice(0, MAX_SUGGESTED_AUTHORS)
-              .map((name) => (
-                <option key={name} value={name} />
-              ))}
+            {[...authors].slice(0, MAX_SUGGESTED_AUTHORS).map(([value, label]) => (
+              <option key={value} value={value} label={label} />
+            ))}
           </datalist>
         </form>
         {client.connected && route.text?.trim() ? (

@@ -22,8 +22,8 @@ function Welcome({ room }: { room: Room }) {
   const hint = isRemote(client.account, partner?.jid) ? t.remoteConversationHint : t.conversationHint;
   return (
     <div class="edge welcome">
-      <Avatar name={room.name} />
-      <h2>{room.name}</h2>
+      <Avatar name={room.name} seed={partner?.jid} />
+      <h2>{room.label}</h2>
       <p>{partner ? hint : t.beginning}</p>
       {!partner && (room.isAdmin || info?.anyoneInvites) && (
         <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>
@@ -41,9 +41,10 @@ function moveFocus(event: KeyboardEvent) {
 }
 
 function firstUnread(room: Room, readUpTo: string) {
-  const { entries } = room.history;
+  const { entries, messages } = room.history;
   const index = entries.findIndex((entry) => entry.id === readUpTo);
-  return index < 0 ? undefined : entries.slice(index + 1).find((entry) => room.weigh(entry) !== "none")?.id;
+  const first = index < 0 ? undefined : entries.slice(index + 1).find((entry) => room.weigh(entry) !== "none");
+  return first && messages.findLast(({ versions }) => versions.includes(first.id))?.id;
 }
 
 export function Transcript({

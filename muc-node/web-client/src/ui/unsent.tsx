@@ -27,13 +27,15 @@ const keepingFocus = (action: () => void) => (event: Event) => {
   action();
 };
 
-function PendingMessage({ room: { nick, state }, draft, problem, onRetry, discard, children }: Props) {
+function PendingMessage({ room, draft, problem, onRetry, discard, children }: Props) {
+  const { nick, state, partner, info, context } = room;
+  const { jid, name } = room.authorOf({ nick, jid: partner || info?.showsAddresses ? context.account.jid : "" });
   const progress = state === "ready" ? t.sending : state === "refused" ? t.notSent : t.queued;
   return (
     <div class="message pending">
-      <Avatar name={nick} />
+      <Avatar name={name} seed={jid} />
       <header>
-        <bdi class="author">{nick}</bdi>
+        <bdi class="author">{name}</bdi>
         {draft.urgent && <UrgentLabel />}
         {problem ? <button onClick={keepingFocus(onRetry)}>{t.sendAgain}</button> : <small>{progress}</small>}
         {discard && <button onClick={keepingFocus(discard.run)}>{discard.label}</button>}

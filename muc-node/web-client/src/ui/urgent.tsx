@@ -4,6 +4,7 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { summaryOf } from "../text/format";
 import { Icon, IconButton } from "./icon";
+import { PersonName } from "./person-name";
 
 export function UrgentLabel() {
   return (
@@ -25,7 +26,7 @@ export function UrgentBar({ room }: { room: Room }) {
     <p class="urgent-bar">
       <UrgentLabel />
       <a class="grow" href={href({ room: room.jid, message: pinned.id })}>
-        <bdi class="author">{pinned.nick}</bdi> {message && summaryOf(message)}
+        <PersonName person={room.authorOf(pinned)} /> {message && summaryOf(message)}
       </a>
       <IconButton icon="close" label={t.close} onClick={() => room.unpin()} />
     </p>

@@ -36,6 +36,7 @@ export interface Criteria {
   text: string;
   /** A nickname. */
   author?: string;
+  account?: string;
   /** Inclusive bounds, in Unix milliseconds. */
   start?: number;
   end?: number;
@@ -44,7 +45,8 @@ export interface Criteria {
 /** A room limits its work for each query, so even an empty page can be incomplete. `first` is the next `before`. */
 export function searchArchive(link: Link, room: string, criteria: Criteria, before: string, max: number) {
   const filter: Values = { FORM_TYPE: [ns.MAM], [`{${ns.FULLTEXT}}fulltext`]: [criteria.text] };
-  if (criteria.author) filter.with = [`${room}/${criteria.author}`];
+  if (criteria.account) filter.with = [criteria.account];
+  else if (criteria.author) filter.with = [`${room}/${criteria.author}`];
   if (criteria.start) filter.start = [new Date(criteria.start).toISOString()];
   if (criteria.end) filter.end = [new Date(criteria.end).toISOString()];
   return readArchive(link, room, { before }, max, filter);

@@ -68,7 +68,7 @@ export async function fetchRoomInfo(link: Link, room: string) {
     avatar: value("roominfo_avatarhash"),
     archived: has(ns.MAM),
     membersOnly: has("muc_membersonly"),
-    showsAddresses: has("muc_nonanonymous"),
+    showsAddresses: !has("muc_semianonymous"),
     anyoneSetsTopic: isTrue(value("roominfo_changesubject")),
     anyoneInvites: isTrue(value("roomconfig_allowinvites")),
     urgentSenders: fields.find(({ name }) => name === `{${ns.NOTICE}}urgent-senders`)?.values[0],
@@ -78,11 +78,11 @@ export async function fetchRoomInfo(link: Link, room: string) {
 /** The sites that need attention come first. */
 export async function fetchSites(link: Link, room: string) {
   const result = await link.request("get", room, xml("sites", { xmlns: ns.SITES }));
-  const isHealthy = (state: string) => Number(state === "reachable" || state === "idle");
+  const rank = (state: string) => ["reachable", "indirect", "idle"].indexOf(state);
   const sites = (result?.getChildren("site") ?? [])
     .map((site) => ({ domain: attr(site, "domain"), state: attr(site, "state") }))
-    .sort((a, b) => isHealthy(a.state) - isHealthy(b.state) || compareNames(a.domain, b.domain));
-  return { sites, unlisted: Number(attr(result, "unlisted")) };
+    .sort((a, b) => rank(a.state) - rank(b.state) || compareNames(a.domain, b.domain));
+  return { sites, partial: isTrue(attr(result, "partial")), unlisted: Number(attr(result, "unlisted")) };
 }
 
 /** Counts a room's people. With `site` or `search`, it also names those who match. */
@@ -95,11 +95,6 @@ export async function fetchPeopleBySite(link: Link, room: string, query: PeopleQ
     nicks: site.getChildren("person").map((person) => attr(person, "nick")),
   }));
   return { sites: sites.sort((a, b) => compareNames(a.domain, b.domain)), truncated: !!result?.getChild("truncated") };
-}
-
-export async function fetchPeople(link: Link, search: string) {
-  const result = await link.request("get", undefined, xml("people", { xmlns: ns.PEOPLE, search }));
-  return result?.getChildren("person").map(parseNamed) ?? [];
 }
 
 /** Returns a `data:` URL, or nothing if the vCard has no image. */

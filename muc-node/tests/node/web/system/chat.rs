@@ -17,7 +17,7 @@ macro_rules! stories {
         $(mod $file {
             $(#[tokio::test]
             async fn $phrase() {
-                super::run_story(concat!(stringify!($file), "::", stringify!($phrase))).await;
+                super::run_story("chat.mjs", 10, concat!(stringify!($file), "::", stringify!($phrase))).await;
             })+
         })+
     };
@@ -98,6 +98,7 @@ stories! {
     unread {
         unread_and_mention_marks_on_every_device,
         notifications_follow_the_highlight_words,
+        only_a_mention_that_works_is_styled,
     }
     user_text {
         direction_overrides_have_no_effect,
@@ -108,8 +109,8 @@ stories! {
 }
 
 /// The script starts its own sites, because it kills them and cuts their link.
-async fn run_story(story: &str) {
-    let reserved: Vec<_> = (0..10).map(|_| Port::reserve().unwrap()).collect();
+async fn run_story(script: &str, port_count: usize, story: &str) {
+    let reserved: Vec<_> = (0..port_count).map(|_| Port::reserve().unwrap()).collect();
     let ports: Vec<_> = reserved.iter().map(Port::number).collect();
     let options = json!({
         "story": story,
@@ -118,11 +119,16 @@ async fn run_story(story: &str) {
         "screenshots": SCREENSHOTS,
         "thorough": std::env::var_os("FULL_SIZE").is_some(),
     });
-    let mut script = Script::start("chat.mjs", &options);
+    let mut script = Script::start(script, &options);
     while let Some(line) = script.read().await {
         println!("{line}");
     }
     assert!(script.succeeded().await);
+}
+
+#[tokio::test]
+async fn two_sams_are_distinct_on_three_paired_sites() {
+    run_story("two-sams.mjs", 13, "two-sams").await;
 }
 
 #[test]

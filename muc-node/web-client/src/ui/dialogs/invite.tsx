@@ -1,9 +1,9 @@
-// Invites people from the site's list, from the user's other rooms, or by address.
+// Invites people from the fleet's list, from the user's other rooms, or by address.
 import { useState } from "preact/hooks";
-import { invitePerson, withTyped } from "../../state/people";
+import { invitePerson } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
-import { Avatar } from "../avatar";
+import { PersonLabel } from "../choices";
 import { Filter, Problem } from "../controls";
 import { useAction, usePeople, useShell } from "../hooks";
 import { Dialog } from "./dialog";
@@ -13,7 +13,7 @@ export function Invite({ room }: { room: Room }) {
   const [search, setSearch] = useState("");
   const [invited, setInvited] = useState<string[]>([]);
   const { error, run } = useAction();
-  const candidates = withTyped(client.account, usePeople(search), search.trim());
+  const { people, absence } = usePeople(search);
   const send = async (jid: string) => {
     await invitePerson(client, room.jid, jid);
     setInvited((earlier) => [...earlier, jid]);
@@ -23,18 +23,19 @@ export function Invite({ room }: { room: Room }) {
       <Filter label={t.inviteSearch} onChange={setSearch} />
       <Problem error={error} />
       {!client.account.people && <small>{t.peopleUnlisted}</small>}
+      {absence && (
+        <p class="empty" role="status">
+          {absence}
+        </p>
+      )}
       <ul class="listing">
-        {candidates.map(({ jid, name }) => (
-          <li key={jid} data-listing={jid}>
-            <Avatar name={name} />
-            <div class="grow">
-              <b>{name}</b>
-              <small>{jid}</small>
-            </div>
-            {invited.includes(jid) ? (
+        {people.map((person) => (
+          <li key={person.jid} data-listing={person.jid}>
+            <PersonLabel person={person} />
+            {invited.includes(person.jid) ? (
               <small role="status">{t.invited}</small>
             ) : (
-              <button onClick={() => run(() => send(jid))}>{t.invite}</button>
+              <button onClick={() => run(() => send(person.jid))}>{t.invite}</button>
             )}
           </li>
         ))}

@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { navigate } from "../../browser/route";
 import type { Client } from "../../state/client";
-import { canConverse, isRemote, withTyped } from "../../state/people";
+import { canConverse, isAddress, isGuest, isRemote } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
 import type { Occupant } from "../../xmpp/presence";
@@ -18,7 +18,12 @@ export async function openConversation(client: Client, jid: string, text = "") {
 }
 
 /** Uses a stored conversation if one is certain to work, and otherwise private messages through the room. */
-export async function writePrivately(client: Client, room: Room, person: Occupant, text = "") {
+export async function writePrivately(
+  client: Client,
+  room: Room,
+  person: Pick<Occupant, "id" | "nick" | "jid">,
+  text = "",
+) {
   if (canConverse(client.account, person.jid) && !isRemote(client.account, person.jid))
     return openConversation(client, person.jid, text);
   const chat = client.privateChats.open(room.jid, person.id, person.nick);
@@ -26,16 +31,19 @@ export async function writePrivately(client: Client, room: Room, person: Occupan
   navigate({ room: room.jid, person: person.id });
 }
 
-export function NewConversation({ name = "" }: { name?: string }) {
+export function NewConversation() {
   const { client, showDialog } = useShell();
   const { account, blocklist } = client;
-  const [search, setSearch] = useState(name);
+  const [search, setSearch] = useState("");
   const { error, run } = useAction();
   useEffect(() => void blocklist.refresh(), [blocklist]);
-  const people = usePeople(search).filter(({ jid }) => canConverse(account, jid));
+  const { people, absence } = usePeople(search);
   const start = (jid: string) => run(() => openConversation(client, jid).then(() => showDialog()));
   const choices = useChoices(
-    withTyped(account, people.slice(0, MAX_CHOICES), search.trim()).map((person) => personChoice(person, start)),
+    people
+      .filter(({ jid }) => !isGuest(jid))
+      .slice(0, MAX_CHOICES)
+      .map((person) => personChoice(person, start)),
   );
   return (
     <Dialog title={t.newConversation}>
@@ -48,8 +56,13 @@ export function NewConversation({ name = "" }: { name?: string }) {
       />
       <Problem error={error} />
       {!account.people && <small>{t.peopleUnlisted}</small>}
-      {account.otherSites && <small>{t.otherSiteHint}</small>}
-      {choices.list || (search && <p class="empty">{t.noMatches}</p>)}
+      {choices.list}
+      {absence && (
+        <p class="empty" role="status">
+          {absence}
+        </p>
+      )}
+      {account.otherSites && absence && !isAddress(search.trim()) && <small>{t.otherSiteHint}</small>}
       {blocklist.all.length > 0 && (
         <section>
           <h3>{t.blockedPeople}</h3>

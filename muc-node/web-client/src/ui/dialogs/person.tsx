@@ -1,19 +1,29 @@
-// An occupant's profile, and a moderator's actions on the occupant.
-import { canConverse, isRemote } from "../../state/people";
+// A person's card, and a moderator's actions on the person.
+import { canConverse, isRemote, labelOf } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
 import { type Rights, setRights } from "../../xmpp/administration";
 import type { Occupant } from "../../xmpp/presence";
+import { domain } from "../../xmpp/stanza";
 import { Avatar } from "../avatar";
 import { Input, Problem, Select } from "../controls";
 import { useAction, useShell } from "../hooks";
 import { Dialog, FormDialog } from "./dialog";
-import { NewConversation, openConversation, writePrivately } from "./new-conversation";
+import { openConversation, writePrivately } from "./new-conversation";
 
-export function Person({ room, person }: { room: Room; person: Occupant }) {
+interface Props {
+  room: Room;
+  /** Only a person who is present has a role. */
+  person: Pick<Occupant, "id" | "nick" | "jid"> & Partial<Occupant>;
+}
+
+export function Person({ room, person: given }: Props) {
   const { client, showDialog } = useShell();
   const { error, run } = useAction();
+  // The occupant may have been looked up since the card opened. The nickname may have another holder by now.
+  const person = [...room.occupancy.occupants.values()].find(({ id }) => id === given.id) ?? given;
   const { id, nick, jid } = person;
+  const shown = room.authorOf({ nick, jid: room.info?.showsAddresses === false ? "" : jid });
   const isOther = id !== room.ownId;
   const change = (rights: Rights) => run(() => setRights(client.link, room.jid, rights).then(() => showDialog()));
   const expel = (title: string, action: string, rights: Rights) =>
@@ -28,24 +38,26 @@ export function Person({ room, person }: { room: Room; person: Occupant }) {
       </FormDialog>,
     );
   const write = () => run(() => writePrivately(client, room, person).then(() => showDialog()));
-  const needsAddress = isOther && !jid && client.account.conversations;
-  // The person's site may take no conversations, so both ways are offered.
-  const crossesSites = canConverse(client.account, jid) && isRemote(client.account, jid);
-  const converse = crossesSites ? () => run(() => openConversation(client, jid).then(() => showDialog())) : write;
+  const converse = () => run(() => openConversation(client, jid).then(() => showDialog()));
+  const isStored = canConverse(client.account, jid);
+  // Another site may take no conversations, so both ways are offered.
+  const offersUnstored = person.role && (!isStored || isRemote(client.account, jid));
   return (
-    <Dialog title={nick}>
+    <Dialog title={shown.name}>
       <div class="profile">
-        <Avatar name={nick} jid={`${room.jid}/${nick}`} hash={person.avatar} />
+        <Avatar name={shown.name} seed={shown.jid} jid={`${room.jid}/${nick}`} hash={person.avatar} />
         <p>
-          {person.status || t.availabilities.get(person.show)}
+          {jid && <b>{client.directory.siteName(domain(jid))}</b>}
           <small>{jid}</small>
-          <small>{person.hats.join(", ")}</small>
+          <small>{nick !== shown.name && t.nicknameHere(nick)}</small>
+          <small>{person.role && (person.status || t.availabilities.get(person.show ?? ""))}</small>
+          <small>{person.hats?.join(", ")}</small>
         </p>
       </div>
-      {isOther && room.isModerator && (
+      {isOther && room.isModerator && person.role && (
         <Select label={t.role} options={t.roles} value={person.role} onChange={(role) => change({ nick, role })} />
       )}
-      {isOther && room.isAdmin && jid && (
+      {isOther && room.isAdmin && jid && person.affiliation && (
         <Select
           label={t.rights}
           options={t.affiliations}
@@ -53,24 +65,30 @@ export function Person({ room, person }: { room: Room; person: Occupant }) {
           onChange={(affiliation) => change({ jid, affiliation })}
         />
       )}
-      {needsAddress && (
-        <small>
-          {t.addressHidden(nick)} {t.pickAccount}
-        </small>
-      )}
+      {isOther && !jid && <small>{t.addressHidden(nick)}</small>}
       <Problem error={error} />
       {isOther && (
         <div class="buttons">
-          {room.isModerator && (
-            <button onClick={() => expel(t.kickPerson(nick), t.kick, { nick, role: "none" })}>{t.kick}</button>
+          {room.isModerator && person.role && (
+            <button onClick={() => expel(t.kickPerson(labelOf(shown)), t.kick, { nick, role: "none" })}>
+              {t.kick}
+            </button>
           )}
           {room.isAdmin && jid && (
-            <button onClick={() => expel(t.banPerson(nick), t.ban, { jid, affiliation: "outcast" })}>{t.ban}</button>
+            <button onClick={() => expel(t.banPerson(labelOf(shown)), t.ban, { jid, affiliation: "outcast" })}>
+              {t.ban}
+            </button>
           )}
-          {(needsAddress || crossesSites) && <button onClick={write}>{t.writeUnstored}</button>}
-          <button class="primary" onClick={needsAddress ? () => showDialog(<NewConversation name={nick} />) : converse}>
-            {t.writePrivately}
-          </button>
+          {offersUnstored && (
+            <button class={isStored ? undefined : "primary"} onClick={write}>
+              {t.writeUnstored}
+            </button>
+          )}
+          {isStored && (
+            <button class="primary" onClick={converse}>
+              {t.writePrivately}
+            </button>
+          )}
         </div>
       )}
     </Dialog>

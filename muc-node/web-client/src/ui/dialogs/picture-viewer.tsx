@@ -1,6 +1,7 @@
 // Shows a picture at the size of the window, and leads to the room's other loaded pictures.
 import { useEffect, useState } from "preact/hooks";
 import { isPictureName } from "../../state/files";
+import { labelOf } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
 import { formatDate } from "../../text/format";
@@ -70,7 +71,7 @@ export function PictureViewer({ room, first }: { room: Room; first: Attachment }
         <Slide
           key={id}
           file={current.file}
-          byline={`${current.message.nick} · ${formatDate(current.message.writtenAt ?? current.message.at)}`}
+          byline={`${labelOf(room.authorOf(current.message))} · ${formatDate(current.message.writtenAt ?? current.message.at)}`}
         />
       )}
       {unique.length > 1 && (

@@ -19,7 +19,7 @@ export function Switcher() {
   const text = filter.trim();
   const rooms = client.sortedRooms.filter((room) => matches(room.name, text));
   rooms.sort((a, b) => b.addressed - a.addressed || b.unread.count - a.unread.count);
-  const people = usePeople(text).filter(
+  const people = usePeople(text).people.filter(
     ({ jid }) => canConverse(client.account, jid) && !rooms.some((room) => room.partner?.jid === jid),
   );
   const open = (route: Route) => {

@@ -1,0 +1,19 @@
+// A person's name, with the site if it is not the user's.
+import { isGuest } from "../state/people";
+import { t } from "../text/catalogue";
+import type { Person } from "../xmpp/people";
+
+/** The tag has a border, so that no name can imitate it. */
+export function SiteTag({ person: { jid, site } }: { person: Person }) {
+  const text = [isGuest(jid) && t.guestTag, site].filter(Boolean).join(" · ");
+  return text ? <bdi class="site-tag">{text}</bdi> : null;
+}
+
+export function PersonName({ person }: { person: Person }) {
+  return (
+    <span class="person-name" title={person.jid || undefined}>
+      <bdi class="author">{person.name}</bdi>
+      <SiteTag person={person} />
+    </span>
+  );
+}
