@@ -108,7 +108,7 @@ backup:
   restore: ""
 
 # Users connect to the nodes directly, with a browser or an XMPP client. Further fields of the MucService's `spec.clients`, such as guests,
-# proxy, limits and networking, go under service.clients.
+# adminGroup, proxy, limits and networking, go under service.clients.
 clients:
   # Requires server.enabled=false.
   enabled: false

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -49,6 +50,15 @@ pub struct ClientsSpec {
     /// any client that can reach the service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guests: Option<GuestsSpec>,
+    /// The group whose members are service administrators, like the users in spec.admins. It also turns on the pages at
+    /// /admin, where all service administrators can create accounts and reset passwords. Default: no group and no pages.
+    #[schemars(length(min = 1, max = 256))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admin_group: Option<String>,
+    /// The sign-up link that `muc-node init` has printed. It creates one member of adminGroup, unless the site already
+    /// has an administrator's account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_admin_link: Option<FirstAdminLinkSpec>,
     /// Whether users may search the names and addresses of all accounts, to invite them. Guests never may, and are not
     /// listed. Default false.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -85,6 +95,17 @@ pub struct ClientsSpec {
     /// The Kubernetes Services through which clients connect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub networking: Option<ClientNetworkingSpec>,
+}
+
+/// The sign-up link of the first administrator.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FirstAdminLinkSpec {
+    /// The hash of the link's last path segment. It is not secret.
+    #[schemars(length(min = 64, max = 64), regex(pattern = "^[0-9a-f]+$"))]
+    pub token_sha256: String,
+    /// The time from which the link is invalid.
+    pub expires: Time,
 }
 
 /// The load balancers and reverse proxies in front of the client listeners.

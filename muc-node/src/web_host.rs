@@ -13,7 +13,7 @@ use tokio_rustls::rustls::ServerConfig;
 use warren_model::files::FileId;
 use warren_node::admin::{Post, PostOutcome};
 use warren_tls::BoxedIo;
-use warren_web::{Config, Host, LoginProblems, TokenKey, WebClient};
+use warren_web::{Config, DemoAccount, Host, LoginProblems, TokenKey, WebClient};
 
 use crate::admin::actions;
 use crate::admin::api::Context;
@@ -36,6 +36,9 @@ pub struct WebArgs {
     /// Default: a key in the database
     #[arg(long, env = "WARREN_TOKEN_KEY", value_name = "FILE")]
     token_key: Option<PathBuf>,
+    /// Only `dev` sets this.
+    #[arg(skip)]
+    pub demo_accounts: &'static [DemoAccount],
 }
 
 impl WebArgs {
@@ -57,6 +60,7 @@ impl WebArgs {
             https: self.https.0,
             web_client: WebClient::new(self.web_client.as_deref()),
             token_key: self.token_key.as_deref().map(TokenKey::read).transpose()?,
+            demo_accounts: self.demo_accounts,
         })
     }
 }

@@ -243,6 +243,10 @@ fn recovery_field(object: &Object) -> Option<&'static str> {
         Body::Service(service) if service.identity.is_some() => Some("spec.identitySecretRef"),
         Body::Service(service) if service.backup_max_age.is_some() => Some("spec.backup"),
         Body::Service(service) if service.recovery.is_some() => Some("spec.recovery"),
+        Body::Service(service) if service.display_name.is_some() => Some("spec.displayName"),
+        Body::Service(service) if service.clients.as_ref().is_some_and(|clients| clients.admin_group.is_some()) => {
+            Some("spec.clients.adminGroup")
+        }
         Body::Peer(peer) if peer.is_standby() => Some("spec.standby"),
         Body::Peer(peer) if peer.is_primary() => Some("spec.standsBy"),
         Body::Peer(peer) if peer.accepts_standby => Some("spec.acceptsStandby"),
@@ -250,6 +254,10 @@ fn recovery_field(object: &Object) -> Option<&'static str> {
         Body::Peer(peer) if peer.streams.pairing.as_ref().is_some_and(|pairing| !pairing.policy.is_unset()) => {
             Some("deletionPolicy, revoked or rebuildId in spec.auth.pairing")
         }
+        Body::Peer(peer) if peer.remote_owners => Some("spec.remoteOwners"),
+        Body::Peer(peer) if peer.shares_public_rooms => Some("spec.sharesPublicRooms"),
+        Body::Room { config, .. } if config.is_for_all_sites() => Some("spec.federation.allSites"),
+        Body::Peer(peer) if peer.shares_people => Some("spec.sharesPeople"),
         _ => None,
     }
 }

@@ -1,4 +1,4 @@
-// The quick start: a guest on each site of `muc-node dev --two-sites` talks in the shared room.
+// The quick start: users of both sites of `muc-node dev --two-sites` talk in the shared room, and one invites a colleague.
 //
 //   node quick-start.mjs '{"urls": [URL, URL], "screenshots": DIR}'
 import { run } from "./web-client.mjs";
@@ -9,7 +9,8 @@ const [hqRoom, shipRoom] = ["lobby@rooms.hq.localhost", "lobby@rooms.ship.localh
 
 await run({ origins: urls, screenshots }, async (newVisitor) => {
   const [hq, ship] = [await newVisitor("hq"), await newVisitor("ship")];
-  await hq.joinAsGuest(urls[0], "Alice");
+  await hq.page.goto(urls[0]);
+  await hq.follow("button[value=alice]");
   await ship.joinAsGuest(urls[1], "Bob");
   await hq.send(hqRoom, "Headquarters here. Can the ship read this?");
   await ship.waitForMessage("Headquarters here");
@@ -35,4 +36,17 @@ await run({ origins: urls, screenshots }, async (newVisitor) => {
   await hq.press("dialog button", "🐇");
   await hq.press("[aria-label=Send]:enabled");
   await ship.waitForMessage("🐇");
+
+  await ship.waitForNo("a[href='/admin']");
+  await hq.follow("a[href='/admin']");
+  await hq.follow("#invite");
+  await hq.fill("[name=user]", "sam");
+  await hq.follow("#create");
+  await hq.page.goto(await hq.page.$eval("input#link", (field) => field.value));
+  await hq.fill("[name=name]", "Sam Lee");
+  await hq.fill("[name=password]", "correct horse");
+  await hq.follow("#submit");
+  await hq.waitForRoom(hqRoom);
+  await hq.waitFor("#account", "Sam Lee");
+  await hq.waitForNo("a[href='/admin']");
 });

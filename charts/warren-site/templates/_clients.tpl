@@ -98,6 +98,9 @@ kubectl port-forward service/{{ include "warren.name" $ }}-web {{ $in }} {{ spli
 {{- end }}
 
 Log in at {{ $clients.publicUrl }} in two browser profiles, and send a message.
+{{- if (.Values.service.clients).adminGroup }}
+For a link that creates an administrator, run: kubectl warren account invite --admin {{ $in }}
+{{- end }}
 {{- if .Values.clients.oidc }}
 At your OpenID provider, register the redirect URI {{ $clients.publicUrl }}/oidc/callback
 {{- end }}

@@ -3,9 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 use url::{Host, Position, Url};
-use warren_model::{Affiliation, ClientsConfig, Guests, OidcConfig, ProxyConfig, RoomClients, UrgentPosts, Webhook};
+use warren_model::{
+    Affiliation, ClientsConfig, FirstAdminLink, Guests, OidcConfig, ProxyConfig, RoomClients, UnixMs, UrgentPosts,
+    Webhook,
+};
 
 use super::accounts;
 use super::common::{DAY, GRACE_RANGE_MS, MINUTE, SECOND, domain, duration, limits, networks};
@@ -41,6 +45,10 @@ pub(super) fn service(
         let message = "oidc needs publicUrl, because the provider redirects browsers to it";
         let remedy = "write the address at which browsers reach the service, such as https://chat.example.org";
         finding.refuse("spec.clients.publicUrl", Reason::InvalidObject, message, remedy);
+    }
+    if let Some(name) = spec.admin_group.as_ref().filter(|name| !accounts::is_group_name(name)) {
+        let message = format!("{name:?} is not a group name");
+        finding.refuse("spec.clients.adminGroup", Reason::InvalidObject, message, GROUP_NAME_REMEDY);
     }
     let default = ClientsConfig::new(domain.clone().unwrap_or_default());
     let mut timer =
@@ -80,6 +88,8 @@ pub(super) fn service(
             GuestsSpec::Invited => Guests::Invited,
             GuestsSpec::Open => Guests::Open,
         },
+        admin_group: spec.admin_group.clone(),
+        first_admin_link: first_admin_link(spec, finding),
         list_accounts: spec.list_accounts.unwrap_or(default.list_accounts),
         conversations_disabled: spec.conversations == Some(false),
         browser_cache_disabled: spec.browser_cache == Some(false),
@@ -87,6 +97,22 @@ pub(super) fn service(
         domain: domain?,
     };
     Some(config)
+}
+
+fn first_admin_link(spec: &ClientsSpec, finding: &mut Findings) -> Option<FirstAdminLink> {
+    const FIELD: &str = "spec.clients.firstAdminLink";
+    let link = spec.first_admin_link.as_ref()?;
+    if spec.admin_group.is_none() {
+        let remedy = "set spec.clients.adminGroup, or delete firstAdminLink";
+        finding.refuse(FIELD, Reason::InvalidObject, "the link needs a group for administrators", remedy);
+    }
+    let Ok(token_hash) = HEXLOWER.decode(link.token_sha256.as_bytes()) else {
+        let remedy = "delete firstAdminLink, and run `account invite --admin`";
+        finding.refuse(FIELD, Reason::InvalidObject, "tokenSha256 is not hexadecimal", remedy);
+        return None;
+    };
+    let expires_at = UnixMs(u64::try_from(link.expires.0.as_millisecond()).unwrap_or_default());
+    Some(FirstAdminLink { token_hash, expires_at })
 }
 
 /// Validates a web origin, and returns it in the form that browsers send (RFC 6454 section 6.2).

@@ -103,6 +103,11 @@ impl Api {
         grpc::routes(self.dispatcher.clone())
     }
 
+    /// Executes the calls of the administration pages.
+    pub fn handler(&self) -> Arc<dyn grpc::Handler> {
+        self.dispatcher.clone()
+    }
+
     /// The gRPC services for tasks that other nodes of the cluster send.
     pub fn mesh_routes(&self) -> Routes {
         grpc::task_routes(task::Runner(self.context.clone()))
@@ -132,6 +137,7 @@ impl Api {
         self.context.runtime().spawn(super::status::backup::poll(self.context.clone()));
         self.context.set_domain(domain);
         self.context.runtime().spawn(super::status::fleet::poll(self.context.clone()));
+        self.context.runtime().spawn(crate::people::poll(self.context.clone()));
     }
 }
 

@@ -23,7 +23,7 @@ use warren_web::{HOW_TO_INSTALL, WebClient};
 
 use self::data::DataDirectory;
 use self::link::Link;
-use self::site::{DevSite, ROOM};
+use self::site::{DevSite, PASSWORD, ROOM};
 use super::serve;
 use crate::admin::logging::{self, LogArgs};
 use crate::args::parse_domain;
@@ -145,9 +145,10 @@ fn print_addresses(
     if !WebClient::new(args.web_client.as_deref()).is_installed() {
         writeln!(out, "Warning: the web client is not installed. To get it, {HOW_TO_INSTALL}.\n")?;
     }
-    writeln!(out, "XMPP clients log in anonymously, without TLS:\n")?;
+    writeln!(out, "XMPP clients log in without TLS, with the password {PASSWORD} or anonymously:\n")?;
     for site in sites {
-        writeln!(out, "  {}   domain {}, room {}", site.xmpp_addr(), site.domain(), site.room())?;
+        let users = site.accounts().iter().map(|account| account.name).collect::<Vec<_>>().join(" and ");
+        writeln!(out, "  {}   domain {}, users {users}, room {}", site.xmpp_addr(), site.domain(), site.room())?;
     }
     if args.two_sites {
         writeln!(out, "\n{}", console::HELP)?;

@@ -9,8 +9,9 @@ use std::path::{self, Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use clap::Args;
+use warren_accounts::{LinkPurpose, new_link_url};
 
-use self::site::Site;
+use self::site::{ADMIN_LINK_HOURS, Site};
 
 const MANIFESTS: &str = "warren.yaml";
 const CERTIFICATE: &str = "clients.crt";
@@ -40,7 +41,8 @@ pub fn run(args: &InitArgs, out: &mut impl Write) -> anyhow::Result<()> {
     let name = directory.to_str().filter(|name| !name.contains(|c: char| c.is_control() || "'?".contains(c)));
     let name =
         name.context("the directory's path contains ', ? or an unprintable character: choose another with --dir")?;
-    let manifests = args.site.manifests()?;
+    let (link, link_hash) = new_link_url(&args.site.url(), LinkPurpose::FirstAdmin)?;
+    let manifests = args.site.manifests(&link_hash)?;
     let certificate = args.site.certificate().context("cannot create a certificate")?;
     let environment = environment(args, name);
 
@@ -57,22 +59,26 @@ pub fn run(args: &InitArgs, out: &mut impl Write) -> anyhow::Result<()> {
     }
 
     writeln!(out, "Wrote the configuration of {} to {name}.", args.site.domain)?;
-    writeln!(out, "Start the site, and create an account:")?;
+    writeln!(out, "Start the site:")?;
     if args.system {
         writeln!(out, "  sudo systemctl enable muc-node && sudo systemctl restart muc-node")?;
-        writeln!(out, "  sudo muc-node account add NAME")?;
     } else {
         writeln!(out, "  set -a; . '{name}/{ENVIRONMENT}'; set +a")?;
         writeln!(out, "  muc-node serve 2>> muc-node.log &")?;
-        writeln!(out, "  muc-node account add NAME")?;
     }
     let sudo = if args.system { "sudo " } else { "" };
+    writeln!(out, "Then open this link to create the first administrator:")?;
+    writeln!(out, "  {}", link.expose())?;
     writeln!(
         out,
-        "To rebuild the site after a loss, keep its identity elsewhere: {sudo}muc-node peer save-identity FILE"
+        "It works once, within {ADMIN_LINK_HOURS} hours. For a new one: {sudo}muc-node account invite --admin"
     )?;
-    writeln!(out, "Then open {}. Its certificate is self-signed, with the SHA-256 fingerprint", args.site.url())?;
-    Ok(writeln!(out, "  {}", certificate.fingerprint)?)
+    writeln!(out, "The site's certificate is self-signed, with the SHA-256 fingerprint")?;
+    writeln!(out, "  {}", certificate.fingerprint)?;
+    Ok(writeln!(
+        out,
+        "To rebuild the site after a loss, keep its identity elsewhere: {sudo}muc-node peer save-identity FILE"
+    )?)
 }
 
 fn environment(args: &InitArgs, directory: &str) -> String {

@@ -80,7 +80,7 @@ pub struct ServeArgs {
     #[command(flatten)]
     c2s: C2sArgs,
     #[command(flatten)]
-    web: WebArgs,
+    pub(super) web: WebArgs,
     #[command(flatten)]
     control: ControlArgs,
     #[command(flatten)]
@@ -315,7 +315,8 @@ async fn start_node(
     api.set_running(&domain);
     let settings = driver.hub().settings();
     let host = Arc::new(WebHost { c2s, api: api.context() });
-    let dependencies = warren_web::Dependencies { settings, accounts, host, metrics: metrics.web() };
+    let dependencies =
+        warren_web::Dependencies { settings, accounts, host, api: api.handler(), metrics: metrics.web() };
     let web = Web::start(args.web.config()?, dependencies)?;
     Ok(Started { web, api, account_threads, driver, control, plan, secrets, _listening: listening })
 }

@@ -93,10 +93,24 @@ impl Site {
     /// it survives the loss of the store.
     pub async fn new(domain: &'static str) -> Self {
         let site = Self::empty(domain).await;
-        site.init("").await;
-        site.edit(SERVICE_FILE, "  clients:\n", "  clients:\n    accountsSecretRef: {name: accounts, key: all}\n");
-        site.declare_accounts(&["alice"]);
+        site.init_with_alice().await;
         site
+    }
+
+    async fn init_with_alice(&self) {
+        self.init("").await;
+        self.edit(SERVICE_FILE, "  clients:\n", "  clients:\n    accountsSecretRef: {name: accounts, key: all}\n");
+        self.declare_accounts(&["alice"]);
+    }
+
+    /// Switches a site of [`Self::new`] to an earlier release, with the MucService that its `init` writes.
+    pub async fn use_release(&mut self, binary: &'static str) {
+        self.binary = binary;
+        fs::rename(self.path("manifests"), self.path("kept")).unwrap();
+        self.init_with_alice().await;
+        fs::write(self.path("kept").join(SERVICE_FILE), self.read(SERVICE_FILE)).unwrap();
+        fs::remove_dir_all(self.path("manifests")).unwrap();
+        fs::rename(self.path("kept"), self.path("manifests")).unwrap();
     }
 
     /// Like [`Self::new`], with the rooms `ops` and `board` to share.
@@ -108,11 +122,12 @@ impl Site {
         site
     }
 
-    /// Runs `init` on an empty site, and turns TLS for users off.
-    pub async fn init(&self, flags: &str) {
-        self.ok(&format!("init {} --dir manifests {flags}", self.domain)).await;
+    /// Runs `init` on an empty site, and turns TLS for users off. Returns its output.
+    pub async fn init(&self, flags: &str) -> String {
+        let output = self.ok(&format!("init {} --dir manifests {flags}", self.domain)).await;
         let plain = format!("\"{}\"\n    requireTls: false", self.url(""));
         self.edit(SERVICE_FILE, &format!("\"https://{}:5281\"", self.domain), &plain);
+        output
     }
 
     /// The first label of the domain, such as `hq`.

@@ -1,7 +1,9 @@
 //! Tests of the HTTP listener and of `muc-node dev`. Those in `system` use Chromium, an OpenID provider, PostgreSQL and
 //! Alertmanager.
 
+mod account_links;
 mod account_page;
+mod admin_pages;
 mod client;
 mod company_login;
 mod dev;

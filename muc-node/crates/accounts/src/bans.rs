@@ -5,14 +5,14 @@ use warren_model::ClientSettings;
 use warren_store::StoreError;
 use warren_store::accounts::Snapshot;
 
-use super::{Accounts, Result};
+use super::{Accounts, Result, admins};
 
 /// The error text for a banned user.
 pub const BANNED: &str = "you are banned from this service";
 
 /// Whether a ban names the user or the user's domain. Service administrators are exempt, as they are in the rooms.
 pub(super) fn is_banned(db: &mut Snapshot<'_>, user: &BareJid, settings: &ClientSettings) -> Result<bool, StoreError> {
-    Ok(!settings.service.staff.admins.contains(user) && db.is_banned_from_service(user)?)
+    Ok(db.is_banned_from_service(user)? && !admins::is_active_admin(db, user, settings)?)
 }
 
 impl Accounts {

@@ -134,6 +134,23 @@ impl Accounts {
         row.map(|row| Account::new(&row, &settings.clients)).transpose()
     }
 
+    /// When the user of a browser session last authenticated.
+    pub async fn authentication_time(&self, token: &str) -> Result<Option<UnixMs>> {
+        let hash = token_hash(token);
+        let session = self.read(move |db| Ok(db.session(&hash)?)).await?;
+        Ok(session.map(|session| session.last_used_at.unwrap_or(session.created_at)))
+    }
+
+    /// Sets [`Self::authentication_time`].
+    pub async fn set_authentication_time(&self, token: &str, time: UnixMs) -> Result<()> {
+        let hash = token_hash(token);
+        self.write(move |tx| {
+            let session = tx.session(&hash)?.ok_or(Error::NotAuthorized)?;
+            Ok(tx.record_use(session.id, time)?)
+        })
+        .await
+    }
+
     /// Ends a browser session, and disconnects the streams that logged in with its token.
     pub async fn end_session(&self, token: &str) -> Result<()> {
         let hash = token_hash(token);

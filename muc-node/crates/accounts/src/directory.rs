@@ -7,6 +7,7 @@ use jid::BareJid;
 use warren_model::{ClientsConfig, Group, Groups, UnixMs};
 use warren_store::accounts::AccountRow;
 
+use super::admins::in_admin_group;
 use super::{address, check_active};
 
 #[derive(Debug, Default)]
@@ -35,7 +36,8 @@ impl Directory {
         let Ok(user) = address(&row.name, config) else { return };
         let named = row.groups.iter().map(|name| Group::Named(name.as_str().into()));
         let is_active = check_active(row, config, now).is_ok();
-        let groups: Vec<Group> = named.chain(guests.cloned()).filter(|_| is_active).collect();
+        let admins = in_admin_group(&row.groups, config).then_some(Group::Admins);
+        let groups: Vec<Group> = named.chain(guests.cloned()).chain(admins).filter(|_| is_active).collect();
         let old = self.members.remove(&user).map(|old| old.groups).unwrap_or_default();
         // Both lists are sorted. Touch only the groups that differ, so that the others stay shared with the rooms.
         for group in old.iter().filter(|group| groups.binary_search(group).is_err()) {
@@ -47,6 +49,10 @@ impl Directory {
         if !groups.is_empty() {
             self.members.insert(user, Membership { groups, valid_until: row.valid_until });
         }
+    }
+
+    pub fn has_admins(&self) -> bool {
+        !self.groups.members(&Group::Admins).is_empty()
     }
 
     /// Removes an account that has been deleted.

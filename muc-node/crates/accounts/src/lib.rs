@@ -7,6 +7,8 @@
 //! SQL and password hashing run on worker threads (`pool`), and everything else on the `accounts` thread or in the
 //! caller's task. The event loop only receives the groups.
 
+mod account_links;
+mod admins;
 mod bans;
 mod blocklists;
 mod conversations;
@@ -49,14 +51,17 @@ use warren_admin::ErrorKind;
 pub use warren_crds::password::MIN_PASSWORD_CHARS;
 pub use warren_gateway::account::Avatar;
 use warren_model::clock_guard::Reading;
+use warren_model::people::{Names, People};
 use warren_model::{Blocklists, ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
 use warren_os::entropy;
 use warren_store::StoreError;
-pub use warren_store::accounts::AccountKind;
+pub use warren_store::accounts::{AccountKind, AccountLinkRow, LinkPurpose};
 use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
 use warren_store::files::FileStore;
 use warren_xmpp::Stanza;
 
+pub use self::account_links::{LinkTerms, new_link_url};
+pub use self::admins::is_admin;
 pub use self::bans::BANNED;
 pub use self::credentials::AppPassword;
 pub use self::files::{encode_file_name, safe_file_name};
@@ -206,6 +211,10 @@ pub trait Host: Send + Sync {
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
     /// Passes the groups to this node's rooms.
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()>;
+    /// Passes this site's people to the node, or `None` if the site no longer has accounts.
+    fn set_people(&self, names: Option<Names>) -> BoxFuture<'_, ()>;
+    /// The people of this site and of the others.
+    fn people(&self) -> BoxFuture<'_, Arc<People>>;
     /// Passes the blocklists to this node's rooms and sessions.
     fn set_blocklists(&self, lists: Arc<Blocklists>) -> BoxFuture<'_, ()>;
 }

@@ -22,7 +22,7 @@ pub(super) fn check_group_count(groups: &BTreeSet<String>) -> Result<()> {
     }
 }
 
-fn check_groups(groups: &BTreeSet<String>) -> Result<()> {
+pub(super) fn check_groups(groups: &BTreeSet<String>) -> Result<()> {
     match groups.iter().find(|name| !is_group_name(name)) {
         Some(name) => Err(Error::Invalid(format!(
             "{name:?} is not a group name: write 1 to 256 bytes, without control characters or surrounding spaces"
@@ -37,11 +37,18 @@ pub(super) fn display_name(name: Option<&str>) -> Option<String> {
     Some(name).filter(|name| !name.is_empty())
 }
 
-fn new_row(name: String, kind: AccountKind) -> AccountRow {
+pub(super) fn check_unused(db: &mut Snapshot<'_>, name: &str) -> Result<()> {
+    match db.account(name)? {
+        Some(_) => Err(Error::Conflict(format!("the account {name} already exists: choose another name"))),
+        None => Ok(()),
+    }
+}
+
+pub(super) fn new_row(name: String, kind: AccountKind) -> AccountRow {
     AccountRow::new(name, kind, (Vec::new(), 0), clock::wall())
 }
 
-/// Stores an account with a new password. This ends all its sessions.
+/// Stores an account with a new password. This ends all its other credentials, and its sign-up or reset link.
 pub(super) fn put_with_password(
     tx: &mut Transaction<'_>,
     row: &mut AccountRow,
@@ -49,6 +56,7 @@ pub(super) fn put_with_password(
 ) -> Result<()> {
     (row.salt, row.iterations) = (password.salt.clone(), password.iterations.into());
     tx.put_account(row)?;
+    tx.delete_links_for(&row.name)?;
     credentials::revoke(tx, &row.name, |_| true)?;
     credentials::insert(tx, new_credential(&row.name, CredentialKind::Password, scram::encode(password)))
 }
@@ -74,6 +82,14 @@ impl Accounts {
         rows.iter().map(describe).collect()
     }
 
+    /// Like [`Self::list`], for one account.
+    pub async fn get(&self, username: &str) -> Result<(Account, Option<Error>)> {
+        let settings = self.settings().await?;
+        let name = parse_name(username, &settings.clients)?;
+        let row = self.read(move |db| existing(db, &name)).await?;
+        Ok((Account::new(&row, &settings.clients)?, check_active(&row, &settings.clients, clock::wall()).err()))
+    }
+
     /// Creates a local account.
     pub async fn add(&self, username: &str, password: ScramCredentials, groups: BTreeSet<String>) -> Result<Account> {
         let settings = self.settings().await?;
@@ -82,9 +98,7 @@ impl Accounts {
             AccountRow { groups, ..new_row(parse_new_name(username, &settings.clients)?, AccountKind::Local) };
         let account = Account::new(&row, &settings.clients)?;
         let version = self.write(move |tx| {
-            if tx.account(&row.name)?.is_some() {
-                return Err(Error::Conflict(format!("the account {} already exists", row.name)));
-            }
+            check_unused(tx, &row.name)?;
             put_with_password(tx, &mut row, &password).map(|()| row.version)
         });
         let version = version.await?;
@@ -116,6 +130,10 @@ impl Accounts {
     pub async fn set_disabled(&self, username: &str, disabled: bool) -> Result<bool> {
         self.change(username, move |tx, row| {
             row.disabled = disabled;
+            if disabled {
+                tx.delete_links_for(&row.name)?;
+                tx.delete_links_by(&row.name)?;
+            }
             credentials::revoke(tx, &row.name, |credential| disabled && credential.kind == CredentialKind::Session)
                 .map(drop)
         })
@@ -188,10 +206,13 @@ pub fn count_data(db: &mut Snapshot<'_>, name: &str) -> Result<Option<usize>, St
 /// Deletes an account's bookmarks, profile, private storage, waiting messages and display name, and returns their
 /// number. The account itself stays. Deleting it would lift a block on it, and free its name for another person.
 pub fn erase_data(tx: &mut Transaction<'_>, name: &str) -> Result<Option<usize>, StoreError> {
+    tx.delete_links_for(name)?;
+    tx.delete_links_by(name)?;
     let (Some(row), count) = (tx.account(name)?, count_data(tx, name)?) else { return Ok(None) };
     tx.items(name, None)?.iter().try_for_each(|item| tx.delete_item(name, &item.collection, &item.id))?;
     tx.take_inbox(name, clock::wall())?;
     tx.delete_networks(name)?;
+    tx.unlist(name)?;
     tx.put_account(&mut AccountRow { display_name: None, ..row })?;
     Ok(count)
 }

@@ -26,18 +26,32 @@ pub struct BrowserSession {
     pub is_current: bool,
 }
 
+pub(super) fn parse_display_name(text: &str) -> Result<String> {
+    let nick = ResourcePart::new(text).map(|nick| nick.as_str().trim().to_owned()).unwrap_or_default();
+    if !(1..=MAX_DISPLAY_NAME_CHARS).contains(&nick.chars().count()) {
+        return Err(Error::Invalid(format!(
+            "write a name of 1 to {MAX_DISPLAY_NAME_CHARS} visible characters, in one writing direction"
+        )));
+    }
+    Ok(nick)
+}
+
+pub(super) fn check_password_length(new: &str) -> Result<()> {
+    if new.chars().count() < MIN_PASSWORD_CHARS || new.len() > MAX_PASSWORD_BYTES {
+        return Err(Error::Invalid(format!(
+            "a password needs at least {MIN_PASSWORD_CHARS} characters and at most {MAX_PASSWORD_BYTES} bytes"
+        )));
+    }
+    Ok(())
+}
+
 impl Accounts {
     /// Sets the name under which the web client joins rooms.
     pub async fn set_display_name(&self, account: &Account, text: &str) -> Result<()> {
         if account.kind == AccountKind::Oidc {
             return Err(Error::Invalid("your name comes from your company account: change it there".to_owned()));
         }
-        let nick = ResourcePart::new(text).map(|nick| nick.as_str().trim().to_owned()).unwrap_or_default();
-        if !(1..=MAX_DISPLAY_NAME_CHARS).contains(&nick.chars().count()) {
-            return Err(Error::Invalid(format!(
-                "write a name of 1 to {MAX_DISPLAY_NAME_CHARS} visible characters, in one writing direction"
-            )));
-        }
+        let nick = parse_display_name(text)?;
         self.0.queues.admit_write(&account.jid, nick.len())?;
         let name = account.name.clone();
         self.write(move |tx| {
@@ -83,11 +97,7 @@ impl Accounts {
         new: &str,
         from: IpAddr,
     ) -> Result<()> {
-        if new.chars().count() < MIN_PASSWORD_CHARS || new.len() > MAX_PASSWORD_BYTES {
-            return Err(Error::Invalid(format!(
-                "a password needs at least {MIN_PASSWORD_CHARS} characters and at most {MAX_PASSWORD_BYTES} bytes"
-            )));
-        }
+        check_password_length(new)?;
         self.0.queues.admit_write(&account.jid, new.len())?;
         let Account { name, password_id, .. } = self.password_login(&account.name, current, from).await?;
         let salt = random::<SALT_BYTES>()?;

@@ -1,18 +1,20 @@
 //! The background work of a node: following the changes to accounts, and deleting what has expired.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
 use tokio::time::sleep;
+use warren_model::people::Names;
 use warren_model::{Blocklists, ClientSettings, Group};
 use warren_os::clock;
 use warren_store::StoreError;
-use warren_store::accounts::{AccountRow, Meta, Snapshot};
+use warren_store::accounts::{AccountRow, BookmarkedRoom, Meta, Snapshot};
 
+use super::data::MAX_BOOKMARKS_BY_USERS;
 use super::directory::Directory;
-use super::{Accounts, Error, Result, address, blocklists, links, manage};
+use super::{Accounts, Error, Result, account_links, address, blocklists, links, manage, people};
 
 /// The longest time for which a node acts on an outdated account while the store is reachable.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -20,6 +22,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MIN_POLL_GAP: Duration = Duration::from_millis(20);
 /// The number of connected accounts whose bookmarks are updated between two polls, after a change to the rooms.
 const RELOADS_PER_POLL: usize = 100;
+const BOOKMARKS_INTERVAL: Duration = Duration::from_secs(2);
 const PAGE_ROWS: usize = 1000;
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 /// The number of rows of each kind that one cleanup transaction deletes. It bounds the time that it holds the lock.
@@ -31,6 +34,7 @@ pub(super) struct Progress {
     settings: Option<Arc<ClientSettings>>,
     version: u64,
     last_deletion: u64,
+    pub people: Option<Names>,
 }
 
 impl Progress {
@@ -47,6 +51,8 @@ impl Progress {
 struct Follower {
     progress: Progress,
     directory: Directory,
+    /// Whether there were administrators when the links for the first one were last settled.
+    had_admins: Option<bool>,
     blocklists: Blocklists,
     /// Whether the last poll has passed blocklists to the rooms.
     has_new_blocklists: bool,
@@ -54,6 +60,9 @@ struct Follower {
     changed: HashSet<BareJid>,
     /// The connected accounts whose declared bookmarks may be outdated.
     outdated: Vec<BareJid>,
+    bookmarked_rooms: Vec<BookmarkedRoom>,
+    /// When to read `bookmarked_rooms` again, in monotonic time.
+    bookmarks_due: Duration,
     /// The changes that this node was probably still applying by itself at the last poll, each with its version.
     postponed: Vec<(BareJid, u64)>,
 }
@@ -66,6 +75,8 @@ struct Changes {
     rows: Vec<AccountRow>,
     /// The names of the deleted accounts. One that was created again is also in `rows`.
     deleted: Vec<String>,
+    /// The names of the erased accounts among `rows`.
+    unlisted: BTreeSet<String>,
     /// The groups of the invited guests among `rows`, by the id of their link.
     guest_groups: HashMap<u64, Group>,
     has_unsettled_links: bool,
@@ -79,6 +90,9 @@ pub(super) async fn follow_changes(accounts: Accounts) {
         let result = if let Some(current) = current {
             follower.poll(&accounts, current).await
         } else {
+            if follower.progress.people.is_some() {
+                accounts.0.host.set_people(None).await;
+            }
             follower = Follower::default();
             accounts.0.progress.send_replace(Progress::default());
             Ok(())
@@ -123,22 +137,64 @@ impl Follower {
             changes = accounts.read_changes(known, is_new).await?;
         }
         self.apply(accounts, &changes, &settings);
+        self.settle_first_admin(accounts, &settings, is_new).await;
         if let Some(groups) = self.directory.take_change() {
             accounts.0.host.set_groups(groups).await;
+        }
+        let previous = if changes.is_complete { None } else { self.progress.people.clone() };
+        let people =
+            Some(people::apply(previous.unwrap_or_default(), &changes.deleted, &changes.rows, &changes.unlisted));
+        if people != self.progress.people {
+            accounts.0.host.set_people(people.clone()).await;
         }
         if let Some(lists) = changes.blocklists.apply(&mut self.blocklists, &settings.clients) {
             self.has_new_blocklists = !is_new;
             accounts.0.host.set_blocklists(lists).await;
         }
         let Meta { version, last_deletion, .. } = changes.meta;
-        self.progress = Progress { settings: Some(settings), version, last_deletion };
+        self.progress = Progress { settings: Some(settings), version, last_deletion, people };
         accounts.0.progress.send_replace(self.progress.clone());
 
+        self.follow_bookmarked_rooms(accounts).await?;
         self.changed.extend(self.outdated.drain(self.outdated.len().saturating_sub(RELOADS_PER_POLL)..));
         // An account stays in the set until it has been reloaded, so a failure loses no change.
         for account in self.changed.clone() {
             accounts.reload(&account, &accounts.0.poller).await?;
             self.changed.remove(&account);
+        }
+        Ok(())
+    }
+
+    async fn settle_first_admin(&mut self, accounts: &Accounts, settings: &Arc<ClientSettings>, is_new: bool) {
+        let has_admins = self.directory.has_admins();
+        if settings.clients.admin_group.is_some() && (is_new || self.had_admins != Some(has_admins)) {
+            let settings = settings.clone();
+            let result = accounts.write(move |tx| account_links::settle_first_admin(tx, &settings)).await;
+            // A failure has been logged, and the next poll retries.
+            self.had_admins = result.is_ok().then_some(has_admins);
+        }
+    }
+
+    /// Rooms on any node change these bookmarks, so no version of an account reflects them.
+    async fn follow_bookmarked_rooms(&mut self, accounts: &Accounts) -> Result<()> {
+        let now = clock::now().mono;
+        if now < self.bookmarks_due || self.progress.settings.as_ref().is_none_or(|it| it.peers.is_empty()) {
+            return Ok(());
+        }
+        self.bookmarks_due = now + BOOKMARKS_INTERVAL;
+        #[expect(clippy::redundant_closure_for_method_calls, reason = "the path is not generic over the lifetime")]
+        let rooms = accounts.0.poller.run(|store| store.read(|db| db.bookmarked_rooms())).await?;
+        let rooms = rooms.map_err(|error| Error::Unavailable(error.to_string()))?;
+        if rooms != self.bookmarked_rooms {
+            if rooms.iter().filter(|room| room.is_by_user).count() > MAX_BOOKMARKS_BY_USERS {
+                tracing::warn!(
+                    limit = MAX_BOOKMARKS_BY_USERS,
+                    "users have added too many rooms to everybody's list, so some appear only in the directory; turn \
+                     that setting off in some rooms on the hub"
+                );
+            }
+            self.bookmarked_rooms = rooms;
+            self.outdated = accounts.online().outdate_all();
         }
         Ok(())
     }
@@ -199,6 +255,7 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
     };
     let is_complete = deleted.is_none();
     let (mut rows, mut after) = (Vec::new(), if is_complete { 0 } else { known });
+    let unlisted = if after < meta.version { db.unlisted_since(after)? } else { BTreeSet::new() };
     while after < meta.version {
         let page = db.changed_since(after, PAGE_ROWS)?;
         after = page.get(PAGE_ROWS - 1).map_or(meta.version, |last| last.version);
@@ -211,7 +268,7 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
         None => blocklists::Update::read_all(db)?,
     };
     let deleted = deleted.unwrap_or_default();
-    Ok(Changes { meta, is_complete, rows, deleted, guest_groups, has_unsettled_links, blocklists })
+    Ok(Changes { meta, is_complete, rows, deleted, unlisted, guest_groups, has_unsettled_links, blocklists })
 }
 
 /// Deletes expired guests, sessions, messages and links. Every node does this, because the work is idempotent.

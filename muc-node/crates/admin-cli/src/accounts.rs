@@ -5,7 +5,9 @@ mod args;
 use anyhow::{Context, anyhow, ensure};
 use jiff::Timestamp;
 use serde::Serialize;
-use warren_admin::{Account, AccountRequest, AppPassword, GuestLink, Outcome, Reply, Request, Secret, Service};
+use warren_admin::{
+    Account, AccountLink, AccountRequest, AppPassword, GuestLink, Outcome, Reply, Request, Secret, Service,
+};
 use warren_crds::password::{self, MAX_PASSWORD_BYTES, MIN_PASSWORD_CHARS, SALT_BYTES};
 
 use self::args::UserArgs;
@@ -20,6 +22,15 @@ pub async fn account(command: &AccountCommand, service: &dyn Service, console: &
     let set = |groups: &[String]| groups.iter().cloned().collect();
     let (request, output) = match command.clone() {
         AccountCommand::List(output) => return list_accounts(output, service, console).await,
+        AccountCommand::Invite { name: user, groups, admin, expires: lifetime_seconds, output } => {
+            let request = AccountRequest::Invite { user, groups: set(&groups), admin, lifetime_seconds };
+            return create(request, output, service, console).await;
+        }
+        AccountCommand::Reset { user: UserArgs { name: user, output }, expires: lifetime_seconds } => {
+            return create(AccountRequest::Reset { user, lifetime_seconds }, output, service, console).await;
+        }
+        AccountCommand::Links(output) => return list_links(output, service, console).await,
+        AccountCommand::RevokeLink { id, output } => (AccountRequest::RevokeLink { id }, output),
         AccountCommand::Hash { name, groups } => return print_secret_line(&name, &groups, console),
         AccountCommand::Add { user: UserArgs { name: user, output }, groups } => {
             (AccountRequest::Add { user, password_hash: read_password(console)?, groups: set(&groups) }, output)
@@ -85,6 +96,23 @@ async fn list_accounts(output: Output, service: &dyn Service, console: &mut Cons
     };
     let header = ["JID", "SOURCE", "STATE", "CREATED", "GROUPS", "NAME"];
     print(&accounts, header, row, "the service has no accounts", output, console)
+}
+
+async fn list_links(output: Output, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
+    let call = Call::start(service, Request::Accounts(AccountRequest::Links));
+    let links = call.all(console, variant!(AccountLink)).await?;
+    let row = |link: &AccountLink| {
+        [
+            link.id.to_string(),
+            link.purpose.clone(),
+            or_dash(link.account.as_ref()),
+            minute(link.expires),
+            or_dash(link.created_by.as_ref()),
+            link.groups.iter().map(String::as_str).collect::<Vec<_>>().join(","),
+        ]
+    };
+    let header = ["ID", "PURPOSE", "ACCOUNT", "EXPIRES", "CREATED-BY", "GROUPS"];
+    print(&links, header, row, "the service has no sign-up or reset links", output, console)
 }
 
 pub async fn app_password(

@@ -16,6 +16,45 @@ use crate::Access;
 pub enum AccountRequest {
     /// Lists the accounts in the order of their names, one `Account` each.
     List,
+    /// Like [`Self::List`], for one page of the accounts other than guests.
+    Search {
+        /// A part of the account's name or display name, or of one of its groups.
+        text: String,
+        /// The name after which the page starts.
+        after: String,
+        /// The size of the page.
+        max: usize,
+    },
+    /// Yields one `Account`.
+    Get {
+        /// The account.
+        user: String,
+    },
+    /// Creates a sign-up link. Yields its URL as `Secret`, and then one `Outcome`.
+    Invite {
+        /// The new account. Only an administrator's link may leave the choice to its holder.
+        user: Option<String>,
+        /// The account's groups.
+        groups: BTreeSet<String>,
+        /// Whether the account also joins the administrators' group.
+        admin: bool,
+        /// The time after which the link expires.
+        lifetime_seconds: u64,
+    },
+    /// Creates a link that replaces the password of a local account. Yields the same as [`Self::Invite`].
+    Reset {
+        /// The account.
+        user: String,
+        /// The time after which the link expires.
+        lifetime_seconds: u64,
+    },
+    /// Lists the usable sign-up and reset links, one `AccountLink` each.
+    Links,
+    /// Ends a sign-up or reset link.
+    RevokeLink {
+        /// The link's id.
+        id: u64,
+    },
     /// Creates a local account.
     Add {
         /// The account.
@@ -99,7 +138,11 @@ pub enum AccountRequest {
 impl AccountRequest {
     pub(crate) fn name(&self) -> &'static str {
         match self {
-            Self::List => "account list",
+            Self::List | Self::Search { .. } | Self::Get { .. } => "account list",
+            Self::Invite { .. } => "account invite",
+            Self::Reset { .. } => "account reset",
+            Self::Links => "account links",
+            Self::RevokeLink { .. } => "account revoke-link",
             Self::Add { .. } => "account add",
             Self::SetPassword { .. } => "account set-password",
             Self::SetGroups { .. } => "account set-groups",
@@ -118,7 +161,12 @@ impl AccountRequest {
 
     pub(crate) fn access(&self) -> Access {
         match self {
-            Self::List | Self::AppPasswords { .. } | Self::GuestLinks => Access::ReadPersonalData,
+            Self::List
+            | Self::Search { .. }
+            | Self::Get { .. }
+            | Self::Links
+            | Self::AppPasswords { .. }
+            | Self::GuestLinks => Access::ReadPersonalData,
             _ => Access::ManageAccounts,
         }
     }
@@ -153,6 +201,24 @@ pub struct Account {
     pub room: Option<BareJid>,
     /// When the account was created.
     pub created: Timestamp,
+}
+
+/// A sign-up or reset link, without its URL.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AccountLink {
+    /// The id by which it is revoked.
+    pub id: u64,
+    /// `sign-up`, `first-admin` or `reset`.
+    pub purpose: String,
+    /// The account's name, unless the holder chooses it.
+    pub account: Option<String>,
+    /// The groups of the new account.
+    pub groups: BTreeSet<String>,
+    /// The name of the administrator who created the link in a browser.
+    pub created_by: Option<String>,
+    /// When the link expires.
+    pub expires: Timestamp,
 }
 
 /// An app password, without its secret.

@@ -18,7 +18,7 @@ mod status;
 
 use futures::stream::BoxStream;
 
-pub use self::accounts::{Account, AccountRequest, AppPassword, GuestLink, Secret};
+pub use self::accounts::{Account, AccountLink, AccountRequest, AppPassword, GuestLink, Secret};
 pub use self::error::{Error, ErrorKind};
 pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site, StandbyPart};
 pub use self::recovery::{Recovery, RecoverySource, RecoveryState, SourceState};

@@ -6,7 +6,7 @@ use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::{Account, AppPassword, CheckStep, GuestLink, Peering, Secret, Site, Status};
+use crate::{Account, AccountLink, AppPassword, CheckStep, GuestLink, Peering, Secret, Site, Status};
 
 /// One item of the response to a [`Request`](crate::Request).
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,11 +32,13 @@ pub enum Reply {
     Ban(Ban),
     /// One account.
     Account(Account),
+    /// One sign-up or reset link.
+    AccountLink(AccountLink),
     /// One app password.
     AppPassword(AppPassword),
     /// One guest link.
     GuestLink(GuestLink),
-    /// A new app password, or the URL of a new guest link.
+    /// A new app password, or the URL of a new link.
     Secret(Secret),
     /// One JSON object in the format of `muc-node log --format json` and `muc-node export`.
     Record(Box<RawValue>),

@@ -10,14 +10,14 @@ mod service;
 mod urgent;
 
 pub use clients::{
-    ClientLimits, ClientsConfig, DeclaredAccount, Guests, OidcConfig, ProxyConfig, RoomClients, ScramCredentials,
-    ScramKeys, Webhook,
+    ClientLimits, ClientsConfig, DeclaredAccount, FirstAdminLink, Guests, OidcConfig, ProxyConfig, RoomClients,
+    ScramCredentials, ScramKeys, Webhook,
 };
 pub use federation::{FederationConfig, OutagePolicy, RemoteMembers, Uplink};
 pub use files::{FilesConfig, PeerFiles};
 pub use room::{
-    Affiliation, Anonymity, Hat, History, OccupantIdSalt, OwnersConfig, PrivateMessages, Retention, RoomConfig,
-    UserCreated,
+    Affiliation, Anonymity, BookmarkFor, Hat, History, OccupantIdSalt, OwnersConfig, PrivateMessages, Retention,
+    RoomConfig, UserCreated,
 };
 pub use service::{ComponentConfig, Contacts, RoomCreation, S2sConfig, ServiceConfig, ServiceTimers, Staff, Transport};
 pub use urgent::{UrgentPolicy, UrgentPosts, UrgentSenders};

@@ -19,6 +19,8 @@ pub enum Group {
     GuestsOf(RoomId),
     /// Like [`Self::GuestsOf`], for a declared room that had no id when the link was last checked.
     GuestsOfDeclared(BareJid),
+    /// The members of [`crate::ClientsConfig::admin_group`].
+    Admins,
 }
 
 /// The members of every group. A clone shares each group's member set until that group changes, so comparing two

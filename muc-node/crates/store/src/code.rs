@@ -3,7 +3,7 @@
 use warren_model::files::{FileState, Variant};
 use warren_model::{Affiliation, Direction, Flavour, LogKind, Notify, ObjectKind, PeeringState, Role};
 
-use crate::accounts::{AccountKind, CredentialKind};
+use crate::accounts::{AccountKind, CredentialKind, LinkPurpose};
 
 /// An enum that is stored as a small integer.
 pub trait Code: Sized + Copy {
@@ -36,6 +36,7 @@ codes! {
     ObjectKind { MucService = 1, FederationPeer = 2, FederatedRoom = 3 }
     AccountKind { Local = 0, Declared = 1, Oidc = 2, Guest = 3 }
     CredentialKind { Password = 0, AppPassword = 1, Session = 2 }
+    LinkPurpose { SignUp = 0, FirstAdmin = 1, Reset = 2 }
     Variant { Preview = 0, Reduced = 1, Original = 2 }
     FileState {
         Reserved = 0, Uploading = 1, Complete = 2, Waiting = 3, Requested = 4, OnRequest = 5, OverQuota = 6,

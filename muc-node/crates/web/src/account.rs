@@ -12,6 +12,7 @@ use serde::Deserialize;
 use warren_accounts::{Account, AccountKind, Accounts, AppPassword, Avatar, BrowserSession, Error, Token};
 use warren_model::UnixMs;
 
+use crate::account_link::has_recent_reset;
 use crate::listener::Peer;
 use crate::request::Form;
 use crate::response::{Frame, Refusal, redirect, render};
@@ -30,6 +31,7 @@ struct AccountPage<'a> {
     account: &'a Account,
     avatar: Option<Avatar>,
     sessions: Vec<BrowserSession>,
+    resets: Vec<UnixMs>,
     /// `None` if this kind of account cannot have any.
     app_passwords: Option<Vec<AppPassword>>,
     created: Option<Token>,
@@ -49,6 +51,7 @@ impl<'a> AccountPage<'a> {
             account,
             avatar: accounts.avatar(account).await?,
             sessions: accounts.browser_sessions(account, token).await?,
+            resets: accounts.password_resets(&account.name).await?,
             app_passwords,
             created: None,
             confirmation: None,
@@ -58,6 +61,10 @@ impl<'a> AccountPage<'a> {
 
     fn name(&self) -> &str {
         self.account.display_name.as_ref().unwrap_or(&self.account.name)
+    }
+
+    fn was_reset_recently(&self) -> bool {
+        has_recent_reset(&self.resets)
     }
 
     fn initial(&self) -> String {
@@ -159,7 +166,14 @@ async fn apply(accounts: &Accounts, session: &Session, form: AccountForm, from: 
     Ok(Outcome::Redirect(location))
 }
 
+pub(super) fn timestamp(time: UnixMs) -> Timestamp {
+    i64::try_from(time.0).ok().and_then(|millis| Timestamp::from_millisecond(millis).ok()).unwrap_or_default()
+}
+
+pub(super) fn minute(time: Timestamp) -> String {
+    time.strftime("%-d %b %Y, %H:%M UTC").to_string()
+}
+
 fn date(time: UnixMs) -> String {
-    let time = i64::try_from(time.0).ok().and_then(|millis| Timestamp::from_millisecond(millis).ok());
-    time.unwrap_or_default().strftime("%Y-%m-%d").to_string()
+    timestamp(time).strftime("%Y-%m-%d").to_string()
 }

@@ -41,6 +41,8 @@ pub(super) async fn builtin(
 ) -> Result<Response, Refusal> {
     let (content_type, body) = match name.as_str() {
         "account.js" => ("text/javascript; charset=utf-8", include_str!("static/account.js")),
+        "admin.css" => ("text/css; charset=utf-8", include_str!("static/admin.css")),
+        "admin.js" => ("text/javascript; charset=utf-8", include_str!("static/admin.js")),
         "chat.css" => ("text/css; charset=utf-8", include_str!("static/chat.css")),
         "chat.js" => ("text/javascript; charset=utf-8", include_str!("static/chat.js")),
         "icon.svg" => ("image/svg+xml", include_str!("static/icon.svg")),

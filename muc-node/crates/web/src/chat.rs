@@ -69,10 +69,12 @@ pub(super) async fn credentials(
         // A new account with the name of a deleted one must not inherit its cache.
         "accountId": format!("{}/{}", account.jid, account.created_at.0),
         "guest": account.kind == AccountKind::Guest,
+        "admin": account.may_administer(site.settings()),
         "invitedTo": account.room,
         "cache": !site.clients().browser_cache_disabled,
         "conversations": site.services().accounts.may_start_conversations(&account.jid),
         "otherSites": site.settings().peers.values().any(|peer| peer.shares_user_rooms),
+        "allSites": site.settings().peers.values().any(|peer| peer.gets_public_rooms() || peer.hosts_public_rooms()),
         "upload": site.services().accounts.max_upload_bytes(&account.jid).map(|max| json!({ "maxBytes": max })),
         "people": site.services().accounts.may_list_people(&account.jid),
     })))

@@ -4,6 +4,8 @@
 //! that another node would need, so a load balancer may send each request to any node. `router` lists the routes.
 
 mod account;
+mod account_link;
+mod admin;
 mod assets;
 mod chat;
 mod files;
@@ -35,6 +37,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::rustls::ServerConfig;
 use warren_accounts::Accounts;
+use warren_admin::grpc::Handler;
 use warren_model::ClientSettings;
 use warren_model::files::FileId;
 use warren_node::admin::{Post, PostOutcome};
@@ -60,6 +63,19 @@ pub struct Config {
     pub web_client: WebClient,
     /// The key for refresh tokens. Without it, a key in the store is used.
     pub token_key: Option<TokenKey>,
+    /// The logins that the start page offers to every visitor.
+    pub demo_accounts: &'static [DemoAccount],
+}
+
+/// An account whose password is public.
+#[derive(Debug)]
+pub struct DemoAccount {
+    /// The account's name.
+    pub name: &'static str,
+    /// The account's password.
+    pub password: &'static str,
+    /// Whether the account is a service administrator.
+    pub is_admin: bool,
 }
 
 /// What the listeners need from the node. No method may block.
@@ -95,6 +111,8 @@ pub struct Dependencies {
     pub accounts: Accounts,
     /// The rest of the node.
     pub host: Arc<dyn Host>,
+    /// The administration API.
+    pub api: Arc<dyn Handler>,
     /// The counters that the node exports.
     pub metrics: WebMetrics,
 }
@@ -103,6 +121,8 @@ pub struct Dependencies {
 struct Services {
     accounts: Accounts,
     host: Arc<dyn Host>,
+    api: Arc<dyn Handler>,
+    demo_accounts: &'static [DemoAccount],
     metrics: WebMetrics,
     web_client: WebClient,
     token_key: Option<TokenKey>,
@@ -119,12 +139,13 @@ impl Web {
     /// # Errors
     /// If the threads cannot start.
     pub fn start(config: Config, dependencies: Dependencies) -> anyhow::Result<Self> {
-        let Config { http, https, web_client, token_key } = config;
-        let Dependencies { settings, accounts, host, metrics } = dependencies;
+        let Config { http, https, web_client, token_key, demo_accounts } = config;
+        let Dependencies { settings, accounts, host, api, metrics } = dependencies;
         let addresses = [(Scheme::Http, http), (Scheme::Https, https)];
         let webhooks = webhook::Limits::default();
         let files = files::Limits::default();
-        let services = Arc::new(Services { accounts, host, metrics, web_client, token_key, webhooks, files });
+        let services =
+            Arc::new(Services { accounts, host, api, demo_accounts, metrics, web_client, token_key, webhooks, files });
         let cannot_start = "cannot start the HTTP listener's threads";
         let mut runtime = runtime::Builder::new_multi_thread();
         let runtime =

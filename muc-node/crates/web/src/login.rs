@@ -9,6 +9,7 @@ use jid::BareJid;
 use serde::Deserialize;
 use warren_model::Guests;
 
+use crate::DemoAccount;
 use crate::listener::Peer;
 use crate::request::Form;
 use crate::response::{Frame, Refusal, redirect, render};
@@ -21,6 +22,7 @@ struct StartPage<'a> {
     frame: Frame<'a>,
     offers_company_login: bool,
     offers_guests: bool,
+    demo_accounts: &'a [DemoAccount],
     occasion: Occasion,
 }
 
@@ -38,6 +40,7 @@ impl<'a> StartPage<'a> {
             frame: Frame::new("Group chat", site),
             offers_company_login: site.provider().is_some(),
             offers_guests: site.clients().guests == Guests::Open,
+            demo_accounts: site.services().demo_accounts,
             occasion,
         }
     }
@@ -96,7 +99,7 @@ pub(super) async fn with_password(
     Form(form): Form<PasswordForm>,
 ) -> Result<Response, Refusal> {
     match site.services().accounts.password_login(form.username.trim(), &form.password, peer.addr).await {
-        Ok(account) => session::start(&site, &account, &headers).await,
+        Ok(account) => session::start(&site, &account, None, &headers).await,
         Err(error) => Ok(StartPage::new(&site, Occasion::PasswordRefused).refuse(&error.into())),
     }
 }

@@ -19,8 +19,9 @@ use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::Query;
+use axum::http::header::LOCATION;
 use axum::http::{HeaderMap, StatusCode};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use data_encoding::BASE64URL_NOPAD;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
@@ -42,24 +43,42 @@ const COOKIE: &str = "login";
 const LOGIN_TIMEOUT: Duration = Duration::from_mins(15);
 /// Starts the cookie of an attempt that asks for consent.
 const CONSENT_MARK: char = '.';
+/// Ends the cookie of an attempt that leads to the administration pages.
+const ADMIN_MARK: char = '~';
 
 /// One attempt to log in.
 struct Attempt {
     verifier: String,
     /// Whether the provider is told to ask the user for consent.
     asks_consent: bool,
+    /// Whether the user must authenticate again, to open the administration pages.
+    is_for_admin: bool,
 }
 
 impl Attempt {
+    fn new() -> anyhow::Result<Self> {
+        Ok(Self {
+            verifier: BASE64URL_NOPAD.encode(&entropy::bytes::<32>()?),
+            asks_consent: false,
+            is_for_admin: false,
+        })
+    }
+
     fn from_cookie(value: &str) -> Self {
         Self {
-            verifier: value.trim_start_matches(CONSENT_MARK).to_owned(),
+            verifier: value.trim_matches([CONSENT_MARK, ADMIN_MARK]).to_owned(),
             asks_consent: value.starts_with(CONSENT_MARK),
+            is_for_admin: value.ends_with(ADMIN_MARK),
         }
     }
 
     fn to_cookie(&self) -> String {
-        self.asks_consent.then_some(CONSENT_MARK).into_iter().chain(self.verifier.chars()).collect()
+        self.asks_consent
+            .then_some(CONSENT_MARK)
+            .into_iter()
+            .chain(self.verifier.chars())
+            .chain(self.is_for_admin.then_some(ADMIN_MARK))
+            .collect()
     }
 
     fn state(&self) -> String {
@@ -77,12 +96,16 @@ impl Attempt {
 
 /// Serves `/oidc/login`, which sends the browser to the provider.
 pub(super) async fn start_login(Extension(site): CurrentSite) -> Result<Response, Refusal> {
-    send_to_provider(&site, false).await
+    send_to_provider(&site, Attempt::new()?).await
 }
 
-async fn send_to_provider(site: &Website, asks_consent: bool) -> Result<Response, Refusal> {
+/// Like [`start_login`], for an administrator whose login is no longer recent.
+pub(super) async fn confirm_login(Extension(site): CurrentSite) -> Result<Response, Refusal> {
+    send_to_provider(&site, Attempt { is_for_admin: true, ..Attempt::new()? }).await
+}
+
+async fn send_to_provider(site: &Website, attempt: Attempt) -> Result<Response, Refusal> {
     let (url, provider) = (site.public_url()?, site.provider().ok_or_else(Refusal::not_found)?);
-    let attempt = Attempt { verifier: BASE64URL_NOPAD.encode(&entropy::bytes::<32>()?), asks_consent };
     let location = provider.authorization_url(&attempt, url.join(CALLBACK_PATH)).await.map_err(login_failed)?;
     Ok(with_cookie(redirect(&location), &url.new_cookie(COOKIE, &attempt.to_cookie(), LOGIN_TIMEOUT)))
 }
@@ -125,11 +148,16 @@ pub(super) async fn finish_login(
     accounts.admit_authorization_code(peer.addr, site.clients())?;
     let identity = provider.redeem(&attempt, code, url.join(CALLBACK_PATH)).await.map_err(login_failed)?;
     accounts.confirm_authorization_code(peer.addr, site.clients());
+    let authenticated_at = identity.claims.authentication_time();
     let account = match login::complete(&site, provider, &attempt, identity).await? {
         Outcome::LoggedIn(account) => account,
-        Outcome::Repeat { asks_consent } => return send_to_provider(&site, asks_consent).await,
+        Outcome::Repeat { asks_consent } => {
+            let next = Attempt { asks_consent, is_for_admin: attempt.is_for_admin, ..Attempt::new()? };
+            return send_to_provider(&site, next).await;
+        }
     };
-    let response = session::start(&site, &account, &headers).await?;
+    let response = session::start(&site, &account, authenticated_at, &headers).await?;
+    let response = (attempt.is_for_admin.then_some([(LOCATION, "/admin")]), response).into_response();
     Ok(with_cookie(response, &url.new_cookie(COOKIE, "", Duration::ZERO)))
 }
 

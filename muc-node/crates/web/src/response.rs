@@ -25,11 +25,12 @@ pub(super) struct Refusal {
     /// The cause and the remedy, for the user.
     pub message: String,
     retry_after: Option<Duration>,
+    title: Option<&'static str>,
 }
 
 impl Refusal {
     pub fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, message: message.into(), retry_after: None }
+        Self { status, message: message.into(), retry_after: None, title: None }
     }
 
     pub fn not_found() -> Self {
@@ -38,6 +39,11 @@ impl Refusal {
 
     pub fn retry_after(self, wait: Duration) -> Self {
         Self { retry_after: Some(wait), ..self }
+    }
+
+    /// Replaces the name of the status as the page's heading.
+    pub fn titled(self, title: &'static str) -> Self {
+        Self { title: Some(title), ..self }
     }
 
     /// The response for a program.
@@ -58,7 +64,7 @@ impl Refusal {
 /// The response for a browser.
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
-        let title = self.status.canonical_reason().unwrap_or("Error");
+        let title = self.title.or(self.status.canonical_reason()).unwrap_or("Error");
         let frame = Frame { title, subtitle: "Warren", error: Some(&self.message) };
         self.finish(render(&ErrorPage { frame }))
     }
@@ -97,7 +103,7 @@ pub(super) struct Frame<'a> {
 
 impl<'a> Frame<'a> {
     pub fn new(title: &'a str, site: &'a Website) -> Self {
-        Self { title, subtitle: &site.clients().domain, error: None }
+        Self { title, subtitle: site.name(), error: None }
     }
 
     pub fn with_alert(self, refusal: &'a Refusal) -> Self {

@@ -13,7 +13,7 @@ use crate::listener::{Peer, Scheme};
 use crate::origin::{self, PublicUrl};
 use crate::response::{self, Refusal};
 use crate::site::CurrentSite;
-use crate::{account, assets, chat, files, headers, login, oidc, session, webhook, websocket};
+use crate::{account, account_link, admin, assets, chat, files, headers, login, oidc, session, webhook, websocket};
 
 /// Each request must have the extensions [`CurrentSite`], [`Peer`] and [`Scheme`]. A layer applies to the routes
 /// above it.
@@ -24,11 +24,15 @@ pub(super) fn new() -> Router {
         .route("/guest", get(login::start_page).post(login::as_guest))
         .route("/invite/{token}", get(login::invitation_page).post(login::with_invitation))
         .route("/oidc/login", get(oidc::start_login))
+        .route("/oidc/confirm", get(oidc::confirm_login))
         .route(oidc::CALLBACK_PATH, get(oidc::finish_login))
         .route("/logout", post(session::end))
         .route("/chat", get(chat::page))
         .route("/session", get(chat::credentials))
         .route("/account", get(account::page).post(account::submit))
+        .route("/join/{token}", get(account_link::page).post(account_link::submit))
+        .route("/reset/{token}", get(account_link::page).post(account_link::submit))
+        .merge(admin::routes())
         .route("/static/{name}", get(assets::builtin))
         .nest("/client", Router::new().route("/{*path}", get(assets::web_client)))
         .fallback(async || Refusal::not_found())

@@ -13,7 +13,10 @@ use axum::response::{IntoResponse, Response};
 use cookie::Cookie;
 use percent_encoding::percent_decode_str;
 use warren_accounts::{Account, Token};
+use warren_model::UnixMs;
+use warren_os::clock;
 
+use crate::account_link::has_recent_reset;
 use crate::headers::browser_name;
 use crate::response::{Refusal, redirect, with_cookie};
 use crate::site::{CurrentSite, Website};
@@ -43,11 +46,26 @@ impl OptionalFromRequestParts<()> for Session {
     }
 }
 
-/// Starts a session for an account that has just authenticated, and sends the browser to the web client.
-pub(super) async fn start(site: &Website, account: &Account, headers: &HeaderMap) -> Result<Response, Refusal> {
+/// Starts a session for an account that has just logged in, and sends the browser to the web client.
+/// `authenticated_at` is set if a login provider has reused an earlier authentication.
+pub(super) async fn start(
+    site: &Website,
+    account: &Account,
+    authenticated_at: Option<UnixMs>,
+    headers: &HeaderMap,
+) -> Result<Response, Refusal> {
+    let accounts = &site.services().accounts;
     let browser = browser_name(headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default());
-    let token = site.services().accounts.create_session(account, &browser, site.clients().session_lifetime).await?;
-    enter(site, &token, headers)
+    let token = accounts.create_session(account, &browser, site.clients().session_lifetime).await?;
+    if let Some(time) = authenticated_at {
+        accounts.set_authentication_time(token.expose(), time.min(clock::wall())).await?;
+    }
+    let response = enter(site, &token, headers)?;
+    // The notice cannot be dismissed, because the person who used the link could then hide it from the user.
+    if has_recent_reset(&accounts.password_resets(&account.name).await?) {
+        return Ok(([(header::LOCATION, "/account")], response).into_response());
+    }
+    Ok(response)
 }
 
 /// Sets the cookie of a new session, and sends the browser to the web client.

@@ -47,6 +47,11 @@ impl Website {
         &self.settings.clients
     }
 
+    /// The site's name for users.
+    pub fn name(&self) -> &str {
+        self.settings.service.display_name.as_deref().unwrap_or(&self.clients().domain)
+    }
+
     /// The OpenID provider, if company login is configured.
     pub fn provider(&self) -> Option<&Arc<Provider>> {
         self.provider.as_ref()

@@ -4,18 +4,46 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use warren_admin::{Account, AccountRequest, AppPassword, Error, ErrorKind, GuestLink, Outcome, Reply, Secret};
+use warren_admin::grpc::Caller;
+use warren_admin::{
+    Account, AccountLink, AccountRequest, AppPassword, Error, ErrorKind, GuestLink, Outcome, Reply, Secret,
+};
 use warren_model::{ScramCredentials, UnixMs};
 
 use super::{Context, Sink};
-use crate::accounts::{self, AccountKind, Accounts};
+use crate::accounts::{self, AccountKind, AccountLinkRow, Accounts, LinkPurpose, LinkTerms, Token};
 
 const PAGE_SIZE: usize = 500;
 
-pub(super) async fn handle(context: &Context, request: AccountRequest, out: &Sink) -> Result<(), Error> {
+pub(super) async fn handle(
+    context: &Context,
+    caller: &Caller,
+    request: AccountRequest,
+    out: &Sink,
+) -> Result<(), Error> {
     let accounts = context.accounts()?;
     let (changed, message) = match request {
-        AccountRequest::List => return list(accounts, out).await,
+        AccountRequest::List => return list(accounts, None, String::new(), usize::MAX, out).await,
+        AccountRequest::Search { text, after, max } => return list(accounts, Some(&text), after, max, out).await,
+        AccountRequest::Get { user } => {
+            out.send(describe(accounts.get(&user).await?)).await;
+            return Ok(());
+        }
+        AccountRequest::Invite { user, mut groups, admin, lifetime_seconds } => {
+            if admin {
+                groups.insert(accounts.admin_group()?);
+            }
+            let link = accounts.invite(user.as_deref(), groups, terms(caller, lifetime_seconds)).await?;
+            (true, send_link(link, out).await)
+        }
+        AccountRequest::Reset { user, lifetime_seconds } => {
+            (true, send_link(accounts.create_reset_link(&user, terms(caller, lifetime_seconds)).await?, out).await)
+        }
+        AccountRequest::Links => return list_links(accounts, out).await,
+        AccountRequest::RevokeLink { id } => {
+            accounts.revoke_account_link(id).await?;
+            (true, format!("Revoked the link {id}."))
+        }
         AccountRequest::Add { user, password_hash, groups } => {
             let account = accounts.add(&user, parse_hash(&password_hash)?, groups).await?;
             (true, format!("Created the account {}.", account.jid))
@@ -88,28 +116,84 @@ pub(super) async fn handle(context: &Context, request: AccountRequest, out: &Sin
     Ok(())
 }
 
-async fn list(accounts: &Accounts, out: &Sink) -> Result<(), Error> {
-    let mut after = String::new();
-    loop {
-        let page = accounts.list(after, PAGE_SIZE).await?;
-        let Some((last, _)) = page.last() else { return Ok(()) };
+/// Sends up to `max` accounts whose names sort after `after`.
+async fn list(
+    accounts: &Accounts,
+    search: Option<&str>,
+    mut after: String,
+    mut max: usize,
+    out: &Sink,
+) -> Result<(), Error> {
+    let search = search.map(str::to_lowercase);
+    while max > 0 {
+        let mut page = accounts.list(after, PAGE_SIZE).await?;
+        let Some((last, _)) = page.last() else { break };
         after = last.name.clone();
-        for (accounts::Account { jid: user, kind, display_name, groups, room, created_at, .. }, refusal) in page {
-            let source = match kind {
-                AccountKind::Local => "local",
-                AccountKind::Declared => "secret",
-                AccountKind::Oidc => "oidc",
-                AccountKind::Guest => "guest",
-            };
-            let state = match refusal {
-                None => "active",
-                Some(accounts::Error::Expired(_)) => "expired",
-                Some(_) => "disabled",
-            };
-            let (source, state, created) = (source.to_owned(), state.to_owned(), timestamp(created_at));
-            out.send(Reply::Account(Account { user, source, state, display_name, groups, room, created })).await;
+        page.retain(|(account, _)| search.as_ref().is_none_or(|text| is_match(account, text)));
+        page.truncate(max);
+        max -= page.len();
+        for entry in page {
+            out.send(describe(entry)).await;
         }
     }
+    Ok(())
+}
+
+fn is_match(account: &accounts::Account, text: &str) -> bool {
+    let mut fields = account.display_name.iter().chain(&account.groups).chain([&account.name]);
+    account.kind != AccountKind::Guest
+        && (account.jid.as_str() == text || fields.any(|field| field.to_lowercase().contains(text)))
+}
+
+fn describe((account, refusal): (accounts::Account, Option<accounts::Error>)) -> Reply {
+    let accounts::Account { jid: user, kind, display_name, groups, room, created_at, .. } = account;
+    let source = match kind {
+        AccountKind::Local => "local",
+        AccountKind::Declared => "secret",
+        AccountKind::Oidc => "oidc",
+        AccountKind::Guest => "guest",
+    };
+    let state = match refusal {
+        None => "active",
+        Some(accounts::Error::Expired(_)) => "expired",
+        Some(_) => "disabled",
+    };
+    let created = timestamp(created_at);
+    Reply::Account(Account { user, source: source.into(), state: state.into(), display_name, groups, room, created })
+}
+
+fn terms(caller: &Caller, lifetime_seconds: u64) -> LinkTerms<'_> {
+    let creator = match caller {
+        Caller::Web { account } => Some(account),
+        Caller::Local { .. } | Caller::Remote { .. } => None,
+    };
+    LinkTerms { lifetime: Duration::from_secs(lifetime_seconds), creator }
+}
+
+/// Sends the URL of a new link, and returns the message of the outcome.
+async fn send_link((link, url): (AccountLinkRow, Token), out: &Sink) -> String {
+    out.send(Reply::Secret(Secret(url.expose().to_owned()))).await;
+    let kind = if link.purpose == LinkPurpose::Reset { "reset" } else { "sign-up" };
+    let unnamed = if link.purpose == LinkPurpose::FirstAdmin { "the first administrator" } else { "an administrator" };
+    let holder = link.account.as_deref().unwrap_or(unnamed);
+    let groups = Vec::from_iter(link.groups).join(", ");
+    let groups = if groups.is_empty() { groups } else { format!(", as a member of {groups}") };
+    let expires = timestamp(link.expires_at).strftime("%Y-%m-%dT%H:%MZ");
+    format!("Created the {kind} link {} for {holder}{groups}. It works once, until {expires}.", link.id)
+}
+
+async fn list_links(accounts: &Accounts, out: &Sink) -> Result<(), Error> {
+    for AccountLinkRow { id, purpose, account, groups, created_by, expires_at, .. } in accounts.account_links().await? {
+        let purpose = match purpose {
+            LinkPurpose::SignUp => "sign-up",
+            LinkPurpose::FirstAdmin => "first-admin",
+            LinkPurpose::Reset => "reset",
+        };
+        let expires = timestamp(expires_at);
+        let link = AccountLink { id, purpose: purpose.into(), account, groups, created_by, expires };
+        out.send(Reply::AccountLink(link)).await;
+    }
+    Ok(())
 }
 
 fn parse_hash(hash: &Secret) -> Result<ScramCredentials, Error> {

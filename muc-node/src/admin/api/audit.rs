@@ -51,6 +51,7 @@ impl Audit {
         let (caller, via, pid) = match &self.caller {
             Caller::Local { uid, pid } => (user_name(*uid), "socket", *pid),
             Caller::Remote { name } => (name.as_deref().unwrap_or("(unnamed)").to_owned(), "control", None),
+            Caller::Web { account } => (account.to_string(), "web", None),
         };
         let Arguments { room, user, jid, text, dry_run, account, groups, id } = Arguments::of(&self.request);
         tracing::info!(
@@ -105,7 +106,7 @@ struct Arguments<'a> {
     dry_run: Option<bool>,
     account: Option<&'a str>,
     groups: Option<&'a BTreeSet<String>>,
-    /// The id of an app password or a guest link.
+    /// The id of an app password or a link.
     id: Option<u64>,
 }
 
@@ -145,11 +146,17 @@ impl<'a> Arguments<'a> {
             Request::Announce { room, text } => Self { room: room.as_ref(), text: Some(text), ..none },
             Request::Erase { user, dry_run } => Self { user: Some(user), dry_run: Some(*dry_run), ..none },
             Request::Accounts(request) => match request {
-                AccountRequest::List | AccountRequest::GuestLinks => none,
+                AccountRequest::List | AccountRequest::Links | AccountRequest::GuestLinks => none,
+                AccountRequest::Search { text, .. } => Self { text: Some(text), ..none },
+                AccountRequest::Invite { user, groups, .. } => {
+                    Self { account: user.as_deref(), groups: Some(groups), ..none }
+                }
                 AccountRequest::Add { user, groups, .. } | AccountRequest::SetGroups { user, groups } => {
                     Self { account: Some(user), groups: Some(groups), ..none }
                 }
                 AccountRequest::SetPassword { user, .. }
+                | AccountRequest::Get { user }
+                | AccountRequest::Reset { user, .. }
                 | AccountRequest::Disable { user }
                 | AccountRequest::Enable { user }
                 | AccountRequest::Delete { user }
@@ -160,7 +167,9 @@ impl<'a> Arguments<'a> {
                 }
                 AccountRequest::RevokeAppPassword { user, id } => Self { account: Some(user), id: Some(*id), ..none },
                 AccountRequest::CreateGuestLink { room, .. } => Self { room: Some(room), ..none },
-                AccountRequest::RevokeGuestLink { id } => Self { id: Some(*id), ..none },
+                AccountRequest::RevokeLink { id } | AccountRequest::RevokeGuestLink { id } => {
+                    Self { id: Some(*id), ..none }
+                }
             },
         }
     }

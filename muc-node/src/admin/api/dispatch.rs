@@ -16,7 +16,7 @@ use crate::admin::actions;
 /// long exports cannot block a ban or a status check.
 const MAX_CALLS: usize = 64;
 
-/// Handles the calls from both the Unix socket and the control listener.
+/// Handles the calls from the Unix socket, the control listener and the administration pages.
 pub(super) struct Dispatcher(Arc<Handlers>);
 
 struct Handlers {
@@ -98,7 +98,7 @@ impl Handlers {
             Request::Export { jid } => reads::export(context, jid, out).await,
             Request::Backup => self.backups.run(context, out).await,
             Request::RecordBackup => super::backup::record(context).await,
-            Request::Accounts(request) => accounts::handle(context, request, out).await,
+            Request::Accounts(request) => accounts::handle(context, caller, request, out).await,
             Request::Occupants { .. }
             | Request::Delivery { .. }
             | Request::Bans { .. }

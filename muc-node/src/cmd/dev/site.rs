@@ -12,14 +12,24 @@ use clap::{Args, Command, FromArgMatches};
 use data_encoding::HEXLOWER;
 use rcgen::{CertificateParams, KeyPair, PublicKeyData};
 use sha2::{Digest, Sha256};
+use warren_web::DemoAccount;
 
 use super::DevArgs;
 use super::link::Link;
 use crate::cmd::serve::ServeArgs;
 
-/// The localpart of the room that every guest enters.
+/// The localpart of the room that every user enters.
 pub(super) const ROOM: &str = "lobby";
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const PASSWORD: &str = "warren-demo";
+const FIRST_ACCOUNTS: &[DemoAccount] = &[
+    DemoAccount { name: "alice", password: PASSWORD, is_admin: true },
+    DemoAccount { name: "carol", password: PASSWORD, is_admin: false },
+];
+const SECOND_ACCOUNTS: &[DemoAccount] = &[
+    DemoAccount { name: "bob", password: PASSWORD, is_admin: true },
+    DemoAccount { name: "dave", password: PASSWORD, is_admin: false },
+];
 
 pub(super) struct DevSite {
     domain: String,
@@ -117,6 +127,14 @@ impl DevSite {
         format!("http://localhost:{}", self.http.port())
     }
 
+    fn is_second(&self) -> bool {
+        self.federation.as_ref().is_some_and(|federation| federation.joins_peer)
+    }
+
+    pub fn accounts(&self) -> &'static [DemoAccount] {
+        if self.is_second() { SECOND_ACCOUNTS } else { FIRST_ACCOUNTS }
+    }
+
     pub fn xmpp_addr(&self) -> SocketAddr {
         self.xmpp
     }
@@ -165,7 +183,9 @@ impl DevSite {
         }
         // Variables that are meant for `serve` must not open a listener or select a database here.
         let command = ServeArgs::augment_args(Command::new("serve")).no_binary_name(true).mut_args(|arg| arg.env(None));
-        Ok(ServeArgs::from_arg_matches(&command.try_get_matches_from(flags)?)?)
+        let mut args = ServeArgs::from_arg_matches(&command.try_get_matches_from(flags)?)?;
+        args.web.demo_accounts = self.accounts();
+        Ok(args)
     }
 
     fn manifests(&self) -> String {
@@ -176,6 +196,11 @@ impl DevSite {
                 (TRANSPORT, if federation.joins_peer { UPLINK } else { DOWNLINK }, federation.manifest())
             }
         };
+        let name = if self.is_second() { "RV Aurora" } else { "Head office" };
+        let line = |DemoAccount { name, password, is_admin }: &DemoAccount| {
+            format!("{name}{}:{password}", if *is_admin { "(admins)" } else { "" })
+        };
+        let accounts = self.accounts().iter().map(line).collect::<Vec<_>>().join("\n");
         format!(
             "# `muc-node dev` writes this file at every start.
 apiVersion: warren.chat/v1alpha1
@@ -184,6 +209,7 @@ metadata: {{name: chat}}
 spec:
   domain: {room_domain:?}
   homeDomains: [{domain:?}]
+  displayName: {name}
   roomCreation: Anybody
   archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
   files: {{enabled: true, guestUploads: true}}
@@ -193,7 +219,14 @@ spec:
     requireTls: false
     guests: Open
     listAccounts: true
+    adminGroup: admins
+    accountsSecretRef: {{name: accounts, key: accounts}}
 {transport}---
+apiVersion: v1
+kind: Secret
+metadata: {{name: accounts}}
+stringData: {{accounts: {accounts:?}}}
+---
 apiVersion: warren.chat/v1alpha1
 kind: FederatedRoom
 metadata: {{name: {ROOM}}}
@@ -201,6 +234,8 @@ spec:
   serviceRef: {{name: chat}}
   title: Lobby
   bookmark: true
+  config: {{anonymity: NonAnonymous}}
+  affiliations: {{entries: [{{jid: {domain:?}, affiliation: Member}}]}}
 {room_federation}{peer}"
         )
     }
@@ -228,6 +263,7 @@ impl Federation {
     fn manifest(&self) -> String {
         let (domain, port) = (&self.peer_domain, self.peer_s2s.port());
         let pin = &self.peer_pin;
+        let role = if self.joins_peer { "subscribe" } else { "offersRooms" };
         format!(
             "---
 apiVersion: warren.chat/v1alpha1
@@ -237,6 +273,11 @@ spec:
   domain: \"rooms.{domain}\"
   flavour: Warren
   sharesArchive: true
+  sharesPeople: true
+  sharesUserRooms: true
+  sharesPublicRooms: true
+  remoteOwners: true
+  {role}: true
   vouch: {{domains: [{domain:?}]}}
   rooms: {{localparts: [{ROOM}]}}
   endpoints: [{{host: 127.0.0.1, port: {port}, directTls: true}}]

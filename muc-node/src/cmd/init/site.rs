@@ -15,6 +15,8 @@ use crate::control::apply::InvalidManifests;
 
 /// Apple's systems refuse a server certificate that is valid for more than 825 days.
 const CERTIFICATE_DAYS: i64 = 820;
+/// The lifetime of the first administrator's link. It is short, because an empty store would accept the link again.
+pub(super) const ADMIN_LINK_HOURS: i64 = 24;
 
 #[derive(Debug, Args)]
 pub(super) struct Site {
@@ -22,6 +24,9 @@ pub(super) struct Site {
     /// The rooms are at rooms.DOMAIN
     #[arg(value_parser = parse_domain)]
     pub domain: String,
+    /// The name under which the users of all sites see this one, such as 'RV Aurora'. Default: they see the domain
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
     /// The host name or IP address at which browsers reach this machine. Default: the domain
     #[arg(long, value_name = "HOST", value_parser = parse_host)]
     address: Option<String>,
@@ -60,9 +65,15 @@ impl Site {
     }
 
     /// Returns manifests that have passed validation.
-    pub fn manifests(&self) -> Result<String, InvalidManifests> {
+    pub fn manifests(&self, admin_link_hash: &[u8]) -> Result<String, InvalidManifests> {
         let domain = &self.domain;
         let url = self.url();
+        let hash = HEXLOWER.encode(admin_link_hash);
+        let expires = Timestamp::now() + SignedDuration::from_hours(ADMIN_LINK_HOURS);
+        let display_name = match &self.name {
+            Some(name) => format!("displayName: {}", serde_json::json!(name)),
+            None => "# displayName: Head office".to_owned(),
+        };
         let mut text = format!(
             r#"# After an edit, run: muc-node reload
 apiVersion: warren.chat/v1alpha1
@@ -71,6 +82,8 @@ metadata: {{name: chat}}
 spec:
   domain: rooms.{domain}
   homeDomains: ["{domain}"]
+  # The users of all sites see this name instead of the domain.
+  {display_name}
   # Each room keeps a year of messages.
   archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
   # Files are stored in the database, so keep their quota below half of the disk.
@@ -84,6 +97,12 @@ spec:
     publicUrl: "{url}"
     # Users pick the people to invite from a list.
     listAccounts: true
+    # Guests need a link from an administrator.
+    guests: Invited
+    # The members of this group own the site's rooms, and manage accounts at /admin.
+    adminGroup: admins
+    # The link that `init` printed. You can delete this line after its use.
+    firstAdminLink: {{tokenSha256: "{hash}", expires: "{expires:.0}"}}
 "#
         );
         for room in self.rooms.iter().collect::<BTreeSet<_>>() {
@@ -95,7 +114,9 @@ kind: FederatedRoom
 metadata: {{name: "{room}"}}
 spec:
   serviceRef: {{name: chat}}
-  # The sites that you invite to this room learn its users' addresses.
+  # Each message shows the account that wrote it.
+  config: {{anonymity: NonAnonymous}}
+  # The sites that you invite to this room learn its users' addresses. Add allSites: true for every site.
   federation: {{jidExposure: Real}}
 "#
             );

@@ -106,8 +106,6 @@ async fn room_with_a_password_is_shared_only_by_name() {
 #[tokio::test]
 async fn guest_link_is_refused_for_the_copy_of_a_members_only_room() {
     let [hub, ship] = two_sites().await;
-    ship.edit(SERVICE_FILE, "  clients:\n", "  clients:\n    guests: Invited\n");
-    ship.ok("reload").await;
     let members = "config: {membersOnly: true}, affiliations: {entries: [{jid: alice@ship.lit, affiliation: Member}]}";
     hub.declare_room("ops", &format!("{members}, {SHAREABLE}"));
     hub.ok("reload").await;

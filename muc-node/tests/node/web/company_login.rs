@@ -1,5 +1,6 @@
 //! Company login against a mock of the providers that the tests cannot run, and against a real Keycloak.
 
+mod admin;
 mod callback;
 mod mock;
 mod profiles;

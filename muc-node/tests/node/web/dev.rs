@@ -14,7 +14,7 @@ use warren_testkit::node::binary;
 use warren_testkit::peers::Port;
 
 use super::client::{Xmpp, http, submit};
-use crate::common::{TIMEOUT, run};
+use crate::common::{TIMEOUT, eventually, run};
 
 /// A running `muc-node dev` on free ports.
 pub struct Dev {
@@ -149,4 +149,21 @@ async fn port_in_use_is_reported_with_its_flag() {
         "{}",
         output.err
     );
+}
+
+#[tokio::test]
+async fn accounts_of_two_sites_administer_and_find_each_other() {
+    let dev = Dev::start(&["--two-sites"]).await;
+    for (site, name, is_admin) in [(0, "alice", true), (0, "carol", false), (1, "bob", true)] {
+        let site = dev.sites[site];
+        assert!(http(site, "GET /", &[], "").await.body.contains(&format!("Log in as {name}")));
+        let login = submit(site, "/login", "", &format!("username={name}&password=warren-demo")).await;
+        let session = http(site, "GET /session", &[("Cookie", login.cookie())], "").await.json();
+        assert!(session["admin"] == is_admin && session["conversations"] == true, "{session}");
+        assert!(session["rooms"].to_string().contains("lobby@"), "{session}");
+    }
+    let mut alice = Xmpp::log_in(dev.sites[0], "alice@hq.localhost", "warren-demo").await.unwrap();
+    let search = "<people xmlns='urn:warren:people:0' search='dave'/>";
+    eventually("the ship's people", async || alice.iq("type='get'", search).await.contains("RV Aurora")).await;
+    dev.stop().await;
 }

@@ -75,7 +75,7 @@ export function Sidebar({ route }: { route: Route }) {
         <img src="/static/icon.svg" alt="" />
         <div class="grow">
           <b>{t.product}</b>
-          <small>{domain(account.jid)}</small>
+          <small>{client.directory.siteName(domain(account.jid))}</small>
         </div>
       </div>
       <button class="row switch" onClick={() => showDialog(<Switcher />)}>
@@ -133,10 +133,16 @@ export function Sidebar({ route }: { route: Route }) {
           </div>
         )}
       </div>
+      {account.admin && (
+        <a class="row find" href="/admin">
+          <Icon name="people" />
+          {t.administration}
+        </a>
+      )}
       <Report place="account" />
       <div id="account">
         <a class="row" href="/account">
-          <Avatar name={account.nick} jid={account.jid} hash={avatar} />
+          <Avatar name={account.nick} seed={account.jid} jid={account.jid} hash={avatar} />
           <span class="grow">
             <bdi>{account.nick}</bdi>
             <small>{t.account}</small>

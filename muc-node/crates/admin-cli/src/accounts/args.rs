@@ -14,6 +14,41 @@ use crate::address::parse_room_jid;
 pub enum AccountCommand {
     /// List the accounts with their state and groups
     List(Output),
+    /// Print a sign-up link, with which one person creates a local account
+    Invite {
+        /// The account's name, such as alice. With --admin, the default is that the person chooses it
+        #[arg(value_name = "NAME", required_unless_present = "admin")]
+        name: Option<String>,
+        /// The account's groups, separated by commas
+        #[arg(long, value_name = "GROUPS", value_delimiter = ',', value_parser = parse_group)]
+        groups: Vec<String>,
+        /// Make the person a service administrator
+        #[arg(long)]
+        admin: bool,
+        /// The time after which the link expires, up to 30d
+        #[arg(long, value_name = "TIME", default_value = "7d", value_parser = parse_seconds)]
+        expires: u64,
+        #[command(flatten)]
+        output: Output,
+    },
+    /// Print a reset link, with which the user of a local account chooses a new password
+    Reset {
+        #[command(flatten)]
+        user: UserArgs,
+        /// The time after which the link expires, up to 30d
+        #[arg(long, value_name = "TIME", default_value = "1d", value_parser = parse_seconds)]
+        expires: u64,
+    },
+    /// List the sign-up and reset links that can still be used
+    Links(Output),
+    /// End a sign-up or reset link
+    RevokeLink {
+        /// The id that `account links` shows
+        #[arg(value_name = "ID")]
+        id: u64,
+        #[command(flatten)]
+        output: Output,
+    },
     /// Create a local account
     ///
     /// Prompts for the password, or reads one line from standard input.

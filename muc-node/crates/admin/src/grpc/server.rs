@@ -34,6 +34,11 @@ pub enum Caller {
         /// The user on whose behalf the client calls.
         name: Option<String>,
     },
+    /// A service administrator in a browser. The web listener has already checked the login.
+    Web {
+        /// The administrator's address.
+        account: jid::BareJid,
+    },
 }
 
 /// Executes the calls that a server receives.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Affiliation, Redacted, UrgentPosts};
-use crate::IpNetwork;
+use crate::{IpNetwork, UnixMs};
 
 /// `MucService.spec.clients`, with the defaults filled in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +30,12 @@ pub struct ClientsConfig {
     pub oidc: Option<OidcConfig>,
     /// Whether users may log in without an account.
     pub guests: Guests,
+    /// The group whose members are service administrators. Without it, the administration pages are off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub admin_group: Option<String>,
+    /// The sign-up link that creates the first administrator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_admin_link: Option<FirstAdminLink>,
     /// Users other than guests may search the accounts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list_accounts: bool,
@@ -69,6 +75,8 @@ impl ClientsConfig {
             accounts: BTreeMap::new(),
             oidc: None,
             guests: Guests::Disabled,
+            admin_group: None,
+            first_admin_link: None,
             list_accounts: false,
             browser_cache_disabled: false,
             conversations_disabled: false,
@@ -79,6 +87,15 @@ impl ClientsConfig {
             reconnect_grace: Duration::from_mins(1),
         }
     }
+}
+
+/// A sign-up link that the configuration declares, because it is made before the store exists.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FirstAdminLink {
+    /// The SHA-256 hash of the link's token.
+    pub token_hash: Vec<u8>,
+    /// The time from which the link is invalid.
+    pub expires_at: UnixMs,
 }
 
 /// The proxies in front of the client listeners.

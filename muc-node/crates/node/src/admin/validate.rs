@@ -65,10 +65,10 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
 }
 
 fn check_ban(Ban { jid, reason }: &Ban, site: &Site) -> Result<(), Error> {
-    if site.staff.admins.contains(jid) {
+    if site.is_admin(jid) {
         return Err(Error::Invalid(format!(
             "{jid} is a service administrator, to whom no ban applies: remove the address from the MucService's \
-             spec.admins first"
+             spec.admins, or the account from the administrators' group, first"
         )));
     }
     check_reason(reason.as_deref())

@@ -56,7 +56,7 @@ pub(super) fn respond(stanza: &Stanza, site: &Site) -> Response {
             _ => None,
         });
     }
-    let is_admin = head.from.as_ref().is_some_and(|from| site.staff.admins.contains(&from.to_bare()));
+    let is_admin = head.from.as_ref().is_some_and(|from| site.is_admin(&from.to_bare()));
     if let Some(answer) = commands::handle_request(stanza, is_admin) {
         return answer;
     }

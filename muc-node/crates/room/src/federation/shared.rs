@@ -47,7 +47,7 @@ pub(crate) fn check_uplink_change(info: &RoomInfo, owner: &Jid, config: &RoomCon
     else {
         return Ok(());
     };
-    if !info.site().staff.admins.contains(&owner.to_bare()) {
+    if !info.site().is_admin(&owner.to_bare()) {
         return Err(format!("only service administrators can federate a room with {room}"));
     }
     check_upstream_access(owner, room, info.site())

@@ -9,11 +9,13 @@
 //! A deletion leaves no row, so [`Snapshot::deleted_since`] reports it.
 
 pub(crate) mod backup;
+mod bookmarks;
 pub(crate) mod clock;
 mod deletions;
 mod fleet;
 mod keys;
 mod networks;
+mod people;
 mod read;
 mod rooms;
 mod rows;
@@ -22,11 +24,15 @@ mod write;
 use std::path::PathBuf;
 
 pub use self::backup::BackupTimes;
+pub use self::bookmarks::BookmarkedRoom;
 pub use self::fleet::PeerStatusRow;
 pub use self::keys::PairedPeer;
 pub use self::read::Snapshot;
 pub use self::rooms::StoredRoom;
-pub use self::rows::{AccountKind, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta};
+pub use self::rows::{
+    AccountKind, AccountLinkRow, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow,
+    LinkPurpose, Meta,
+};
 pub use self::write::Transaction;
 use crate::postgres::{PostgresAccounts, Workload};
 use crate::sql::{Columns, Statement};

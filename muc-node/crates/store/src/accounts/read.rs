@@ -3,7 +3,9 @@
 use jid::BareJid;
 use warren_model::{Affiliation, UnixMs};
 
-use super::{AccountKind, AccountRow, Connection, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta};
+use super::{
+    AccountKind, AccountLinkRow, AccountRow, Connection, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta,
+};
 use crate::StoreError;
 use crate::sql::tables::{Table, names};
 use crate::sql::{Columns, Corrupt, Field, Statement, Value};
@@ -65,21 +67,6 @@ impl<'a> Snapshot<'a> {
     /// Lists up to `max` accounts whose names sort after `after`.
     pub fn accounts(&mut self, after: &str, max: usize) -> Result<Vec<AccountRow>> {
         self.select("name > ?1 ORDER BY name LIMIT ?2", [after.into(), max.into()])
-    }
-
-    /// Lists up to `max` enabled accounts, other than guests, whose name or display name contains `text`. The account
-    /// with exactly that name is first. In a display name, SQLite ignores the case of ASCII letters only.
-    pub fn search_accounts(&mut self, text: &str, max: usize) -> Result<Vec<AccountRow>> {
-        let pattern = format!("%{}%", text.replace('!', "!!").replace('%', "!%").replace('_', "!_"));
-        let name_pattern = pattern.to_lowercase();
-        let name = text.to_lowercase();
-        let condition = "kind <> ?1 AND NOT disabled \
-                         AND (name LIKE ?2 ESCAPE '!' OR lower(display_name) LIKE lower(?3) ESCAPE '!') \
-                         ORDER BY name <> ?4, name LIMIT ?5";
-        self.select(
-            condition,
-            [AccountKind::Guest.value(), name_pattern.value(), pattern.value(), name.value(), max.into()],
-        )
     }
 
     /// Lists all accounts of one kind.
@@ -203,6 +190,16 @@ impl<'a> Snapshot<'a> {
     /// Counts the messages that wait for an account.
     pub fn count_inbox(&mut self, account: &str) -> Result<u64> {
         self.count(Statement::new("SELECT count(*) FROM account_inbox WHERE account = ?1", [account.into()]))
+    }
+
+    /// Finds a sign-up or reset link by the hash of its token. It may have ended or expired.
+    pub fn account_link(&mut self, token_hash: &[u8]) -> Result<Option<AccountLinkRow>> {
+        Ok(self.select("token_hash = ?1", [Value::Bytes(token_hash.into())])?.pop())
+    }
+
+    /// Lists the sign-up and reset links that have neither ended nor expired, oldest first.
+    pub fn account_links(&mut self, now: UnixMs) -> Result<Vec<AccountLinkRow>> {
+        self.select("NOT ended AND expires_at > ?1 ORDER BY id", [now.value()])
     }
 
     /// Finds a guest link by the hash of its token.

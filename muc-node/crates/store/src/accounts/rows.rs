@@ -123,7 +123,8 @@ pub struct CredentialRow {
     pub created_at: UnixMs,
     /// The time from which the credential is invalid.
     pub expires_at: Option<UnixMs>,
-    /// Approximately when a client last logged in with the credential.
+    /// Approximately when a client last logged in with an app password. For a session, when the user last
+    /// authenticated, if that was not at its creation.
     pub last_used_at: Option<UnixMs>,
 }
 
@@ -182,6 +183,38 @@ pub struct GuestLinkRow {
     pub declared: bool,
 }
 
+/// What the holder of an [`AccountLinkRow`] may do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LinkPurpose {
+    /// Create an account.
+    SignUp,
+    /// Create an account, while the site has no administrator.
+    FirstAdmin,
+    /// Replace an account's password.
+    Reset,
+}
+
+/// A sign-up or reset link.
+#[derive(Clone, PartialEq, Eq)]
+pub struct AccountLinkRow {
+    /// An id from [`super::Transaction::next_id`].
+    pub id: u64,
+    /// The SHA-256 hash of the link's token.
+    pub token_hash: Vec<u8>,
+    /// What the holder may do.
+    pub purpose: LinkPurpose,
+    /// The name of the account. `None` if the holder chooses it.
+    pub account: Option<String>,
+    /// The groups of the new account.
+    pub groups: BTreeSet<String>,
+    /// The account that created the link in a browser.
+    pub created_by: Option<String>,
+    /// The time from which the link is invalid.
+    pub expires_at: UnixMs,
+    /// Whether the link was used or revoked. Its row stays, so that a declared link is not stored again.
+    pub ended: bool,
+}
+
 /// A set of names is stored as a JSON array.
 impl Field for BTreeSet<String> {
     const TYPE: &str = "text";
@@ -202,6 +235,9 @@ tables! {
     }
     account_credential: CredentialRow {
         id, account, kind, label, token_hash, scram_keys, created_at, expires_at, last_used_at
+    }
+    account_link: AccountLinkRow {
+        id, token_hash, purpose, account, groups as group_names, created_by, expires_at, ended
     }
     account_item: ItemRow { account, collection, id, payload }
     account_inbox: InboxRow { account, topic, id, invitation, expires_at, stanza, room_id }

@@ -4,7 +4,7 @@ use std::ops::{Deref, DerefMut};
 
 use warren_model::{Secret, UnixMs};
 
-use super::{AccountRow, Connection, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta, Snapshot};
+use super::{AccountLinkRow, AccountRow, Connection, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Meta, Snapshot};
 use crate::StoreError;
 use crate::sql::tables::{Table, names};
 use crate::sql::{Field, Statement, Value};
@@ -71,7 +71,7 @@ impl<'a> Transaction<'a> {
         self.meta.version
     }
 
-    fn touch(&mut self, account: &str) -> Result {
+    pub(super) fn touch(&mut self, account: &str) -> Result {
         let version = self.next_id();
         self.execute("UPDATE account SET version = ?2 WHERE name = ?1", [account.into(), version.into()])
     }
@@ -102,10 +102,13 @@ impl<'a> Transaction<'a> {
 
     /// Deletes an account with its credentials, items and inbox, and ends the uploads that it has not posted.
     pub fn delete_account(&mut self, name: &str) -> Result {
+        self.relist(name)?;
         let id = self.next_id();
         let previous = std::mem::replace(&mut self.meta.last_deletion, id);
         self.record_deletion(name, id, previous)?;
         self.delete_networks(name)?;
+        self.delete_links_for(name)?;
+        self.delete_links_by(name)?;
         self.execute("DELETE FROM account_credential WHERE account = ?1", [name.into()])?;
         self.execute("DELETE FROM account_item WHERE account = ?1", [name.into()])?;
         self.execute("DELETE FROM account_inbox WHERE account = ?1", [name.into()])?;
@@ -176,6 +179,21 @@ impl<'a> Transaction<'a> {
         Ok(messages)
     }
 
+    /// Creates or replaces a sign-up or reset link.
+    pub fn put_account_link(&mut self, row: &AccountLinkRow) -> Result {
+        self.upsert(row, "id")
+    }
+
+    /// Deletes the links that would create an account, or reset its password.
+    pub fn delete_links_for(&mut self, account: &str) -> Result {
+        self.execute("DELETE FROM account_link WHERE account = ?1", [account.into()])
+    }
+
+    /// Deletes the sign-up and reset links that an account has created.
+    pub fn delete_links_by(&mut self, account: &str) -> Result {
+        self.execute("DELETE FROM account_link WHERE created_by = ?1", [account.into()])
+    }
+
     /// Creates or replaces a guest link.
     pub fn put_guest_link(&mut self, row: &GuestLinkRow) -> Result {
         self.upsert(row, "id")
@@ -186,11 +204,11 @@ impl<'a> Transaction<'a> {
         self.execute("DELETE FROM guest_link WHERE id = ?1", [id.value()])
     }
 
-    /// Deletes up to `max` each of the credentials, messages, guest links and networks that have expired, and
+    /// Deletes up to `max` each of the credentials, messages, links and networks that have expired, and
     /// returns their number. Other nodes do not see this as a change.
     pub fn delete_expired(&mut self, now: UnixMs, max: usize) -> Result<usize> {
         let mut count = self.delete_expired_networks(now, max)?;
-        for table in [CredentialRow::NAME, InboxRow::NAME, GuestLinkRow::NAME] {
+        for table in [CredentialRow::NAME, InboxRow::NAME, GuestLinkRow::NAME, AccountLinkRow::NAME] {
             let sql = format!(
                 "DELETE FROM {table} WHERE expires_at <= ?1 AND id IN \
                  (SELECT id FROM {table} WHERE expires_at <= ?1 LIMIT ?2) RETURNING id"

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use warren_model::UnixMs;
 
 const UNVERIFIED_EMAIL: &str = "the login provider has not verified your email address: verify it there. If the provider \
                                 never sends email_verified, an administrator must change spec.clients.oidc.usernameClaim";
@@ -62,6 +63,10 @@ impl Claims {
                 )
             }),
         }
+    }
+
+    pub fn authentication_time(&self) -> Option<UnixMs> {
+        Some(UnixMs(self.get("auth_time")?.as_u64()?.saturating_mul(1000)))
     }
 
     pub fn display_name(&self) -> Option<&str> {

@@ -117,6 +117,9 @@ impl Provider {
         if provider.dialect.offline_access == OfflineAccess::Parameter {
             request = request.add_extra_param("access_type", "offline");
         }
+        if attempt.is_for_admin {
+            request = request.add_extra_param("max_age", "60");
+        }
         if attempt.asks_consent {
             request = request.add_extra_param("prompt", "consent");
         }

@@ -46,10 +46,10 @@ impl Machine {
         machine
     }
 
-    /// Runs commands with the password as their input, and returns their output.
+    /// Runs commands, and returns their output.
     fn run(&mut self, commands: &str) -> String {
         let input = self.shell.stdin.as_mut().unwrap();
-        writeln!(input, "{{\n{commands}\n}} <<< '{PASSWORD}' > output 2>&1; echo done").unwrap();
+        writeln!(input, "{{\n{commands}\n}} < /dev/null > output 2>&1; echo done").unwrap();
         let mut line = String::new();
         BufReader::new(self.shell.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
         assert_eq!(line, "done\n", "{commands}\n{}\n{}", self.read("output"), self.read("muc-node.log"));
@@ -58,6 +58,13 @@ impl Machine {
 
     fn read(&self, file: &str) -> String {
         fs::read_to_string(self.home.path().join(file)).unwrap_or_default()
+    }
+
+    /// Submits the form of a sign-up link, as a browser does.
+    fn sign_up(&mut self, link: &str, name: &str) {
+        let (origin, _) = link.split_once("/join/").unwrap();
+        let form = format!("username={name}&name={name}&password={PASSWORD}");
+        self.run(&format!("curl -sSf --cacert warren/clients.crt -H 'Origin: {origin}' -d '{form}' {link}"));
     }
 
     async fn login(&self, name: &str, domain: &str) -> DirectClient {
@@ -100,6 +107,7 @@ async fn two_empty_machines_share_a_room_although_the_ship_only_dials_out() {
 
     let page = Page::read("docs/two-sites.md");
     let mut last_line = String::new();
+    let mut links = Vec::new();
     let mut joined_at = Instant::now();
     for Step { commands, expected } in steps(&page) {
         let commands = commands
@@ -113,7 +121,10 @@ async fn two_empty_machines_share_a_room_although_the_ship_only_dials_out() {
         let output = machine.run(&commands);
         assert!(matches(expected, &output), "{commands}\nexpected:\n{expected}\nprinted:\n{output}");
         output.lines().last().unwrap().clone_into(&mut last_line);
+        links.extend(output.split_whitespace().filter(|word| word.contains("/join/")).map(str::to_owned));
     }
+    hub.sign_up(&links[0], "alice");
+    ship.sign_up(&links[1], "bob");
 
     let mut alice = hub.login("alice", "hq.fleet.example").await;
     let mut bob = ship.login("bob", "ship.fleet.example").await;

@@ -41,7 +41,7 @@ async fn hub_federates_with_a_ship_on_the_previous_release() -> Result<()> {
 async fn conversation_of_the_previous_release_survives_each_upgrade_and_the_loss_of_the_hub() -> Result<()> {
     let mut fleet = Fleet::new(["hq.lit", "a.lit", "b.lit"]).await;
     for site in &mut fleet.sites {
-        site.binary = previous_binary();
+        site.use_release(previous_binary()).await;
         site.start().await;
         site.binary = binary()?;
     }
@@ -76,7 +76,7 @@ async fn ship_federates_with_a_hub_whose_nodes_run_both_releases() -> Result<()>
 async fn new_commands_pair_previous_nodes_and_the_upgraded_hub_can_be_rebuilt() -> Result<()> {
     let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example"]).await;
     for site in &mut fleet.sites {
-        site.binary = previous_binary();
+        site.use_release(previous_binary()).await;
         site.start().await;
         site.binary = binary()?;
     }
@@ -104,7 +104,7 @@ async fn new_commands_pair_previous_nodes_and_the_upgraded_hub_can_be_rebuilt() 
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
 async fn previous_ship_works_beside_a_standby_and_uses_it_after_an_upgrade_and_one_field() -> Result<()> {
     let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example", "standby.fleet.example"]).await;
-    fleet.sites[SHIP].binary = previous_binary();
+    fleet.sites[SHIP].use_release(previous_binary()).await;
     fleet.start().await;
     fleet.pair(HUB, SHIP, "--rooms ops").await;
     fleet.add_standby(2).await;

@@ -270,6 +270,9 @@ impl Mock {
         claims["aud"] = "chat".into();
         claims["exp"] = (get_current_timestamp() + 3600).into();
         claims["nonce"] = grant.request["nonce"].as_str().into();
+        // Without `max_age`, the provider reuses an earlier authentication.
+        let age = if grant.request.contains_key("max_age") { 0 } else { 3600 };
+        claims["auth_time"] = (get_current_timestamp() - age).into();
         let id_token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &self.key).unwrap();
         let access_token = state.new_token();
         let mut tokens = json!({"access_token": access_token, "token_type": "Bearer", "id_token": id_token});

@@ -1,0 +1,99 @@
+//! The pages of sign-up and reset links. Only the form uses a link up, because mail scanners fetch the page.
+
+use std::time::Duration;
+
+use askama::Template;
+use axum::Extension;
+use axum::extract::Path;
+use axum::http::HeaderMap;
+use axum::response::Response;
+use jid::BareJid;
+use serde::Deserialize;
+use warren_accounts::{AccountLinkRow, Error, LinkPurpose};
+use warren_model::UnixMs;
+use warren_os::clock;
+
+use crate::listener::Peer;
+use crate::request::Form;
+use crate::response::{Frame, Refusal, render};
+use crate::session::{self, Session};
+use crate::site::{CurrentSite, Website};
+
+/// For this long after a reset, each login in a browser starts with its notice.
+const RESET_NOTICE_PERIOD: Duration = Duration::from_hours(14 * 24);
+
+pub(super) fn has_recent_reset(resets: &[UnixMs]) -> bool {
+    resets.iter().any(|time| clock::wall() < time.plus(RESET_NOTICE_PERIOD))
+}
+
+#[derive(Template)]
+#[template(path = "account-link.html")]
+struct LinkPage<'a> {
+    frame: Frame<'a>,
+    link: &'a AccountLinkRow,
+    form: &'a LinkForm,
+    logged_in_as: Option<BareJid>,
+}
+
+impl<'a> LinkPage<'a> {
+    fn new(site: &'a Website, link: &'a AccountLinkRow, form: &'a LinkForm, session: Option<Session>) -> Self {
+        let title = if link.purpose == LinkPurpose::Reset { "Choose a new password" } else { "Create your account" };
+        Self { frame: Frame::new(title, site), link, form, logged_in_as: session.map(|session| session.account.jid) }
+    }
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct LinkForm {
+    username: String,
+    name: String,
+    password: String,
+}
+
+fn unusable(error: Error) -> Refusal {
+    Refusal::from(error).titled("This link cannot be used")
+}
+
+pub(super) async fn page(
+    Extension(site): CurrentSite,
+    Path(token): Path<String>,
+    session: Option<Session>,
+) -> Result<Response, Refusal> {
+    let link = site.services().accounts.account_link(&token).await.map_err(unusable)?;
+    Ok(render(&LinkPage::new(&site, &link, &LinkForm::default(), session)))
+}
+
+pub(super) async fn submit(
+    Extension(site): CurrentSite,
+    Extension(peer): Extension<Peer>,
+    Path(token): Path<String>,
+    session: Option<Session>,
+    headers: HeaderMap,
+    Form(form): Form<LinkForm>,
+) -> Result<Response, Refusal> {
+    let accounts = &site.services().accounts;
+    let link = accounts.account_link(&token).await.map_err(unusable)?;
+    let account =
+        match accounts.redeem_account_link(&link, form.username.trim(), &form.name, form.password.clone()).await {
+            Ok(account) => account,
+            Err(error @ Error::NotFound(_)) => return Err(unusable(error)),
+            Err(error) => {
+                let refusal = Refusal::from(error);
+                let page = LinkPage::new(&site, &link, &form, session);
+                return Ok(refusal.finish(render(&LinkPage { frame: page.frame.with_alert(&refusal), ..page })));
+            }
+        };
+    let command = if link.purpose == LinkPurpose::Reset { "account set-password" } else { "account add" };
+    tracing::info!(
+        target: "audit",
+        caller = peer.addr.to_string(),
+        via = "link",
+        command,
+        account = account.name,
+        groups = Vec::from_iter(account.groups.clone()).join(","),
+        id = link.id,
+        result = "succeeded",
+        "administration call"
+    );
+    session::start(&site, &account, None, &headers).await
+}
