@@ -130,6 +130,21 @@ pub struct FederationPeerSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shares_user_rooms: Option<bool>,
 
+    /// Whether users may create rooms for all sites. On a hub: the peer is offered such rooms. If both sites also set
+    /// `remoteOwners`, the hub hosts those that the other site's users create. Default false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shares_public_rooms: Option<bool>,
+
+    /// Whether the owners and admins of a room may moderate and manage it from a copy across the link to this peer.
+    /// Both sites must allow it. Each site is then trusted to act for its own users. Default false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remote_owners: Option<bool>,
+
+    /// Whether lists of people may cross the link to this peer: the addresses and names of this site's accounts, if
+    /// `clients.listAccounts` is set, and the lists from its other peers. Both sites must allow it. Default false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shares_people: Option<bool>,
+
     /// On a hub: makes this invited site its standby. The standby keeps a copy of every room that the hub offers to any
     /// site, may relay the users of those sites, and connects them while the hub is away. A hub has at most one. The
     /// command peer invite --standby writes this field.

@@ -67,6 +67,11 @@ pub struct MucServiceSpec {
     #[x_kube(validation = Rule::new("self == oldSelf").message("domain is immutable: delete and re-create"))]
     pub domain: String,
 
+    /// The site's name for the users of all sites, such as RV Aurora. At most 64 characters. Default: they see its domain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub display_name: Option<String>,
+
     /// The domains of this site's own users. No FederationPeer may vouch for users of these domains. 1 to 64 entries.
     #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 253), regex(pattern = DOMAIN)))]
     #[x_kube(merge_strategy = ListMerge::Set)]

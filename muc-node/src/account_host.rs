@@ -10,7 +10,9 @@ use jid::{BareJid, FullJid};
 use warren_accounts::{Accounts, Database, Exchange, Host, Threads};
 use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::clock_guard::Reading;
+use warren_model::people::{Names, People};
 use warren_model::{Blocklists, Groups};
+use warren_node::Input;
 use warren_store::StoreError;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
@@ -131,6 +133,14 @@ impl Host for NodeHost {
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()> {
         // This fails only after the event loop has exited.
         Box::pin(async { self.control.set_groups(groups).await.unwrap_or_default() })
+    }
+
+    fn set_people(&self, names: Option<Names>) -> BoxFuture<'_, ()> {
+        Box::pin(async { self.control.run(|driver| driver.submit(Input::Accounts(names))).await.unwrap_or_default() })
+    }
+
+    fn people(&self) -> BoxFuture<'_, Arc<People>> {
+        Box::pin(async { self.control.run(|driver| driver.node().site().people.clone()).await.unwrap_or_default() })
     }
 
     fn set_blocklists(&self, lists: Arc<Blocklists>) -> BoxFuture<'_, ()> {

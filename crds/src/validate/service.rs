@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use warren_model::people::{MAX_NAME_CHARS, clean_name};
 use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
 
 use super::common::{
@@ -75,8 +76,10 @@ pub(super) fn check(
     let backup_max_age = spec.backup.as_ref().map(|backup| {
         duration("spec.backup.maxAge", Some(&backup.max_age), Duration::ZERO, &BACKUP_AGE_RANGE_MS, finding)
     });
+    let display_name = spec.display_name.as_deref().map(|name| display_name(name, finding));
     Some(ServiceConfig {
         domain: service_domain?,
+        display_name,
         home_domains,
         transport: transport?,
         timers,
@@ -100,6 +103,18 @@ pub(super) fn check(
         recovery: super::recovery::check(object, context, finding),
         identity: super::pairing::identity(object, context, finding),
     })
+}
+
+fn display_name(name: &str, finding: &mut Findings) -> Box<str> {
+    if name.is_empty() || clean_name(name) != name {
+        finding.refuse(
+            "spec.displayName",
+            Reason::InvalidObject,
+            "the name is empty or too long, or has control characters or surrounding spaces",
+            format!("write one line of at most {MAX_NAME_CHARS} characters"),
+        );
+    }
+    name.into()
 }
 
 fn contacts(spec: Option<&ContactsSpec>, finding: &mut Findings) -> Contacts {

@@ -8,6 +8,9 @@ peers:
     vouch: {domains: [standby.example.org]}
     standby: {addresses: ["rooms.standby.example.org:5269"]}
     sharesUserRooms: true
+    sharesPeople: true
+    sharesPublicRooms: true
+    remoteOwners: true
     auth:
       pairing:
         codeSha256: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
@@ -18,6 +21,9 @@ peers:
     vouch: {domains: [aurora.example.org]}
     rooms: {all: true}
     sharesUserRooms: true
+    sharesPeople: true
+    sharesPublicRooms: true
+    remoteOwners: true
     auth:
       pairing:
         codeSha256: bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
@@ -28,6 +34,9 @@ peers:
     vouch: {domains: [borealis.example.org]}
     rooms: {all: true}
     sharesUserRooms: true
+    sharesPeople: true
+    sharesPublicRooms: true
+    remoteOwners: true
     auth:
       pairing:
         codeSha256: cccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccc

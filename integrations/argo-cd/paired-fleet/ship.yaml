@@ -8,6 +8,9 @@ peers:
     endpoints: [{host: rooms.hq.example.org, port: 5269}]
     subscribe: true
     sharesUserRooms: true
+    sharesPeople: true
+    sharesPublicRooms: true
+    remoteOwners: true
     acceptsStandby: true
     auth:
       pairing:

@@ -139,9 +139,9 @@ impl Driver {
         }
     }
 
-    /// Passes the state of the whole site to the node. Any requests are executed with those of the next input.
-    pub(crate) fn set_fleet_view(&mut self, view: warren_node::fleet::View) {
-        self.node.handle(Input::Fleet(Box::new(view)), crate::clock::now(), &mut self.requests);
+    /// Passes an input from a background task to the node. Any requests are executed with those of the next input.
+    pub(crate) fn submit(&mut self, input: Input) {
+        self.node.handle(input, crate::clock::now(), &mut self.requests);
     }
 
     /// Reads from the link and runs its timers.

@@ -21,6 +21,7 @@ mod fleet_status;
 mod health;
 mod import;
 mod pairing;
+mod people;
 mod releases;
 mod reload;
 mod reordered_offers;

@@ -49,6 +49,8 @@ pub enum FaultInjection {
     OfferNotRequired,
     /// A hub that has restarted does not ask its sites for their reports. It needs `--swarm`.
     ReportsNotRequested,
+    /// A site ignores a peer that compares its lists of people after a restart. It needs `--swarm`.
+    ListResetsIgnored,
     /// A ship never moves to the standby hub. It needs `--swarm`.
     StandbyNotUsed,
     /// A recovery leaves out the site's own messages. It needs `--swarm`.
@@ -59,11 +61,17 @@ pub enum FaultInjection {
     RemovalsNotRecovered,
     /// A recovered message gets a new id. It needs `--swarm`.
     RecoveredIdsReplaced,
+    /// A room for all sites stays on the ship where it was created. It needs `--swarm`.
+    RoomNotMoved,
+    /// A remote owner's ban stays in the copy. It needs `--swarm`.
+    BanNotForwarded,
+    /// A source accepts a request for an owner from another site's copy. It needs `--swarm`.
+    AnySiteActsForOwner,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 30] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -85,11 +93,15 @@ impl FaultInjection {
         Self::FailoverSkipsBacklog,
         Self::OfferNotRequired,
         Self::ReportsNotRequested,
+        Self::ListResetsIgnored,
         Self::StandbyNotUsed,
         Self::OwnMessagesNotRecovered,
         Self::FilesNotRecovered,
         Self::RemovalsNotRecovered,
         Self::RecoveredIdsReplaced,
+        Self::RoomNotMoved,
+        Self::BanNotForwarded,
+        Self::AnySiteActsForOwner,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -116,11 +128,15 @@ impl FaultInjection {
             Self::FailoverSkipsBacklog => "failover-skips-backlog",
             Self::OfferNotRequired => "offer-not-required",
             Self::ReportsNotRequested => "reports-not-requested",
+            Self::ListResetsIgnored => "list-resets-ignored",
             Self::StandbyNotUsed => "standby-not-used",
             Self::OwnMessagesNotRecovered => "own-messages-not-recovered",
             Self::FilesNotRecovered => "files-not-recovered",
             Self::RemovalsNotRecovered => "removals-not-recovered",
             Self::RecoveredIdsReplaced => "recovered-ids-replaced",
+            Self::RoomNotMoved => "room-not-moved",
+            Self::BanNotForwarded => "ban-not-forwarded",
+            Self::AnySiteActsForOwner => "any-site-acts-for-owner",
         }
     }
 
@@ -136,6 +152,7 @@ impl FaultInjection {
             drop_failed_inputs: injection == Some(Self::InputsNotKept),
             peer_output_before_commit: injection == Some(Self::PeerOutputBeforeCommit),
             reports_not_requested: injection == Some(Self::ReportsNotRequested),
+            list_resets_ignored: injection == Some(Self::ListResetsIgnored),
             room: warren_room::FaultInjection {
                 dedup_off: injection == Some(Self::DedupOff),
                 join_not_replayed: injection == Some(Self::JoinNotReplayed),
@@ -152,6 +169,9 @@ impl FaultInjection {
                 files_not_recovered: injection == Some(Self::FilesNotRecovered),
                 removals_not_recovered: injection == Some(Self::RemovalsNotRecovered),
                 recovered_ids_replaced: injection == Some(Self::RecoveredIdsReplaced),
+                room_not_moved: injection == Some(Self::RoomNotMoved),
+                ban_not_forwarded: injection == Some(Self::BanNotForwarded),
+                any_site_acts_for_owner: injection == Some(Self::AnySiteActsForOwner),
             },
         }
     }

@@ -97,6 +97,9 @@ struct Args {
     /// With --swarm, skip the seeds that draw neither a standby hub nor a recovery.
     #[arg(long, requires = "swarm")]
     only_recovery: bool,
+    /// With --swarm, share no lists of people, as in the regression seeds.
+    #[arg(long, requires = "swarm")]
+    no_people: bool,
     /// With --seed, print the full trace.
     #[arg(long)]
     verbose: bool,
@@ -117,7 +120,8 @@ struct Args {
 impl Args {
     fn plan(&self, seed: u64) -> Plan {
         if self.swarm {
-            return Plan::swarm(seed);
+            let plan = Plan::swarm(seed).with_owners();
+            return if self.no_people { plan } else { plan.with_people() };
         }
         let plan = if self.tree { Plan::with_tree(seed) } else { Plan::new(seed) };
         let plan = Plan {
@@ -277,8 +281,9 @@ fn report_failure(outcome: &Outcome, args: &Args, injection: Option<FaultInjecti
     let delivery = if args.delivery { " --delivery" } else { "" };
     let files = if args.files { " --files" } else { "" };
     let swarm = if args.swarm { " --swarm" } else { "" };
+    let people = if args.no_people { " --no-people" } else { "" };
     let options = format!(
-        "{swarm}{tree}{}{}{reconfigure}{injection}",
+        "{swarm}{people}{tree}{}{}{reconfigure}{injection}",
         args.link.option(),
         if args.direct { " --direct" } else { "" }
     );

@@ -247,8 +247,16 @@ impl Plan {
     pub fn clients_config(&self, site: usize) -> Option<ClientsConfig> {
         let reconnect_grace = Duration::from_micros(RECONNECT_GRACE);
         let has_conversation = self.shared_rooms().iter().any(|room| room.kind == RoomKind::Conversation);
-        (has_conversation || !self.direct_users.is_empty())
-            .then(|| ClientsConfig { reconnect_grace, ..ClientsConfig::new(direct_domain(site)) })
+        (has_conversation || !self.direct_users.is_empty()).then(|| ClientsConfig {
+            reconnect_grace,
+            list_accounts: true,
+            ..ClientsConfig::new(direct_domain(site))
+        })
+    }
+
+    /// Whether the sites exchange their lists of people.
+    pub fn shares_people(&self) -> bool {
+        self.swarm.as_ref().is_some_and(|swarm| swarm.shares_people)
     }
 
     /// Whether a site loses commits during the run.

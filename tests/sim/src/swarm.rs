@@ -4,6 +4,7 @@
 //! is present in every run.
 
 mod fleet;
+mod owners;
 mod rooms;
 
 use std::fmt;
@@ -16,7 +17,7 @@ use crate::names::{MS, Micros, SEC};
 use crate::plan::{FAULTS_PER_SEED, Plan};
 use crate::rng::Rng;
 pub use fleet::{Drill, FleetPlan};
-pub use rooms::{MemberPlan, RoomKind, RoomPlan};
+pub use rooms::{Creation, MemberPlan, RoomKind, RoomPlan};
 
 /// What a swarm run has in addition to the other fields of its [`Plan`].
 #[derive(Clone, Debug, Default)]
@@ -33,6 +34,8 @@ pub struct Swarm {
     pub wrong_clock: Option<WrongClock>,
     /// Set if the sites form a fleet instead of a random tree.
     pub fleet: Option<FleetPlan>,
+    /// The sites exchange their lists of people.
+    pub shares_people: bool,
 }
 
 /// The chances, in percent, that a control stanza is dropped, delayed or repeated.
@@ -112,6 +115,12 @@ impl Plan {
             35..50 => Self::swarm_of_tree(seed).with_recoveries(rng),
             _ => Self::swarm_of_tree(seed),
         }
+    }
+
+    /// Lets the sites of a swarm run share their lists of people. This changes the timing of a seed.
+    #[must_use]
+    pub fn with_people(self) -> Self {
+        Self { swarm: self.swarm.map(|swarm| Swarm { shares_people: true, ..swarm }), ..self }
     }
 
     /// Lets each site that loses its store recover, except a replica.
@@ -264,6 +273,7 @@ impl fmt::Display for Configuration<'_> {
             ("direct", !plan.direct_users.is_empty()),
             ("delivery", plan.delivery),
             ("files", plan.files),
+            ("people", plan.shares_people()),
             ("reconfigure", plan.reconfigures),
             ("replica", plan.replica.is_some()),
             ("always-join", plan.always_join),

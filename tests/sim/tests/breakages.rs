@@ -162,6 +162,18 @@ fn detects_hub_that_lacks_a_report_after_a_restart() {
 }
 
 #[test]
+fn detects_outdated_list_of_people_and_endless_exchange() {
+    let is_detected = |plan: Plan| {
+        let violations = run_plan(plan.clone(), Some(FaultInjection::ListResetsIgnored), false).violations;
+        let is_reported = |text: &str| violations.iter().any(|violation| violation.details.contains(text));
+        is_reported("lacks the list of site")
+            && is_reported("still exchanges lists")
+            && run_plan(plan, None, false).violations.is_empty()
+    };
+    assert!((0..MAX_SEEDS).map(Plan::swarm_of_tree).map(Plan::with_people).any(is_detected));
+}
+
+#[test]
 fn detects_deletion_without_a_decision() {
     assert_detected_by_swarm(FaultInjection::SilenceEndsCopy, "deleted without a decision", |swarm, room| {
         let loses_source = swarm.store_losses.iter().any(|loss| loss.site == room.source && loss.backup_at.is_none());
@@ -253,4 +265,22 @@ fn detects_recovery_that_does_not_end() {
     let just_before_the_end = plan.end_time() - 100_000;
     plan.swarm.as_mut().unwrap().store_losses[0].recovery.as_mut().unwrap().at = just_before_the_end;
     assert!(violates(plan, None, &["recovery never ended"]));
+}
+
+#[test]
+fn detects_faults_of_remote_owners_and_of_rooms_for_all_sites() {
+    let injections = [
+        (FaultInjection::RoomNotMoved, "is not listed"),
+        (FaultInjection::BanNotForwarded, "bans are missing"),
+        (FaultInjection::AnySiteActsForOwner, "another site's owner"),
+    ];
+    let detects_all = |plan: &Plan| {
+        plan.shared_rooms().iter().any(|room| room.creation.is_some_and(|creation| creation.by > 0))
+            && injections.iter().all(|(injection, text)| {
+                run_plan(plan.clone(), Some(*injection), false).violations.iter().any(|it| it.details.contains(text))
+            })
+    };
+    let plan = fleets(|plan, _| plan.store_losses().is_empty()).map(Plan::with_owners).find(detects_all).unwrap();
+    let outcome = run_plan(plan, None, false);
+    assert_eq!(outcome.violations, [], "seed {}", outcome.seed);
 }

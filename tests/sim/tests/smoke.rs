@@ -254,7 +254,7 @@ fn swarm_seeds_pass() {
         (1_798_628_020_023, "a standby loses messages that it has not passed on"),
     ] {
         let violations = run_plan(Plan::swarm_of_tree(seed), None, false).violations;
-        assert!(violations.is_empty(), "seed {seed} with --swarm, in which {situation}: {violations:?}");
+        assert!(violations.is_empty(), "seed {seed} with --swarm --no-people, in which {situation}: {violations:?}");
     }
 }
 
@@ -273,7 +273,7 @@ fn seeds_with_a_standby_or_a_recovery_pass() {
         (931, "only a ship has a message of the lost standby's user"),
     ] {
         let outcome = run_plan(Plan::swarm(seed), None, false);
-        assert_eq!(outcome.violations, [], "seed {seed} with --swarm, in which {situation}");
+        assert_eq!(outcome.violations, [], "seed {seed} with --swarm --no-people, in which {situation}");
         coverage.add(&outcome.coverage);
     }
     assert_eq!(coverage.missing(), []);

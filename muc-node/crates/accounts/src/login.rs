@@ -152,6 +152,7 @@ impl Accounts {
         let (row, credential) = self.judge(claim, matched)?;
         let (account, id) = (address(&row.name, &claim.settings.clients)?, credential.id);
         self.watch(&account, id, claim.settings.clients.login_timeout).await?;
+        self.relist(&account).await;
         let now = clock::wall();
         if credential.kind == CredentialKind::AppPassword
             && credential.last_used_at.is_none_or(|at| now.since(at) >= USE_RECORD_INTERVAL)

@@ -129,12 +129,13 @@ async fn invite(
         users,
         profile: args.profile,
         user_rooms: !args.options.no_user_rooms,
+        remote_owners: site.retains_pairings && !args.options.no_remote_owners,
         standby: args.standby.clone(),
     };
     let mut manifests = Manifests::for_hub(&site.namespace, args, &code);
     let retained = manifests.retained(site.rebuild_id.as_deref());
     if site.retains_pairings && resources.knows_fields(&retained).await {
-        manifests = retained;
+        manifests = retained.with_people(&code, &args.options);
     } else {
         ensure!(code.standby.is_empty(), standby::NEEDS_UPGRADE);
         console.note(
@@ -144,10 +145,11 @@ async fn invite(
     }
     remind_to_save(&site, console)?;
     let instructions = format!(
-        "{} may relay the users of {}. {}\n{}Run `peer join CODE` there before {}. The code works once; keep it secret.",
+        "{} may relay the users of {}. {}{}\n{}Run `peer join CODE` there before {}. The code works once; keep it secret.",
         code.site,
         code.users.join(", "),
         user_rooms_remark(code.user_rooms),
+        manifests.people_remark(),
         standby::invitation_remark(&site, &code),
         code.expires
     );
@@ -183,7 +185,9 @@ async fn join(
     let site = describe(service, console).await;
     if let (Err(error), Some(format)) = (&site, args.options.print) {
         // The output may be meant for a site that is not installed yet.
-        let manifests = Manifests::for_site(&resources.default_namespace(), &args.name, &code);
+        let manifests =
+            Manifests::for_site(&resources.default_namespace(), &args.name, &code).with_people(&code, &args.options);
+        trust += &manifests.people_remark();
         print(&manifests.with_standby(&code, !args.no_standby), format, console)?;
         return console.note(format_args!("Cannot check that this site is {}: {error:#}\n{trust}{remark}", code.site));
     }
@@ -193,7 +197,8 @@ async fn join(
     ensure!(site.obstacle.is_none(), "{}", site.obstacle.unwrap_or_default());
     let extended = manifests.with_standby(&code, !args.no_standby);
     if site.retains_pairings && resources.knows_fields(&extended).await {
-        manifests = extended;
+        manifests = extended.with_people(&code, &args.options);
+        trust += &manifests.people_remark();
         trust += &remark;
     } else if !args.no_standby {
         ensure!(code.standby.is_empty(), standby::NEEDS_UPGRADE);

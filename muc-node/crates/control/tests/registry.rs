@@ -41,6 +41,7 @@ fn service(name: &str, domain: &str) -> Object {
         staff,
         maintenance_until: None,
         backup_max_age: None,
+        display_name: None,
         recovery: None,
         identity: None,
         files: None,

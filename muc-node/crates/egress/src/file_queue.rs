@@ -6,13 +6,14 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use warren_model::RoomId;
+use warren_model::{Now, RoomId};
 use warren_xmpp::broadcast::PeerClass;
 
 use crate::context::Context;
 use crate::fair_queue::FairQueue;
 use crate::link::Egress;
 use crate::path::Route;
+use crate::peer::SERVICE_STREAM;
 use crate::queue::ITEM_OVERHEAD_BYTES;
 
 /// The memory for one class. Each peer has an equal share, so a stalled peer cannot displace the others.
@@ -89,6 +90,21 @@ impl Route {
 }
 
 impl Egress {
+    /// Like [`Egress::queue_for_peer`], but the stanza waits behind all chat, and may be dropped.
+    pub fn queue_behind_chat(&mut self, remote: &str, stanza: Bytes, now: Now) {
+        let slot = self.table.find_or_create(remote, now.mono);
+        self.table.update(slot, now.mono, |route, cx| {
+            route.push_file(cx, SERVICE_STREAM, PeerClass::Preview, stanza, now.mono);
+        });
+        self.finish_update();
+    }
+
+    /// Whether a stanza from [`Egress::queue_behind_chat`] is still queued.
+    pub fn is_waiting_behind_chat(&self, remote: &str) -> bool {
+        let route = self.table.find(remote).and_then(|slot| self.route_at(slot));
+        route.is_some_and(|route| route.files.previews.stanzas.contains(SERVICE_STREAM))
+    }
+
     /// Whether [`Egress::write_to`] has output for the domain that is not part of a file transfer.
     pub fn has_chat(&self, remote: &str) -> bool {
         let route = self.table.find(remote).and_then(|slot| self.route_at(slot));

@@ -26,7 +26,7 @@ const BLOCKING_TRANSIT_TIME: Duration = Duration::from_secs(30);
 /// A longer measured round trip is the result of an outage.
 const MAX_ROUND_TRIP: Duration = Duration::from_mins(2);
 /// The key under which the service's own stanzas take turns. No room has it, because their ids have 63 bits.
-const SERVICE_STREAM: RoomId = RoomId(u64::MAX);
+pub(crate) const SERVICE_STREAM: RoomId = RoomId(u64::MAX);
 
 /// The transport's observations of the connection to a peer on a slow link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

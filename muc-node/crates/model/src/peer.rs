@@ -35,6 +35,15 @@ pub struct PeerConfig {
     /// Whether invitations and private conversations may cross the link to the peer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_user_rooms: bool,
+    /// Whether the rooms that users create for all sites may cross the link to the peer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_public_rooms: bool,
+    /// Whether a room's owners and admins keep their affiliation in a copy across the link to the peer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub remote_owners: bool,
+    /// Whether lists of people may cross the link to the peer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_people: bool,
     /// The peer's implementation of XEP-0289.
     #[serde(default)]
     pub flavour: FlavourHint,
@@ -122,6 +131,16 @@ impl PeerConfig {
     /// Whether the peer is this site's standby.
     pub fn is_standby(&self) -> bool {
         matches!(self.standby, Some(StandbyRole::Standby { .. }))
+    }
+
+    /// Whether this site, as the peer's hub, offers it the rooms that users create for all sites.
+    pub fn gets_public_rooms(&self) -> bool {
+        self.shares_public_rooms && self.offers_rooms
+    }
+
+    /// Whether the peer is a hub that hosts the rooms that this site's users create for all sites.
+    pub fn hosts_public_rooms(&self) -> bool {
+        self.shares_public_rooms && self.subscribe && self.remote_owners
     }
 
     /// Whether this site stands by for the peer.

@@ -140,6 +140,7 @@ fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
 fn recover_peer(node: &mut Node, remote: &str, now: Now) {
     node.host.recover_peer(remote, &node.egress, now);
     node.recovery.hurry(remote, now);
+    node.people.hurry(remote, now);
     if let Some(fleet) = &mut node.fleet {
         fleet.hurry(remote, now);
     }

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
+use warren_model::people::{Names, PeerLists};
 use warren_model::{
     Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, NamedStandby, ObjectName, Path, Query,
     QueryResult, Shard, UnixMs,
@@ -118,6 +119,10 @@ pub enum Input {
     Groups(Arc<Groups>),
     /// The blocklists of the direct users have changed, or are known for the first time.
     Blocklists(Arc<Blocklists>),
+    /// This site's people have changed, or are known for the first time. `None` means that it no longer has accounts.
+    Accounts(Option<Names>),
+    /// The peers' lists of people, as read from the store. See [`crate::Node::lists_to_store`].
+    StoredLists(PeerLists),
     /// The standbys that the site's hubs have named.
     Standbys(Vec<NamedStandby>),
     /// Deletion by age has paused at this time, or with `None` has resumed (see [`warren_model::clock_guard`]). It must

@@ -21,6 +21,7 @@ mod inbound;
 mod io;
 mod link;
 pub mod monitor;
+mod people;
 mod recovery;
 pub mod relay;
 mod router;
@@ -34,6 +35,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::Registry;
 use warren_egress::Egress;
+use warren_model::people::PeerLists;
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{Batch, Completion, Incarnation, Now, QueryResult, Routed, Shard};
 use warren_room::{PeeringHealth, ReadId, Room, Site};
@@ -64,6 +66,7 @@ use io::{
 };
 use link::LinkState;
 use monitor::Monitor;
+use people::PeopleState;
 use recovery::RecoveryState;
 use router::{Forwarded, Router};
 use service::ServiceState;
@@ -81,6 +84,7 @@ pub struct Node {
     service: ServiceState,
     /// `None` unless this node is the leader and has had an [`Input::Fleet`].
     fleet: Option<FleetState>,
+    people: PeopleState,
     recovery: RecoveryState,
     admin: AdminState,
     checkpoint: Checkpoint,
@@ -113,6 +117,7 @@ impl Node {
             config,
             service: ServiceState::new(settings.standalone),
             fleet: None,
+            people: PeopleState::default(),
             recovery,
             admin: AdminState::new(settings.standalone, now),
             checkpoint: Checkpoint::new(settings.lane, now),
@@ -164,7 +169,12 @@ impl Node {
             Input::Blocklists(lists) => config::set_blocklists(self, lists, now),
             Input::Standbys(standbys) => config::set_standbys(self, standbys, now),
             Input::ExpiryPause(paused_at) => config::set_expiry_pause(self, paused_at, now),
-            Input::Fleet(view) => fleet::handle_view(self, &view, now),
+            Input::Accounts(names) => people::set_accounts(self, names, now),
+            Input::StoredLists(lists) => people::set_stored(self, lists, now),
+            Input::Fleet(view) => {
+                fleet::handle_view(self, &view, now);
+                people::handle_view(self, &view, now);
+            }
             Input::View(view) => ownership::handle_view(self, &view, now),
             Input::Connected(node) => ownership::handle_connected(self, node, ownership::Release::Current, now),
             Input::ConnectedToOlder(node) => ownership::handle_connected(self, node, ownership::Release::Older, now),
@@ -344,6 +354,12 @@ impl Node {
         self.fleet.iter().flat_map(FleetState::reports)
     }
 
+    /// On the leader, the peers' lists of people, which the caller must store. If it is `None`, the caller must instead
+    /// pass the stored lists as [`Input::StoredLists`].
+    pub fn lists_to_store(&self) -> Option<&PeerLists> {
+        if self.is_leader() { self.people.received() } else { None }
+    }
+
     /// The site's latest recovery. While it is open, only the leader has its current progress.
     pub fn recovery(&self) -> Option<&RecoveryRecord> {
         self.recovery.latest()
@@ -510,6 +526,9 @@ impl Node {
             Frame::Service(stanza) if fleet::accepts(&stanza, self.config.site()) => {
                 fleet::handle_stanza(self, &stanza, now);
             }
+            Frame::Service(stanza) if people::accepts(&stanza, self.config.site()) => {
+                people::handle_stanza(self, &stanza, now);
+            }
             Frame::Service(stanza) => {
                 if !recovery::handle_frame(self, &stanza, now)
                     && !service::quiet_peerings::handle_stanza(self, &stanza, now)
@@ -580,6 +599,7 @@ impl Node {
         self.config.retry_refresh(now, &mut self.requests);
         self.monitor.tick(self.config.site(), now);
         admin::poll_bans(self, now);
+        people::refresh(self, now);
         recovery::poll(self, now);
         self.cluster.preloader().tick(self.config.registry(), &mut self.host, now, &mut self.requests);
         self.checkpoint.write(&mut self.egress, now, &mut self.requests);

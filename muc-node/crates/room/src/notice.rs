@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
+use warren_model::people::People;
 use warren_model::{LogKind, LogRow, UnixMs};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
@@ -109,7 +110,7 @@ pub(crate) fn post_with(
     text: Wording,
     extra: Option<El>,
 ) -> Arc<DecodedRow> {
-    let content = extra.into_iter().fold(content(kind, peer, text), Content::with);
+    let content = extra.into_iter().fold(content(&room.info, kind, peer, text), Content::with);
     let message = Message {
         id: Some(room.log.generate_message_id(&room.info)),
         content: ByteBuf::from(content.bytes().to_vec()),
@@ -129,7 +130,7 @@ pub(crate) fn transient(
     text: impl Into<Wording>,
 ) -> Template {
     let writer = StanzaWriter::new(MessageType::Groupchat).from_parts(info.jid().as_str(), Some(nick(info)));
-    writer.raw(content(kind, peer, text.into()).bytes()).finish()
+    writer.raw(content(info, kind, peer, text.into()).bytes()).finish()
 }
 
 /// Sends a notice about the room `peer` to one client, without logging it.
@@ -138,10 +139,21 @@ pub(crate) fn send(info: &RoomInfo, outbox: &mut Outbox, to: &Jid, kind: NoticeK
 }
 
 /// The child elements of a notice.
-fn content(kind: NoticeKind, peer: Option<&BareJid>, text: Wording) -> Content {
+fn content(info: &RoomInfo, kind: NoticeKind, peer: Option<&BareJid>, text: Wording) -> Content {
     let marker = El::ns("notice", ns::WARREN_FMUC).attr("type", kind.as_str());
     let marker = marker.attr_opt("peer", peer.map(|peer| peer.as_str())).children(text.facts);
-    Content::from_iter([El::new("body").text(&text.body), marker])
+    let body = if kind == NoticeKind::Announcement { text.body } else { name_sites(&text.body, &info.site().people) };
+    Content::from_iter([El::new("body").text(&body), marker])
+}
+
+/// Replaces each word that is the room domain of a site with the site's name.
+fn name_sites(text: &str, people: &People) -> String {
+    let words = text.split(' ').map(|word| {
+        let (domain, punctuation) = word.split_at(word.trim_end_matches(['.', ',', ':', ';']).len());
+        let name = people.sites.get(domain).and_then(|list| list.header.name.as_deref());
+        [name.unwrap_or(domain), punctuation].concat()
+    });
+    words.collect::<Vec<_>>().join(" ")
 }
 
 /// Whether a log row is a notice.
@@ -217,6 +229,14 @@ fn clock_time(at: UnixMs, with_date: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn site_names_replace_whole_room_domains_only() {
+        let mut people = People::default();
+        people.sites.entry("rooms.a.lit".into()).or_default().header.name = Some("RV Aurora".into());
+        let text = "rooms.a.lit, rooms.b.lit and ops@rooms.a.lit wait for rooms.a.lit.";
+        assert_eq!(name_sites(text, &people), "RV Aurora, rooms.b.lit and ops@rooms.a.lit wait for RV Aurora.");
+    }
 
     #[test]
     fn period_includes_dates_unless_it_lies_within_today() {

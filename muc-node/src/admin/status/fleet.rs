@@ -10,6 +10,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use warren_admin::{Error, PeerSite, ReportedProblem, Severity, SiteReport, SiteState, Status};
 use warren_model::Pairing;
+use warren_node::Input;
 use warren_node::fleet::{Report, View};
 use warren_room::Site;
 
@@ -58,7 +59,7 @@ async fn update(context: &Arc<Context>, ledger: &mut Ledger) -> Result<(), Error
     }
     let view = view(&status, &site);
     let exchange = context.on_loop(move |driver| -> Reports {
-        driver.set_fleet_view(view);
+        driver.submit(Input::Fleet(Box::new(view)));
         driver.node().fleet_reports().map(|(domain, report)| (domain.to_owned(), report.map(convert))).collect()
     });
     let reports = exchange.await?;

@@ -91,7 +91,7 @@ async fn full_address_is_confirmed_without_the_list_of_people() {
     assert!(search(&mut ann, "Bob@example.test").await.contains("<person jid='bob@example.test'/>"));
     let unknown = search(&mut ann, "bo@example.test").await;
     assert!(unknown.contains("type='result'") && !unknown.contains("<person"), "{unknown}");
-    assert!(search(&mut ann, "bob@other.test").await.contains("forbidden"));
+    assert!(search(&mut ann, "bob@other.test").await.contains("unknown='true'"));
 }
 
 const LISTING: &str = "publicUrl: 'http://localhost:PORT', requireTls: false, listAccounts: true, guests: Open";

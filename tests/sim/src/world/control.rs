@@ -55,8 +55,14 @@ fn control_kind(stanza: &Stanza) -> Option<String> {
     if super::reports::is_about_report(stanza) {
         return Some("health".to_owned());
     }
+    if super::people::is_about_lists(stanza) {
+        return Some("lists".to_owned());
+    }
     if let Some(kind) = recovery_kind(stanza) {
         return Some(kind);
+    }
+    if stanza.head.id.as_deref().is_some_and(|id| id.starts_with("ban:")) {
+        return Some("ban".to_owned());
     }
     if stanza.head.kind() != Kind::Presence {
         return None;

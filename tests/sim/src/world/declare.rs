@@ -33,6 +33,7 @@ fn object(kind: ObjectKind, name: &str, body: Body) -> Work {
 fn shared_room_config(room: &RoomPlan, site: usize) -> Option<RoomConfig> {
     let to_source = Uplink { always: true, ..Uplink::to(room.address(room.source)) };
     let uplink = match room.kind {
+        _ if room.creation.is_some() => return None,
         RoomKind::Followed | RoomKind::Open | RoomKind::Standby { .. } if site == room.source => None,
         RoomKind::Standby { standby, .. } if site == standby => Some(to_source),
         RoomKind::Standby { ship, standby, always } if site == ship => Some(Uplink {
@@ -62,7 +63,10 @@ impl World {
         let clients = self.plan.clients_config(site);
         let direct_domain = clients.as_ref().map(|clients| clients.domain.clone());
         let has_direct_users = clients.is_some();
-        let is_created_here = |room: &RoomPlan| room.source == site && matches!(room.kind, RoomKind::Invited { .. });
+        let is_created_here = |room: &RoomPlan| match room.creation {
+            Some(creation) => room.source == site || room.members[creation.by].site == site,
+            None => room.source == site && matches!(room.kind, RoomKind::Invited { .. }),
+        };
         let has_user_rooms = self.invitation.is_some_and(|invitation| invitation.origin == site)
             || self.plan.shared_rooms().iter().any(is_created_here);
         let service = ServiceConfig {
@@ -80,6 +84,7 @@ impl World {
             staff: warren_model::Staff::default(),
             maintenance_until: None,
             backup_max_age: None,
+            display_name: None,
             recovery: self.declared_recovery(site),
             identity: None,
             files: self.files_config(site),
@@ -148,6 +153,7 @@ impl World {
                 let config = PeerConfig {
                     vouch: Vouch::Domains(["*.lit".into()].into()),
                     shares_user_rooms: false,
+                    shares_people: false,
                     rooms: PeerRooms::Only([room.name().into()].into()),
                     offers_rooms: false,
                     ..self.peer_config(site, peer)
@@ -162,7 +168,10 @@ impl World {
     fn rooms_for_peer(&self, site: usize, peer: usize) -> PeerRooms {
         let is_shared = |room: &&RoomPlan| {
             let sites = room.sites(&self.plan.tree);
-            !matches!(room.kind, RoomKind::Invited { .. }) && sites.contains(&site) && sites.contains(&peer)
+            !matches!(room.kind, RoomKind::Invited { .. })
+                && room.creation.is_none()
+                && sites.contains(&site)
+                && sites.contains(&peer)
         };
         let shared = self.plan.shared_rooms().iter().filter(is_shared).map(RoomPlan::name);
         PeerRooms::Only(shared.chain([ROOM_NAMES[site]]).map(Box::from).collect())
@@ -201,7 +210,8 @@ impl World {
             PeerConfig { vouch: users_of(&[peer]), rooms, standby: is_standby.then_some(StandbyRole::Ship), ..base }
         } else if site == fleet.hub {
             let standby = Some(StandbyRole::Standby { addresses: Vec::new() });
-            let has_users = self.plan.shared_rooms().iter().flat_map(|room| &room.members).any(|it| it.site == peer);
+            let declared = self.plan.shared_rooms().iter().filter(|room| room.creation.is_none());
+            let has_users = declared.flat_map(|room| &room.members).any(|it| it.site == peer);
             let rooms = if has_users { self.rooms_for_peer(site, peer) } else { PeerRooms::Listed };
             PeerConfig { vouch: users_of(&fleet.peers(site)), rooms, standby, ..base }
         } else {
@@ -222,6 +232,9 @@ impl World {
             domain: Domain::rooms(peer).name().into(),
             vouch: if is_fleet { self.vouch_with_routes(site, peer) } else { Vouch::Any },
             shares_user_rooms: is_fleet,
+            shares_public_rooms: self.plan.shared_rooms().iter().any(|room| room.creation.is_some()),
+            remote_owners: self.plan.shared_rooms().iter().any(|room| room.remote_owner.is_some()),
+            shares_people: self.plan.shares_people(),
             rooms: self.rooms_for_peer(site, peer),
             subscribe: is_upstream && tree.subscribes(site),
             offers_rooms: !is_upstream && tree.subscribes(peer),

@@ -24,6 +24,8 @@ mod mesh;
 mod misbehave;
 mod moderate;
 mod moves;
+mod owners;
+mod people;
 mod process;
 mod queue;
 mod reconfigure;
@@ -226,7 +228,9 @@ impl World {
             self.check_configuration();
             self.check_final_delivery_status();
             self.check_final_files();
+            self.check_final_owners();
             self.check_final_reports();
+            self.check_final_people();
         }
     }
 

@@ -27,6 +27,7 @@ pub(super) fn is_about_report(stanza: &Stanza) -> bool {
 impl World {
     pub(super) fn feed_fleet_views(&mut self) {
         for site in self.plan.tree.sites() {
+            self.feed_people(site);
             let report = self.current_report(site);
             let processes = self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref());
             for process in processes.filter(|process| process.node.is_leader()) {
@@ -56,6 +57,9 @@ impl World {
     pub(super) fn check_fleet_silence(&mut self, site: usize, stanza: &Stanza) {
         if self.now + FINAL_SILENCE > self.plan.end_time() && is_about_report(stanza) {
             self.history.errors.push(format!("fleet: site {site} still exchanges reports, although nothing changes"));
+        }
+        if self.now + FINAL_SILENCE > self.plan.end_time() && super::people::is_about_lists(stanza) {
+            self.history.errors.push(format!("people: site {site} still exchanges lists, although nothing changes"));
         }
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use warren_model::clock_guard::SiteTime;
+use warren_model::people::PeerLists;
 use warren_model::{Batch, Epoch, Lane, Path};
 use warren_node::Node;
 use warren_store::{Cluster, ClusterView, FaultyStore, Incarnation, LaneQueue, Model, NodeState, TxId};
@@ -115,6 +116,8 @@ pub(crate) struct Site {
     /// The ownership epoch of the site's first process. With the injected bug `EpochNotRaised`, later processes reuse
     /// it.
     pub first_epoch: Option<Epoch>,
+    /// Each state of the stored lists of people, with the time of its write.
+    pub stored_lists: Vec<(Micros, PeerLists)>,
     /// Earlier states of the store, to which it can fail over.
     pub snapshots: VecDeque<(Micros, Model)>,
     /// The times at which a process or a connection failed in a way that can lose received stanzas.
@@ -139,6 +142,7 @@ impl Site {
             incoming_streams: BTreeMap::new(),
             connections: 0,
             first_epoch: None,
+            stored_lists: Vec::new(),
             snapshots: VecDeque::new(),
             disruptions: Vec::new(),
             recent_joins: VecDeque::new(),

@@ -260,6 +260,7 @@ impl World {
         let state = &mut self.sites[site];
         let old = super::finish::read_log(state.store.durable(), site);
         state.store.fail_over(earlier);
+        state.stored_lists.retain(|(at, _)| *at < snapshot_time);
         state.view = None;
         let head = super::finish::read_log(state.store.durable(), site).last().map_or(Seq(0), |entry| Seq(entry.seq));
         let lost: Vec<_> = old.into_iter().filter(|entry| entry.seq > head.0).collect();

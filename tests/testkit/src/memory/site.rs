@@ -462,6 +462,7 @@ pub fn service(domain: &str, home: &str) -> ServiceConfig {
         staff: Staff::default(),
         maintenance_until: None,
         backup_max_age: None,
+        display_name: None,
         recovery: None,
         identity: None,
         files: None,

@@ -7,6 +7,9 @@ peers:
     endpoints: [{host: rooms.hq.example.org, port: 5269}]
     subscribe: true
     sharesUserRooms: true
+    sharesPeople: true
+    sharesPublicRooms: true
+    remoteOwners: true
     standsBy: true
     auth:
       pairing:

@@ -120,10 +120,17 @@ pub struct JoinArgs {
 
 /// The flags that `invite` and `join` share.
 #[derive(Clone, Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 pub struct PairingOptions {
-    /// Do not let invitations and private conversations cross this link
+    /// Do not let invitations, private conversations and users' rooms cross this link
     #[arg(long)]
     pub no_user_rooms: bool,
+    /// Do not let lists of people cross this link
+    #[arg(long)]
+    pub no_people: bool,
+    /// Do not let a room's owners and admins manage it across this link
+    #[arg(long)]
+    pub no_remote_owners: bool,
     /// Overwrite the FederationPeer of this name, which ends its pairing
     #[arg(long)]
     pub replace: bool,

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use warren_crds::pairing::to_yaml;
 use warren_crds::{GROUP, VERSION};
 
-use super::args::InviteArgs;
+use super::args::{InviteArgs, PairingOptions};
 use super::code::{Code, Profile};
 
 /// The objects for one side of a pairing.
@@ -72,6 +72,24 @@ impl Manifests {
         let mut peer = self.peer.clone();
         peer["spec"][if code.standby.is_empty() { "acceptsStandby" } else { "standsBy" }] = json!(is_accepted);
         Self { peer, secret: self.secret.clone() }
+    }
+
+    /// Adds the fields for people and their rooms, which release 0.2.0 does not know.
+    pub(super) fn with_people(mut self, code: &Code, options: &PairingOptions) -> Self {
+        self.peer["spec"]["sharesPeople"] = json!(!options.no_people);
+        self.peer["spec"]["sharesPublicRooms"] = json!(code.user_rooms);
+        self.peer["spec"]["remoteOwners"] = json!(code.remote_owners && !options.no_remote_owners);
+        self
+    }
+
+    /// States on further lines what [`Self::with_people`] has allowed.
+    pub(super) fn people_remark(&self) -> String {
+        let remarks = [
+            ("sharesPeople", "\nLists of people may cross the link."),
+            ("sharesPublicRooms", "\nRooms that users create for all sites may cross the link."),
+            ("remoteOwners", "\nA room's owners may manage it from either site."),
+        ];
+        remarks.into_iter().filter(|(field, _)| self.peer["spec"][field] == true).map(|(_, text)| text).collect()
     }
 
     /// The shell command that creates or updates the Secret.

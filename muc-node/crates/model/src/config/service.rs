@@ -16,6 +16,9 @@ use crate::{IpNetwork, RecoveryRequest, SavedIdentity, ServiceLimits, UnixMs, Un
 pub struct ServiceConfig {
     /// The domain of the rooms.
     pub domain: Box<str>,
+    /// The site's name for users.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub display_name: Option<Box<str>>,
     /// The domains of this site's own users. No peer site may relay stanzas on behalf of users of these domains.
     pub home_domains: BTreeSet<Box<str>>,
     /// How the service connects to the XMPP network. The stored key is `component`, for compatibility with existing

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use warren_control::Change;
+use warren_model::people::People;
 use warren_model::{
     Address, Blocklists, Body, BodySummary, Groups, NamedStandby, Now, Object, ObjectSummary, RoomConfig, ServiceBans,
     Shard, UnixMs, WriteId,
@@ -189,6 +190,14 @@ pub(crate) fn set_standbys(node: &mut Node, standbys: Vec<NamedStandby>, now: No
 pub(crate) fn set_expiry_pause(node: &mut Node, paused_at: Option<UnixMs>, now: Now) {
     Arc::make_mut(&mut node.config.site).expiry_paused_at = paused_at;
     node.host.set_site(&node.config.site, now);
+}
+
+/// Replaces the names and the people of the fleet.
+pub(crate) fn set_people(node: &mut Node, people: People, now: Now) {
+    if *node.config.site.people != people {
+        Arc::make_mut(&mut node.config.site).people = Arc::new(people);
+        node.host.set_site(&node.config.site, now);
+    }
 }
 
 /// Replaces the blocklists of the direct users.

@@ -37,8 +37,8 @@ pub(crate) use calls::CallHandler;
 pub use calls::Outcome;
 pub(crate) use effect::{
     apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read,
-    handle_write_failure, set_bans, set_blocklists, set_expiry_pause, set_groups, set_standbys, update_older_nodes,
-    update_recovery,
+    handle_write_failure, set_bans, set_blocklists, set_expiry_pause, set_groups, set_people, set_standbys,
+    update_older_nodes, update_recovery,
 };
 pub(crate) use report::local_reports;
 pub use review::RoomReview;
@@ -252,6 +252,7 @@ impl ConfigState {
         let site = Arc::new(Site {
             groups: site.groups.clone().or_else(|| self.site.groups.clone()),
             blocklists: self.site.blocklists.clone(),
+            people: self.site.people.clone(),
             has_older_nodes: self.site.has_older_nodes,
             expiry_paused_at: self.site.expiry_paused_at,
             ..site
@@ -286,6 +287,7 @@ fn build_site(
         // A service without direct clients has no groups. Otherwise they arrive as `Input::Groups`.
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),
         blocklists: None,
+        people: Arc::default(),
         files: service.and_then(|service| service.files.clone()),
         file_key,
         has_older_nodes: false,

@@ -32,7 +32,7 @@ const REPORT_ID_PREFIX: &str = "health-";
 const REQUEST_ID_PREFIX: &str = "health?";
 
 /// The state of the whole site, which only the caller can determine.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
     /// This site's report.
     pub report: Report,

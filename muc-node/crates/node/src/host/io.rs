@@ -59,6 +59,8 @@ pub struct FaultInjection {
     pub peer_output_before_commit: bool,
     /// A new leader does not ask the sites of its fleet for their reports.
     pub reports_not_requested: bool,
+    /// A site ignores that a peer may have lost its lists of people.
+    pub list_resets_ignored: bool,
     /// Faults to inject into each room.
     pub room: warren_room::FaultInjection,
 }

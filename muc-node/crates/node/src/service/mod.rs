@@ -179,6 +179,7 @@ impl ServiceState {
             copy::initial_config(by, site)
         } else {
             self.rooms.check_quota(by, &site.limits)?;
+            self.rooms.check_site_quota(by, site)?;
             if *by.as_str() == *site.domain {
                 warren_room::recreated_config(room, site, now)
             } else {
@@ -194,6 +195,9 @@ impl ServiceState {
 
 /// Handles a stanza that has passed the rate limits and is addressed to the service instead of a room.
 pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
+    if crate::people::accepts(&stanza, node.config.site()) {
+        return crate::people::route(node, stanza, now);
+    }
     if fleet::accepts(&stanza, node.config.site()) {
         return fleet::route(node, stanza, now);
     }
@@ -288,6 +292,7 @@ fn serve_or_queue(node: &mut Node, request: ListRequest, now: Now) {
         Admitted::Refused(
             ListRequest::Disco(stanza)
             | ListRequest::Locate(stanza)
+            | ListRequest::Subscribe(stanza)
             | ListRequest::AdminList(stanza, _)
             | ListRequest::Destroy(stanza, ..),
         ) => send_reply(&mut node.egress, overloaded(&stanza, OVERLOADED)),
@@ -306,6 +311,11 @@ fn serve(node: &mut Node, request: ListRequest, now: Now) {
         ListRequest::Disco(stanza) => node.service.disco_items(&stanza, registry, site, now),
         ListRequest::Locate(stanza) => {
             return locate::respond(node, &stanza).into_iter().for_each(|response| node.egress.queue_reply(response));
+        }
+        ListRequest::Subscribe(stanza) => {
+            let rooms = node.service.rooms.for_all_sites().cloned().collect();
+            subscription::notify_rooms(node, &stanza.head, rooms, now);
+            warren_xmpp::result_reply(&stanza.head, None)
         }
         ListRequest::AdminList(stanza, from) => {
             let rooms = &node.service.rooms;
