@@ -89,7 +89,8 @@ pub struct FederatedRoomSpec {
     pub groups: Vec<GroupEntry>,
 
     /// Whether the room appears in the bookmarks of its members who connect directly, so that their clients join it
-    /// automatically. Default false.
+    /// automatically. This also applies to its copies. An open room with federation.allSites appears for every account.
+    /// Default false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bookmark: Option<bool>,
 
@@ -298,6 +299,10 @@ pub struct FederationSpec {
     #[schemars(length(max = 64))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()]))]
     pub downlinks: Vec<DownlinkSpec>,
+    /// On a hub: whether the room is offered to every site that follows it, including those that are paired later. A
+    /// room with a password is not offered. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub all_sites: Option<bool>,
     /// The names of FederationPeers that must be joined for the room to be Ready while it is occupied. Each must also
     /// appear in uplink or downlinks. At most 64 entries. Default: none.
     #[serde(default)]

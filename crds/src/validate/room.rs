@@ -264,7 +264,18 @@ fn federation(
         RemoteMembersSpec::Listed => RemoteMembers::Listed,
         RemoteMembersSpec::TrustPeer => RemoteMembers::TrustPeer,
     });
-    Some(FederationConfig { uplink, downlinks, remote, remote_members })
+    let all_sites = spec.all_sites == Some(true);
+    if all_sites && host.is_some_and(|host| only_follows_hub(host, context)) {
+        let message = "the field has no effect, because this site follows a hub and offers no rooms";
+        finding.warn("spec.federation.allSites", Reason::InvalidObject, message, "declare the room on the hub");
+    }
+    Some(FederationConfig { uplink, downlinks, all_sites, remote, remote_members })
+}
+
+fn only_follows_hub(host: &MucService, context: &ValidationContext<'_>) -> bool {
+    let peers = || context.peers.in_namespace(namespace(&host.metadata));
+    peers().any(|peer| peer.spec.subscribe == Some(true))
+        && !peers().any(|peer| peer.spec.offers_rooms.unwrap_or_else(|| super::pairing::is_invited(peer)))
 }
 
 /// Checks `federation.required`, the peers that the room's readiness depends on. Each must be listed only once, and

@@ -38,6 +38,10 @@ pub enum Situation {
     RecoveryStanzaDisturbed,
     /// A recovery reported that it had left something out, so the administrator repeated it and trusted all peers.
     RepeatedWithTrust,
+    /// A remote owner's ban has reached the source.
+    RemoteBan,
+    /// A user has created a room for all sites.
+    RoomForAllSites,
 }
 
 impl Situation {

@@ -97,7 +97,7 @@ struct Args {
     /// With --swarm, skip the seeds that draw neither a standby hub nor a recovery.
     #[arg(long, requires = "swarm")]
     only_recovery: bool,
-    /// With --swarm, share no lists of people, as in the regression seeds.
+    /// With --swarm, omit lists of people, remote owners and rooms for all sites, as in the regression seeds.
     #[arg(long, requires = "swarm")]
     no_people: bool,
     /// With --seed, print the full trace.
@@ -120,8 +120,8 @@ struct Args {
 impl Args {
     fn plan(&self, seed: u64) -> Plan {
         if self.swarm {
-            let plan = Plan::swarm(seed).with_owners();
-            return if self.no_people { plan } else { plan.with_people() };
+            let plan = Plan::swarm(seed);
+            return if self.no_people { plan } else { plan.with_people().with_owners() };
         }
         let plan = if self.tree { Plan::with_tree(seed) } else { Plan::new(seed) };
         let plan = Plan {

@@ -73,11 +73,13 @@ fn load(db: &mut Snapshot<'_>, row: &AccountRow, item: &SingleItem, settings: &C
         data.apply(Change { collection, id: id.to_owned(), payload });
     }
     if let SingleItem::Bookmark(room) = item
-        && (row.room.is_some() || settings.rooms.get(room).is_some_and(|room| room.clients.bookmark))
+        && (row.room.is_some()
+            || settings.rooms.get(room).is_some_and(|room| room.clients.bookmark)
+            || db.bookmarked_rooms()?.iter().any(|it| it.jid == *room))
     {
         // Only the whole list tells whether this room still fits into it.
         for (room, title) in declared_bookmarks(db, row, settings)? {
-            data.declare_bookmark(room, title);
+            data.declare_bookmark(room, &title);
         }
         data.retain_declared(room);
     }

@@ -262,6 +262,9 @@ pub struct RecordRow {
 impl RecordRow {
     /// The key of an empty record that makes [`crate::Query::Occupied`] list the room.
     pub const AWAKE: &str = "awake";
+    /// The key of the record that puts an undeclared room into bookmarks. Its body is the name of a
+    /// [`crate::BookmarkFor`], a space and the room's title. It starts with `user:` if a user has made that choice.
+    pub const BOOKMARK: &str = "bookmark";
 }
 
 /// What a log row records.

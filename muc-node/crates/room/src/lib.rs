@@ -25,6 +25,7 @@ pub mod ids;
 pub mod invariants;
 mod io;
 mod load;
+mod mention;
 mod name;
 mod notice;
 pub mod payload;
@@ -49,6 +50,7 @@ pub use federation::holding::{
 };
 pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info, on_demand_upstream};
 pub use federation::reconnect;
+pub use federation::sharing::all_sites::is_move_request;
 pub use federation::sharing::{CopyKind, copy};
 pub use federation::versioned::{self, Retry};
 pub use federation::{

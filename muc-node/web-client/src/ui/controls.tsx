@@ -38,6 +38,8 @@ export function Radio({
   );
 }
 
+export const Checkbox: typeof Radio = (attributes) => <Radio {...attributes} type="checkbox" />;
+
 export function Filter({
   label,
   onChange,

@@ -59,7 +59,12 @@ export const ping = (link: Link, room: string) => link.request("get", room, xml(
  * Fails if the room refuses the message or cannot be reached. A room handles stanzas in order, so a refusal precedes
  * the response to `probe`.
  */
-export async function sendChecked(link: Link, room: string, message: Element, probe: () => Promise<unknown> = () => ping(link, room)) {
+export async function sendChecked(
+  link: Link,
+  room: string,
+  message: Element,
+  probe: () => Promise<unknown> = () => ping(link, room),
+) {
   let failure: Failure | undefined;
   const stopListening = link.listen((stanza) => {
     if (attr(stanza, "id") === attr(message, "id") && attr(stanza, "type") === "error")

@@ -7,7 +7,7 @@ use jid::BareJid;
 use warren_model::LinkProfile;
 use warren_room::conversation;
 
-use crate::names::{Domain, MS, Micros, bare, direct_domain, is_compact_route};
+use crate::names::{Domain, MS, Micros, SEC, bare, direct_domain, is_compact_route};
 use crate::plan::Plan;
 use crate::rng::Rng;
 use crate::tree::Tree;
@@ -63,6 +63,19 @@ pub struct RoomPlan {
     pub standby_hub: Option<usize>,
     /// The member who is erased during the run.
     pub erased: Option<usize>,
+    /// The member who is a second owner, and acts from a copy.
+    pub remote_owner: Option<usize>,
+    /// Set if a user creates this open room for all sites, so that the hub does not declare it.
+    pub creation: Option<Creation>,
+}
+
+/// How a room for all sites starts.
+#[derive(Clone, Copy, Debug)]
+pub struct Creation {
+    /// The member who creates it.
+    pub by: usize,
+    /// The time of the first attempt.
+    pub at: Micros,
 }
 
 impl RoomPlan {
@@ -71,6 +84,7 @@ impl RoomPlan {
         match self.kind {
             RoomKind::Invited { .. } => "galley",
             RoomKind::Followed => "orders",
+            RoomKind::Open if self.creation.is_some() => "mess",
             RoomKind::Open => "bridge",
             RoomKind::Conversation => "secret",
             RoomKind::Standby { .. } => "watch",
@@ -123,7 +137,16 @@ impl RoomPlan {
     pub(super) fn new(kind: RoomKind, source: usize, rng: &mut Rng) -> Self {
         let owner = MemberPlan { site: source, is_permanent: true, writes: true };
         let action_interval = rng.range(500, 2000) * MS;
-        Self { kind, source, members: vec![owner], action_interval, standby_hub: None, erased: None }
+        Self {
+            kind,
+            source,
+            members: vec![owner],
+            action_interval,
+            standby_hub: None,
+            erased: None,
+            remote_owner: None,
+            creation: None,
+        }
     }
 
     pub(super) fn add_member(&mut self, site: usize, is_permanent: bool, rng: &mut Rng) {
@@ -134,7 +157,14 @@ impl RoomPlan {
 impl fmt::Display for RoomPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sites: Vec<_> = self.members.iter().map(|member| member.site).collect();
-        write!(f, "{}: {:?} from site {}, with members on {sites:?}", self.name(), self.kind, self.source)
+        write!(f, "{}: {:?} from site {}, with members on {sites:?}", self.name(), self.kind, self.source)?;
+        if let Some(owner) = self.remote_owner {
+            write!(f, ", an owner on site {}", sites[owner])?;
+        }
+        if let Some(Creation { by, at }) = self.creation {
+            write!(f, ", created for all sites on site {} at {} s", sites[by], at / SEC)?;
+        }
+        Ok(())
     }
 }
 

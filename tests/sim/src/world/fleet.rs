@@ -103,7 +103,8 @@ impl World {
             self.trace.line(self.now, || format!("MODERATE {text} of {}", self.history.shared[room].plan.name()));
             let request =
                 format!("<moderate xmlns='{}' id='{id}'><retract xmlns='{}'/></moderate>", ns::MODERATE, ns::RETRACT);
-            self.send_as_owner(room, "iq", "set", &request);
+            let owner = self.acting_owner(room);
+            self.send_request(room, owner, "iq", "set", &request);
         }
     }
 

@@ -35,6 +35,8 @@ pub(super) struct Code {
     pub users: Vec<String>,
     pub profile: Profile,
     pub user_rooms: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub remote_owners: bool,
     /// If the new site is to be the hub's standby, the addresses at which the other sites reach it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub standby: Vec<Address>,
@@ -163,6 +165,7 @@ mod tests {
             users: vec!["ship.lit".to_owned()],
             profile: Profile::Hf,
             user_rooms: true,
+            remote_owners: true,
             standby: Vec::new(),
         };
         let text = code.encode().unwrap();

@@ -208,7 +208,8 @@ impl RoomConfig {
     /// lift only by omitting a field are kept.
     #[must_use]
     pub fn with_declaration(&self, declared: &Self) -> Self {
-        let mut next = Self { owners: OwnersConfig { user_created: None, ..self.owners.clone() }, ..declared.clone() };
+        let owners = OwnersConfig { user_created: None, all_sites: false, bookmark: None, ..self.owners.clone() };
+        let mut next = Self { owners, ..declared.clone() };
         // A room that an earlier release declared may not have applied that release's last declaration, so its settings
         // can be outdated. The node has compared `declared` with that declaration before storing it.
         if !self.unset.recorded && self.owners.user_created.is_none() {

@@ -111,7 +111,7 @@ pub(super) fn absent(room: &BareJid, item: &QueuedInput, why: &str, site: &Site,
         match stanza.head.kind() {
             _ if conversation::is_between_copies(stanza, site) => conversation::refusal_without_copy(stanza, site),
             Kind::Presence if !available => None,
-            Kind::Presence if warren_room::copy::is_offer(stanza) => {
+            Kind::Presence if warren_room::copy::is_offer(stanza) || warren_room::is_move_request(stanza) => {
                 error(room, stanza, ErrorType::Cancel, Condition::NotAcceptable, why)
             }
             Kind::Presence if join => error(room, stanza, ErrorType::Cancel, Condition::NotAllowed, why),

@@ -108,7 +108,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     true
 }
 
-fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
+pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
     let head = &incoming.stanza.head;
     let Some(inviter) = &incoming.sender else {
         return room.outbox.refuse(
@@ -178,6 +178,10 @@ fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
         return room.outbox.refuse(head, kind, condition, text);
     }
     let inviter = inviter.clone();
+    if incoming.is_request() {
+        // A copy forwards a remote owner's invitation as an IQ.
+        room.outbox.send_result(head, None);
+    }
     // Unlock a newly created room, because the invitees could not join it otherwise.
     create::unlock(room);
     for ((invite, invitee), copy) in invites.iter().zip(invitees).zip(copies) {

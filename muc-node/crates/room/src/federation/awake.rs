@@ -28,7 +28,7 @@ impl Federation<'_> {
     fn update_awake(&mut self) {
         let is_awake = self.room.peer_features.is_busy()
             || self.is_conversation_busy()
-            || self.room.peer_features.offers.keeps_loaded(self.room.info.shares());
+            || self.room.peer_features.offers.keeps_loaded(&self.room.info);
         if std::mem::replace(&mut self.room.federation.is_awake, is_awake) != is_awake {
             self.room.outbox.persist(if is_awake { row() } else { Row::RecordGone(RecordRow::AWAKE.into()) });
         }

@@ -7,12 +7,21 @@ use warren_model::sharing::{NotShared, Shareability};
 use warren_model::{FlavourHint, PeerConfig, PeerTimers, Uplink};
 
 use super::JoinRefusal;
+use super::sharing::all_sites;
 use crate::state::RoomInfo;
 
 /// The federation rules that follow from the configuration of a room and its site.
 #[derive(Clone, Copy)]
 pub(super) struct Policy<'a> {
     pub(super) info: &'a RoomInfo,
+}
+
+/// The peers through which a user of another site may take part in the room.
+pub(crate) fn peers_for_user<'a>(info: &'a RoomInfo, user: &'a BareJid) -> impl Iterator<Item = &'a PeerConfig> {
+    let policy = Policy::of(info);
+    let domain = user.domain().as_str();
+    let peers = policy.permitted_sites().filter_map(|site| info.site().peers.get(site));
+    peers.filter(move |peer| peer.vouch.covers(domain) && !policy.is_own_domain(domain))
 }
 
 impl<'a> Policy<'a> {
@@ -68,7 +77,8 @@ impl<'a> Policy<'a> {
             self.info.primary().and(self.info.shares().delegation()).into_iter().flat_map(|it| it.sites.keys());
         let downstream =
             self.info.site().peers.keys().map(AsRef::as_ref).filter(move |domain| self.admits_site(domain));
-        upstream.map(|room| room.domain().as_str()).chain(downstream).chain(delegated.map(AsRef::as_ref))
+        let upstream = upstream.map(|room| room.domain().as_str()).chain(all_sites::destination(self.info));
+        upstream.chain(downstream).chain(delegated.map(AsRef::as_ref))
     }
 
     /// Whether rooms of the site `domain` may join this room.

@@ -34,6 +34,12 @@ pub struct FaultInjection {
     pub removals_not_recovered: bool,
     /// Gives a recovered message a new id.
     pub recovered_ids_replaced: bool,
+    /// Keeps a room for all sites on the ship where it was created.
+    pub room_not_moved: bool,
+    /// Applies a remote owner's ban only to the copy.
+    pub ban_not_forwarded: bool,
+    /// Accepts a request on behalf of an owner from any copy.
+    pub any_site_acts_for_owner: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -188,6 +188,7 @@ fn hub_relays_the_requests_for_a_ships_room() {
     assert_has(&fleet.read((3, "bob")), "bob@s2.lit invites you");
     assert_has(&fleet.arrived(3), "Plan B");
     fleet.cut_off(1);
+    fleet.wait(60);
     assert_has(&fleet.submit(partner, COPY, &[("muc#roomconfig_lang", "nb")]), "rooms.s1.lit keeps");
     fleet.set_affiliation(partner, COPY, "eve@s3.lit", "outcast");
     fleet.offline.clear();

@@ -74,6 +74,8 @@ pub(super) fn settings_element(config: &RoomConfig, is_members_only: bool) -> El
     let [shown_roles, member_list] = [config.broadcast_roles(), config.owners.member_list.as_ref()]
         .map(|roles| Some(roles?.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(" ")));
     let urgent = config.urgent_policy();
+    // A snapshot holds its settings in a default configuration, which counts as declared.
+    let bookmark = config.bookmark().or(config.owners.bookmark);
     El::new("settings")
         .attr_opt("title", text(&config.title, MAX_TITLE_CHARS))
         .attr_opt("lang", text(&config.owners.language, MAX_LANGUAGE_CHARS))
@@ -91,7 +93,7 @@ pub(super) fn settings_element(config: &RoomConfig, is_members_only: bool) -> El
         .attr_opt("urgent", (urgent.senders != UrgentSenders::default()).then_some(urgent.senders.as_str()))
         .attr_opt("urgent-prefix", flag(urgent.prefix))
         .attr_opt("all-sites", flag(config.owners.all_sites))
-        .attr_opt("bookmark", config.bookmark().map(BookmarkFor::as_str))
+        .attr_opt("bookmark", bookmark.map(BookmarkFor::as_str))
         .attr_opt("shown-roles", shown_roles)
         .attr_opt("member-list", member_list)
         .text(&truncate(&config.description, MAX_DESCRIPTION_CHARS))
