@@ -3,13 +3,7 @@ import { test } from "node:test";
 import { parseCommand, splitName } from "../src/text/commands";
 import { matches } from "../src/text/format";
 import { localpartFor } from "../src/text/localpart";
-import { findWord, splitMentions } from "../src/text/mentions";
-
-test("a mention is a whole word in any case, and never a pattern", () => {
-  assert.equal(findWord("also @AL!", "Al"), 6);
-  assert.equal(findWord("Zoë", "Zo"), -1);
-  assert.equal(findWord("a c++ (dev)", "c++ (dev)"), 2);
-});
+import { hasPhrase } from "../src/text/words";
 
 test("actions, paths and indented text are not commands", () => {
   for (const text of ["/me waves", "/etc/hosts", " /kick Al", "// note"]) assert.equal(parseCommand(text), undefined);
@@ -21,29 +15,23 @@ test("a command addresses the longest whole name", () => {
   assert.deepEqual(splitName("Alf hi", ["Al"]), { name: "Alf", rest: "hi" });
 });
 
-test("only referenced names are styled as mentions, and a malformed reference is ignored", () => {
-  const uris = ["xmpp:r@x/Al", "xmpp:r@x/Al%20(ops)", "xmpp:r@x/%", "xmpp:bo@x"];
-  assert.deepEqual(splitMentions("@al (ops), @Alf, @bo", uris), ["", "@al (ops)", ", @Alf, @bo"]);
-});
-
-test("a mention needs no spaces in a script that has none, and ignores case in every script", () => {
-  for (const [text, nick, offset] of [
-    ["明日、田中さんと", "田中", 3],
-    ["请@alice看一下", "@alice", 1],
-    ["민수님 안녕", "민수", 0],
-    ["İİ İPEK geldi", "ipek", 3],
-    ["IŞIK", "Işık", 0],
-    ["ß STRASSE", "Straße", 2],
-    ["ΝΊΚΟΣ;", "Νίκος", 0],
-    ["Zoe\u0308", "Zoë", 0],
-    ["＠ａｌ", "@Al", 0],
-    ["रामायण", "राम", -1],
-    ["Zoe\u0308", "Zoe", -1],
-    ["bo@al.example", "@al", -1],
+test("a highlight word is a whole word in any case and script, and never a pattern", () => {
+  for (const [text, word, expected] of [
+    ["also @AL!", "Al", true],
+    ["a c++ (dev)", "c++ (dev)", true],
+    ["明日、田中さんと", "田中", true],
+    ["민수님 안녕", "민수", true],
+    ["İİ İPEK geldi", "ipek", true],
+    ["IŞIK", "Işık", true],
+    ["ß STRASSE", "Straße", true],
+    ["ΝΊΚΟΣ;", "Νίκος", true],
+    ["Zoe\u0308", "Zoë", true],
+    ["Zoë", "Zo", false],
+    ["रामायण", "राम", false],
+    ["Zoe\u0308", "Zoe", false],
   ] as const) {
-    assert.equal(findWord(text, nick), offset, text);
+    assert.equal(hasPhrase(text, word), expected, text);
   }
-  assert.deepEqual(splitMentions("@田中さん", ["xmpp:r@x/田中"]), ["", "@田中", "さん"]);
 });
 
 test("a filter ignores case, accents and width", () => {

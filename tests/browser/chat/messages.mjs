@@ -22,6 +22,7 @@ test("users complete names, reply, edit, delete and moderate with the keyboard",
   const { alice, dave } = await meet("Design");
   await alice.waitFor(".people", "2 people");
   await alice.page.type("textarea", "@da");
+  await alice.waitFor("[role=option]", "dave");
   await alice.page.keyboard.press("Tab");
   await dave.waitFor(".activity", "alice is typing");
   await alice.page.keyboard.type("redy?\n");

@@ -1,6 +1,6 @@
 // Unread marks, the shared read position, and notifications.
 import assert from "node:assert/strict";
-import { addAccount, bot, device, hq, test } from "./world.mjs";
+import { addAccount, addPerson, bot, device, hq, test } from "./world.mjs";
 
 test("members by group and by domain see unread and mention marks on every device after an absence", async () => {
   for (const name of ["carol", "oscar"]) await addAccount(name, hq, "--groups", "sre");
@@ -31,6 +31,29 @@ test("members by group and by domain see unread and mention marks on every devic
   await laptop.page.keyboard.type("sta\n");
   await laptop.waitFor(".divider.new + article", "The disk is full");
   await phone.waitFor("title", "(2)");
+});
+
+test("only a mention that works is styled, and a correction can add one", async () => {
+  await Promise.all([addPerson("tina", "Tina Berg"), addPerson("zola", "Émile Zola")]);
+  const [alice, tina] = await Promise.all([device("alice"), device("tina")]);
+  const room = await alice.create("Plans");
+  await tina.join(room);
+  await alice.write("@tnia, ready?");
+  await tina.waitForMessage("ready?");
+  await tina.press(".sidebar a", "Browse rooms");
+  await alice.waitForMessage("ready?");
+  await alice.page.keyboard.press("ArrowUp");
+  await alice.write("@tina, ready? *@tina.b* is away.");
+  await tina.waitFor(".sidebar .badge", "@1");
+
+  await alice.page.type("textarea", "@emile z");
+  await alice.waitFor("[role=option]", "Émile Zola");
+  await alice.page.keyboard.type("\ntoo\n");
+  await tina.open(room);
+  await tina.waitForMessage("too");
+  assert.deepEqual(await tina.texts(".named"), ["@tina", "@Émile Zola"]);
+  assert.equal((await tina.texts(".message.mention")).length, 1);
+  await tina.waitForNo(".sidebar .badge");
 });
 
 test("notifications follow the highlight words, and the choices for the room and the sound", async () => {

@@ -15,6 +15,7 @@ use warren_model::files::{FileChange, FileId, FileQuery};
 use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq};
 use warren_xmpp::{Content, El, ns};
 
+pub(crate) use self::links::Offsets;
 use crate::io::{ReadId, Site};
 use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::{Message, Payload};
@@ -136,6 +137,18 @@ pub(crate) fn with_local_links(site: &Site, content: &[u8], files: &[FileId]) ->
     }
     let base = &site.files.as_ref()?.base_url;
     Some(links::rebase(&Content::from_canonical(content)?, base, |id| files.contains(&id)))
+}
+
+/// How [`with_local_links`] moves the text of the body.
+pub(crate) fn local_offsets(site: &Site, content: &[u8], files: &[FileId]) -> Offsets {
+    if !files.is_empty()
+        && let Some(config) = &site.files
+        && let Some(content) = Content::from_canonical(content)
+        && let Some(body) = content.find("body", ns::CLIENT)
+    {
+        return Offsets::new(&body.text(), &config.base_url, |id| files.contains(&id));
+    }
+    Offsets::default()
 }
 
 /// A message's content as this site's clients get it.

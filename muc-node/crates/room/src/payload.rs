@@ -78,6 +78,27 @@ pub struct Message {
     /// The files to which `content` links, and that travel with the message.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<FileId>,
+    /// Whom the message mentions. `None` if the room has not decided that. To save space, it is also `None` instead of
+    /// empty if `content` has no `@`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mentions: Option<Vec<Mention>>,
+}
+
+/// A name in a message, and the account that it means.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Mention {
+    /// `None` if the name is ambiguous, its user cannot read the room, or another site withholds the address. The name
+    /// must then not match a namesake.
+    pub user: Option<jid::BareJid>,
+    /// The name's code points in the body. Empty for a reference without a position.
+    pub range: std::ops::Range<usize>,
+    /// The author gave an address or a user name instead of a nick.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub by_address: bool,
+    /// The message is a correction, and an earlier version has already mentioned the user.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub repeated: bool,
 }
 
 /// A session joined.

@@ -15,7 +15,7 @@ export const removedContent = (removal: Removal) => ({
   text: "",
   files: undefined,
   reply: undefined,
-  mentions: undefined,
+  mentioned: undefined,
   urgent: undefined,
   emojis: undefined,
   removal,
@@ -27,9 +27,9 @@ function remove(message: Message, removal: Removal) {
 }
 
 /** A file ends only with its message, so it stays visible even if the correction omits it. */
-function correct(message: Message, { text, mentions, unstyled, files = [] }: Entry) {
+function correct(message: Message, { text, mentioned, unstyled, files = [] }: Entry) {
   const all = new Map([...(message.files ?? []), ...files].map((file) => [file.id, file]));
-  Object.assign(message, { mentions, unstyled }, splitCaption(text, [...all.values()]));
+  Object.assign(message, { mentioned, unstyled }, splitCaption(text, [...all.values()]));
 }
 
 /** `later` holds amendments from beyond the end of `entries`. */

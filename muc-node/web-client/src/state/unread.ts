@@ -25,6 +25,7 @@ export class Unread {
   constructor(
     private readonly context: Context,
     private readonly room: string,
+    private readonly weigh: (entry: Entry) => Weight,
   ) {}
 
   /** Returns false for an entry that the room has delivered before. */
@@ -42,10 +43,13 @@ export class Unread {
 
   /**
    * Moves the position forwards to the newest message among `entries`, which must reach the end of the log. Other
-   * clients ignore a position that names a reaction, a correction or a notice.
+   * clients ignore a position that names a reaction, a correction or a notice, so a correction qualifies only if it
+   * counts as unread.
    */
   markRead(entries: readonly Entry[]) {
-    const newest = entries.findLastIndex(({ kind, stored }) => kind === "text" && stored);
+    const newest = entries.findLastIndex(
+      (entry) => entry.stored && (entry.kind === "text" || this.weigh(entry) !== "none"),
+    );
     const current = entries.findIndex(({ id }) => id === this.position);
     // If nothing is unread, an unknown position can name a message that has reached only another device.
     const isBehind =

@@ -1,4 +1,4 @@
-// Case, accents and word boundaries. The node counts mentions and searches by the same rules, so the browser's
+// Case, accents and word boundaries. The node counts highlight words and searches by the same rules, so the browser's
 // dictionaries (`Intl.Segmenter`, `Intl.Collator`) would give other results than the node.
 
 /** A pattern for a character of a script in which spaces do not delimit words. Korean attaches particles to names. */
@@ -42,6 +42,23 @@ export function foldWithOffsets(text: string, fold: (text: string) => string) {
   }
   return { folded, offsets: [...offsets, text.length] };
 }
+
+const INSIDE_WORD = new RegExp(`(?<=${WORD_CHARACTER})${WORD_CHARACTER}`, "uy");
+
+/** The offsets at which `text` has `phrase` as whole words. */
+export function wordOffsets(text: string, phrase: string) {
+  const isBoundary = (offset: number) => {
+    INSIDE_WORD.lastIndex = offset;
+    return !INSIDE_WORD.test(text);
+  };
+  const offsets = [];
+  for (let at = text.indexOf(phrase); phrase && at >= 0; at = text.indexOf(phrase, at + 1)) {
+    if (isBoundary(at) && isBoundary(at + phrase.length)) offsets.push(at);
+  }
+  return offsets;
+}
+
+export const hasPhrase = (text: string, phrase: string) => wordOffsets(foldCase(text), foldCase(phrase)).length > 0;
 
 const segmenter = new Intl.Segmenter();
 

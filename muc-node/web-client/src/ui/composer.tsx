@@ -1,5 +1,6 @@
 // The message box, with completion of names, commands and emoji.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import { DRAFT_PREFIX } from "../state/store";
 import type { Message } from "../state/transcript";
@@ -7,8 +8,8 @@ import { t } from "../text/catalogue";
 import { parseCommand } from "../text/commands";
 import { summaryOf } from "../text/format";
 import { Attach, ChosenFile } from "./attach";
-import { useChoices } from "./choices";
-import { complete, finishedShortCode, partialOf } from "./completion";
+import { PersonLabel, useChoices } from "./choices";
+import { complete, finishedShortCode, MAX_SUGGESTIONS, partialOf, usePeople } from "./completion";
 import { Problem } from "./controls";
 import { EmojiButton } from "./dialogs/emoji-picker";
 import { useFittedHeight } from "./fitted-height";
@@ -87,14 +88,18 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
     if (emoji) insert(emoji, `:${name}:`.length);
     else update(value, selectionStart);
   };
-  const choices = useChoices(
-    complete(partial, room, shortCodes).map((suggestion) => ({
-      key: suggestion.label,
-      label: suggestion.label,
-      pick: () => insert(`${suggestion.text} `, partial?.length),
-    })),
-    ["Enter", "Tab"],
-  );
+  const people = usePeople(partial, room);
+  const names = people.slice(0, MAX_SUGGESTIONS).map((person) => ({
+    key: person.jid || person.name,
+    label: <PersonLabel person={person} />,
+    pick: () => room && insert(`${room.mentions.choose(person, people)} `, partial?.length),
+  }));
+  const others = complete(partial, room, shortCodes).map((suggestion) => ({
+    key: suggestion.label,
+    label: suggestion.label,
+    pick: () => insert(`${suggestion.text} `, partial?.length),
+  }));
+  const choices = useChoices([...names, ...others], ["Enter", "Tab"]);
 
   const { upload } = client.account;
   const uploads = upload && intent?.kind !== "edit" ? room?.uploads : undefined;
@@ -155,7 +160,7 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
       )}
       {intent && (
         <p class="intent">
-          <b>{intent.kind === "edit" ? t.editing : t.replyingTo(intent.message.nick)}</b>
+          <b>{intent.kind === "edit" ? t.editing : room && t.replyingTo(labelOf(room.authorOf(intent.message)))}</b>
           <span class="grow">{summaryOf(intent.message)}</span>
           <IconButton icon="close" label={t.cancel} onClick={() => onIntentDone?.()} />
         </p>

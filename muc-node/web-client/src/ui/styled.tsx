@@ -4,36 +4,47 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { loadShortCodes } from "../browser/short-codes";
 import { directionOf } from "../text/direction";
 import { splitMatches } from "../text/highlight";
-import { splitMentions } from "../text/mentions";
+import { mentionSplitter } from "../text/mentions";
 import { mayHaveShortCode, parseSpans, type Styled } from "../text/spans";
 import { parseStyling } from "../text/styling";
+import type { Mention } from "../xmpp/entry";
 import { withoutOverrides } from "../xmpp/stanza";
 
 interface Rendering {
   /** The words of a search. */
   search?: string;
-  /** The URIs of the people whom the text mentions. */
-  mentions?: string[];
+  split?: ReturnType<typeof mentionSplitter>;
   /** That of the links. */
   tabIndex?: number;
 }
 
-export function emphasise(text: string, { search, mentions }: Rendering) {
-  if (!search && !mentions?.length) return [text];
-  const parts = search ? splitMatches(text, search) : splitMentions(text, mentions ?? []);
-  return parts.map((part, index) => (index % 2 === 0 ? part : search ? <mark>{part}</mark> : <b dir="auto">{part}</b>));
+export function emphasise(text: string, { search, split }: Rendering) {
+  if (search) return splitMatches(text, search).map((part, index) => (index % 2 === 0 ? part : <mark>{part}</mark>));
+  if (!split) return [text];
+  return split(text).map(({ text: part, mention }) =>
+    mention ? (
+      <b class="named" dir="auto" title={mention.jid || undefined}>
+        {part}
+      </b>
+    ) : (
+      part
+    ),
+  );
 }
 
 function toNode(styled: Styled, rendering: Rendering): ComponentChild {
   if (typeof styled === "string") return emphasise(styled, rendering);
   // A search result is itself a link, and links cannot nest.
   if (styled.tag === "a" && rendering.search) return <bdi dir="ltr">{emphasise(styled.text, rendering)}</bdi>;
-  if (styled.tag === "a")
+  if (styled.tag === "a") {
+    // The splitter counts every `@`.
+    rendering.split?.(styled.text);
     return (
       <a href={styled.url} dir="ltr" target="_blank" rel="noopener noreferrer" tabIndex={rendering.tabIndex}>
         {styled.text}
       </a>
     );
+  }
   const { tag, dir } = styled;
   const children = styled.children.map((child) => toNode(child, rendering));
   if (tag === "label" || tag === "emoji") return children;
@@ -53,8 +64,9 @@ export function useShortCodes(isNeeded: boolean) {
   return table;
 }
 
-interface Props extends Rendering {
+interface Props extends Omit<Rendering, "split"> {
   text: string;
+  mentions?: Mention[];
   unstyled?: boolean;
   /** Precedes the first line, and is not styled. */
   prefix?: string;
@@ -67,7 +79,8 @@ export function StyledText({ text, unstyled, prefix, search, mentions, tabIndex 
     const [first] = blocks;
     if (prefix && typeof first === "object" && first.tag === "p") first.children.unshift(prefix);
     else if (prefix) blocks.unshift({ tag: "p", children: [prefix] });
-    return <div class="text">{blocks.map((block) => toNode(block, { search, mentions, tabIndex }))}</div>;
+    const split = mentions?.length ? mentionSplitter((prefix ?? "") + text, mentions) : undefined;
+    return <div class="text">{blocks.map((block) => toNode(block, { search, split, tabIndex }))}</div>;
   }, [text, unstyled, prefix, shortCodes, search, mentions, tabIndex]);
 }
 

@@ -1,16 +1,24 @@
 // Builds the messages that the user sends.
 import { t } from "../text/catalogue";
-import { findWord, mentionUri } from "../text/mentions";
+import { wordOffsets } from "../text/words";
 import * as ns from "./ns";
 import { type Element, xml } from "./stanza";
 
+/** A person whom the user has chosen (XEP-0372), and the code units of the name in the draft's text. */
+export interface Reference {
+  uri: string;
+  start: number;
+  end: number;
+}
+
 export interface Draft {
   text: string;
-  /** The nicknames that the text mentions. */
+  references?: Reference[];
+  /** The nicknames that the text mentions, in an unsent draft of release 0.2.0. */
   mentions?: string[];
   /** The `id` attribute of the message that this one corrects. */
   replaces?: string;
-  reply?: { id: string; nick: string };
+  reply?: { id: string; nick: string; uri?: string };
   urgent?: boolean;
   files?: { name: string; url: string }[];
   /** The draft is the user's whole set of reactions to a message, and has no text. */
@@ -29,7 +37,8 @@ export function message(type: "groupchat" | "chat", to: string, id: string, cont
 }
 
 /** The result depends only on the arguments, because a room recognises a repeat by its content. */
-export function textContent(room: string, { text, mentions = [], replaces, reply, urgent, files = [] }: Draft) {
+export function textContent(room: string, draft: Draft) {
+  const { text, references = [], mentions = [], replaces, reply, urgent, files = [] } = draft;
   // The fallback names the author and quotes nothing, because a quotation would outlive the deletion of its original.
   // Before the bare link to a file, it would keep other clients from showing the file.
   const prefix = reply?.nick && text ? `${reply.nick}: ` : "";
@@ -44,17 +53,16 @@ export function textContent(room: string, { text, mentions = [], replaces, reply
     content.push(
       xml("fallback", { xmlns: ns.FALLBACK, for: ns.REPLY }, xml("body", { start: 0, end: codePoints(prefix) })),
     );
+  const refer = (uri: string, before: string, name: string) => {
+    const range = { begin: codePoints(before), end: codePoints(before + name) };
+    content.push(xml("reference", { xmlns: ns.REFERENCE, type: "mention", ...range, uri }));
+  };
+  // Another person may have the author's nickname by now.
+  if (reply?.uri) refer(reply.uri, "", prefix && reply.nick);
+  for (const { uri, start, end } of references) refer(uri, prefix + text.slice(0, start), text.slice(start, end));
   for (const nick of mentions) {
-    const begin = codePoints(prefix + text.slice(0, findWord(text, nick)));
-    content.push(
-      xml("reference", {
-        xmlns: ns.REFERENCE,
-        type: "mention",
-        begin,
-        end: begin + codePoints(nick),
-        uri: mentionUri(room, nick),
-      }),
-    );
+    const [start] = wordOffsets(text.toLowerCase(), nick.toLowerCase());
+    refer(`xmpp:${room}/${encodeURIComponent(nick)}`, prefix + text.slice(0, start), nick);
   }
   return content;
 }

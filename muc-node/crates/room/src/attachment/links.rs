@@ -92,13 +92,14 @@ pub(super) fn rebase(content: &Content, base: &str, is_chosen: impl Fn(FileId) -
 }
 
 /// Maps offsets into the original body to offsets into the rewritten one. Both count code points (XEP-0426).
-struct Offsets {
+#[derive(Default)]
+pub(crate) struct Offsets {
     /// The old and the new range of each replaced base, in order.
     bases: Vec<(Range<usize>, Range<usize>)>,
 }
 
 impl Offsets {
-    fn new(body: &str, base: &str, is_chosen: impl Fn(FileId) -> bool) -> Self {
+    pub(super) fn new(body: &str, base: &str, is_chosen: impl Fn(FileId) -> bool) -> Self {
         let mut bases: Vec<(Range<usize>, Range<usize>)> = Vec::new();
         let mut done = 0;
         for link in in_text(body).filter(|link| is_chosen(link.id)) {
@@ -111,7 +112,7 @@ impl Offsets {
     }
 
     /// An offset inside a base moves to the end of the new base.
-    fn map(&self, offset: usize) -> usize {
+    pub(crate) fn map(&self, offset: usize) -> usize {
         let preceding = &self.bases[..self.bases.partition_point(|(old, _)| old.start < offset)];
         preceding.last().map_or(offset, |(old, new)| new.end.saturating_add(offset.saturating_sub(old.end)))
     }

@@ -13,6 +13,7 @@ use super::{
 };
 use crate::attachment;
 use crate::ids::MessageDigest;
+use crate::mention::{self, Source};
 use crate::payload::{Message, Payload};
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, Entry};
@@ -97,6 +98,7 @@ pub(crate) fn log_local_message(
     kind: LogKind,
     known: Precomputed,
 ) -> Arc<DecodedRow> {
+    let mentions = mention::decide(room.view(), Source { author: Some(user), peer: None, decided: &[] }, content, kind);
     let logged = room.append(Entry {
         jid: Some(user),
         nick,
@@ -116,6 +118,7 @@ pub(crate) fn log_local_message(
                 recovered: false,
                 written_at: None,
                 files: attachment::uploads(room.info.site(), user, content, kind),
+                mentions,
             }),
         )
     });

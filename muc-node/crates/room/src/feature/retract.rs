@@ -435,6 +435,7 @@ pub(super) fn tombstone_message(
         updated.retracted = Some(tombstone.clone().into());
         if !hidden {
             updated.content.clear();
+            updated.mentions = None;
         }
         room.features.retractions.unread_corrections.retain(|other| other.row.seq != version.row.seq);
         room.log.retract(version.row.clone(), updated, &mut room.outbox);

@@ -3,17 +3,18 @@
 //! A count is an archive query, so [`super::archive`] checks the user's access and schedules it. It reads the room log
 //! backwards, and the room keeps no state about its readers.
 
+use std::collections::BTreeMap;
+
 use jid::{BareJid, Jid};
-use warren_model::archive_order::ArchiveOrder;
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, LogKind, LogRow, Query, QueryResult, Seq, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, ns};
 
-use super::notify;
 use crate::federation::FederationState;
-use crate::payload::Payload;
+use crate::mention;
+use crate::payload::{Message, Payload};
 use crate::search::continues_word;
-use crate::state::{RoomInfo, mention_key};
+use crate::state::{RoomInfo, RoomView, mention_key};
 
 const PAGE_ROWS: usize = 250;
 /// A count ends when it has read this many messages, [`MAX_SCANNED_BYTES`] or [`MAX_PAGES`].
@@ -25,26 +26,30 @@ const MAX_WORDS: usize = 20;
 /// With more removed messages than this, the result declares the client's cache stale instead of listing them.
 const MAX_REMOVED_IDS: usize = 50;
 
-/// What mentions a user.
 #[derive(Debug)]
 struct Reader {
     account: BareJid,
-    /// The [`mention_key`] of the user's nick.
     nick: Option<Box<str>>,
     /// The [`mention_key`] of each highlight word.
     words: Vec<Box<str>>,
 }
 
 impl Reader {
-    fn is_mentioned(&self, content: &Content, body: &str, room: &BareJid) -> bool {
-        let is_own = |jid: Jid| match jid.resource() {
-            Some(nick) if jid.to_bare() == *room => self.nick == Some(mention_key(nick.as_str())),
-            _ => jid.to_bare() == self.account,
-        };
+    fn has_highlight_word(&self, body: &str) -> bool {
+        if self.words.is_empty() {
+            return false;
+        }
         let text = mention_key(body);
-        self.nick.iter().chain(&self.words).any(|phrase| contains_phrase(&text, phrase))
-            || notify::referenced_jids(content).any(is_own)
+        self.words.iter().any(|phrase| contains_phrase(&text, phrase))
     }
+}
+
+/// The unread versions of one message.
+#[derive(Debug)]
+struct Versions {
+    /// The newest version mentions the reader.
+    is_mention: bool,
+    is_counted: bool,
 }
 
 /// Whether `phrase` occurs in `text` as whole words.
@@ -69,6 +74,8 @@ pub(super) struct UnreadCount {
     scanned_bytes: usize,
     messages: usize,
     mentions: usize,
+    /// The corrected messages whose original has not been scanned, by author and sender's id.
+    corrected: BTreeMap<(Option<BareJid>, String), Versions>,
     last: Option<Box<str>>,
     removed: Vec<Box<str>>,
 }
@@ -92,7 +99,7 @@ impl UnreadCount {
         let lookup = |name| request.attr(name).map(|id| federation.lookup_key(&id, info));
         let refs = vec![start(), end(), lookup("after").unwrap_or_else(start), lookup("cached").unwrap_or_else(end)];
         let count = Self {
-            reader: Reader { account: from.to_bare(), nick: request.attr("nick").as_deref().map(mention_key), words },
+            reader: Reader { account: from.to_bare(), nick: request.attr("nick").map(Box::from), words },
             has_read_position: request.attr("after").is_some(),
             read: Seq(0),
             cached: None,
@@ -102,6 +109,7 @@ impl UnreadCount {
             scanned_bytes: 0,
             messages: 0,
             mentions: 0,
+            corrected: BTreeMap::new(),
             last: None,
             removed: Vec::new(),
         };
@@ -109,7 +117,8 @@ impl UnreadCount {
     }
 
     /// Handles the result of the previous query. Returns the next one, or `None` if the count has ended.
-    pub(super) fn advance(&mut self, answer: &QueryResult, info: &RoomInfo, order: &ArchiveOrder) -> Option<Query> {
+    pub(super) fn advance(&mut self, answer: &QueryResult, view: RoomView<'_>) -> Option<Query> {
+        let order = view.log.order();
         match answer {
             QueryResult::Positions(positions) => {
                 let [Some(start), Some(end), read, cached] = positions[..] else { return None };
@@ -128,7 +137,7 @@ impl UnreadCount {
                 self.pages += 1;
                 self.before = rows.first().map_or(Seq(self.before.0.saturating_sub(MAX_SCAN_POSITIONS)), |row| row.seq);
                 for row in rows.iter().rev().filter(|row| order.anchor_of(row.seq) == row.seq) {
-                    self.scan(row, info);
+                    self.scan(row, view);
                 }
             }
             _ => return None,
@@ -140,7 +149,7 @@ impl UnreadCount {
         if self.has_reached(after) || max == 0 || self.pages == MAX_PAGES || self.scanned_bytes >= MAX_SCANNED_BYTES {
             return None;
         }
-        Some(Query::Messages { room: info.id(), after, before: self.before, backwards: true, max })
+        Some(Query::Messages { room: view.info.id(), after, before: self.before, backwards: true, max })
     }
 
     /// Whether all entries after `position` have been scanned.
@@ -148,7 +157,8 @@ impl UnreadCount {
         self.before <= position.next()
     }
 
-    fn scan(&mut self, row: &LogRow, info: &RoomInfo) {
+    fn scan(&mut self, row: &LogRow, view: RoomView<'_>) {
+        let info = view.info;
         self.scanned_rows += 1;
         self.scanned_bytes += row.payload.len();
         self.last.get_or_insert_with(|| info.id_of(row));
@@ -164,12 +174,31 @@ impl UnreadCount {
         if row.seq <= self.read || row.kind != LogKind::Message || is_own || is_from_room {
             return;
         }
-        if let Ok(content) = Content::parse(&message.content)
-            && let Some(body) = notify::new_text(&content)
-        {
+        self.count(row, &message, view);
+    }
+
+    /// Counts a message once. If its original has been read, it counts only if a correction has added a mention.
+    fn count(&mut self, row: &LogRow, message: &Message, view: RoomView<'_>) {
+        let Some(content) = Content::from_canonical(&message.content) else { return };
+        let Some(body) = mention::text_of(&content) else { return };
+        let reader = &self.reader;
+        let mentions = mention::for_reader(view, row, message, &reader.account, reader.nick.as_deref());
+        let own = mentions.iter().find(|mention| mention.is_of(&reader.account));
+        let key = |id: &str| (row.jid.as_ref().map(Jid::to_bare), id.to_owned());
+        let later = mention::version_ids(message, &content).find_map(|id| self.corrected.remove(&key(&id)));
+        let mut versions = later.unwrap_or_else(|| Versions {
+            is_mention: own.is_some() || reader.has_highlight_word(&body),
+            is_counted: false,
+        });
+        let corrected = mention::corrected_id(&content);
+        let is_new = corrected.is_none() || versions.is_mention && own.is_some_and(|mention| !mention.repeated);
+        if is_new && !versions.is_counted {
+            versions.is_counted = true;
             self.messages += 1;
-            let is_mentioned = self.reader.is_mentioned(&content, &body, info.jid());
-            self.mentions += usize::from(is_mentioned || super::urgent::is_urgent(&content));
+            self.mentions += usize::from(versions.is_mention || super::urgent::is_urgent(&content));
+        }
+        if let Some(id) = corrected {
+            self.corrected.insert(key(&id), versions);
         }
     }
 

@@ -28,6 +28,8 @@ pub(super) struct Extensions {
     pub files: bool,
     /// Reports of gaps are relayed.
     pub gaps: bool,
+    /// A message lists the accounts that it mentions.
+    pub mentions: bool,
     /// A quiet peering outlasts an outage without a sync, and the rooms send `<waiting/>`.
     pub pause: bool,
     /// The sender's time, if it takes part in measuring the clocks.
@@ -47,6 +49,7 @@ impl Extensions {
             receipts: flag("receipts"),
             files: flag("files"),
             gaps: flag("gaps"),
+            mentions: flag("mentions"),
             pause: flag("pause"),
             time: element.attr("t").and_then(|t| t.parse().ok()),
             versions: element.attr("versions").and_then(|floor| floor.parse().ok()),
@@ -62,6 +65,7 @@ impl Extensions {
             .attr_opt("receipts", self.receipts.then_some("true"))
             .attr_opt("files", self.files.then_some("true"))
             .attr_opt("gaps", self.gaps.then_some("true"))
+            .attr_opt("mentions", self.mentions.then_some("true"))
             .attr_opt("pause", self.pause.then_some("true"))
             .attr_opt("t", self.time.map(|time| time.to_string()))
             .attr_opt("versions", self.versions.map(|floor| floor.to_string()))
@@ -81,6 +85,7 @@ impl Sender<'_> {
             receipts: true,
             files: offers_files(self.room.info.site()),
             gaps: true,
+            mentions: true,
             pause: self.offers_pause(peer),
             time: Some(self.now.wall),
             versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),

@@ -18,6 +18,7 @@ use crate::attachment;
 use crate::feature::{Moderation, is_reserved_element, message, retract, webhook};
 use crate::ids::may_be_issued_by;
 use crate::io::Effect;
+use crate::mention::{self, Source};
 use crate::payload::{Message, Payload};
 use crate::render::delay;
 use crate::state::{DecodedRow, Entry, Nick};
@@ -119,6 +120,7 @@ impl Federation<'_> {
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
         let full_archive = syncing && self.topology().requests_full_archive(peer);
         let (origin, id) = self.id_to_keep(&received, &author);
+        let source = Source { author: author.jid.as_deref(), peer: Some(peer), decided: &fmuc.mentions };
         let entry = Entry {
             kind,
             jid: author.jid.as_deref(),
@@ -138,6 +140,7 @@ impl Federation<'_> {
                 // All sites must compare subjects by the same time.
                 written_at: if kind == LogKind::Message { self.sender().local_written_at(peer, fmuc) } else { None },
                 files: file_source.files(self.room.info.site(), author.jid.as_deref(), &content, kind),
+                mentions: mention::decide(self.room.view(), source, &content, kind),
             }),
         };
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));

@@ -7,6 +7,7 @@ use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::downstream::peer_occupant_jid;
 use super::{Topology, attachments, wire};
+use crate::mention;
 use crate::payload::{Leave, Message, RoleChange};
 use crate::render::{Item, delay, status_bytes};
 use crate::state::{DecodedRow, Occupants, RoomInfo, RoomView};
@@ -21,7 +22,13 @@ pub(super) fn message(
     delayed: bool,
 ) -> Bytes {
     let info = topology.info;
-    let (content, fmuc) = attachments::for_peer(topology, peer, &message.content, &message.files, fmuc);
+    let (content, mut fmuc) = attachments::for_peer(topology, peer, &message.content, &message.files, fmuc);
+    if message.mentions.is_some()
+        && topology.state.peering(peer).is_some_and(|peering| peering.is_warren() && peering.extensions.mentions)
+    {
+        let linked = if topology.shares_files_with(peer) { &[] } else { message.files.as_slice() };
+        fmuc = fmuc.children(mention::wire::for_peer(info, topology.occupants, message, linked));
+    }
     let (row, origin) = (&logged.row, message.origin.as_ref().unwrap_or(info.jid()));
     let written = message.written_at.map(wire::written_element);
     let mut writer = StanzaWriter::new(MessageType::Groupchat)

@@ -23,6 +23,8 @@ use super::sketch::Sketch;
 use super::status::signal::Proof;
 use super::versioned::Version;
 use crate::attachment::MAX_FILES;
+use crate::mention::{self, MAX_MENTIONS};
+use crate::payload::Mention;
 
 /// A parsed `<fmuc/>` element.
 #[expect(clippy::struct_excessive_bools, reason = "each is the presence of one child")]
@@ -66,6 +68,7 @@ pub(super) struct Fmuc {
     pub extensions: Extensions,
     /// The files that travel with the message.
     pub attachments: Vec<FileId>,
+    pub mentions: Vec<Mention>,
     /// When the message was written according to the sender's clock, if that differs from `t`.
     pub written_at: Option<UnixMs>,
     /// The number by which the receiver confirms this private message.
@@ -191,6 +194,9 @@ impl Fmuc {
                 ("early", ns::WARREN_FMUC) => parsed.early = EarlySignal::parse(&child),
                 ("file", ns::WARREN_FILES) if parsed.attachments.len() < MAX_FILES => {
                     parsed.attachments.extend(child.attr("id").and_then(|id| id.parse::<FileId>().ok()));
+                }
+                ("mention", ns::WARREN_FMUC) if parsed.mentions.len() < MAX_MENTIONS => {
+                    parsed.mentions.push(mention::wire::parse(&child));
                 }
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,

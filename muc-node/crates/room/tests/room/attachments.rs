@@ -111,6 +111,15 @@ fn each_site_rewrites_links_and_offsets_on_output_only() {
 }
 
 #[test]
+fn range_of_a_mention_follows_the_rewritten_link() {
+    let mut chain = Sites::with_upload(None);
+    chain.post(&format!("<body>{} @user2</body>", url(SHIP)));
+    for at in ALL {
+        chain.expect(at, &[&format!("begin='{}' end='{}'", url(at).len() + 1, url(at).len() + 7)]);
+    }
+}
+
+#[test]
 fn notification_history_archive_and_replay_link_to_the_local_copy() {
     let mut chain = Sites::with_upload(None);
     let mut config = chain.rooms[SHORE].room.config().clone();

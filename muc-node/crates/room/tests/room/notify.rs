@@ -95,7 +95,7 @@ fn user_without_read_access_is_not_notified() {
 fn corrections_reactions_subjects_and_no_store_messages_do_not_notify() {
     let mut harness = room_with_absent_users(1, "everything");
     for content in [
-        "<body>u0</body><replace xmlns='urn:xmpp:message-correct:0' id='1'/>",
+        "<body>news</body><replace xmlns='urn:xmpp:message-correct:0' id='1'/>",
         "<body>u0</body><no-store xmlns='urn:xmpp:hints'/>",
         "<reactions xmlns='urn:xmpp:reactions:0' id='1'><reaction>x</reaction></reactions>",
         "<subject>u0</subject>",

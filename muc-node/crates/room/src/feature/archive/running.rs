@@ -237,6 +237,7 @@ impl RunningQuery {
                     view,
                     &logged,
                     message,
+                    &to,
                     page.queryid.as_deref(),
                     self.show_real_jids,
                 ));

@@ -7,8 +7,9 @@ use jid::BareJid;
 use warren_model::{Seq, UnixMs};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template};
 
-use super::{accepts_notifications, is_absent_reader, new_text, render_notification};
+use super::{accepts_notifications, is_absent_reader, render_notification};
 use crate::attachment;
+use crate::mention;
 use crate::notice;
 use crate::payload::Payload;
 use crate::room::{Parts, Room};
@@ -79,7 +80,7 @@ fn render(view: RoomView<'_>, mentions: &Mentions) -> Template {
     if let Some(logged) = view.log.history().iter().find(|logged| logged.row.seq == mentions.newest)
         && let Payload::Message(message) = &logged.payload
         && let Some(body) =
-            Content::parse(&attachment::for_clients(view.info.site(), message)).ok().as_ref().and_then(new_text)
+            Content::parse(&attachment::for_clients(view.info.site(), message)).ok().as_ref().and_then(mention::text_of)
     {
         return render_notification(view, logged, message, &format!("{summary} {}: {body}", logged.row.nick), true);
     }

@@ -288,6 +288,7 @@ impl Federation<'_> {
     fn clear_archived(&self, message: &mut Message, kind: LogKind, entry: &Archived) {
         message.content.clear();
         message.files.clear();
+        message.mentions = None;
         if kind == LogKind::Subject && entry.state == State::Erased {
             message.content = El::new("subject").to_bytes().to_vec().into();
         } else {

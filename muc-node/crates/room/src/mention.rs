@@ -1,0 +1,192 @@
+//! Decides whom a message mentions. The decision is logged with the message, and unread counts, notifications and
+//! clients use it.
+//!
+//! The author's room decides first, and passes the result to its peers. A peer examines only the rest of the text,
+//! which may name a user whom the author's room does not know.
+
+mod names;
+mod resolve;
+mod text;
+pub(crate) mod wire;
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use jid::{BareJid, Jid};
+use warren_model::{LogKind, LogRow};
+use warren_xmpp::{Content, ns};
+
+pub(crate) use self::names::NameIndex;
+use self::resolve::Resolver;
+use crate::feature::notify::percent_decode;
+use crate::feature::retract;
+use crate::payload::{Mention, Message, Payload};
+use crate::state::RoomView;
+
+pub(crate) const MAX_MENTIONS: usize = 100;
+/// A user with a longer address cannot be mentioned. This bounds the growth of a message on output.
+const MAX_ADDRESS_BYTES: usize = 256;
+/// Only this many characters of a message are searched for names and included in a notification.
+const MAX_TEXT_CHARS: usize = 4096;
+
+/// Where a message comes from.
+#[derive(Clone, Copy)]
+pub(crate) struct Source<'a> {
+    pub author: Option<&'a Jid>,
+    pub peer: Option<&'a BareJid>,
+    /// The decision of `peer`.
+    pub decided: &'a [Mention],
+}
+
+/// The first [`MAX_TEXT_CHARS`] of the body of a message or a correction.
+pub(crate) fn text_of(content: &Content) -> Option<String> {
+    if content.has("reactions", ns::REACTIONS) || retract::target(content).is_some() {
+        return None;
+    }
+    let mut body = content.find("body", ns::CLIENT).map(|body| body.text()).filter(|body| !body.is_empty())?;
+    if body.len() > MAX_TEXT_CHARS {
+        body.truncate(text::byte_offset(&body, MAX_TEXT_CHARS));
+    }
+    Some(body)
+}
+
+/// The sender's id of the message that `content` corrects (XEP-0308).
+pub(crate) fn corrected_id(content: &Content) -> Option<Cow<'_, str>> {
+    content.find("replace", ns::CORRECT)?.attr("id")
+}
+
+/// The ids by which a later correction can refer to this version of a message.
+pub(crate) fn version_ids<'a>(message: &'a Message, content: &'a Content) -> impl Iterator<Item = Cow<'a, str>> {
+    let origin_id = content.find("origin-id", ns::SID).and_then(|element| element.attr("id"));
+    [message.id.as_deref().map(Cow::Borrowed), origin_id, corrected_id(content)].into_iter().flatten()
+}
+
+/// The value of [`Message::mentions`] for a new log entry.
+pub(crate) fn decide(view: RoomView<'_>, source: Source<'_>, content: &Content, kind: LogKind) -> Option<Vec<Mention>> {
+    if kind != LogKind::Message {
+        return None;
+    }
+    let mut mentions = find(view, source, content);
+    if mentions.is_empty() {
+        return content.bytes().contains(&b'@').then_some(mentions);
+    }
+    if let Some((id, author)) = corrected_id(content).zip(source.author) {
+        mark_repeated(view, &author.to_bare(), &id, &mut mentions);
+    }
+    Some(mentions)
+}
+
+/// The mentions of a logged message. An entry that was imported, recovered or written by an earlier release has no
+/// decision, so the room's current state applies to it.
+pub(crate) fn of<'a>(view: RoomView<'_>, row: &LogRow, message: &'a Message) -> Cow<'a, [Mention]> {
+    if message.retracted.is_some() || row.kind != LogKind::Message || row.nick.is_empty() {
+        return Cow::default();
+    }
+    if let Some(mentions) = &message.mentions {
+        return Cow::Borrowed(mentions);
+    }
+    if !message.content.contains(&b'@') {
+        return Cow::default();
+    }
+    let content = Content::from_canonical(&message.content).unwrap_or_default();
+    let source = Source { author: row.jid.as_ref(), peer: row.ingress.as_ref(), decided: &[] };
+    let repeated = corrected_id(&content).is_some();
+    find(view, source, &content).into_iter().map(|mention| Mention { repeated, ..mention }).collect()
+}
+
+/// Like [`of`], for a user who reads the archive. The room does not know the nick of an absent user without an
+/// affiliation, so `nick` counts wherever the text was not found to name another user.
+pub(crate) fn for_reader<'a>(
+    view: RoomView<'_>,
+    row: &LogRow,
+    message: &'a Message,
+    reader: &BareJid,
+    nick: Option<&str>,
+) -> Cow<'a, [Mention]> {
+    let mut mentions = of(view, row, message);
+    if let Some(nick) = nick
+        && message.retracted.is_none()
+        && !row.nick.is_empty()
+        && !mentions.iter().any(|mention| mention.is_of(reader))
+        && let Some(content) = Content::from_canonical(&message.content)
+        && let Some(body) = text_of(&content)
+    {
+        let repeated = corrected_id(&content).is_some();
+        let own = text::scan(&body, &mentions, |rest, _| {
+            let len = text::match_name(rest, nick)?;
+            Some((len, Mention { user: Some(reader.clone()), repeated, ..Mention::default() }))
+        });
+        if let Some(first) = own.into_iter().next() {
+            mentions.to_mut().push(first);
+        }
+    }
+    mentions
+}
+
+fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mention> {
+    let Some(body) = text_of(content) else { return Vec::new() };
+    let mut resolver = Resolver::new(view, source);
+    let referenced = references(content).filter_map(|(jid, range)| {
+        Some(Mention { range: text::with_marker(&body, range), ..resolver.reference(&jid)? })
+    });
+    // This room may know an address that the peer has rejected.
+    let is_rejected = |mention: &&Mention| mention.user.is_none() && mention.by_address;
+    let settled = source.decided.iter().filter(|mention| !is_rejected(mention)).cloned();
+    let rejected = source.decided.iter().filter(is_rejected).cloned();
+    let mut mentions: Vec<Mention> = Vec::new();
+    for mention in settled.chain(referenced).chain(rejected) {
+        if !mentions.iter().any(|known| known.supersedes(&mention)) {
+            mentions.push(mention);
+        }
+    }
+    let indexes = [view.occupants.names(), view.affiliations.mentions().names()];
+    if !body.is_ascii() || body.contains('@') || indexes.iter().any(|index| index.may_occur_in(&body)) {
+        mentions.extend(text::scan(&body, &mentions, |rest, form| resolver.name_at(rest, form)));
+    }
+    mentions.retain(|mention| mention.user.as_ref().is_none_or(|user| user.as_str().len() <= MAX_ADDRESS_BYTES));
+    mentions.truncate(MAX_MENTIONS);
+    mentions
+}
+
+/// The addresses (RFC 5122) and ranges of a message's references (XEP-0372).
+fn references(content: &Content) -> impl Iterator<Item = (Jid, Range<usize>)> {
+    let references = content.iter().filter(|child| {
+        child.is("reference", ns::REFERENCE) && child.attr("type").is_some_and(|type_| type_ == "mention")
+    });
+    references.take(MAX_MENTIONS).filter_map(|child| {
+        let uri = child.attr("uri")?;
+        let jid = Jid::new(&percent_decode(uri.strip_prefix("xmpp:")?.split('?').next()?)?).ok()?;
+        Some((jid, wire::range_of(&child)))
+    })
+}
+
+/// Compares a correction with the earlier versions in the join history. For an older message, a second notification is
+/// better than none.
+fn mark_repeated(view: RoomView<'_>, author: &BareJid, id: &str, mentions: &mut [Mention]) {
+    for logged in view.log.history().iter() {
+        if let Payload::Message(message) = &logged.payload
+            && let Some(earlier) = &message.mentions
+            && logged.row.jid.as_ref().is_some_and(|jid| jid.to_bare() == *author)
+            && let Some(content) = Content::from_canonical(&message.content)
+            && version_ids(message, &content).any(|other| other == id)
+        {
+            for mention in &mut *mentions {
+                // In an anonymous room, a match between a nick and an address would confirm a guess.
+                mention.repeated |= earlier.iter().any(|old| {
+                    old.user == mention.user && (old.by_address == mention.by_address || view.info.is_non_anonymous())
+                });
+            }
+        }
+    }
+}
+
+impl Mention {
+    pub(crate) fn is_of(&self, user: &BareJid) -> bool {
+        self.user.as_ref() == Some(user)
+    }
+
+    fn supersedes(&self, other: &Self) -> bool {
+        self.range.start < other.range.end && other.range.start < self.range.end
+            || self.range == other.range && self.user == other.user && self.by_address == other.by_address
+    }
+}

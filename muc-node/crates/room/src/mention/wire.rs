@@ -1,0 +1,87 @@
+//! The `<mention/>` element, for clients and for peers.
+
+use std::ops::Range;
+
+use jid::BareJid;
+use warren_model::files::FileId;
+use warren_xmpp::{ChildRef, El, ns};
+
+use crate::attachment::{Offsets, local_offsets};
+use crate::federation::peers_for_user;
+use crate::payload::{Mention, Message};
+use crate::state::{Occupants, RoomInfo, RoomView};
+
+/// The attributes `begin` and `end`, or an empty range.
+pub(super) fn range_of(element: &ChildRef<'_>) -> Range<usize> {
+    let offset = |name| element.attr(name)?.parse::<usize>().ok();
+    offset("begin").zip(offset("end")).filter(|(begin, end)| begin < end).map_or(0..0, |(begin, end)| begin..end)
+}
+
+/// Parses the output of [`for_peer`].
+pub(crate) fn parse(element: &ChildRef<'_>) -> Mention {
+    Mention {
+        user: element.attr("jid").and_then(|jid| BareJid::new(&jid).ok()),
+        range: range_of(element),
+        by_address: element.attr("by").is_some_and(|by| by == "jid"),
+        repeated: element.attr("repeated").is_some_and(|value| value == "true"),
+    }
+}
+
+/// The children of `<fmuc/>`. The peer gets links to this site's copies of the files in `linked`.
+pub(crate) fn for_peer(
+    info: &RoomInfo,
+    occupants: &Occupants,
+    message: &Message,
+    linked: &[FileId],
+) -> impl Iterator<Item = El> {
+    let offsets = local_offsets(info.site(), &message.content, linked);
+    message.mentions.iter().flatten().map(move |mention| {
+        // Peers get the address of every occupant, but an absent member may never have been shown to them.
+        let may_reveal = |user: &&BareJid| {
+            info.is_non_anonymous()
+                || mention.by_address
+                || occupants.of_account(user).next().is_some()
+                || peers_for_user(info, user).next().is_some()
+        };
+        let element = element(mention)
+            .attr_opt("jid", mention.user.as_ref().filter(may_reveal).map(|user| user.as_str()))
+            .attr_opt("by", mention.by_address.then_some("jid"));
+        with_range(element, &mention.range, &offsets)
+    })
+}
+
+/// The children of a message for clients. An anonymous room never connects an address with an occupant id: it repeats
+/// an address that the author wrote, without the range that would confirm it.
+pub(crate) fn for_clients(view: RoomView<'_>, message: &Message, mentions: &[Mention]) -> Vec<El> {
+    if mentions.is_empty() {
+        return Vec::new();
+    }
+    let info = view.info;
+    let offsets = local_offsets(info.site(), &message.content, &message.files);
+    let render = |mention: &Mention| {
+        let user = mention.user.as_ref()?;
+        let shows_addresses =
+            info.is_non_anonymous() && (mention.by_address || info.config().broadcast_roles().is_none());
+        let element = if shows_addresses {
+            element(mention).attr("jid", user.as_str())
+        } else if mention.by_address {
+            return Some(element(mention).attr("jid", user.as_str()));
+        } else {
+            // Only the mentioned user's client needs to recognise the id, and that user has joined this room directly.
+            element(mention).attr("id", info.keys().occupant_id(user, false))
+        };
+        Some(with_range(element, &mention.range, &offsets))
+    };
+    mentions.iter().filter_map(render).collect()
+}
+
+fn element(mention: &Mention) -> El {
+    El::ns("mention", ns::WARREN_FMUC).attr_opt("repeated", mention.repeated.then_some("true"))
+}
+
+fn with_range(element: El, range: &Range<usize>, offsets: &Offsets) -> El {
+    if range.is_empty() {
+        return element;
+    }
+    element.attr("begin", offsets.map(range.start).to_string()).attr("end", offsets.map(range.end).to_string())
+}
