@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { findPeople, invitePerson, labelOf } from "../src/state/people";
+import { Failure } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
-import { attr } from "../src/xmpp/stanza";
+import { attr, resource } from "../src/xmpp/stanza";
 import { groupchat, inRoom, ROOM, settle } from "./support";
 
 /** The node has the lists of `example` and `ship.example`. */
@@ -68,6 +69,27 @@ test("a search finds the people of all sites, and offers no account that is know
   client.account.people = false;
   assert.deepEqual(await find("sam"), ["Sam Lee"]);
   assert.deepEqual(await find("bob"), []);
+});
+
+test("a namesake enters under an alias, unless the room is anonymous", async () => {
+  for (const [feature, nicks, state] of [
+    ["muc_nonanonymous", ["me", "me (example)", "me (example) 2"], "entering"],
+    ["muc_semianonymous", ["me"], "refused"],
+  ] as const) {
+    const { link, room } = await inRoom();
+    link.respond = () => `<query><feature var='${feature}'/></query>`;
+    room.interrupt(Failure.offline());
+    link.sent = [];
+    void room.enter();
+    for (const nick of nicks.slice(0, 2)) {
+      await settle();
+      link.deliver(`<presence from='${ROOM}/${nick}' type='error'><error type='cancel'><conflict/></error></presence>`);
+    }
+    await settle();
+    const tried = link.sent.map((stanza) => resource(attr(stanza, "to")));
+    assert.deepEqual([tried, room.state], [nicks, state]);
+    room.leave();
+  }
 });
 
 test("an invitation for a wrong address is not sent", async () => {

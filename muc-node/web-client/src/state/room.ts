@@ -12,7 +12,7 @@ import { failedWith, Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link"
 import * as ns from "../xmpp/ns";
 import type { Draft } from "../xmpp/outgoing";
 import { statusCodes } from "../xmpp/presence";
-import { attr, type Element, localpart } from "../xmpp/stanza";
+import { attr, domain, type Element, localpart } from "../xmpp/stanza";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
 import { followsRecovery, History } from "./history";
@@ -20,7 +20,7 @@ import { Mentions } from "./mentions";
 import { Members } from "./members";
 import { Occupancy } from "./occupancy";
 import { Outbox } from "./outbox";
-import { isRemote, labelOf } from "./people";
+import { isGuest, isRemote, labelOf } from "./people";
 import { CACHE_PREFIX } from "./store";
 import type { Message } from "./transcript";
 import { Typing } from "./typing";
@@ -28,6 +28,7 @@ import { Unread, type Weight } from "./unread";
 import { Uploads } from "./uploads";
 
 const MAX_CACHED_ENTRIES = 50;
+const MAX_ALIASES = 20;
 /** The join history to request from a room that has no archive. */
 const JOIN_HISTORY_MESSAGES = 50;
 
@@ -236,12 +237,7 @@ export class Room {
     if (this.state !== "entering") throw Failure.offline();
     const mayLackArchive = failedWith(countError, "service-unavailable", "forbidden");
     if (mayLackArchive && !this.occupancy.self) this.history.clear();
-    await this.occupancy.join(
-      this.nick,
-      this.bookmark.password,
-      mayLackArchive ? JOIN_HISTORY_MESSAGES : 0,
-      this.bookmark.partner ? "all" : "on-request",
-    );
+    await this.#joinWithFreeNick(mayLackArchive ? JOIN_HISTORY_MESSAGES : 0);
     try {
       // A join creates a missing room. An old bookmark must not bring back a private room as a public one.
       if (this.occupancy.created !== !!configuration)
@@ -250,6 +246,27 @@ export class Room {
     } catch (error) {
       this.occupancy.leave(this.nick);
       throw error;
+    }
+  }
+
+  /** Where messages show accounts, a namesake takes an alias of the form that rooms give to remote people. */
+  async #joinWithFreeNick(historyLength: number) {
+    const { account } = this.context;
+    const { password, partner } = this.bookmark;
+    let { nick } = this;
+    let prefix = `${this.bookmark.nick || account.nick} `;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.occupancy.join(nick, password, historyLength, partner ? "all" : "on-request");
+      } catch (error) {
+        // A nickname cannot mix a right-to-left name with a domain (RFC 3454 section 6).
+        if (attempt === 2 && failedWith(error, "jid-malformed")) prefix = "";
+        else if (!failedWith(error, "conflict") || attempt > MAX_ALIASES || isGuest(account.jid)) throw error;
+        if (attempt === 1) await this.refreshInfo();
+        if (this.state !== "entering") throw Failure.offline();
+        if (!this.info?.showsAddresses) throw error;
+        nick = `${prefix}(${domain(account.jid)})${attempt > 1 ? ` ${attempt}` : ""}`;
+      }
     }
   }
 

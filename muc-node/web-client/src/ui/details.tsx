@@ -55,7 +55,7 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
             <Shortened items={sites} limit={MAX_LISTED_SITES}>
               {({ domain, state }) => (
                 <p key={domain} class="site" data-state={state}>
-                  {domain} · {t.siteStates.get(state)}
+                  <bdi title={domain}>{client.directory.siteName(domain)}</bdi> · {t.siteStates.get(state)}
                 </p>
               )}
             </Shortened>

@@ -12,7 +12,12 @@ export function useFollowedPeople(room: Room | undefined, id?: string) {
   const version = members?.version;
   const messages = room?.history.messages;
   useEffect(() => {
-    const authors = new Set(messages?.map(({ nick }) => nick).filter(Boolean).reverse());
+    const authors = new Set(
+      messages
+        ?.map(({ nick }) => nick)
+        .filter(Boolean)
+        .reverse(),
+    );
     void (id ? members?.follow([], [id]) : members?.follow([...authors].slice(0, MAX_FOLLOWED_AUTHORS)));
   }, [members, version, messages, id]);
   useEffect(() => {

@@ -1,4 +1,5 @@
 // Parses a message stanza into an entry of a room's log.
+import { countMarkers } from "../text/mentions";
 import { type Attachment, parseAttachments, splitCaption } from "./files";
 import * as ns from "./ns";
 import { attr, bare, childText, domain, type Element, newId, resource, withoutOverrides } from "./stanza";
@@ -21,6 +22,18 @@ export interface Fact {
   text?: string;
 }
 
+/** A person whom the room has recognised in a message, by address or by occupant id. */
+export interface Mention {
+  jid: string;
+  id: string;
+  /** The text from its `@` on. Empty if the mention has no `@`. */
+  name: string;
+  /** The number of `@` signs from the start of `name` to the end of the text. */
+  markersToEnd?: number;
+  /** An earlier version of the message has already mentioned the person. */
+  repeated: boolean;
+}
+
 export interface Entry {
   /** The stanza id, or a local id if the room has not stored the entry. */
   id: string;
@@ -30,6 +43,8 @@ export interface Entry {
   originId: string;
   /** The occupant id (XEP-0421), which survives a change of nickname. Empty for the room itself. */
   author: string;
+  /** The author's account, if the room shows it. */
+  jid?: string;
   nick: string;
   /** When this site received the entry, in Unix milliseconds. */
   at: number;
@@ -42,7 +57,7 @@ export interface Entry {
   /** The message that a correction, reaction or retraction amends. A tombstone names its retraction here. */
   target?: string;
   reply?: { id: string; quote: string };
-  mentions?: string[];
+  mentioned?: Mention[];
   urgent?: true;
   /** The sender has turned styling off (XEP-0393). */
   unstyled?: true;
@@ -70,6 +85,7 @@ export function parseEntry(message: Element, at: number): Entry {
     senderId: attr(message, "id"),
     originId: attr(message.getChild("origin-id", ns.SID), "id"),
     author: nick && (attr(message.getChild("occupant-id", ns.OCCUPANT_ID), "id") || from),
+    jid: (nick && attr(message.getChild("author", ns.NOTICE), "jid")) || undefined,
     nick,
     at,
     writtenAt: delayOf(message),
@@ -112,20 +128,26 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
   if (notice || !nick) return { kind: "notice", text, ...parseNotice(notice) };
 
   const target = attr(message.getChild("replace", ns.CORRECT), "id") || undefined;
-  const references = message
-    .getChildren("reference", ns.REFERENCE)
-    .filter((reference) => attr(reference, "type") === "mention");
-  const mentions = references.map((reference) => attr(reference, "uri"));
+  const files = parseAttachments(message);
   const content = splitReply(message, text);
   return {
     kind: target ? "correction" : "text",
     target,
-    mentions,
+    mentioned: message.getChildren("mention", ns.NOTICE).map((mention) => parseMention(mention, text, files)),
     ...(isUrgent(message) && { urgent: true }),
     ...(message.getChild("unstyled", ns.STYLING) && { unstyled: true }),
     ...content,
-    ...splitCaption(content.text, parseAttachments(message)),
+    ...splitCaption(content.text, files),
   };
+}
+
+function parseMention(element: Element, body: string, files: Attachment[]): Mention {
+  const begin = Number(attr(element, "begin"));
+  const rest = [...body].slice(begin);
+  const name = rest.slice(0, Number(attr(element, "end")) - begin).join("");
+  const person = { jid: attr(element, "jid"), id: attr(element, "id"), repeated: attr(element, "repeated") === "true" };
+  if (countMarkers(name.charAt(0)) === 0) return { ...person, name: "" };
+  return { ...person, name, markersToEnd: countMarkers(splitCaption(rest.join(""), files).text) };
 }
 
 function parseNotice(notice: Element | undefined) {

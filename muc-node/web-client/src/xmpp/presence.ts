@@ -23,7 +23,10 @@ export const statusCodes = (stanza: Element) =>
     .map((status) => attr(status, "code")) ?? [];
 
 export const parseHats = (parent: Element) =>
-  parent.getChild("hats", ns.HATS)?.getChildren("hat").map((hat) => attr(hat, "title")) ?? [];
+  parent
+    .getChild("hats", ns.HATS)
+    ?.getChildren("hat")
+    .map((hat) => attr(hat, "title")) ?? [];
 
 export function parseOccupant(presence: Element) {
   const item = presence.getChild("x", ns.MUC_USER)?.getChild("item");

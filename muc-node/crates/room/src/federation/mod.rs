@@ -145,6 +145,7 @@ use warren_xmpp::{PresenceType, Stanza, ns};
 use feature::PeerEvent;
 use peering::{Action, Event, Peering, PeeringContext};
 use policy::Policy;
+pub(crate) use policy::peers_for_user;
 
 use crate::feature::leave;
 use crate::io::Site;
