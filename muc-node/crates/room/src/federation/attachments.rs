@@ -79,6 +79,7 @@ impl Federation<'_> {
                     if let Some(author) = own_author {
                         let change = FileChange::Attach { uploader: author.to_bare(), seq: logged.row.seq };
                         self.room.outbox.persist(Row::File(*id, change));
+                        self.files().check_restored_upload(*id);
                     }
                     let change = FileChange::Announce { source: room.clone(), seq: logged.row.seq };
                     self.room.outbox.persist(Row::File(*id, change));

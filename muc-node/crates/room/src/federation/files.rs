@@ -55,8 +55,10 @@ enum Purpose {
     Check(FileId),
     /// A user has asked for a file.
     Demand(FileId),
-    /// An upstream room has a file whose transfer had ended.
-    Revisit,
+    /// This peer has a file whose transfer had ended.
+    Revisit(BareJid),
+    /// A file of this site whose message was recovered.
+    Restored,
     /// The files in this state, up to a log position.
     Scan(warren_model::files::FileState, warren_model::Seq),
     /// The log entry of a file's message.
@@ -163,7 +165,8 @@ impl PeerFeature<'_, Transfers> {
                 self.begin_transfers(peer, sync.position);
                 self.rescan_for(peer.domain().as_str());
             }
-            PeerEvent::Disconnected(_) | PeerEvent::Resumed => {}
+            PeerEvent::Disconnected(_) => {}
+            PeerEvent::Resumed => self.state.invalidate(),
             PeerEvent::Removed(peer) => self.state.forget_peer(peer),
             PeerEvent::Interrupted(site) | PeerEvent::Reachable(site) => {
                 self.state.recover(site, self.now.mono);
@@ -207,19 +210,21 @@ impl PeerFeature<'_, Transfers> {
         self.audit_downloads();
         self.request_blocks();
         let next_ping = self.send_due_pings();
+        let next_report = self.send_due_completions();
         self.list_pending_files();
         let transfers = &mut *self.state;
         transfers.needs_review = false;
-        transfers.next_review = transfers.pending.schedule(self.now.mono).into_iter().chain(next_ping).min();
+        transfers.next_review =
+            transfers.pending.schedule(self.now.mono).into_iter().chain(next_ping).chain(next_report).min();
     }
 
     pub(super) fn handle_file_signal(&mut self, peer: &BareJid, signal: FileSignal) {
         match signal {
             FileSignal::Request(request) => self.queue_file_request(peer, request),
             FileSignal::Response(number, response) => self.handle_file_response(peer, number, response),
-            FileSignal::Ready(id) => {
-                self.handle_ready(peer, id);
-            }
+            FileSignal::Ready(id) => self.handle_ready(peer, id),
+            FileSignal::Complete(id) => self.handle_complete(peer, id),
+            FileSignal::Noted(id) => self.state.retries.confirm(peer, id),
         }
     }
 
@@ -231,11 +236,12 @@ impl PeerFeature<'_, Transfers> {
             _ => Default::default(),
         };
         files.retain(|file| file.room == Some(self.room.info.id()));
-        if matches!(purpose, Purpose::Revisit | Purpose::Scan(..)) {
+        if matches!(purpose, Purpose::Revisit(_) | Purpose::Scan(..)) {
             files.retain(|file| !changed.contains(&file.id));
         }
         match purpose {
-            Purpose::Revisit => files.into_iter().for_each(|file| self.revisit(file)),
+            Purpose::Revisit(peer) => files.into_iter().for_each(|file| self.finish_late_ready(&peer, file)),
+            Purpose::Restored => files.iter().for_each(|file| self.report_restored_upload(file)),
             Purpose::Scan(state, through) => self.continue_scan(files, state, through),
             Purpose::List => self.add_listed_files(files, &changed),
             Purpose::Origin(file) => self.finish_origin_read(file, answer),

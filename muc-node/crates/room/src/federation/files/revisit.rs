@@ -1,7 +1,8 @@
 //! Returns to files whose transfer has ended: the large ones that a standby's hub has since fetched on request, and the
 //! lost ones for which a recovery has found a source.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::Seq;
@@ -11,11 +12,16 @@ use super::download::Download;
 use super::signal::{Demand, Lane, Signal};
 use super::{Purpose, Transfers};
 use crate::federation::feature::PeerFeature;
+use crate::federation::versioned::Retry;
 
 /// The number of log positions whose files one read returns.
 const SCAN_POSITIONS: u64 = 4096;
 /// A `<ready/>` for a file that is not in memory is ignored beyond this many running reads.
 const MAX_READS: usize = 512;
+/// Further files are reported to a peer only once.
+const MAX_UNCONFIRMED_FILES: usize = 256;
+/// An earlier release never confirms a complete file.
+const MAX_COMPLETION_ATTEMPTS: u32 = 6;
 
 /// The further attempts at lost files.
 #[derive(Debug, Default)]
@@ -24,6 +30,16 @@ pub(super) struct Retries {
     pub sources: BTreeSet<BareJid>,
     /// The number of files that have failed again since the latest scan began.
     failures: u64,
+    /// For each peer, the timer and the number of attempts of each unconfirmed [`Signal::Complete`].
+    completions: BTreeMap<BareJid, BTreeMap<FileId, (Retry, u32)>>,
+}
+
+impl Retries {
+    pub(super) fn confirm(&mut self, peer: &BareJid, id: FileId) {
+        if let Some(files) = self.completions.get_mut(peer) {
+            files.remove(&id);
+        }
+    }
 }
 
 impl Transfers {
@@ -88,11 +104,49 @@ impl PeerFeature<'_, Transfers> {
     /// Handles a `<ready/>` for a file that the room is not fetching.
     pub(super) fn handle_late_ready(&mut self, peer: &BareJid, id: FileId) {
         if self.policy().is_uplink_candidate(peer) && self.state.reads.len() < MAX_READS {
-            self.read_files(Purpose::Revisit, FileQuery::Get(id));
+            self.read_files(Purpose::Revisit(peer.clone()), FileQuery::Get(id));
         }
     }
 
-    pub(super) fn revisit(&mut self, file: FileRow) {
+    /// A plain `<ready/>` also follows a failed transfer. If it restarted transfers in both directions, two rooms would
+    /// never give up on a lost file.
+    pub(super) fn handle_complete(&mut self, peer: &BareJid, id: FileId) {
+        if !self.exchanges_files_with(peer) || self.state.reads.len() >= MAX_READS {
+            return;
+        }
+        if self.policy().is_uplink_candidate(peer) || self.state.pending.downloads.contains_key(&id) {
+            self.handle_ready(peer, id);
+        } else {
+            self.read_files(Purpose::Revisit(peer.clone()), FileQuery::Get(id));
+        }
+        self.send_file_signal(peer, Lane::Preview, &Signal::Noted(id));
+    }
+
+    /// A downstream room may restart only a failed transfer, as its users can.
+    pub(super) fn finish_late_ready(&mut self, peer: &BareJid, file: FileRow) {
+        if self.policy().is_uplink_candidate(peer)
+            || file.state == FileState::Unavailable && self.may_obtain(peer, &file)
+        {
+            self.revisit(file);
+        }
+    }
+
+    /// Checks whether the backup had a file of this site, whose message was just recovered.
+    pub(in crate::federation) fn check_restored_upload(&mut self, id: FileId) {
+        self.read_files(Purpose::Restored, FileQuery::Get(id));
+    }
+
+    /// The peers may have given up on the file while this room lacked its message.
+    pub(super) fn report_restored_upload(&mut self, file: &FileRow) {
+        let state = self.room.federation;
+        for peer in state.peers() {
+            if file.state == FileState::Complete && self.may_obtain(peer, file) {
+                self.report_completion(peer, file.id);
+            }
+        }
+    }
+
+    fn revisit(&mut self, file: FileRow) {
         let id = file.id;
         let is_lost = file.state == FileState::Unavailable;
         if is_lost || file.state == FileState::OnRequest && self.room.info.primary().is_some() {
@@ -114,8 +168,41 @@ impl PeerFeature<'_, Transfers> {
         for peer in state.peers().filter(|peer| **peer != download.supplier) {
             let was_on_request = download.demand != Demand::Automatic && self.policy().is_own_standby(peer);
             if (was_lost || was_on_request) && self.may_obtain(peer, file) {
-                self.send_file_signal(peer, Lane::Preview, &Signal::Ready(file.id));
+                self.report_completion(peer, file.id);
             }
         }
+    }
+
+    fn report_completion(&mut self, peer: &BareJid, id: FileId) {
+        let files = self.state.retries.completions.entry(peer.clone()).or_default();
+        if files.len() >= MAX_UNCONFIRMED_FILES {
+            return self.send_file_signal(peer, Lane::Preview, &Signal::Complete(id));
+        }
+        let (retry, _) = files.entry(id).or_default();
+        retry.start(self.now.mono);
+        self.state.invalidate();
+    }
+
+    /// Returns when the next attempt is due. An unreachable peer uses up no attempts.
+    pub(super) fn send_due_completions(&mut self) -> Option<Duration> {
+        let mut completions = std::mem::take(&mut self.state.retries.completions);
+        completions.retain(|peer, files| !files.is_empty() && self.exchanges_files_with(peer));
+        let mut deadlines = Vec::new();
+        for (peer, files) in &mut completions {
+            if !self.can_fetch_from(peer) {
+                continue;
+            }
+            let timers = self.policy().peer_timers(peer);
+            files.retain(|id, (retry, attempts)| {
+                if retry.poll(timers, self.now.mono) {
+                    *attempts += 1;
+                    self.send_file_signal(peer, Lane::Preview, &Signal::Complete(*id));
+                }
+                deadlines.extend(retry.deadline());
+                *attempts < MAX_COMPLETION_ATTEMPTS
+            });
+        }
+        self.state.retries.completions = completions;
+        deadlines.into_iter().min()
     }
 }

@@ -132,12 +132,21 @@ pub(in crate::federation) enum Signal {
     Response(u32, Response),
     /// A request that got [`Absence::Waiting`] is worth repeating.
     Ready(FileId),
+    /// The sender has the whole file, so a transfer that has ended is worth another attempt.
+    Complete(FileId),
+    /// Confirms [`Self::Complete`].
+    Noted(FileId),
 }
 
 impl Signal {
     pub(in crate::federation) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        if element.name == "ready" {
-            return attribute(element, "id").map(Self::Ready);
+        match element.name {
+            "ready" if attribute(element, "complete") == Some(true) => {
+                return attribute(element, "id").map(Self::Complete);
+            }
+            "ready" => return attribute(element, "id").map(Self::Ready),
+            "noted" => return attribute(element, "id").map(Self::Noted),
+            _ => {}
         }
         let number = u32::from_str_radix(&element.attr("n")?, 16).ok()?;
         let lane = || Lane::ALL.into_iter().find(|lane| element.attr("lane").as_deref() == Some(lane.as_str()));
@@ -163,6 +172,8 @@ impl Signal {
             Self::Response(n, Response::Absent(absence)) => numbered("absent", *n).attr("reason", absence.as_str()),
             Self::Response(n, Response::Manifest(manifest)) => manifest_element(*n, manifest),
             Self::Ready(id) => El::ns("ready", ns::WARREN_FILES).attr("id", id.to_string()),
+            Self::Complete(id) => Self::Ready(*id).to_element().attr("complete", "true"),
+            Self::Noted(id) => El::ns("noted", ns::WARREN_FILES).attr("id", id.to_string()),
         }
     }
 }
