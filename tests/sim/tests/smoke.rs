@@ -228,7 +228,7 @@ fn hub_repeats_a_lost_status_question_for_a_ship() {
 
 #[test]
 fn status_covers_a_site_that_joins_after_the_answer() {
-    assert_slow_tree_passes(1_800_410_204);
+    assert_slow_tree_passes(1_800_410_196);
 }
 
 #[test]
@@ -271,6 +271,7 @@ fn seeds_with_a_standby_or_a_recovery_pass() {
         (356, "a backup has an upload without its message"),
         (872, "a hub and a ship wait for each other's copy of a lost file"),
         (931, "only a ship has a message of the lost standby's user"),
+        (1_798_690_142, "the hub gives up on an upload before the restored ship recovers its message"),
     ] {
         let outcome = run_plan(Plan::swarm(seed), None, false);
         assert_eq!(outcome.violations, [], "seed {seed} with --swarm, in which {situation}");

@@ -105,14 +105,7 @@ impl World {
                     // A site that lacks the message, after losing commits, does not ask the sites behind it.
                     let route = self.plan.tree.route(site, other);
                     let is_stored = route.iter().all(|hop| *hop == site || self.has_logged(*hop, &id));
-                    // A slow link does not carry a question again once every known site has the message. A rebuilt
-                    // relay may not have known all sites at that time.
-                    let is_final = self.compact.is_some()
-                        && route.iter().any(|hop| self.history.sites[*hop].tail_lost)
-                        && report
-                            .as_ref()
-                            .is_some_and(|it| it.is_complete() && !it.sites.contains_key(Domain::rooms(other).name()));
-                    if is_stored && !is_final && !report.as_ref().is_some_and(|report| says_stored(report, other)) {
+                    if is_stored && !report.as_ref().is_some_and(|report| says_stored(report, other)) {
                         self.history.errors.push(format!("site {other} has {id}, but site {site} reports {report:?}"));
                     }
                 }

@@ -25,6 +25,7 @@ pub(super) enum Topic {
     Away,
     Unreachable,
     Serving,
+    Sites,
 }
 
 impl Topic {
@@ -36,11 +37,12 @@ impl Topic {
             Self::Away => "away",
             Self::Unreachable => "unreachable",
             Self::Serving => "serving",
+            Self::Sites => "sites",
         }
     }
 
     fn parse(name: &str) -> Option<Self> {
-        [Self::Path, Self::Total, Self::Away, Self::Unreachable, Self::Serving]
+        [Self::Path, Self::Total, Self::Away, Self::Unreachable, Self::Serving, Self::Sites]
             .into_iter()
             .find(|topic| topic.name() == name)
     }
@@ -58,6 +60,8 @@ pub(super) enum Announcement {
     Unreachable(Vec<BareJid>),
     /// The rooms that are joined to the sender, which is the receiver's standby.
     Serving(Vec<BareJid>),
+    /// The site list in the sender's answers about the delivery status may lack a site.
+    Sites,
 }
 
 impl Announcement {
@@ -66,6 +70,7 @@ impl Announcement {
             Topic::Path => Self::Path(wire::parse_rooms(&element.text(), MAX_PATH_ROOMS)),
             Topic::Total => Self::Total(element.attr("n")?.parse().ok()?),
             Topic::Away => Self::Away(element.attr("until")?.parse().ok()?),
+            Topic::Sites => Self::Sites,
             Topic::Serving => Self::Serving(wire::parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
             Topic::Unreachable => Self::Unreachable(wire::parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
         })
@@ -78,6 +83,7 @@ impl Announcement {
             Self::Away(_) => Topic::Away,
             Self::Unreachable(_) => Topic::Unreachable,
             Self::Serving(_) => Topic::Serving,
+            Self::Sites => Topic::Sites,
         }
     }
 
@@ -90,6 +96,7 @@ impl Announcement {
             Self::Total(total) => element.attr("n", total.to_string()),
             Self::Away(until) => element.attr("until", until.to_string()),
             Self::Unreachable(rooms) | Self::Serving(rooms) => element.text(&list(rooms)),
+            Self::Sites => element,
         }
     }
 }
@@ -181,8 +188,9 @@ impl PeerFeature<'_, Announcements> {
             return self.send_control(peer, wire::control_element().child(announcement.to_element(None)));
         };
         let published = exchange.sent.entry(announcement.topic()).or_default();
+        let is_event = announcement == Announcement::Sites;
         published.set(Some(announcement), self.now);
-        if published.version() <= exchange.sent_floor {
+        if is_event || published.version() <= exchange.sent_floor {
             published.overtake(exchange.sent_floor, self.now);
         }
         self.send_due_to(peer);

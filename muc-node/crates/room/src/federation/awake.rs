@@ -4,6 +4,7 @@
 use warren_model::{RecordRow, Row};
 
 use super::Federation;
+use super::announcements::Announcement;
 
 pub(super) fn row() -> Row {
     Row::Record(RecordRow { key: RecordRow::AWAKE.into(), body: Vec::new() })
@@ -22,12 +23,18 @@ impl Federation<'_> {
         self.files().continue_transfers();
         let progressed = self.room.peer_features.transfers.take_progressed();
         self.status().maintain_status(&progressed);
+        for peer in self.room.peer_features.status.take_outdated_peers() {
+            if self.room.peer_features.announcements.is_reliable(&peer) {
+                self.announcements().announce(&peer, Announcement::Sites);
+            }
+        }
         self.update_awake();
     }
 
     fn update_awake(&mut self) {
         let is_awake = self.room.peer_features.is_busy()
             || self.is_conversation_busy()
+            || self.room.federation.sharing.has_unstored_bans
             || self.room.peer_features.offers.keeps_loaded(self.room.info.shares());
         if std::mem::replace(&mut self.room.federation.is_awake, is_awake) != is_awake {
             self.room.outbox.persist(if is_awake { row() } else { Row::RecordGone(RecordRow::AWAKE.into()) });

@@ -190,6 +190,7 @@ impl Federation<'_> {
             Announcement::Path(path) => self.handle_upstream_path(peer, path),
             Announcement::Total(total) => self.sender().handle_total(peer, Some(*total)),
             Announcement::Serving(ships) => self.handle_serving(peer, ships),
+            Announcement::Sites => self.status().handle_outdated_sites(peer),
             Announcement::Away(until) => self.sender().handle_peer_maintenance(peer, *until),
             Announcement::Unreachable(rooms) => self.handle_outage_report(peer, rooms),
         }

@@ -93,6 +93,8 @@ struct PeerStatus {
     next_answer_at: Duration,
     /// The version of this room's site list that the peer has.
     known_version: Option<String>,
+    /// The peer has got an answer, and no announcement that its site list is outdated.
+    relies_on_site_list: bool,
 }
 
 /// All state of the delivery status in one room.
@@ -105,6 +107,8 @@ pub(crate) struct DeliveryStatus {
     clients: BTreeMap<Jid, VecDeque<Watch>>,
     commands: Vec<PendingCommand>,
     schedule: review::Schedule,
+    /// The peers whose site list has just become outdated.
+    outdated_peers: Vec<BareJid>,
 }
 
 impl DeliveryStatus {
@@ -126,6 +130,20 @@ impl DeliveryStatus {
 
     pub(super) fn is_reading(&self) -> bool {
         self.messages.is_reading() || self.files.is_reading()
+    }
+
+    pub(super) fn take_outdated_peers(&mut self) -> Vec<BareJid> {
+        std::mem::take(&mut self.outdated_peers)
+    }
+
+    /// Called when `route` may lead to a further site. Each answer causes at most one announcement.
+    fn outdate_site_lists(&mut self, route: &BareJid, now: Duration) {
+        for (peer, known) in &mut self.peers {
+            if peer != route && std::mem::take(&mut known.relies_on_site_list) {
+                self.outdated_peers.push(peer.clone());
+                self.schedule.activate(now);
+            }
+        }
     }
 
     pub(super) fn has_refused(&self, id: &str) -> bool {
@@ -154,6 +172,13 @@ impl DeliveryStatus {
 
 impl PeerFeature<'_, DeliveryStatus> {
     pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
+        // A sync discards the announcements of a peer that relays.
+        if let PeerEvent::SyncStarted(peer, _) = event
+            && (self.room.federation.has_uplink_to(peer)
+                || self.state.peers.get(peer).is_none_or(|known| known.ledger.relays()))
+        {
+            self.state.outdate_site_lists(peer, self.now.mono);
+        }
         match event {
             PeerEvent::SyncStarted(peer, sync) if sync.extensions.status => self.begin_sync(peer, sync),
             PeerEvent::SyncStarted(peer, _) | PeerEvent::Removed(peer) => self.state.forget_peer(peer, self.outbox),
@@ -204,9 +229,13 @@ impl PeerFeature<'_, DeliveryStatus> {
         if let Some(known) = status.peers.get_mut(peer)
             && !fmuc.peering
         {
+            let starts_relaying = fmuc.proof.relays && !known.ledger.relays();
             known.ledger.acknowledge(seq, fmuc.proof.refused, fmuc.proof.relays);
             known.progress.record(seq, has_backlog, self.now.mono);
             status.schedule.on_change(self.now.mono);
+            if starts_relaying {
+                status.outdate_site_lists(peer, self.now.mono);
+            }
         }
     }
 
@@ -239,6 +268,12 @@ impl PeerFeature<'_, DeliveryStatus> {
         }
     }
 
+    pub(super) fn handle_outdated_sites(&mut self, peer: &BareJid) {
+        let Some(known) = self.state.peers.get_mut(peer) else { return };
+        known.asked.clear();
+        self.state.outdate_site_lists(peer, self.now.mono);
+    }
+
     fn handle_status_question(&mut self, peer: &BareJid, question: &Question) {
         let Some(known) = self.state.peers.get_mut(peer) else { return };
         known.known_version.clone_from(&question.version);
@@ -257,6 +292,10 @@ impl PeerFeature<'_, DeliveryStatus> {
             (!is_in_transit).then_some((message.seq, states))
         });
         let lasting: Vec<_> = lasting.collect();
+        let known_sites = self.state.peers.get(peer).and_then(|known| known.answers.sites());
+        if answer.sites.as_deref().is_some_and(|sites| Some(sites) != known_sites) {
+            self.state.outdate_site_lists(peer, self.now.mono);
+        }
         let Some(known) = self.state.peers.get_mut(peer) else { return };
         if let Some(sites) = &answer.sites {
             if known.answers.sites() != Some(sites) {

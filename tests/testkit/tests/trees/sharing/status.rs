@@ -102,6 +102,20 @@ fn new_and_reinstalled_sites_miss_earlier_messages() {
 }
 
 #[test]
+fn new_site_outdates_a_complete_answer_although_the_first_announcement_is_lost() {
+    let mut fleet = start(|fleet| fleet.set_peer(2, HUB, |hub| hub.subscribe = false));
+    let id = say(&mut fleet);
+    assert_eq!(status(&mut fleet, ANN, &id), "s0 stored, s3 stored");
+    fleet.lose = Some("<sites ");
+    fleet.set_peer(2, HUB, |_| {});
+    fleet.wait(12);
+    assert_has(&fleet.arrived(1), "<sites ");
+    assert!(!fleet.arrived(3).contains("<sites "), "that site has not asked");
+    request(&mut fleet, ANN, &id);
+    assert_eq!(status(&mut fleet, ANN, &id), "s0 stored, s2 missing, s3 stored");
+}
+
+#[test]
 fn message_that_is_retracted_while_queued_is_never_reported_as_stored() {
     let mut fleet = start(|_| {});
     fleet.wait(5);

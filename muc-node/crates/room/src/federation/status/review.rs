@@ -103,20 +103,23 @@ impl Review<'_> {
         let known = route.status?;
         let pace = Pace::of(self.room, route.peer);
         let messages = &self.status.messages;
-        let due = interest.iter().filter(|(_, sole)| **sole != Some(route.peer)).filter_map(|(id, _)| {
+        let wanted = interest.iter().filter(|(_, sole)| **sole != Some(route.peer)).filter_map(|(id, _)| {
             let message = messages.logged(id).filter(|message| route.is_worth_asking(message))?;
-            let requested_at = messages.get(id)?.requested_at;
-            let is_final = pace.is_slow && known.answers.get(message.seq).is_some_and(States::is_complete);
-            let is_fresh = |asked: &Asked| {
-                if asked.is_answered {
-                    requested_at < asked.at + pace.refresh
-                } else {
-                    !self.has_reached(asked.at + pace.retry)
-                }
-            };
-            (!is_final && !known.asked.get(*id).is_some_and(is_fresh)).then_some((message.seq, *id))
+            Some((message.seq, *id))
         });
-        let due: BTreeSet<_> = due.collect();
+        let (complete, mut due): (BTreeSet<_>, BTreeSet<_>) =
+            wanted.partition(|(seq, _)| pace.is_slow && known.answers.get(*seq).is_some_and(States::is_complete));
+        // Complete answers are final while the site list is current, which any one answer confirms.
+        if due.is_empty() && !known.asked.values().any(|asked| asked.is_answered) {
+            due.extend(complete.last().copied());
+        }
+        due.retain(|(_, id)| match known.asked.get(*id) {
+            Some(asked) if asked.is_answered => {
+                messages.get(id).is_some_and(|message| message.requested_at >= asked.at + pace.refresh)
+            }
+            Some(asked) => self.has_reached(asked.at + pace.retry),
+            None => true,
+        });
         if due.is_empty() || !self.has_reached(known.next_question_at) {
             return None;
         }
@@ -300,6 +303,7 @@ impl PeerFeature<'_, DeliveryStatus> {
         let Some(known) = self.state.peers.get_mut(peer) else { return };
         known.next_answer_at = self.now.mono + interval;
         known.known_version = Some(answer.version);
+        known.relies_on_site_list = true;
         record_sent(&mut known.watches, updates, Report::is_complete);
     }
 
