@@ -11,7 +11,7 @@ use warren_model::{RoomWrite, Routed, Row, WriteId};
 use warren_room::{Effect, Input, NewRoom, Room, Site};
 use warren_xmpp::broadcast::{Output, PathState, ReplayMark};
 use warren_xmpp::direct::is_message_error;
-use warren_xmpp::{Kind, Stanza};
+use warren_xmpp::{IqType, Kind, MessageType, Stanza, ns};
 
 use crate::host::barrier::Entry;
 use crate::host::dedup::Status;
@@ -217,6 +217,8 @@ impl HostedRoom {
                     self.dedup.mark_reported(routed);
                 } else if entry.refusal.is_some() {
                     self.dedup.mark_refused(routed);
+                } else {
+                    must_write = relays_unlogged_stanza(&entry);
                 }
             }
         }
@@ -307,6 +309,26 @@ impl HostedRoom {
         if let Some(item) = &item {
             refuse::finish(item, refusal, cx.out);
         }
+    }
+}
+
+/// Whether the room passes on a stanza whose repetition the recipient would notice. Its number must be stored first, or
+/// the room's next owner would pass it on again. Typing notifications, markers and queries are idempotent.
+fn relays_unlogged_stanza(entry: &Entry) -> bool {
+    let Some(stanza) = entry.item.as_ref().and_then(QueuedInput::stanza) else { return false };
+    let head = &stanza.head;
+    let is_for_occupant = head.to.as_ref().is_some_and(|to| to.resource().is_some());
+    let has_text = || stanza.content.iter().any(|child| matches!(child.name, "body" | "encrypted"));
+    match head.kind() {
+        _ if entry.effects.is_empty() || head.type_.is_error() => false,
+        Kind::Message if head.type_ == MessageType::Groupchat => {
+            entry.effects.iter().any(|effect| matches!(effect, Effect::Out(Output::Broadcast(_)))) && has_text()
+        }
+        Kind::Message if is_for_occupant => has_text(),
+        // An invitation or a decline.
+        Kind::Message => stanza.content.has("x", ns::MUC_USER),
+        Kind::Iq => is_for_occupant && head.type_ == IqType::Set,
+        Kind::Presence => false,
     }
 }
 

@@ -70,6 +70,32 @@ fn new_owner_skips_stanzas_that_the_previous_owner_committed() {
 }
 
 #[test]
+fn new_owner_does_not_repeat_an_unlogged_message() {
+    for (to, kind, hint) in [("/Juliet", "chat", ""), ("", "groupchat", "<no-store xmlns='urn:xmpp:hints'/>")] {
+        let mut world = World::with_two_occupants(settings());
+        let xml = format!("<message from='{ROMEO}' to='{ROOM}{to}' type='{kind}'><body>once</body>{hint}</message>");
+        let n = world.route(1, &xml);
+        world.drain();
+        assert!(world.take_output().contains(">once<"));
+
+        world.restart(site(None));
+        world.retained.insert((Incarnation(1), n), warren_xmpp::Stanza::parse(xml.as_bytes()).unwrap());
+        world.resend(1, n);
+        world.drain();
+        let output = world.take_output();
+        assert!(output.contains("handled 1") && !output.contains(">once<"), "{output}");
+    }
+}
+
+#[test]
+fn typing_notification_needs_no_write() {
+    let mut world = World::with_two_occupants(settings());
+    let composing = "<composing xmlns='http://jabber.org/protocol/chatstates'/>";
+    world.route(1, &format!("<message from='{ROMEO}' to='{ROOM}/Juliet' type='chat'>{composing}</message>"));
+    assert!(world.queue.is_empty() && world.take_output().contains("<composing"));
+}
+
+#[test]
 fn retried_input_is_not_treated_as_a_duplicate() {
     let mut world = World::with_two_occupants(settings());
     world.route(1, &message(ROMEO, "one"));
