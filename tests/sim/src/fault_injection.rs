@@ -59,11 +59,21 @@ pub enum FaultInjection {
     RemovalsNotRecovered,
     /// A recovered message gets a new id. It needs `--swarm`.
     RecoveredIdsReplaced,
+    /// A room logs a recovered message twice. It needs `--swarm`.
+    RecoveredTwice,
+    /// A source supplies the hidden text of a moderated message. It needs `--swarm`.
+    RemovedTextServed,
+    /// A recovery adopts no members and bans. It needs `--swarm`.
+    AccessNotRecovered,
+    /// A source refuses the requests of a recovery. It needs `--swarm`.
+    ArchiveRefused,
+    /// A ship stays on the standby after the hub has returned. It needs `--swarm`.
+    HubNotRejoined,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 31] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -90,6 +100,11 @@ impl FaultInjection {
         Self::FilesNotRecovered,
         Self::RemovalsNotRecovered,
         Self::RecoveredIdsReplaced,
+        Self::RecoveredTwice,
+        Self::RemovedTextServed,
+        Self::AccessNotRecovered,
+        Self::ArchiveRefused,
+        Self::HubNotRejoined,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -121,6 +136,11 @@ impl FaultInjection {
             Self::FilesNotRecovered => "files-not-recovered",
             Self::RemovalsNotRecovered => "removals-not-recovered",
             Self::RecoveredIdsReplaced => "recovered-ids-replaced",
+            Self::RecoveredTwice => "recovered-twice",
+            Self::RemovedTextServed => "removed-text-served",
+            Self::AccessNotRecovered => "access-not-recovered",
+            Self::ArchiveRefused => "archive-refused",
+            Self::HubNotRejoined => "hub-not-rejoined",
         }
     }
 
@@ -152,6 +172,11 @@ impl FaultInjection {
                 files_not_recovered: injection == Some(Self::FilesNotRecovered),
                 removals_not_recovered: injection == Some(Self::RemovalsNotRecovered),
                 recovered_ids_replaced: injection == Some(Self::RecoveredIdsReplaced),
+                recovered_twice: injection == Some(Self::RecoveredTwice),
+                removed_text_served: injection == Some(Self::RemovedTextServed),
+                access_not_recovered: injection == Some(Self::AccessNotRecovered),
+                archive_refused: injection == Some(Self::ArchiveRefused),
+                hub_not_rejoined: injection == Some(Self::HubNotRejoined),
             },
         }
     }

@@ -34,6 +34,16 @@ pub struct FaultInjection {
     pub removals_not_recovered: bool,
     /// Gives a recovered message a new id.
     pub recovered_ids_replaced: bool,
+    /// Logs a recovered message twice.
+    pub recovered_twice: bool,
+    /// Supplies the hidden text of a moderated message to a recovery.
+    pub removed_text_served: bool,
+    /// Adopts no members and bans in a recovery.
+    pub access_not_recovered: bool,
+    /// Refuses the requests of a recovery.
+    pub archive_refused: bool,
+    /// Keeps a ship on the standby after the hub has returned.
+    pub hub_not_rejoined: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_model::fault::injected;
 use warren_model::gcra::Rate;
 use warren_model::{LogKind, LogRow, Seq, UnixMs};
 
@@ -92,6 +93,9 @@ impl Federation<'_> {
             return None;
         }
         match self.serving_gate(peer) {
+            _ if injected(self.room.hooks.faults().archive_refused) => {
+                return Some(Response::Refused("injected".into()));
+            }
             Gate::Open => {}
             Gate::Wait => return Some(Response::Wait),
             Gate::Closed(cause) => return Some(Response::Refused(cause.into())),
@@ -203,7 +207,13 @@ impl Federation<'_> {
             page.wanted.pop_front();
             page.handled += 1;
             let Some(row) = row else { continue };
-            let Some(entry) = archived(info, row) else { continue };
+            let Some(mut entry) = archived(info, row) else { continue };
+            if injected(self.room.hooks.faults().removed_text_served)
+                && let Some(Payload::Message(message)) = Payload::decode(&row.payload)
+            {
+                entry.state = State::Intact;
+                entry.xml = message.content;
+            }
             if !entry.files.is_empty() {
                 page.first_with_files = Some(page.first_with_files.map_or(seq, |other| other.min(seq)));
             }

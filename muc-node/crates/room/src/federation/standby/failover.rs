@@ -164,7 +164,9 @@ impl Federation<'_> {
     pub(super) fn handle_ready(&mut self, peer: &BareJid, origin: Option<&str>) {
         let Some([hub, standby]) = self.failover().upstreams.clone() else { return };
         if *peer == hub && self.room.federation.is_peer(&standby) {
-            if self.room.federation.standby.failover.ready_until <= self.now.mono {
+            if self.room.federation.standby.failover.ready_until <= self.now.mono
+                && !injected(self.room.hooks.faults().hub_not_rejoined)
+            {
                 self.failover().ready_until = self.now.mono + self.policy().peer_timers(peer).ack_timeout;
                 self.retry_hub(peer);
             }
