@@ -8,12 +8,10 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 use warren_control::{ApplyOutcome, Refusal};
-use warren_crds::{FederatedRoom, FederationPeer, MucService};
 use warren_model::{Body, Generation, Object, ObjectKind, ObjectName, PeerConfig, Vouch};
 
 use crate::NAME;
@@ -21,6 +19,7 @@ use crate::api::WriteError;
 use crate::build::{Details, Item, ServiceKey, Verdict};
 use crate::certificates;
 use crate::engine::Context;
+use crate::removal;
 use crate::stores::{Cache, Stores};
 use crate::workload::{Child, optional_service_names};
 
@@ -173,15 +172,8 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
         Ok(ApplyOutcome::Refused(refusal)) => match &refusal.holder {
             // The pods refused because they have another object with the same name or address. That other object has
             // been deleted from Kubernetes, so remove it from the pods too.
-            Some((name, uid)) if is_deleted(ctx, name, uid).await.unwrap_or_default() => {
-                if *name == object.name
-                    && let Some(obstacle) = retain_restored_room(ctx, service, object, uid).await
-                {
-                    return obstacle;
-                }
-                tracing::info!(%name, uid, "removing a conflicting object that is no longer declared");
-                ctx.metrics.record_call("remove");
-                drop(ctx.pods.remove(service, name, uid).await);
+            Some((name, uid)) if removal::is_deleted(ctx, name, uid).await.unwrap_or_default() => {
+                removal::remove_deleted(ctx, service, name, uid).await;
                 Programmed::Pending(
                     "waiting for the removal of a deleted object with the same name or address".to_owned(),
                 )
@@ -193,33 +185,6 @@ async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Progra
             tracing::info!(object = %object.name, %failed, "cannot apply an object to the pods");
             Programmed::Pending("the pods have not acknowledged the change; retrying".to_owned())
         }
-    }
-}
-
-/// Gives the pods' earlier FederatedRoom of the same name and address `deletionPolicy: Retain`, if it was already deleted
-/// when the operator connected to them. A restore leaves such objects behind, because re-created resources have new uids.
-/// Returns the reason why the earlier object cannot be removed yet.
-async fn retain_restored_room(
-    ctx: &Context,
-    service: &ServiceKey,
-    successor: &Object,
-    uid: &str,
-) -> Option<Programmed> {
-    let Body::Room { jid, config, .. } = &successor.body else { return None };
-    let retained = Object {
-        name: successor.name.clone(),
-        uid: uid.to_owned(),
-        generation: ctx.pods.leftover_generation(service, &successor.name, uid)?,
-        digest: "retained".to_owned(),
-        body: Body::Room { jid: jid.clone(), config: config.clone(), destroy_on_delete: false },
-    };
-    ctx.metrics.record_call("apply");
-    match ctx.pods.apply(service, &retained).await {
-        Some(Ok(ApplyOutcome::Done(_))) => None,
-        // The successor declares another room.
-        Some(Ok(ApplyOutcome::Refused(refusal))) if refusal.reason == "AddressChanged" => None,
-        Some(Ok(ApplyOutcome::Refused(refusal))) => Some(Programmed::Rejected(refusal)),
-        _ => Some(Programmed::Pending("the pods have not confirmed that they keep the room; retrying".to_owned())),
     }
 }
 
@@ -267,58 +232,6 @@ fn recent_peer_field(peer: &PeerConfig) -> Option<&'static str> {
         ("spec.vouch.domains", has_suffix),
     ];
     fields.into_iter().find_map(|(field, is_set)| is_set.then_some(field))
-}
-
-/// Whether the object with this name and uid has been deleted from Kubernetes.
-///
-/// The object's absence from the cached state (`ctx.plan()`) does not prove this, because a watch may lag or cover only
-/// some namespaces. The function therefore asks the API server. A wrong answer would be costly, because removing a room
-/// from the pods can destroy its archive.
-async fn is_deleted(ctx: &Context, name: &ObjectName, uid: &str) -> Result<bool, WriteError> {
-    if ctx.plan().has_uid(uid) {
-        return Ok(false);
-    }
-    let (writer, namespace) = (&ctx.writer, &name.namespace);
-    let found = match name.kind {
-        ObjectKind::MucService => writer.metadata::<MucService>(namespace, &name.name).await,
-        ObjectKind::FederationPeer => writer.metadata::<FederationPeer>(namespace, &name.name).await,
-        ObjectKind::FederatedRoom => writer.metadata::<FederatedRoom>(namespace, &name.name).await,
-    };
-    Ok(!is_declared(found?.as_ref(), uid))
-}
-
-/// Whether `found` is the object with this uid and is not being deleted.
-fn is_declared(found: Option<&ObjectMeta>, uid: &str) -> bool {
-    found.is_some_and(|meta| meta.uid.as_deref() == Some(uid) && meta.deletion_timestamp.is_none())
-}
-
-/// Removes a deleted object from all pods that have it. Returns `false` if the removal must be retried.
-pub async fn remove(ctx: &Context, name: &ObjectName) -> bool {
-    let mut done = true;
-    for (service, uid) in ctx.pods.holders(name) {
-        match is_deleted(ctx, name, &uid).await {
-            Ok(true) => {}
-            Ok(false) => continue,
-            Err(error) => {
-                tracing::info!(%name, uid, %error, "cannot confirm that an object was deleted; the pods keep it");
-                // Retrying cannot help in a namespace that the operator is not permitted to read.
-                done &= error.is_forbidden();
-                continue;
-            }
-        }
-        tracing::info!(%name, uid, "removing an object that is no longer declared from the pods");
-        ctx.metrics.record_call("remove");
-        // If no pod is reachable, the result is `None` and counts as done. The main loop queues the object
-        // again after the operator reconnects to a pod.
-        if let Some(Err(failed)) = ctx.pods.remove(&service, name, &uid).await {
-            ctx.metrics.record_failure("remove");
-            tracing::info!(object = %name, %failed, "cannot remove an object from the pods");
-            done = false;
-        } else if name.kind == ObjectKind::MucService {
-            ctx.pods.disconnect(&service);
-        }
-    }
-    done
 }
 
 /// A kind of Kubernetes object that a MucService owns and that the operator caches.
@@ -455,16 +368,6 @@ fn fingerprint<C: Resource>(child: &C) -> Value {
 mod tests {
     use super::*;
 
-    #[test]
-    fn deleted_or_recreated_object_is_not_declared() {
-        let meta = |text: Value| serde_json::from_value::<ObjectMeta>(text).unwrap();
-        assert!(is_declared(Some(&meta(json!({"uid": "u"}))), "u"));
-        assert!(!is_declared(None, "u"));
-        assert!(!is_declared(Some(&meta(json!({"uid": "v"}))), "u"), "a different object with the same name");
-        let held = json!({"uid": "u", "deletionTimestamp": "2026-01-01T00:00:00Z"});
-        assert!(!is_declared(Some(&meta(held)), "u"), "deleted, but held by a finalizer");
-    }
-
     /// The gated fields of a service, a peer and a room whose specs have these further entries.
     fn recent_fields([service, peer, room]: [&str; 3]) -> Vec<&'static str> {
         let clients = "clients: {domain: a.lit, publicUrl: 'https://a.lit'}";
@@ -477,7 +380,12 @@ mod tests {
             format!("---\napiVersion: warren.chat/v1alpha1\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}\n")
         });
         let manifests = warren_crds::manifests::parse(&[("site.yaml".into(), documents.concat().into_bytes())]);
-        manifests.into_objects().unwrap().iter().filter_map(recent_field).collect()
+        manifests
+            .into_objects()
+            .unwrap()
+            .iter()
+            .filter_map(|object| recovery_field(object).or(recent_field(object)))
+            .collect()
     }
 
     #[test]
@@ -488,6 +396,7 @@ mod tests {
             ["spec.files", "spec.catchUp", "spec.config.urgent"]
         );
         assert_eq!(recent_fields(["", "files: {autoFetchBytes: 0}", ""]), ["spec.files"]);
+        assert_eq!(recent_fields(["recovery: {id: one}", "", ""]), ["spec.recovery"]);
     }
 
     fn deployment(manager: &str) -> Value {

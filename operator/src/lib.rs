@@ -37,6 +37,7 @@ pub mod planner;
 pub mod plugin;
 pub mod pods;
 pub mod queue;
+mod removal;
 pub mod report;
 pub mod rollout;
 pub mod secrets;

@@ -139,7 +139,7 @@ pub fn plan(stored: &Registry, desired: Option<DesiredState>, may_await_service:
                     let _ = write!(refused, "\n{why}");
                 }
             }
-            Change::Remove { name, uid } => drop(registry.remove(name, uid)),
+            Change::Remove { name, uid, .. } => drop(registry.remove(name, uid)),
         }
     }
     if !refused.is_empty() {

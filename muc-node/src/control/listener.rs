@@ -8,7 +8,7 @@ use clap::Args;
 use tokio::sync::oneshot;
 use warren_admin::grpc::Routes;
 use warren_control::grpc::{Handler, Page, serve};
-use warren_control::{Applied, ApplyOutcome, CallError, Change};
+use warren_control::{Applied, ApplyOutcome, CallError, Change, RoomDeletion};
 use warren_model::{Object, ObjectName};
 use warren_node::Outcome;
 use warren_tls::ServerSide;
@@ -98,8 +98,8 @@ impl Handler for ControlHandler {
         }
     }
 
-    async fn remove(&self, name: ObjectName, uid: String) -> Result<bool, CallError> {
-        match self.outcome(Change::Remove { name, uid }).await? {
+    async fn remove(&self, name: ObjectName, uid: String, deletion: RoomDeletion) -> Result<bool, CallError> {
+        match self.outcome(Change::Remove { name, uid, deletion }).await? {
             Outcome::Done(applied) => Ok(applied != Applied::Unchanged),
             Outcome::Refused(refusal) => Err(CallError::Protocol(refusal.message)),
             Outcome::Failed(why) => Err(CallError::Unavailable(why)),

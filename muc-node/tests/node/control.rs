@@ -7,7 +7,7 @@ use std::time::Instant;
 use futures::StreamExt;
 use warren_control::grpc::Client;
 use warren_control::grpc::tls::ClientSide;
-use warren_control::{Applied, ApplyOutcome, CallError};
+use warren_control::{Applied, ApplyOutcome, CallError, RoomDeletion};
 use warren_model::{
     Body, ComponentConfig, Generation, Object, ObjectKind, ObjectName, RoomConfig, RoomCreation, ServiceConfig,
     ServiceLimits, ServiceTimers, Transport,
@@ -132,8 +132,8 @@ async fn applied_objects_take_effect_and_survive_a_restart() {
     other.accept(TIMEOUT).await.unwrap();
 
     let removed = room(ROOM, 3, "");
-    assert_eq!(control.remove(&removed.name, "uid-of-another").await, Ok(false));
-    assert_eq!(control.remove(&removed.name, &removed.uid).await, Ok(true));
+    assert_eq!(control.remove(&removed.name, "uid-of-another", RoomDeletion::AsDeclared).await, Ok(false));
+    assert_eq!(control.remove(&removed.name, &removed.uid, RoomDeletion::AsDeclared).await, Ok(true));
     assert_eq!(control.list(&[]).await.unwrap().len(), 1);
     node.kill().await;
 }

@@ -1,7 +1,7 @@
 //! Generates the frames that nodes exchange, from a sequence of random numbers.
 
 use jid::{BareJid, Jid};
-use warren_control::{Applied, Change, ObjectReport, PeeringReport, Refusal, UndeclaredOwners};
+use warren_control::{Applied, Change, ObjectReport, PeeringReport, Refusal, RoomDeletion, UndeclaredOwners};
 use warren_egress::Latency;
 use warren_model::{
     Body, Direction, Epoch, Generation, Incarnation, Object, ObjectKind, ObjectName, PeeringStatus, RoomConfig, RoomId,
@@ -126,7 +126,7 @@ impl<'a> Generator<'a> {
     fn change(&mut self) -> Change {
         let uid = format!("u{}", self.u32());
         if self.bool() {
-            return Change::Remove { name: self.name(), uid };
+            return Change::Remove { name: self.name(), uid, deletion: RoomDeletion::AsDeclared };
         }
         let config = RoomConfig { title: self.text(), password: self.option(Self::text), ..RoomConfig::default() };
         Change::Apply(Box::new(Object {

@@ -20,6 +20,7 @@ use crate::diagnosis::{PodFailure, diagnose};
 use crate::finalizer;
 use crate::pods::{View, readiness};
 use crate::queue::{Job, Queue};
+use crate::removal;
 use crate::report::{CurrentStatus, Kind, Observed, cached_status, now, report};
 use crate::stores::{self, Parsed};
 use crate::unlisted_peers::find_unlisted_peers;
@@ -93,7 +94,7 @@ async fn apply_object(ctx: &Context, name: &ObjectName, item: Option<Arc<Item>>)
         // The object was deleted from Kubernetes. Remove it from the pods now, or when they are next reachable. The
         // operator uses no finalizer for this, so that objects can be deleted while the operator is down.
         ctx.objects.forget(name);
-        if !apply::remove(ctx, name).await {
+        if !removal::remove(ctx, name).await {
             return Err("cannot remove the object from the pods".to_owned());
         }
     }

@@ -4,11 +4,13 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use serde_json::{Value, json};
+use tokio::time::sleep;
 use warren_control::Applied;
 use warren_control::grpc::tls::ServerSide;
 use warren_control::grpc::{Handler, Page, serve};
 use warren_model::{Body, Generation, ObjectKind, PeerConfig, Shard, Vouch};
 
+use super::endpoint::choose;
 use super::*;
 use crate::CONTROL_LABEL;
 
@@ -69,7 +71,7 @@ impl Handler for Pod {
         }
         Ok(ApplyOutcome::Done(Applied::Changed))
     }
-    async fn remove(&self, _: ObjectName, _: String) -> Result<bool, CallError> {
+    async fn remove(&self, _: ObjectName, _: String, _: RoomDeletion) -> Result<bool, CallError> {
         Ok(true)
     }
     async fn page(&self, _: Option<ObjectName>, _: usize) -> Result<Page, CallError> {

@@ -124,6 +124,9 @@ pub struct RemoveRequest {
     pub name: ::core::option::Option<Name>,
     #[prost(string, tag = "2")]
     pub uid: ::prost::alloc::string::String,
+    /// Keeps the room, regardless of its deletion policy. Nodes of release 0.2.0 and earlier ignore this.
+    #[prost(bool, tag = "3")]
+    pub retain_room: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RemoveResponse {

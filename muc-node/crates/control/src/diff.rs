@@ -18,7 +18,18 @@ pub enum Change {
         name: ObjectName,
         /// The uid, which distinguishes the object from others that had the same name.
         uid: String,
+        /// The effect on the room that the object declares.
+        deletion: RoomDeletion,
     },
+}
+
+/// The effect that the removal of a room's object has on the room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RoomDeletion {
+    /// The object's deletion policy applies.
+    AsDeclared,
+    /// The room is kept, regardless of that policy.
+    Retain,
 }
 
 /// Sets `generation` on objects read from manifest files, as the Kubernetes API server would. An object that is already
@@ -44,7 +55,11 @@ pub fn renumber(stored: &Registry, objects: Vec<Object>) -> Vec<Object> {
 /// If two federation peers swap their domains, one of the changes is refused. Renaming one of the two objects avoids
 /// that.
 pub fn diff(stored: &Registry, wanted: Vec<Object>) -> Vec<Change> {
-    let remove = |o: &ObjectSummary| Change::Remove { name: o.name.clone(), uid: o.uid.clone() };
+    let remove = |o: &ObjectSummary| Change::Remove {
+        name: o.name.clone(),
+        uid: o.uid.clone(),
+        deletion: RoomDeletion::AsDeclared,
+    };
     let uids: BTreeSet<&str> = wanted.iter().map(|o| o.uid.as_str()).collect();
     let addresses: BTreeSet<Address> = wanted.iter().map(Address::of).collect();
     let names: BTreeSet<&ObjectName> = wanted.iter().map(|o| &o.name).collect();

@@ -14,6 +14,6 @@ pub mod grpc;
 mod registry;
 mod report;
 
-pub use diff::{Change, diff, renumber};
+pub use diff::{Change, RoomDeletion, diff, renumber};
 pub use registry::{Applied, Refused, Registry};
 pub use report::{ApplyOutcome, CallError, ObjectReport, PeeringReport, Refusal, UndeclaredOwners};

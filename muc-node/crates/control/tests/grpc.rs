@@ -16,7 +16,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use warren_control::grpc::tls::{ClientSide, Files, ServerSide};
 use warren_control::grpc::{Client, Handler, Page, serve};
-use warren_control::{Applied, ApplyOutcome, CallError, ObjectReport, Registry};
+use warren_control::{Applied, ApplyOutcome, CallError, ObjectReport, Registry, RoomDeletion};
 use warren_model::{Address, Body, Generation, Object, ObjectKind, ObjectName, PeerConfig, PeerRooms, Vouch};
 
 #[derive(Default)]
@@ -37,7 +37,7 @@ impl Handler for Node {
         })
     }
 
-    async fn remove(&self, name: ObjectName, uid: String) -> Result<bool, CallError> {
+    async fn remove(&self, name: ObjectName, uid: String, _: RoomDeletion) -> Result<bool, CallError> {
         Ok(self.registry.lock().unwrap().remove(&name, &uid).is_some())
     }
 
@@ -120,9 +120,9 @@ async fn apply_and_remove_report_their_outcomes() {
     assert!(matches!(client.apply(&first).await, Err(CallError::Unavailable(_))));
     *served.node.unavailable.lock().unwrap() = false;
 
-    assert_eq!(client.remove(&first.name, "another").await, Ok(false));
-    assert_eq!(client.remove(&first.name, &first.uid).await, Ok(true));
-    assert_eq!(client.remove(&first.name, &first.uid).await, Ok(false));
+    assert_eq!(client.remove(&first.name, "another", RoomDeletion::AsDeclared).await, Ok(false));
+    assert_eq!(client.remove(&first.name, &first.uid, RoomDeletion::AsDeclared).await, Ok(true));
+    assert_eq!(client.remove(&first.name, &first.uid, RoomDeletion::AsDeclared).await, Ok(false));
     let mut huge = peer("huge", 1);
     huge.digest = "x".repeat(3 << 20);
     let result = client.apply(&huge).await;
@@ -167,7 +167,7 @@ async fn watch_sends_a_snapshot_and_then_changes() {
     let report = watch.next().await.unwrap().unwrap();
     assert_eq!((report.objects.len(), report.objects[0].generation), (1, Generation(2)));
     let gone = peer("p4", 1);
-    client.remove(&gone.name, &gone.uid).await.unwrap();
+    client.remove(&gone.name, &gone.uid, RoomDeletion::AsDeclared).await.unwrap();
     let report = watch.next().await.unwrap().unwrap();
     assert_eq!((report.objects.len(), report.removed), (0, vec![gone.name]));
     // Stopping the server ends the watch immediately.

@@ -154,7 +154,7 @@ fn execute(mut stored: Registry, wanted: &[Object]) -> Registry {
     for change in diff(&stored, wanted.to_vec()) {
         match change {
             Change::Apply(object) => drop(stored.apply(*object).unwrap()),
-            Change::Remove { name, uid } => drop(stored.remove(&name, &uid).unwrap()),
+            Change::Remove { name, uid, .. } => drop(stored.remove(&name, &uid).unwrap()),
         }
     }
     stored

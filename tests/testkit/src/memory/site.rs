@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use jid::BareJid;
-use warren_control::Change;
+use warren_control::{Change, RoomDeletion};
 use warren_mesh::Input as MemberInput;
 use warren_model::config::{ComponentConfig, S2sConfig, Transport};
 use warren_model::{
@@ -41,6 +41,8 @@ pub struct MemorySite {
     /// The number of nodes. With three, the first receives all stanzas, the second owns the rooms and the third applies
     /// configuration changes.
     node_count: usize,
+    /// Selects the writes that never reach the store, as if the site had crashed before them.
+    pub loses_write: fn(&Work) -> bool,
 }
 
 struct Running {
@@ -61,7 +63,14 @@ struct Member {
 impl MemorySite {
     /// Creates a stopped site with an empty store.
     pub fn new(domain: &str, node_count: usize) -> Self {
-        Self { domain: domain.to_owned(), store: Memory::new(), running: None, starts: 0, node_count }
+        Self {
+            domain: domain.to_owned(),
+            store: Memory::new(),
+            running: None,
+            starts: 0,
+            node_count,
+            loses_write: |_| false,
+        }
     }
 
     /// The domain of the site's rooms.
@@ -226,7 +235,7 @@ impl MemorySite {
     fn remove_one(&mut self, kind: ObjectKind, name: String, now: Now) -> Result<()> {
         let uid = format!("{}/{name}", kind.as_str());
         let name = ObjectName { kind, namespace: "story".to_owned(), name };
-        self.apply_change(Change::Remove { name, uid }, now)
+        self.apply_change(Change::Remove { name, uid, deletion: RoomDeletion::AsDeclared }, now)
     }
 
     fn apply_one(&mut self, kind: ObjectKind, name: &str, body: Body, now: Now) -> Result<()> {
@@ -328,6 +337,7 @@ impl MemorySite {
         let (me, lane) = (*me, *lane);
         let input = match request {
             Request::Read(read, query) => Input::Read(read, Ok(self.store.read(&query)?)),
+            Request::Write(work) if (self.loses_write)(&work) => return Ok(None),
             Request::Write(work) => match self.commit(lane, work)? {
                 Some(completion) => Input::Store(vec![completion]),
                 None => return Ok(None),

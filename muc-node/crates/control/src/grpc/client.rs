@@ -14,7 +14,7 @@ use super::convert::Malformed;
 use super::proto::control_client::ControlClient;
 use super::tls::ClientSide;
 use super::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES, proto};
-use crate::{ApplyOutcome, CallError, ObjectReport};
+use crate::{ApplyOutcome, CallError, ObjectReport, RoomDeletion};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The deadline for a call. It is long enough for a node whose database is slow. The caller retries after a timeout.
@@ -109,8 +109,9 @@ impl Client {
     ///
     /// # Errors
     /// Returns a [`CallError`] if the outcome is unknown. The call is safe to retry.
-    pub async fn remove(&self, name: &ObjectName, uid: &str) -> Result<bool, CallError> {
-        let request = proto::RemoveRequest { name: Some(name.into()), uid: uid.to_owned() };
+    pub async fn remove(&self, name: &ObjectName, uid: &str, deletion: RoomDeletion) -> Result<bool, CallError> {
+        let retain_room = deletion == RoomDeletion::Retain;
+        let request = proto::RemoveRequest { name: Some(name.into()), uid: uid.to_owned(), retain_room };
         Ok(with_timeout(self.inner.clone().remove(request)).await?.removed)
     }
 

@@ -18,7 +18,7 @@ use warren_model::{Object, ObjectName};
 use super::convert::{Malformed, entry, into_chunks};
 use super::proto::control_server::{Control, ControlServer};
 use super::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES, proto, tls};
-use crate::{ApplyOutcome, CallError, ObjectReport};
+use crate::{ApplyOutcome, CallError, ObjectReport, RoomDeletion};
 
 /// How often a watch scans all objects for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -41,7 +41,12 @@ pub trait Handler: Send + Sync + 'static {
     /// Creates or updates an object, and completes when the change is durable.
     fn apply(&self, object: Object) -> impl Future<Output = Result<ApplyOutcome, CallError>> + Send;
     /// Removes an object, and returns whether it existed.
-    fn remove(&self, name: ObjectName, uid: String) -> impl Future<Output = Result<bool, CallError>> + Send;
+    fn remove(
+        &self,
+        name: ObjectName,
+        uid: String,
+        deletion: RoomDeletion,
+    ) -> impl Future<Output = Result<bool, CallError>> + Send;
     /// Returns up to `max` objects that sort after `after`.
     fn page(&self, after: Option<ObjectName>, max: usize) -> impl Future<Output = Result<Page, CallError>> + Send;
     /// Returns the other gRPC services that share the listener.
@@ -116,9 +121,10 @@ impl<H: Handler> Control for Adapter<H> {
     }
 
     async fn remove(&self, request: Request<proto::RemoveRequest>) -> Result<Response<proto::RemoveResponse>, Status> {
-        let proto::RemoveRequest { name, uid } = request.into_inner();
+        let proto::RemoveRequest { name, uid, retain_room } = request.into_inner();
+        let deletion = if retain_room { RoomDeletion::Retain } else { RoomDeletion::AsDeclared };
         let name = ObjectName::try_from(name.ok_or_else(|| Malformed("name is missing".to_owned()))?)?;
-        let removed = self.handler.remove(name, uid).await?;
+        let removed = self.handler.remove(name, uid, deletion).await?;
         Ok(Response::new(proto::RemoveResponse { removed }))
     }
 

@@ -126,10 +126,10 @@ impl<'a> CallHandler<'a> {
     pub(crate) fn handle_remote_call(&mut self, from: Incarnation, call: u64, change: Change) {
         if self.cluster.is_leader() {
             self.decide(Caller::Remote(from, call), change);
-        } else if let Change::Remove { uid, .. } = &change
+        } else if let Change::Remove { uid, deletion, .. } = &change
             && self.cluster.leader() == Some(from)
         {
-            self.withdraw(from, call, uid);
+            self.withdraw(from, call, uid, *deletion);
         } else {
             self.complete(Caller::Remote(from, call), Outcome::failed("the leader node has changed: try again"));
         }
@@ -215,7 +215,7 @@ impl<'a> CallHandler<'a> {
                     let staged = writes.stage_apply(caller, object, stored.as_ref(), &site.domain, registry);
                     self.write_or_complete(caller, staged);
                 }
-                (Change::Remove { name, uid }, _) => self.remove(caller, name, &uid),
+                (Change::Remove { name, uid, deletion }, _) => self.remove(caller, name, &uid, deletion),
             }
         }
     }

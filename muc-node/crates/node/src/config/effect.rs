@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use jid::BareJid;
-use warren_control::Change;
+use warren_control::{Change, RoomDeletion};
 use warren_model::{
     Address, Blocklists, Body, BodySummary, Groups, NamedStandby, Now, Object, ObjectSummary, RoomConfig, ServiceBans,
     Shard, UnixMs, WriteId,
@@ -34,7 +34,7 @@ pub(crate) fn handle_committed(node: &mut Node, write_id: WriteId, now: Now) {
         PendingChange::Remove { gone } => {
             node.config.refresh.note_change(&gone.name);
             undo_effect(node, &gone, now);
-            Change::Remove { name: gone.name.clone(), uid: gone.uid.clone() }
+            Change::Remove { name: gone.name.clone(), uid: gone.uid.clone(), deletion: RoomDeletion::AsDeclared }
         }
     };
     node.cluster.broadcast(&Frame::Changed(change), &mut node.requests);
@@ -59,7 +59,7 @@ pub(crate) fn apply_committed_change(node: &mut Node, change: Change, now: Now) 
                 take_effect(node, &object, now);
             }
         }
-        Change::Remove { name, uid } => {
+        Change::Remove { name, uid, .. } => {
             node.config.refresh.note_change(&name);
             if let Some(gone) = node.config.registry.remove(&name, &uid) {
                 undo_effect(node, &gone, now);
@@ -77,7 +77,7 @@ pub(crate) fn finish_refresh(node: &mut Node, result: Result<Vec<ObjectSummary>,
     let Some(snapshot) = node.config.refresh.finish(result, now, &mut node.requests) else { return };
     let StaleEntries { gone, replaced } = snapshot.stale_entries(&node.config.registry);
     for (name, uid) in gone {
-        apply_committed_change(node, Change::Remove { name, uid }, now);
+        apply_committed_change(node, Change::Remove { name, uid, deletion: RoomDeletion::AsDeclared }, now);
     }
     // These objects were recreated or changed their address. The node that committed the change has already undone the
     // effects of the old versions. Remove all old versions before adding any new one, because a new one may need an old

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
-use warren_control::{Applied, Change};
+use warren_control::{Applied, Change, RoomDeletion};
 use warren_model::{Address, BodySummary, Incarnation, ObjectName, Shard};
 
 use super::calls::{CallHandler, Caller, Outcome};
@@ -35,7 +35,7 @@ struct Removal {
 impl CallHandler<'_> {
     /// Starts removing a configuration object. Only the leader, the node that decides configuration changes, may call
     /// this.
-    pub(super) fn remove(&mut self, caller: Caller, name: ObjectName, uid: &str) {
+    pub(super) fn remove(&mut self, caller: Caller, name: ObjectName, uid: &str, deletion: RoomDeletion) {
         let Some(object) = self.config.registry.get(uid).filter(|object| object.name == name) else {
             return self.complete(caller, self.config.writes.outcome_if_absent(&name));
         };
@@ -50,22 +50,23 @@ impl CallHandler<'_> {
             .waiting
             .insert(call, Removal { caller, name: name.clone(), uid: uid.to_owned(), owner });
         if owner == self.cluster.me() {
-            self.withdraw(owner, call, uid);
+            self.withdraw(owner, call, uid, deletion);
         } else {
-            let change = Change::Remove { name, uid: uid.to_owned() };
+            let change = Change::Remove { name, uid: uid.to_owned(), deletion };
             self.cluster.send(owner, Frame::Call { call, change }, self.requests);
         }
     }
 
-    /// Destroys a room that this node owns, or detaches it from the object `uid`, as that object specifies. The node
-    /// `from` gets the result when the change is durable.
-    pub(super) fn withdraw(&mut self, from: Incarnation, call: u64, uid: &str) {
+    /// Destroys a room that this node owns, or detaches it from the object `uid`. The node `from` gets the result when
+    /// the change is durable.
+    pub(super) fn withdraw(&mut self, from: Incarnation, call: u64, uid: &str, deletion: RoomDeletion) {
         match self.config.registry.get(uid).map(|object| (&object.address, &object.body)) {
             Some((Address::Room(jid), BodySummary::Room { destroy_on_delete, .. }))
                 if self.host.owns(Shard::of(jid)) =>
             {
                 self.config.withdrawals.in_progress.entry(jid.clone()).or_default().push((from, call));
-                self.host.withdraw(jid.clone(), *destroy_on_delete, self.now);
+                let destroy = *destroy_on_delete && deletion == RoomDeletion::AsDeclared;
+                self.host.withdraw(jid.clone(), destroy, self.now);
             }
             _ => self.report_withdrawal(from, call, Outcome::failed("the room is moving to another node: try again")),
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_control::{Applied, Change, UndeclaredOwners};
+use warren_control::{Applied, Change, RoomDeletion, UndeclaredOwners};
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     Affiliation, Body, Completion, Generation, Incarnation, Lane, Now, Object, ObjectKind, ObjectName, ObjectSummary,
@@ -48,7 +48,7 @@ fn states_during_removal(destroy_on_delete: bool) -> Vec<(bool, bool)> {
     store.commit(own.lane, &[Work::Object { write_id: WriteId(0), object: Box::new(object) }]).unwrap();
     let (mut requests, mut answers, mut seen) = (Vec::new(), Vec::new(), Vec::new());
     let mut node = node(&mut store, own, &mut requests);
-    let mut change = Some(Change::Remove { name, uid: "u".into() });
+    let mut change = Some(Change::Remove { name, uid: "u".into(), deletion: RoomDeletion::AsDeclared });
     let window = LoadLimits { messages: 0, bytes: 0, keys: 0 };
     loop {
         if requests.is_empty() {
@@ -257,7 +257,7 @@ fn check_overlapping_changes(domains: [Option<&str>; 3], failures: u8) {
                 let body = Body::Peer(PeerConfig { domain: domain.into(), ..PeerConfig::default() });
                 Change::Apply(Box::new(Object { name, uid, generation: Generation(1), digest: domain.into(), body }))
             }
-            None => Change::Remove { name, uid },
+            None => Change::Remove { name, uid, deletion: RoomDeletion::AsDeclared },
         };
         node.handle(Input::Change { call, change }, NOW, &mut requests);
     }
@@ -298,7 +298,7 @@ fn repeated_removal_is_not_confirmed_before_the_first_is_stored() {
     settle(&mut node, &mut store, own.lane, Input::Change { call: 1, change: Change::Apply(Box::new(object)) }, NOW);
     let mut requests = Vec::new();
     for call in [2, 3] {
-        let change = Change::Remove { name: name.clone(), uid: "u".into() };
+        let change = Change::Remove { name: name.clone(), uid: "u".into(), deletion: RoomDeletion::AsDeclared };
         node.handle(Input::Change { call, change }, NOW, &mut requests);
     }
     assert!(

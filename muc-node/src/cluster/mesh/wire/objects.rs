@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use prost::Message;
 use warren_control::grpc::proto as control;
-use warren_control::{ApplyOutcome, Change, ObjectReport};
+use warren_control::{ApplyOutcome, Change, ObjectReport, RoomDeletion};
 use warren_mesh::grpc::proto::{self, answered::Outcome as WireOutcome, change::What};
 use warren_model::ids::SHARDS;
 use warren_model::{Object, ObjectName};
@@ -24,8 +24,9 @@ fn read<M: Message + Default>(bytes: Bytes, description: &str) -> Result<M, Malf
 pub(super) fn change_message(change: &Change) -> proto::Change {
     let what = match change {
         Change::Apply(object) => What::Apply(bytes(&control::Object::from(&**object))),
-        Change::Remove { name, uid } => {
-            What::Remove(bytes(&control::RemoveRequest { name: Some(name.into()), uid: uid.clone() }))
+        Change::Remove { name, uid, deletion } => {
+            let retain_room = *deletion == RoomDeletion::Retain;
+            What::Remove(bytes(&control::RemoveRequest { name: Some(name.into()), uid: uid.clone(), retain_room }))
         }
     };
     proto::Change { what: Some(what) }
@@ -38,8 +39,9 @@ pub(super) fn change(message: proto::Change) -> Result<Change, Malformed> {
             Ok(Change::Apply(Box::new(Object::try_from(object)?)))
         }
         What::Remove(bytes) => {
-            let control::RemoveRequest { name, uid } = read(bytes, "a removal")?;
-            Ok(Change::Remove { name: ObjectName::try_from(name.ok_or_else(|| missing("name"))?)?, uid })
+            let control::RemoveRequest { name, uid, retain_room } = read(bytes, "a removal")?;
+            let deletion = if retain_room { RoomDeletion::Retain } else { RoomDeletion::AsDeclared };
+            Ok(Change::Remove { name: ObjectName::try_from(name.ok_or_else(|| missing("name"))?)?, uid, deletion })
         }
     }
 }
@@ -92,4 +94,18 @@ pub(super) fn reports(message: proto::Reports) -> Result<Frame, Malformed> {
     };
     let reports = message.reports.into_iter().map(report).collect::<Result<_, Malformed>>()?;
     Ok(Frame::Reports { call: message.call, reports })
+}
+
+#[cfg(test)]
+mod tests {
+    use warren_model::ObjectKind;
+
+    use super::*;
+
+    #[test]
+    fn forwarded_removal_still_retains_the_room() {
+        let name = ObjectName { kind: ObjectKind::FederatedRoom, namespace: "chat".into(), name: "tea".into() };
+        let removal = Change::Remove { name, uid: "u".into(), deletion: RoomDeletion::Retain };
+        assert_eq!(change(change_message(&removal)).unwrap(), removal);
+    }
 }

@@ -107,9 +107,20 @@ fn recreated_resource_keeps_a_restored_room_but_not_a_running_one() {
         world.kubectl.run(&["delete", "froom/tea", "-n", world.name()]).await?;
         world.apply(&tea).await?;
         world.wait_for_condition("froom", "tea", "Accepted", "True").await?;
-        let _node = world.node("node", control)?;
+        node = world.node("node", control)?;
         link = acceptor.accept(WAIT_TIMEOUT).await?;
         ensure!(has_history(&mut link, "alice").await?, "the restore has destroyed the room");
+
+        // All resources are re-created, and the room's arrives after the node has started.
+        node.signal("KILL")?;
+        node.wait_for_exit().await?;
+        world.kubectl.run(&["delete", "froom,mucservice,service", "--all", "-n", world.name()]).await?;
+        let acceptor = Acceptor::bind(SECRET).await?;
+        world.service(&acceptor, control).await?;
+        let _node = world.node("node", control)?;
+        link = acceptor.accept(WAIT_TIMEOUT).await?;
+        world.apply(&tea).await?;
+        ensure!(has_history(&mut link, "queen").await?, "the late resource has found no archive");
 
         // The operator sees both changes at once, as it may after `kubectl replace --force`.
         operator.signal("STOP")?;
