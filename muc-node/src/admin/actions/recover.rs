@@ -20,11 +20,15 @@ pub(super) async fn start(
     former_hub: Option<String>,
 ) -> Result<Outcome, Error> {
     let request = context.on_loop(move |driver| request(driver.node(), &trust, former_hub.as_deref())).await??;
-    let impact = on_leader(context, calls::recover(request)).await?;
-    Ok(outcome(
-        "The recovery has started. Chat continues meanwhile, and `status` shows the progress.".to_owned(),
-        impact,
-    ))
+    let has_copies = context.on_loop(|driver| driver.node().lost_sources().next().is_some()).await?;
+    let started = "The recovery has started. Chat continues meanwhile, and `status` shows the progress.";
+    let message = match &request.former_hub {
+        Some(hub) if !has_copies => format!(
+            "{started} No room here confirms the name {hub}, so check its spelling, and repeat the command if it is wrong."
+        ),
+        _ => started.to_owned(),
+    };
+    Ok(outcome(message, on_leader(context, calls::recover(request)).await?))
 }
 
 pub(super) async fn end(context: &Arc<Context>) -> Result<Outcome, Error> {

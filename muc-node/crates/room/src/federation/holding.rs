@@ -33,10 +33,11 @@ pub fn is_on_former_hub(room: &BareJid, former_hub: Option<&str>) -> bool {
     copy::with_parents(room.domain().as_str()).take(2).any(|domain| former_hub == Some(domain))
 }
 
-/// The room that a copy follows, if its hub is no longer a peer.
+/// The room that a copy follows, or has followed until it was declared here, if its hub is no longer a peer.
 pub fn lost_source(room: &Room) -> Option<&BareJid> {
     let shares = room.info.shares();
-    shares.source().filter(|source| !shares.is_invited_copy() && is_gone(source.domain().as_str(), room.info.site()))
+    let source = if room.info.is_declared() { room.federation.sharing.former_source() } else { shares.source() };
+    source.filter(|source| !shares.is_invited_copy() && is_gone(source.domain().as_str(), room.info.site()))
 }
 
 /// What the stored room `rows` holds for the site `asker`, which may have replaced `former_hub`.

@@ -223,12 +223,19 @@ pub(crate) struct Sharing {
     has_announced_restore: bool,
     /// A recovering source ignores this copy's joins until its next offer.
     has_sent_state: bool,
+    /// Whether the node still lacks service-wide bans that this room has recovered.
+    pub(super) has_unstored_bans: bool,
     saved: Option<Box<SavedSnapshot>>,
 }
 
 impl Sharing {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         Self { saved: SavedSnapshot::restore(rows).next().map(|(_, saved)| Box::new(saved)), ..Self::default() }
+    }
+
+    /// The source of the saved snapshot. For a declared room, that is the hub which this site has replaced.
+    pub(super) fn former_source(&self) -> Option<&BareJid> {
+        self.saved.as_ref().map(|saved| &saved.source)
     }
 
     /// Makes the room compare its offers with its state after the current input.
@@ -340,6 +347,7 @@ impl Federation<'_> {
         self.store_journal();
         self.expire_snapshot();
         self.maintain_hub_change();
+        self.hand_over_service_bans();
         self.maintain_detachment();
         self.update_routes();
         self.offers().update_offers();

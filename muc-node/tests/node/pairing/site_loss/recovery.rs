@@ -180,6 +180,7 @@ async fn ship_becomes_the_hub() -> Result<()> {
     new.ok("peer revoke hub --yes").await;
     new.write("ops.yaml", &old.read("ops.yaml"));
     new.ok("reload").await;
+    new.assert_fails("recover --former-hub hg.example", "have lost the hub rooms.hq.example").await;
     new.ok(recover).await;
     pair_again(&fleet, 2).await;
     let [_, ship, new] = &fleet.sites;

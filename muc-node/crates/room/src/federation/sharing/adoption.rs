@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::conversation::is_conversation;
+use warren_model::fault::injected;
 use warren_model::recovery::Recovery;
 use warren_model::{Affiliation, PeerConfig, RoomConfig};
 
@@ -111,7 +112,6 @@ impl Federation<'_> {
         let has_newest_settings = !journal.overrides(EVERYBODY, version) && version >= journal.trusted;
         if (is_complete || copy == self.room.info.jid()) && version > journal.complete {
             report.service_bans.clone_from(&snapshot.notes.service_bans);
-            self.room.outbox.push(crate::Effect::RecoveredBans(snapshot.notes.service_bans.clone()));
         }
         if is_trusted && has_newest_settings {
             self.adopt_settings(&snapshot.notes);
@@ -141,7 +141,7 @@ impl Federation<'_> {
                 report.bans.insert(user.clone());
             }
             report.unconfirmed += u64::from(!is_adopted && *theirs > ours);
-            is_adopted
+            is_adopted && !injected(self.room.hooks.faults().access_not_recovered)
         });
         self.adopt(&changes);
         let journal = &mut self.room.peer_features.offers.state_recovery.journal;

@@ -77,7 +77,7 @@ pub(super) struct CopyReport {
     pub unconfirmed: u64,
     /// The bans that the room would adopt if it trusted the site. They stay in the offer for that site.
     pub bans: BTreeSet<BareJid>,
-    /// The service-wide bans from the standby. The node stores them in a later transaction, which a crash can prevent.
+    /// The service-wide bans from the standby that the node has not stored yet.
     pub service_bans: BTreeSet<BareJid>,
 }
 
@@ -253,6 +253,23 @@ impl Federation<'_> {
         self.room.federation.sharing.invalidate();
     }
 
+    /// Repeats the service-wide bans until the node has them. It needs a later transaction, which a crash can prevent.
+    pub(super) fn hand_over_service_bans(&mut self) {
+        let site = self.room.info.site();
+        self.room.federation.sharing.has_unstored_bans = false;
+        let Some(recovery) = &site.recovery else { return };
+        let reports = self.room.peer_features.offers.state_recovery.reports.iter_mut();
+        for (copy, report) in reports.filter(|(_, report)| report.recovery == recovery.id) {
+            if report.service_bans.extract_if(.., |user| site.bans.get(user).is_some()).count() > 0 {
+                report.save(copy, &mut self.room.outbox);
+            }
+            if !report.service_bans.is_empty() {
+                self.room.federation.sharing.has_unstored_bans = true;
+                self.room.outbox.push(crate::Effect::RecoveredBans(report.service_bans.clone()));
+            }
+        }
+    }
+
     pub(super) fn store_identity(&mut self, change: impl FnOnce(&mut Identity)) {
         let identity = &mut self.room.peer_features.offers.state_recovery.identity;
         change(identity);
@@ -271,9 +288,6 @@ impl Federation<'_> {
 
     /// Requests what the room must know before it takes messages from `peer`. Returns the progress if it takes none now.
     pub(in crate::federation) fn prepare_shared_room(&mut self, peer: &BareJid, is_copy: bool) -> Option<RoomProgress> {
-        if let Some(report) = self.copy_report_of(peer).filter(|report| !report.service_bans.is_empty()) {
-            self.room.outbox.push(crate::Effect::RecoveredBans(report.service_bans.clone()));
-        }
         let source = self.room.info.shares().source().filter(|source| self.policy().is_allowed_peer(source));
         if let Some(source) = source.cloned()
             && !self.room.federation.sharing.has_heard_source
