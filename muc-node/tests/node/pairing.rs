@@ -226,6 +226,19 @@ async fn both_sites_rotate_their_keys_and_the_old_ones_stop_working() {
 }
 
 #[tokio::test]
+async fn restarted_hub_does_not_look_up_a_removed_site_in_the_dns() {
+    let [mut hub, ship] = two_sites().await;
+    ship.join(&hub.invite("ship.lit").await).await;
+    ship.wait_until_shared().await;
+    hub.ok("peer revoke ship.lit --yes").await;
+    hub.start().await;
+    let mut client = hub.enter(&hub.room("plans")).await.unwrap();
+    let invitation = format!("<x xmlns='{}'><invite to='ops@rooms.ship.lit'/></x>", warren_xmpp::ns::MUC_USER);
+    client.send(&format!("<message to='{}'>{invitation}</message>", hub.room("plans"))).await.unwrap();
+    hub.node().wait_for_log("its FederationPeer was deleted").await;
+}
+
+#[tokio::test]
 async fn a_revoked_site_returns_only_with_a_new_code() {
     let [hub, ship] = two_sites().await;
     ship.join(&hub.invite("ship.lit").await).await;

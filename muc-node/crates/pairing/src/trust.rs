@@ -228,6 +228,11 @@ impl Trust {
         paired.map(|record| record.domain.as_str()).filter(|domain| !domain.is_empty()).collect()
     }
 
+    /// Whether a FederationPeer has ever declared a pairing with `domain`.
+    pub fn knows(&self, domain: &str) -> bool {
+        self.ledger.records.iter().any(|record| record.domain == domain)
+    }
+
     /// Ends every pairing with `domain` for good. Returns false if the site has never had one.
     pub fn revoke(&mut self, domain: &str) -> bool {
         let mut is_known = false;

@@ -91,8 +91,15 @@ pub(super) async fn open(
     if matches!(purpose, Purpose::Verify { .. }) && ip_literal(domain).is_some() && !shared.peers.contains(domain) {
         bail!("dialback is refused for an IP address that no FederationPeer declares");
     }
-    let peer = shared.peers.for_dialling(domain).context("its FederationPeer was deleted")?;
     let tuning = shared.peers.tuning(domain);
+    // After a restart, only the store shows that the domain was paired, so that the DNS has no authority over it.
+    if !shared.peers.contains(domain) {
+        let was_paired = timeout(tuning.connect_timeout, shared.keyring.knows(domain)).await;
+        if was_paired.context("cannot read the pairings in the store")? {
+            bail!("its FederationPeer was deleted");
+        }
+    }
+    let peer = shared.peers.for_dialling(domain).context("its FederationPeer was deleted")?;
     if peer.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub()) {
         bail!(NoConnection(anyhow!("the site is not connected, and only it can open the connection")));
     }

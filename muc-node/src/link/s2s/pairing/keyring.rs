@@ -85,6 +85,13 @@ impl Keyring {
         })));
     }
 
+    /// See [`Trust::knows`]. Waits for the first read of the store.
+    pub async fn knows(&self, domain: &str) -> bool {
+        let mut latest = self.latest.clone();
+        let stored = latest.wait_for(Option::is_some).await;
+        stored.is_ok_and(|stored| stored.as_ref().is_some_and(|stored| stored.trust.knows(domain)))
+    }
+
     /// Runs [`stored::update`] on the thread, unless the caller has given up by then.
     pub async fn update<T: Send + 'static>(
         &self,
