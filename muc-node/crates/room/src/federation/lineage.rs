@@ -212,13 +212,14 @@ impl Lineage {
             self.epochs.push((info.epoch(), log.loaded_head()));
             self.has_changed = true;
         }
-        self.track_withdrawal(info.shares().is_copy() && info.shares().source().is_none(), log.head());
         if std::mem::take(&mut self.has_changed) {
             self.save(info.jid(), outbox);
         }
     }
 
-    fn track_withdrawal(&mut self, is_withdrawn: bool, head: Seq) {
+    /// `head` is the position of an entry that has just been logged.
+    pub(super) fn track_withdrawal(&mut self, info: &RoomInfo, head: Seq) {
+        let is_withdrawn = info.shares().is_copy() && info.shares().source().is_none();
         match (self.withdrawn.last_mut().filter(|(_, end)| end.is_none()), is_withdrawn) {
             (None, true) => self.withdrawn.push((head, None)),
             (Some((_, end)), false) => *end = Some(head),
