@@ -32,7 +32,7 @@ async fn copies_conversations_and_users_rooms_move_to_a_hub_with_another_name() 
         fleet.sites[ship].ok("recover --former-hub hq.lit").await;
     }
     let [_, a, b, hub] = &fleet.sites;
-    hub.ok("recover --former-hub hq.lit --trust a.lit").await;
+    assert!(hub.ok("recover --former-hub hq.lit --trust a.lit").await.contains("check its spelling"));
     for site in [a, b, hub] {
         // A recovered message can arrive after a newer one that a sync has delivered.
         site.expect_once("ops", &["from the old hub"]).await;
@@ -94,5 +94,26 @@ async fn conversation_returns_to_a_declared_account_but_not_to_a_new_one() -> Re
     }
     let _fourth = write(ship, "alice@hq.lit", "Back").await?;
     assert!(conversation_with(hub, "Back").await.contains("Question"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn history_returns_to_a_user_who_has_written_before_the_recovery() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &mut fleet.sites;
+    let _first = write(ship, "alice@hq.lit", "Question").await?;
+    let _second = write(hub, "alice@ship.lit", "Answer").await?;
+    conversation_with(hub, "Question").await;
+    conversation_with(ship, "Answer").await;
+    ship.lose_store().await;
+    fleet.pair(HUB, 1, "--rooms ops").await;
+    let [hub, ship] = &fleet.sites;
+    let _third = write(ship, "alice@hq.lit", "Early").await?;
+    conversation_with(hub, "Early").await;
+    assert!(!conversation_with(ship, "continues as a new one").await.contains("Answer"));
+    ship.ok("recover").await;
+    ship.wait_for_finding("status", "completed").await;
+    assert!(conversation_with(ship, "Answer").await.contains("Question"));
+    assert!(!conversation_with(hub, "Early").await.contains("Question"));
     Ok(())
 }

@@ -18,7 +18,7 @@ use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, RecordRow, RoomInstance, Seq, UnixMs};
 use warren_xmpp::{El, Kind, Stanza};
 
-use self::gate::Gate;
+use self::gate::{Gate, Verdict};
 use self::signal::{Delivery, Offer};
 use super::peering::{Event, Peering};
 use super::records::{self, Record};
@@ -58,6 +58,8 @@ struct Side {
     end: Option<UnixMs>,
     /// That copy was connected to a lost predecessor of this one.
     is_continued: bool,
+    /// When the conversation ended because the next copy was lost.
+    lost_at: Option<UnixMs>,
 }
 
 /// The stored state of one site's copy. The members are in the affiliation list.
@@ -143,6 +145,10 @@ pub(super) struct Conversation {
     must_ask_return: bool,
     /// The last such question has found no account.
     lacks_account: bool,
+    /// When the lost copy was created whose messages a recovery has offered to this ended one.
+    history_since: Option<UnixMs>,
+    /// The account's statement of whether it was that copy's member.
+    history_verdict: Option<Verdict>,
 }
 
 impl Conversation {
@@ -194,13 +200,10 @@ impl Federation<'_> {
         self.add_members(offer.members.clone());
         let Some(Conversation { state, .. }) = self.room.federation.conversation.as_deref_mut() else { return };
         let Some(side) = state.side_of(peer) else { return };
-        if let Some(local) = state.local_side().filter(|local| offer.ends[*local].is_some()) {
-            state.sides[local].end = offer.ends[local];
-            state.returned_at = Some(self.now.wall);
+        state.adopt(side, offer, self.now.wall);
+        if state.returned_at.is_some() {
             self.room.outbox.push(Effect::LossDetected);
         }
-        state.merge(side, offer, self.now.wall);
-        state.sides[side].is_continued = offer.is_continued;
         self.store_conversation();
     }
 
@@ -273,6 +276,23 @@ impl Federation<'_> {
         let delivery = fmuc.delivery.unwrap_or_default();
         state.has_ended |= delivery.has_ended;
         let is_foreign = fmuc.conversation.as_ref().is_some_and(|offer| !state.merge(side, offer, self.now.wall));
+        if is_foreign
+            && !state.has_ended
+            && let Some(offer) = &fmuc.conversation
+        {
+            if state.replaces_lost_end(side, offer) {
+                state.adopt(side, offer, self.now.wall);
+                gate.clear();
+                *must_ask_return = true;
+                self.room.outbox.push(Effect::LossDetected);
+                return true;
+            }
+            if offer.session.is_some() && offer.ends[1 - side].is_none() && state.sides[1 - side].end.is_some() {
+                // The neighbour has lost the conversation and started it again. Its site decides whether it returns.
+                self.announce_ends(peer);
+                return true;
+            }
+        }
         let is_continued = state.sides.iter().any(|side| side.is_continued);
         let link = &mut state.sides[side];
         link.refused = link.refused.max(delivery.refused);
@@ -294,6 +314,9 @@ impl Federation<'_> {
             Some(_) => delivery.is_address_used && !delivery.is_closed,
         };
         if delivery.is_closed || is_replaced {
+            if !state.has_ended && state.sides[side].session.is_some() {
+                state.sides[side].lost_at = Some(self.now.wall);
+            }
             state.close(side);
             self.refuse_copy(stanza, peer);
             return true;

@@ -65,6 +65,13 @@ fn alias(remote_nick: &str, domain: &str, n: u64) -> Nick {
     if ResourcePart::new(&full).is_ok_and(|prepared| prepared.as_str() == full) { full.into() } else { suffix.into() }
 }
 
+/// The original nickname, if `nick` is a peer's [`alias`] for an occupant from the site `domain`.
+pub(super) fn without_alias<'a>(nick: &'a str, domain: &str) -> Option<&'a str> {
+    let (original, number) = nick.rsplit_once(&format!(" ({domain})"))?;
+    let is_alias = number.is_empty() || number.strip_prefix(' ')?.parse::<u64>().is_ok();
+    (is_alias && confusables::is_visible(original)).then_some(original)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::files::{Blob, FileId, FileQuery, Manifest, Variant};
-use warren_model::{FilesConfig, PeerConfig, Query, QueryResult, RecordRow, Secret, Vouch};
+use warren_model::{FilesConfig, PeerConfig, Query, QueryResult, RecordRow, Recovery, Secret, Vouch};
 use warren_room::command::{EraseStep, Response};
 use warren_room::conversation::{self, Arrival, Verdict};
 use warren_room::{Input, NewRoom, Site, authorize_creation};
@@ -221,6 +221,21 @@ fn copy_that_is_created_again_gets_no_earlier_message_and_hands_back_its_own() {
         let [resent] = &chain.resent[..] else { panic!("{:?}", chain.resent) };
         assert_eq!(resent.head.to, Some(user(1 - ship).into()));
         assert_eq!(resent.content.find("body", ns::CLIENT).unwrap().text(), "anew");
+    }
+}
+
+#[test]
+fn conversation_continues_if_its_user_writes_first_during_a_recovery() {
+    for (ship, earlier) in [(A, "answer"), (B, "question")] {
+        let mut chain = Chain::after_exchange();
+        chain.sites.rooms.retain(|copy| copy.room.jid() != address(ship));
+        chain.write(ship, "anew");
+        let site = Site { recovery: Some(Recovery::default()), ..config_of(ship) };
+        chain.queue(ship, |room| room.handle(Input::Site(site.into())));
+        chain.settle();
+        let counts = [earlier, "anew", "has ended"].map(|text| chain.count(text));
+        assert_eq!(counts, [[1; 3], [1; 3], [0; 3]], "{ship}: {:#?}", chain.sent);
+        assert!(chain.resent.is_empty());
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The copies on the two members' sites, the *ends*, identify the conversation. A copy accepts a new neighbour that
 //! leads to the same ends, and sends it all messages again. A lost end *returns* only in a recovery of its site, and
-//! only if its account is the same person.
+//! only if its account is the same person. If the conversation has ended before that, only its messages return.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use warren_model::{Affiliation, PeerConfig, RoomInstance, RoomRows, UnixMs, Vouc
 use warren_xmpp::El;
 
 use super::gate::Verdict;
-use super::signal::Offer;
+use super::signal::{Delivery, Offer};
 use super::{Conversation, CopyState, route};
 use crate::federation::holding::is_gone;
 use crate::federation::records::Record;
@@ -50,6 +50,22 @@ impl CopyState {
 
     pub(super) fn ends(&self) -> [Option<UnixMs>; 2] {
         self.sides.each_ref().map(|side| side.end)
+    }
+
+    /// Whether the local member has started this copy, and the neighbour on `side` names an earlier one.
+    pub(super) fn replaces_lost_end(&self, side: usize, offer: &Offer) -> bool {
+        let has_connected = self.sides[side].session.is_some() || self.sides[side].end.is_some();
+        self.local_side().is_some_and(|local| offer.ends[local].is_some()) && !has_connected
+    }
+
+    /// Takes the identity of the conversation from its first offer. If that names the local end, the copy returns.
+    pub(super) fn adopt(&mut self, side: usize, offer: &Offer, now: UnixMs) {
+        if let Some(local) = self.local_side().filter(|local| offer.ends[*local].is_some()) {
+            self.sides[local].end = offer.ends[local];
+            self.returned_at = Some(now);
+        }
+        self.merge(side, offer, now);
+        self.sides[side].is_continued = offer.is_continued;
     }
 
     /// Takes the ends from an offer of the neighbour on `side`. Returns false if it belongs to another conversation.
@@ -92,7 +108,7 @@ impl CopyState {
     fn offer(&self, side: usize, members: [BareJid; 2], session: RoomInstance) -> Option<El> {
         let is_continued = self.sides[side].session.is_some() || self.sides[side].is_continued;
         let offer = Offer { members, ends: self.ends(), session: Some(session), is_continued };
-        (!is_continued || !self.has_ended).then(|| offer.to_element())
+        (!is_continued || !self.has_ended || self.sides[side].lost_at.is_some()).then(|| offer.to_element())
     }
 }
 
@@ -166,7 +182,10 @@ impl Federation<'_> {
     pub(super) fn decide_return(&mut self, verdict: Verdict) {
         let Some(conversation) = &mut self.room.federation.conversation else { return };
         let state = &mut conversation.state;
-        let Some((returned_at, local)) = state.returned_at.zip(state.local_side()) else { return };
+        let Some((returned_at, local)) = state.returned_at.zip(state.local_side()) else {
+            conversation.history_verdict = conversation.history_since.and(Some(verdict));
+            return;
+        };
         // A company account exists only after its first login.
         conversation.lacks_account = verdict == Verdict::Refused && self.now.wall.since(returned_at) < MAX_DURATION;
         if conversation.lacks_account {
@@ -178,12 +197,20 @@ impl Federation<'_> {
         } else {
             state.is_address_used = true;
             state.close(1 - local);
+            // An idle neighbour sends nothing that this copy could refuse.
+            if let Some(peer) = state.sides[1 - local].room.clone()
+                && self.policy().is_allowed_peer(&peer)
+            {
+                let closed = Delivery { is_closed: true, ..Delivery::default() };
+                self.sender().send_control(&peer, wire::control_element().child(closed.to_element()));
+            }
         }
     }
 
     pub(in crate::federation) fn prepare_conversation(&mut self, call: &Call) -> Option<RoomProgress> {
-        if let Some(offer) = route::called_offer(call, self.room.info.jid(), self.room.info.site()) {
-            self.start_if_new(&offer, &call.source);
+        let offer = route::called_offer(call, self.room.info.jid(), self.room.info.site());
+        if let Some(offer) = &offer {
+            self.start_if_new(offer, &call.source);
         }
         let done = |failure: Option<&str>| {
             Some(RoomProgress { is_done: true, failure: failure.map(str::to_owned), ..RoomProgress::default() })
@@ -197,7 +224,23 @@ impl Federation<'_> {
             return if lacks_account { done(Some(NO_ACCOUNT)) } else { Some(RoomProgress::default()) };
         }
         if state.side_of(&call.source).is_none() {
-            done(state.local_side().map(|_| ENDED))
+            let Some(local) = state.local_side() else { return done(None) };
+            let Some(since) = offer.and_then(|offer| offer.ends[local]) else { return done(Some(ENDED)) };
+            if state.must_resend() {
+                return Some(RoomProgress::default());
+            }
+            // The recovered messages have been delivered already.
+            conversation.state.has_resent = true;
+            conversation.history_since.get_or_insert(since);
+            conversation.must_ask_return = conversation.history_verdict.is_none();
+            match conversation.history_verdict {
+                None => Some(RoomProgress::default()),
+                Some(Verdict::Accepted) => None,
+                Some(verdict) => {
+                    conversation.history_verdict = None;
+                    done(Some(if verdict == Verdict::Gone { ENDED } else { NO_ACCOUNT }))
+                }
+            }
         } else if !is_up {
             Some(RoomProgress::default())
         } else if state.local_side().is_none() {
@@ -208,12 +251,22 @@ impl Federation<'_> {
         }
     }
 
+    /// Whether the loss of this copy or of `peer` has ended the conversation, and its messages may still be recovered.
+    pub(in crate::federation) fn shares_ended_conversation(&self, peer: &BareJid) -> bool {
+        let Some(conversation) = &self.room.federation.conversation else { return false };
+        conversation.state.sides.iter().filter(|side| side.room.as_ref() == Some(peer)).any(|side| {
+            conversation.history_verdict == Some(Verdict::Accepted)
+                || side.lost_at.is_some_and(|lost_at| self.now.wall.since(lost_at) < MAX_DURATION)
+        })
+    }
+
     /// A neighbour is connected only if it belongs to the same conversation.
     pub(in crate::federation) fn conversation_gate(&self, peer: &BareJid) -> Gate {
         let federation = &self.room.federation;
         match federation.conversation.as_ref().and_then(|it| it.state.side_of(peer)) {
             Some(_) if federation.is_up(peer) => Gate::Open,
             Some(_) => Gate::Wait,
+            None if self.shares_ended_conversation(peer) => Gate::Open,
             None => Gate::Closed(ENDED),
         }
     }

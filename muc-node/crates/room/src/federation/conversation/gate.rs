@@ -108,6 +108,11 @@ impl Gate {
         self.question.as_ref().map(|question| question.deadline)
     }
 
+    /// Drops the waiting stanzas, and ignores the response to the open question.
+    pub(super) fn clear(&mut self) {
+        *self = Self { questions: self.questions, ..Self::default() };
+    }
+
     /// Returns true if the peer's stanza must not be handled now.
     pub(super) fn intercept(&mut self, stanza: &Stanza) -> bool {
         match self.verdict {
@@ -146,7 +151,7 @@ impl Federation<'_> {
         let account = self.member(true).cloned();
         let from = self.member(false).cloned();
         let Some(conversation) = &mut self.room.federation.conversation else { return };
-        let returns_since = conversation.state.returns_since();
+        let returns_since = conversation.state.returns_since().or(conversation.history_since);
         let must_ask = must_forget || conversation.must_ask_return && returns_since.is_some();
         let gate = &mut conversation.gate;
         gate.question.take_if(|question| question.deadline <= self.now.mono);

@@ -76,7 +76,15 @@ impl Federation<'_> {
             match self.admit_archived(source, &mut entry) {
                 Ok(content) => {
                     pull.allowance.count_entry(entry.xml.len());
+                    if !entry.files.is_empty() && self.shares_ended_conversation(source) {
+                        entry.files.clear();
+                        pull.fail("the conversation has ended, so its messages have returned without their files");
+                    }
                     let logged = self.log_recovered(source, &entry, &content);
+                    if injected(self.room.hooks.faults().recovered_twice) {
+                        entry.id = format!("{}-2", entry.id).into();
+                        self.log_recovered(source, &entry, &content);
+                    }
                     let is_shown = entry.state == State::Intact && content.has("body", ns::CLIENT);
                     self.note_recovered(source, entry.time, u64::from(is_shown));
                     if let Some(report) = &mut pull.report {
@@ -130,6 +138,11 @@ impl Federation<'_> {
         let content = Content::parse(&entry.xml).map_err(|_| Omission::Invalid)?;
         if !self.is_trusted_source(source) {
             self.check_untrusted(source, entry)?;
+        } else if entry.by == *info.jid()
+            && let Some(nick) = nicks::without_alias(&entry.nick, info.jid().domain().as_str())
+            && !crate::notice::is_reserved_nick(info, nick)
+        {
+            entry.nick = nick.into();
         }
         let author = entry.author.as_ref();
         let is_erased = author.is_some_and(|it| self.room.peer_features.erasures.covers(&it.to_bare(), entry.time));

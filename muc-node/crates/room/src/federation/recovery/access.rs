@@ -82,7 +82,8 @@ impl Federation<'_> {
         let may_join = policy.allows_downlink_from(peer)
             && (self.policy().is_standby_pair(peer)
                 || admission::admits_any_user_of(&self.room.info, &self.room.affiliations, peer));
-        if !policy.is_allowed_peer(peer) || !may_join && !policy.is_uplink_candidate(peer) {
+        let is_shared = may_join || policy.is_uplink_candidate(peer) || self.shares_ended_conversation(peer);
+        if !policy.is_allowed_peer(peer) || !is_shared {
             Gate::Closed("the room is not shared with this site")
         } else if self.room.delivery.is_syncing(peer) || self.offers().require_offer(peer).is_some() {
             Gate::Wait
