@@ -81,9 +81,7 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
                     Effect::LimitExceeded(limit) => node.admission.count_refusal(limit),
                     Effect::RecoveredBans(users) => recovery::bans::restore(node, &users),
                     Effect::Recovery(source, progress) => recovery::report_progress(node, &jid, source, progress, now),
-                    Effect::LossDetected | Effect::RestoreDetected(_) => {
-                        node.recovery.has_detected_loss = node.config.site().recovery.is_none();
-                    }
+                    Effect::LossDetected | Effect::RestoreDetected(_) => recovery::report_loss(node, now),
                     _ => {}
                 }
             }

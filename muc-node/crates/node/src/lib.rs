@@ -45,6 +45,7 @@ pub use config::{Outcome, RoomReview};
 pub use direct::{GatewayFrame, Record, RowMark};
 pub use io::{Input, Request, Settings};
 pub use link::home_shard;
+pub use recovery::LOSS_RECORD_ID;
 pub use stored::{StoredState, build_registry};
 pub use warren_egress::LinkReport;
 
@@ -334,7 +335,7 @@ impl Node {
         self.host.rooms().filter(|room| room.is_detached_copy()).map(Room::jid)
     }
 
-    /// The rooms that this node's copies follow on hubs that are no longer peers.
+    /// The rooms that this node's rooms follow or have followed on hubs that are no longer peers.
     pub fn lost_sources(&self) -> impl Iterator<Item = &BareJid> {
         self.host.rooms().filter_map(warren_room::lost_source)
     }
@@ -349,9 +350,9 @@ impl Node {
         self.recovery.latest()
     }
 
-    /// Whether a peer has shown this node, since the last recovery, that the site has lost data.
+    /// Whether a peer has shown, since the last recovery, that the site has lost data.
     pub fn has_detected_loss(&self) -> bool {
-        self.recovery.has_detected_loss
+        self.recovery.is_needed()
     }
 
     /// Whether this node acts for the whole site.

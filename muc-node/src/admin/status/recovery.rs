@@ -66,8 +66,10 @@ fn convert(domain: &str, source: &SourceProgress) -> RecoverySource {
 
 pub(super) fn diagnose(node: &Node, link: Option<&Link>) -> Vec<Finding> {
     let keys = if let Some(Link::S2s(streams)) = link { streams.stored_keys() } else { None };
-    let is_rebuilt = keys.is_some_and(|keys| keys.trust.rebuild_id().is_some()) && !node.site().peers.is_empty();
-    let evidence = if is_rebuilt && node.recovery().is_none() {
+    let is_rebuilt = keys.is_some_and(|keys| keys.trust.rebuild_id().is_some());
+    let evidence = if node.site().peers.is_empty() {
+        None
+    } else if is_rebuilt && node.recovery().is_none() {
         Some("this site was rebuilt from its identity, and has not asked its peers for its rooms and messages")
     } else {
         node.has_detected_loss().then_some("a peer knows a later state of this site, so messages may be missing here")

@@ -89,7 +89,9 @@ impl World {
 
     fn stored_recoveries(&self, site: usize) -> Vec<RecoveryRecord> {
         match self.sites[site].store.durable().run_query(&Query::Recoveries) {
-            QueryResult::Recoveries(records) => records,
+            QueryResult::Recoveries(records) => {
+                records.into_iter().filter(|record| *record.request.id != *warren_node::LOSS_RECORD_ID).collect()
+            }
             _ => Vec::new(),
         }
     }

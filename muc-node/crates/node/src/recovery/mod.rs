@@ -20,13 +20,14 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::Registry;
 use warren_model::recovery::{RecoveryRecord, RoomProgress};
-use warren_model::{Now, Query, QueryResult, Recovery};
+use warren_model::{Now, Query, QueryResult, Recovery, RecoveryRequest};
 use warren_room::Site;
 use warren_xmpp::broadcast::PathState;
 use warren_xmpp::{IqType, Stanza, ns};
 
 use self::bans::RecoveredBans;
 use self::holdings::Listings;
+pub use self::records::LOSS_RECORD_ID;
 use self::records::Records;
 use self::run::Run;
 use self::wire::{Note, Page};
@@ -49,8 +50,8 @@ pub(crate) struct RecoveryState {
     write_at: Duration,
     listings: Listings,
     bans: RecoveredBans,
-    /// Whether a peer has shown a loss since the last recovery.
-    pub(crate) has_detected_loss: bool,
+    /// Whether a peer has shown a loss that is not stored yet.
+    has_detected_loss: bool,
 }
 
 impl RecoveryState {
@@ -64,6 +65,10 @@ impl RecoveryState {
 
     pub(crate) fn latest(&self) -> Option<&RecoveryRecord> {
         self.run.as_ref().map(|run| &run.record).or_else(|| self.records.latest())
+    }
+
+    pub(crate) fn is_needed(&self) -> bool {
+        self.has_detected_loss || self.records.has_loss()
     }
 
     /// Returns the value of [`Site::recovery`] for this configuration.
@@ -81,7 +86,7 @@ impl RecoveryState {
                 _ => {}
             }
         }
-        self.has_detected_loss &= recovery.is_none();
+        self.has_detected_loss &= recovery.is_none() && !self.records.has_loss();
         recovery
     }
 
@@ -131,9 +136,24 @@ pub(crate) fn handle_records_read(node: &mut Node, result: Result<QueryResult, S
     config::update_recovery(node, now);
 }
 
+pub(crate) fn report_loss(node: &mut Node, now: Now) {
+    node.recovery.has_detected_loss = node.config.site().recovery.is_none();
+    store_loss(node, now);
+}
+
+/// A peer shows a loss only once, so the node could not detect it again after a restart.
+fn store_loss(node: &mut Node, now: Now) {
+    let state = &mut node.recovery;
+    if state.has_detected_loss && !state.records.has_loss() && state.writes.is_idle() {
+        let request = RecoveryRequest { id: LOSS_RECORD_ID.into(), ..RecoveryRequest::default() };
+        node.requests.push(state.writes.submit(state.records.next(request, now.wall), None));
+    }
+}
+
 /// The node calls this once a second.
 pub(crate) fn poll(node: &mut Node, now: Now) {
     bans::write(node);
+    store_loss(node, now);
     if node.recovery.is_outdated {
         node.recovery.reread(&mut node.requests);
     }
@@ -237,9 +257,14 @@ fn handle_note(node: &mut Node, note: Note, now: Now) {
     match (note, &mut node.recovery.run) {
         (Note::Changed, _) => node.recovery.reread(&mut node.requests),
         (Note::Absent(room), Some(run)) => {
+            // The copy of a user's room can only be created by an offer from that user's site.
+            let origin = room.node().and_then(|name| name.as_str().rsplit_once('%')).map(|(_, domain)| domain);
+            let is_up = |domain: &str| node.egress.state(domain) == PathState::Up;
+            let awaits_origin =
+                origin.is_some_and(|origin| run.sources.get(origin).is_some_and(|it| it.is_away(is_up(origin))));
             for (domain, source) in &mut run.sources {
                 if let Some(peer) = node.config.site().peers.get(domain) {
-                    source.on_absent(&room, node.egress.state(domain) == PathState::Up, peer.timers, now.mono);
+                    source.on_absent(&room, is_up(domain) && !awaits_origin, peer.timers, now.mono);
                 }
             }
         }

@@ -6,11 +6,16 @@ use warren_model::recovery::RecoveryRecord;
 use warren_model::{Pairing, PeerConfig, Recovery, RecoveryRequest, UnixMs};
 use warren_room::Site;
 
+/// The id of the record that marks a detected loss, and is no recovery. A request cannot have an id with a space.
+pub const LOSS_RECORD_ID: &str = "detected loss";
+
 #[derive(Debug, Default)]
 pub(super) struct Records {
     stored: BTreeMap<Box<str>, RecoveryRecord>,
     /// The recovery of `spec.recovery` until it is stored. It is in force already, because no link waits for the write.
     unstored: Option<RecoveryRecord>,
+    /// The serial number of the recovery that the last detected loss needs.
+    needed_serial: Option<u64>,
 }
 
 impl Records {
@@ -38,8 +43,17 @@ impl Records {
         RecoveryRecord { request, serial, started: now, ..RecoveryRecord::default() }
     }
 
+    /// Whether a loss was stored since the latest recovery.
+    pub(super) fn has_loss(&self) -> bool {
+        self.needed_serial > self.latest().map(|latest| latest.serial)
+    }
+
     /// Applies a committed record as the store does.
     pub(super) fn merge(&mut self, record: RecoveryRecord) {
+        if *record.request.id == *LOSS_RECORD_ID {
+            self.needed_serial = self.needed_serial.max(Some(record.serial));
+            return;
+        }
         let known = self.stored.entry(record.request.id.clone()).or_default();
         if known.stage() <= record.stage() {
             *known = record;

@@ -88,6 +88,12 @@ impl Source {
         self.listing.deadline().is_some()
     }
 
+    /// Whether the recovery waits for the peer to connect.
+    pub(super) fn is_away(&self, is_reachable: bool) -> bool {
+        let state = self.progress().state;
+        state == SourceState::Waiting || state == SourceState::Running && !is_reachable
+    }
+
     pub(super) fn is_stalled(&self, timers: PeerTimers, now: Duration) -> bool {
         has_stalled(self.progressed_at, timers, now)
     }

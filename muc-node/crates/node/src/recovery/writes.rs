@@ -88,7 +88,7 @@ fn commit(node: &mut Node, record: &RecoveryRecord, now: Now) -> bool {
     }
     let note = Note::Changed.to_stanza(node.domain());
     node.cluster.broadcast(&Frame::Service(Box::new(note)), &mut node.requests);
-    if previous.is_none() {
+    if previous.is_none() && *record.request.id != *super::LOSS_RECORD_ID {
         let RecoveryRequest { id, trust, former_hub } = &record.request;
         tracing::info!(target: "audit", recovery = %id, trust = trust.iter().map(|peer| &**peer).collect::<Vec<_>>().join(","), former_hub = former_hub.as_deref(), "recovery started");
     }

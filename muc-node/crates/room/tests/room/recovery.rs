@@ -531,3 +531,36 @@ fn recovered_messages_expire_by_their_original_time() {
     assert_eq!(fleet.archive(HUB), ["young"]);
     assert!(!fleet.sites.rooms[HUB].log_contains("#old"));
 }
+
+#[test]
+fn own_message_returns_under_its_nickname_and_not_under_the_peers_alias() {
+    let mut fleet = Fleet::new();
+    fleet.sites.offline.insert(SHIP);
+    fleet.sites.act(HUB, |room| room.join("raven@hub.lit/x", "raven"));
+    fleet.sites.act(SHIP, |room| room.join("raven@ship.lit/x", "raven"));
+    fleet.sites.offline.clear();
+    fleet.restart(SHIP);
+    fleet.sites.act(SHIP, |room| room.send_message("raven@ship.lit/x", "<body>#caw</body>"));
+    let before = fleet.identities(SHIP);
+    assert!(fleet.identities(HUB).iter().any(|message| message.contains("raven (rooms.ship.lit)")));
+    fleet.rebuild(SHIP);
+    fleet.recover(SHIP, HUB);
+    assert_eq!(fleet.identities(SHIP), before);
+}
+
+#[test]
+fn gap_ends_when_another_source_supplies_what_an_untrusted_one_may_not() {
+    for [first, second] in [[SHIP, TUG], [TUG, SHIP]] {
+        let mut fleet = Fleet::new();
+        fleet.chat(&[HUB], 1);
+        let backup = fleet.sites.rooms[HUB].store.clone();
+        fleet.chat(&[HUB], 2);
+        fleet.restore(HUB, backup);
+        let has_gap = |fleet: &Fleet| fleet.sites.rooms[HUB].room.peering_health().any(|health| health.gap.is_some());
+        fleet.open_recovery(HUB, &[second]);
+        fleet.pull(HUB, first);
+        assert!(has_gap(&fleet));
+        fleet.pull(HUB, second);
+        assert!(!has_gap(&fleet));
+    }
+}

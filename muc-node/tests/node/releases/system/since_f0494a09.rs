@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use warren_test_postgres::Server;
-use warren_testkit::direct::{DirectClient, files};
+use warren_testkit::direct::{DirectClient, files, read_archive};
 use warren_testkit::node::binary;
 
 use super::super::fixture::Fixture;
@@ -121,6 +121,36 @@ async fn previous_ship_works_beside_a_standby_and_uses_it_after_an_upgrade_and_o
     hub.kill().await;
     drop(ship.say("during").await);
     standby.expect_once("ops", &["before", "during"]).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn recovered_messages_survive_a_rollback_and_the_next_upgrade() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &mut fleet.sites;
+    let mut said = vec!["lost"];
+    drop(ship.say("lost").await);
+    hub.expect_once("ops", &said).await;
+    ship.kill().await;
+    ship.store = Server::shared().database_url()?;
+    ship.start().await;
+    fleet.pair(HUB, SHIP, "--rooms ops").await;
+    let [hub, ship] = &mut fleet.sites;
+    ship.ok("recover").await;
+    ship.wait_for_finding("status", "completed").await;
+    ship.edit("peer-hub.yaml", "  acceptsStandby: true\n", "");
+    for (release, body) in [(previous_binary(), "rolled back"), (binary()?, "upgraded")] {
+        ship.stop().await;
+        ship.binary = release;
+        ship.start().await;
+        drop(ship.say(body).await);
+        said.push(body);
+        hub.expect_once("ops", &said).await;
+        let archive = read_archive(&mut ship.login("alice").await?, &ship.room("ops"), None, &mut Vec::new()).await?;
+        let bodies: Vec<_> = archive.iter().map(|(_, body)| body.as_str()).filter(|body| said.contains(body)).collect();
+        assert_eq!(bodies, said);
+    }
     Ok(())
 }
 

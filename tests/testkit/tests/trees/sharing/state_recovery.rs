@@ -2,8 +2,10 @@
 
 use warren_model::Affiliation::{self, Member, Outcast, Owner};
 use warren_model::recovery::RecoveryRequest;
-use warren_model::{PeerRooms, RoomConfig, StandbyRole, Vouch};
+use warren_model::{Ban, PeerRooms, RoomConfig, StandbyRole, Vouch};
+use warren_node::Node;
 use warren_node::admin::Command;
+use warren_store::{Reader, Work};
 use warren_xmpp::ns;
 
 use super::fleet::{Fleet, HUB, User, assert_has};
@@ -320,6 +322,7 @@ fn copy_stays_attached_while_its_recovering_relay_waits_for_the_original_room() 
     fleet.wait(150);
     fleet.offline.clear();
     fleet.wait(90);
+    assert_complete(&fleet, HUB);
     assert_counts(&mut fleet, 1, "plans", &[("stranded", 60), ("anyone?", 1)]);
     assert_counts(&mut fleet, 2, COPY, &[("type='detached'", 0)]);
 }
@@ -372,4 +375,76 @@ fn standby_or_ship_becomes_the_hub_without_a_command_on_the_other_ships() {
         }
         assert_complete(&fleet, new_hub);
     }
+}
+
+#[test]
+fn promoted_standby_stores_the_service_wide_bans_once_despite_a_crash() {
+    let mut fleet = Fleet::new(1);
+    add_standby(&mut fleet);
+    let ban = Ban { jid: "spam.lit".parse().unwrap(), reason: None };
+    fleet.admin(HUB, Command::BanFromService(ban.clone())).unwrap();
+    fleet.declare(HUB, "ops", open());
+    fleet.offline.extend([1, 2]);
+    replace_hub(&mut fleet, SPARE);
+    fleet.declare(SPARE, "ops", open());
+    fleet.sites[SPARE].loses_write = |work| matches!(work, Work::ServiceBan { .. });
+    recover(&mut fleet, SPARE, &[], Some(HUB));
+    fleet.wait(3);
+    fleet.sites[SPARE].loses_write = |_| false;
+    let is_banned_after_restart = |fleet: &mut Fleet| {
+        fleet.restart(SPARE);
+        fleet.wait(5);
+        fleet.sites[SPARE].store().service_bans().unwrap().get(&ban.jid).is_some()
+    };
+    assert!(is_banned_after_restart(&mut fleet));
+    fleet.admin(SPARE, Command::UnbanFromService(ban.jid.clone())).unwrap();
+    assert!(!is_banned_after_restart(&mut fleet));
+}
+
+#[test]
+fn restored_hub_reports_its_loss_across_restarts_until_it_has_recovered() {
+    for nodes in [1, 3] {
+        let mut fleet = Fleet::new(nodes);
+        fleet.declare(HUB, "ops", open());
+        fleet.join(OWNER, "ops");
+        fleet.say(OWNER, "ops", "saved");
+        let backup = fleet.back_up(HUB);
+        fleet.say(OWNER, "ops", "unsaved");
+        fleet.restore(HUB, backup);
+        let has_loss_after_restart = |fleet: &mut Fleet| {
+            fleet.wait(30);
+            fleet.restart(HUB);
+            fleet.wait(5);
+            fleet.sites[HUB].nodes().any(Node::has_detected_loss)
+        };
+        assert!(has_loss_after_restart(&mut fleet));
+        for (id, trust) in [("first", None), ("second", Some(domain(2).into()))] {
+            let request = RecoveryRequest { id: id.into(), trust: trust.into_iter().collect(), former_hub: None };
+            fleet.on(HUB, |site, now| site.admin(nodes - 1, Command::Recover(request), now)).unwrap();
+            fleet.wait(15);
+        }
+        assert_complete(&fleet, HUB);
+        assert!(fleet.sites[HUB].nodes().flat_map(Node::peerings).all(|peering| peering.gap.is_none()));
+        assert!(!has_loss_after_restart(&mut fleet));
+    }
+}
+
+#[test]
+fn neither_a_sync_nor_a_recovery_reveals_what_a_withdrawn_copy_has_logged() {
+    let mut fleet = Fleet::new(1);
+    fleet.declare(HUB, "ops", open());
+    for (rooms, text) in [(PeerRooms::All, "earlier"), (PeerRooms::Listed, "aside"), (PeerRooms::All, "later")] {
+        fleet.set_peer(HUB, 1, |ship| ship.rooms = rooms);
+        fleet.wait(5);
+        fleet.join(ANN, "ops");
+        fleet.say(ANN, "ops", text);
+    }
+    let expected = [(">earlier", 1), (">aside", 0), (">later", 1)];
+    assert_counts(&mut fleet, HUB, "ops", &expected);
+    fleet.reinstall(HUB);
+    fleet.declare(HUB, "ops", open());
+    recover(&mut fleet, HUB, &[1], None);
+    fleet.wait(60);
+    assert_counts(&mut fleet, HUB, "ops", &expected);
+    assert_complete(&fleet, HUB);
 }

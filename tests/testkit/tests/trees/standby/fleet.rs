@@ -64,9 +64,13 @@ impl Fleet {
 
     /// The user `ann` of each site but the standby tries to join.
     pub fn with(links: Links, ships: usize, config: RoomConfig) -> Self {
+        Self::with_nodes(1, links, ships, config)
+    }
+
+    pub fn with_nodes(nodes: usize, links: Links, ships: usize, config: RoomConfig) -> Self {
         let mut fleet = Self { network: Network::new(links), config, said: Vec::new() };
         let sites = 0..A + ships;
-        sites.clone().for_each(|site| fleet.add_site(&format!("s{site}.lit"), 1));
+        sites.clone().for_each(|site| fleet.add_site(&format!("s{site}.lit"), nodes));
         sites.clone().rev().for_each(|site| fleet.configure(site, |_, _| {}));
         fleet.wait(20);
         sites.filter(|site| *site != STANDBY).for_each(|site| fleet.join(site, "ann"));

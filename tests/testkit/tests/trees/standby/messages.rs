@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use warren_model::{PeeringStatus, RoomConfig};
+use warren_model::{PeerRooms, PeerTimers, PeeringStatus, RoomConfig};
 use warren_store::Model;
 use warren_testkit::memory::Links;
 
@@ -215,5 +215,57 @@ fn rebuilt_standby_gets_the_whole_archive_and_its_files() {
     fleet.lose_hub();
     fleet.say(A);
     fleet.reconnect();
+    fleet.assert_settled();
+}
+
+#[test]
+fn hub_reports_a_loss_only_if_the_standby_returns_without_its_users_messages() {
+    for is_rebuilt in [false, true] {
+        let mut fleet = Fleet::new();
+        let has_loss = |fleet: &Fleet| fleet.sites[HUB].nodes().any(warren_node::Node::has_detected_loss);
+        fleet.configure(HUB, |_, peer| peer.rooms = PeerRooms::All);
+        fleet.wait(5);
+        fleet.join(STANDBY, "ann");
+        fleet.lose_hub();
+        let text = fleet.say(STANDBY);
+        assert_has(&fleet.log(A), &text);
+        fleet.heal(HUB, A);
+        fleet.heal(HUB, B);
+        fleet.wait(150);
+        assert!(!has_loss(&fleet));
+        if is_rebuilt {
+            fleet.replace_store(STANDBY, Model::default());
+        }
+        fleet.reconnect();
+        assert_eq!(has_loss(&fleet), is_rebuilt);
+    }
+}
+
+#[test]
+fn sites_with_several_nodes_use_the_standby_and_return_to_a_rebuilt_hub() {
+    let mut fleet = Fleet::with_nodes(3, Links::Instant, 2, RoomConfig::default());
+    fleet.say(HUB);
+    fleet.lose_hub();
+    let text = fleet.say(A);
+    assert_has(&fleet.shown_to(B, "ann"), &text);
+    fleet.replace_store(HUB, Model::default());
+    fleet.reconnect();
+    fleet.assert_settled();
+}
+
+#[test]
+fn ships_with_the_rate_and_timers_of_hf_use_the_standby_and_return() {
+    let links = Links::Compact { bits_per_second: 300, round_trip: Duration::from_secs(10) };
+    let mut fleet = Fleet::with(SLOW, 2, RoomConfig::default());
+    for site in [HUB, STANDBY, A, B] {
+        fleet.configure(site, |_, peer| peer.timers = PeerTimers::HF);
+    }
+    fleet.links = links;
+    fleet.lose_hub();
+    let text = fleet.say(A);
+    fleet.wait(400);
+    assert_has(&fleet.shown_to(B, "ann"), &text);
+    fleet.reconnect();
+    fleet.wait(500);
     fleet.assert_settled();
 }

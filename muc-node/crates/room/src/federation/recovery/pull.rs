@@ -37,6 +37,8 @@ pub(super) struct Pull {
     version: Version,
     pub report: Option<Report>,
     pub allowance: Allowance,
+    #[serde(default)]
+    suspicion: Option<Suspicion>,
     #[serde(skip)]
     pub session: Option<Session>,
     /// The running session may have passed a change.
@@ -46,6 +48,14 @@ pub(super) struct Pull {
     needs_review: bool,
     #[serde(skip)]
     closed_at: Option<Duration>,
+}
+
+/// The steps by which a hub checks that its standby cannot supply the relayed entries of a ship.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Suspicion {
+    AwaitingStandby,
+    PullingFromStandby,
+    ComparingAgain,
 }
 
 impl Record for Pull {
@@ -178,7 +188,49 @@ impl Federation<'_> {
         self.send_recovery_signal(source, &Signal::Noted(version));
     }
 
+    fn copy_on_standby(&self) -> Option<&BareJid> {
+        let standby = self.room.info.site().peers.values().find(|peer| peer.is_standby() && !peer.suspended)?;
+        self.room.peer_features.offers.copy_at(&standby.domain)
+    }
+
+    /// Called if `source` has entries from upstream that this room lacks. An open recovery reports those itself.
+    pub(super) fn suspect_loss(&mut self, source: &BareJid, pull: &mut Pull) {
+        if pull.suspicion == Some(Suspicion::ComparingAgain) || self.copy_on_standby().is_none_or(|it| it == source) {
+            self.room.outbox.push(Effect::LossDetected);
+        } else if self.room.info.site().recovery.is_none() {
+            pull.suspicion = Some(Suspicion::AwaitingStandby);
+        }
+    }
+
+    fn check_suspicions(&mut self) {
+        let pulls = &self.room.peer_features.recoveries.pulls;
+        if pulls.values().all(|pull| pull.suspicion.is_none()) {
+            return;
+        }
+        let standby = self.copy_on_standby().cloned();
+        if standby
+            .as_ref()
+            .is_some_and(|it| !self.room.federation.is_up(it) || pulls.get(it).is_some_and(Pull::is_busy))
+        {
+            return;
+        }
+        let mut must_pull = false;
+        for pull in self.room.peer_features.recoveries.pulls.values_mut().filter(|pull| !pull.is_busy()) {
+            if pull.suspicion == Some(Suspicion::AwaitingStandby) && standby.is_some() {
+                pull.suspicion = Some(Suspicion::PullingFromStandby);
+                must_pull = true;
+            } else if pull.suspicion.is_some() {
+                pull.suspicion = Some(Suspicion::ComparingAgain);
+                pull.want(Range::of_times(UnixMs(0), self.now.wall));
+            }
+        }
+        if must_pull && let Some(standby) = standby {
+            self.pull_archive(&standby);
+        }
+    }
+
     pub(super) fn continue_pulls(&mut self) {
+        self.check_suspicions();
         let recovery = self.room.info.site().recovery.as_ref().map(|recovery| &recovery.id);
         let pulls = self.room.peer_features.recoveries.pulls.iter();
         let open = pulls.filter(|(_, pull)| {
@@ -204,6 +256,9 @@ impl Federation<'_> {
                 self.recoveries().pulls.insert(source.clone(), pull);
             }
             if has_finished {
+                if self.recoveries().pulls.values().any(|pull| pull.suspicion.is_some()) {
+                    self.room.peer_features.recoveries.wake_at(self.now.mono);
+                }
                 self.review_refusals();
                 self.report_recovery(&source);
             }
@@ -257,6 +312,7 @@ impl Federation<'_> {
         }
         pull.session = None;
         pull.allowance.count_pull();
+        pull.suspicion.take_if(|step| *step == Suspicion::ComparingAgain);
         if std::mem::take(&mut pull.is_outdated) {
             self.room.peer_features.recoveries.wake_at(self.now.mono);
         } else {
@@ -292,6 +348,13 @@ impl Federation<'_> {
         for (source, pull) in &mut recoveries.pulls {
             let Some(report) = &mut pull.report else { continue };
             if report.refused.extract_if(.., |key| recoveries.index.get(*key).is_some()).count() > 0 {
+                if report.has_messages
+                    && report.failure.is_none()
+                    && report.progress(0).untrusted == 0
+                    && let Some(peering) = self.room.federation.peering_mut(source)
+                {
+                    peering.close_recovered_gap(&mut self.room.outbox);
+                }
                 pull.save(source, &mut self.room.outbox);
                 changed.push(source.clone());
             }

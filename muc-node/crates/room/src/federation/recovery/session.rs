@@ -215,7 +215,7 @@ impl Federation<'_> {
                     }
                 }
                 if lacks_relayed && self.policy().is_in_standby_fleet() {
-                    self.room.outbox.push(crate::Effect::LossDetected);
+                    self.suspect_loss(source, pull);
                 }
             }
             (Request::Fetch(keys), Response::Entries(handled, entries))
