@@ -104,6 +104,9 @@ impl Federation<'_> {
         if logged.is_recovered() {
             return;
         }
+        if logged.row.kind == LogKind::Message && self.room.federation.was_withdrawn_by(peer, logged.row.seq) {
+            return self.room.peer_features.status.on_omitted(peer, logged.row.seq);
+        }
         if catchup.is_throttled_output {
             return self.send_row_to_peer(peer, logged);
         }

@@ -272,6 +272,11 @@ impl FederationState {
         }
     }
 
+    /// Whether `peer` is upstream, and this copy has logged the entry at `seq` while it was withdrawn.
+    pub(super) fn was_withdrawn_by(&self, peer: &BareJid, seq: Seq) -> bool {
+        self.lineage.withdrawn_positions().iter().any(|range| range.contains(&seq)) && self.has_uplink_to(peer)
+    }
+
     /// Whether a log entry came from `peer`, so that it need not be sent there. A replica's messages are an exception:
     /// the replica shows them only after this room has sent them back.
     pub(super) fn peer_already_has(&self, peer: &BareJid, logged: &DecodedRow) -> bool {

@@ -188,9 +188,7 @@ impl<'a> Topology<'a> {
         }
         let confirmed =
             self.state.uplinks().map(Peering::resync_after).min().or(self.info.shares().confirmed_through());
-        let is_withheld = self.state.lineage.withdrawn_positions().iter().any(|range| range.contains(&log.head()));
-        confirmed
-            .unwrap_or(Seq(log.head().0.saturating_sub(u64::from(self.has_occupants_in_subtree() && !is_withheld))))
+        confirmed.unwrap_or(Seq(log.head().0.saturating_sub(u64::from(self.has_occupants_in_subtree()))))
     }
 
     /// The next time at which this room gives up on an unreachable upstream room and tries a standby.

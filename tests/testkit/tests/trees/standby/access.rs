@@ -138,16 +138,15 @@ fn hub_that_crashes_before_storing_a_recovered_service_wide_ban_recovers_it_agai
     let mut fleet = Fleet::new();
     fleet.admin(HUB, Command::BanFromService(Ban { jid: user.clone(), reason: None })).unwrap();
     fleet.wait(3);
-    // The lost request keeps the room's recovery unfinished.
-    fleet.lose = Some("<archive");
+    // The absent ship keeps the recovery open.
+    fleet.offline.insert(B);
+    fleet.sites[HUB].loses_write = |work| matches!(work, warren_store::Work::ServiceBan { .. });
     fleet.replace_store(HUB, warren_store::Model::default());
-    let is_recovered = (0..100).any(|_| {
-        fleet.advance(Duration::from_millis(200));
-        is_banned(&fleet)
-    });
-    assert!(is_recovered);
-    // Simulates a crash after the room's commit, but before the ban was stored.
-    fleet.admin(HUB, Command::UnbanFromService(user.clone())).unwrap();
+    fleet.wait(20);
+    let records = fleet.room_rows(HUB, &ops(HUB)).unwrap().records;
+    assert!(records.iter().any(|record| record.key.starts_with("copy-report") && record.key.contains("s1.lit")));
+    assert!(!is_banned(&fleet));
+    fleet.sites[HUB].loses_write = |_| false;
     fleet.restart(HUB);
     fleet.wait(30);
     assert!(is_banned(&fleet));

@@ -201,6 +201,7 @@ impl Sender<'_> {
             .with_priority(priority)
             .iter()
             .filter(|(seq, candidate)| !is_delivered(candidate) && !copies.progress.contains_key(*seq))
+            .filter(|(seq, _)| !self.room.federation.was_withdrawn_by(peer, **seq))
             .filter(|(seq, candidate)| candidate.follows.is_none_or(peer_has) && would_wait(**seq, candidate))
             .map(|(seq, candidate)| (*seq, candidate.id.clone()))
             .collect();
