@@ -53,8 +53,10 @@ async fn follow_page(hub: &World, ship: &World) -> Result<()> {
     ship.plugin(documented("peer check hub")?).await?;
     for site in [hub, ship] {
         let peers = site.plugin(documented("peers")?).await?;
-        ensure!(peers.contains(" Joined ") && peers.contains(" paired"), "{peers}");
+        ensure!(peers.contains(" Connected ") && peers.contains(" paired"), "{peers}");
     }
+    let version = concat!("--for=jsonpath={.status.site.version}=", env!("CARGO_PKG_VERSION"));
+    hub.kubectl(&["wait", "fpeer", "--all", "--timeout=60s", version]).await?;
     let rooms = ship.plugin("rooms").await?;
     ensure!(rooms.contains(SHIP_ROOM), "{rooms}");
     let explanation = ship.plugin("explain bridge").await?;
