@@ -4,7 +4,7 @@
 use std::io::Write as _;
 
 use warren_sim::plan::Plan;
-use warren_sim::swarm::{FleetPlan, RoomKind, RoomPlan, Swarm};
+use warren_sim::swarm::{FleetPlan, RecoveryPlan, RoomKind, RoomPlan, Swarm};
 use warren_sim::{FaultInjection, run, run_plan};
 
 const MAX_SEEDS: u64 = 100;
@@ -45,12 +45,12 @@ fn detects_inputs_dropped_after_failed_write() {
 
 #[test]
 fn detects_watermark_advanced_on_write() {
-    assert_detected_from(35, FaultInjection::WatermarkMovedOnWrite);
+    assert_detected_from(69, FaultInjection::WatermarkMovedOnWrite);
 }
 
 #[test]
 fn detects_peer_output_before_commit() {
-    assert_detected_from(58, FaultInjection::PeerOutputBeforeCommit);
+    assert_detected_from(85, FaultInjection::PeerOutputBeforeCommit);
 }
 
 #[test]
@@ -82,12 +82,12 @@ fn detects_ignored_lease() {
 
 #[test]
 fn detects_disabled_lane_fence() {
-    assert_detected(FaultInjection::FenceOff);
+    assert_detected_from(26, FaultInjection::FenceOff);
 }
 
 #[test]
 fn detects_disabled_epoch_check() {
-    assert_detected_from(56, FaultInjection::EpochCheckOff);
+    assert_detected_from(50, FaultInjection::EpochCheckOff);
 }
 
 #[test]
@@ -253,4 +253,43 @@ fn detects_recovery_that_does_not_end() {
     let just_before_the_end = plan.end_time() - 100_000;
     plan.swarm.as_mut().unwrap().store_losses[0].recovery.as_mut().unwrap().at = just_before_the_end;
     assert!(violates(plan, None, &["recovery never ended"]));
+}
+
+/// Asserts that the swarm seed violates `rule` with the bug `injection`. `smoke.rs` runs the same seeds without a bug.
+fn assert_seed_violates(seed: u64, injection: FaultInjection, rule: &str) {
+    assert!(violates(Plan::swarm(seed), Some(injection), &[rule]), "seed {seed} does not detect {}", injection.name());
+}
+
+#[test]
+fn detects_message_that_is_recovered_twice() {
+    assert_seed_violates(244, FaultInjection::RecoveredTwice, "message stored twice");
+}
+
+#[test]
+fn detects_moderated_text_that_a_recovery_brings_back() {
+    assert_seed_violates(224, FaultInjection::RemovedTextServed, "removed message returned");
+}
+
+#[test]
+fn detects_room_that_is_unusable_after_a_recovery() {
+    assert_seed_violates(872, FaultInjection::AccessNotRecovered, "room does not work again");
+}
+
+#[test]
+fn detects_ship_that_stays_on_the_standby() {
+    assert_seed_violates(224, FaultInjection::HubNotRejoined, "ship stays on the standby");
+}
+
+#[test]
+fn detects_failed_recovery() {
+    assert_seed_violates(244, FaultInjection::ArchiveRefused, "recovery failed");
+}
+
+#[test]
+fn detects_banned_user_who_reads_after_a_recovery() {
+    // A ship keeps its users' bans if an offer precedes the recovery, so the recovery must start with the hub.
+    let mut plan = Plan::swarm(23);
+    let loss = &mut plan.swarm.as_mut().unwrap().store_losses[0];
+    loss.recovery = Some(RecoveryPlan { at: loss.at + loss.downtime, is_declared: true, trusts_all: false });
+    assert!(violates(plan, Some(FaultInjection::AccessNotRecovered), &["removed user reads after a loss"]));
 }
