@@ -68,8 +68,11 @@ pub(super) fn explain(config: &PeerConfig, summary: &mut PeerSummary, findings: 
     match (state, &pairing.role) {
         (SiteState::Invited | SiteState::Expired, PairingRole::Invited { expires, .. }) => {
             summary.site.expires = timestamp(*expires);
-            summary.state = PeeringState::Idle;
-            summary.reason.clear();
+            // A room can join before this node has read the pairing that another node has just completed.
+            if summary.joined == 0 {
+                summary.state = PeeringState::Idle;
+                summary.reason.clear();
+            }
             if state == SiteState::Expired {
                 let message = format!("{domain} has not joined, and its pairing code has expired");
                 findings.push(Finding::warning(Reason::InvitationExpired, domain, message, EXPIRED_REMEDY));
