@@ -67,11 +67,21 @@ pub enum FaultInjection {
     BanNotForwarded,
     /// A source accepts a request for an owner from another site's copy. It needs `--swarm`.
     AnySiteActsForOwner,
+    /// A room logs a recovered message twice. It needs `--swarm`.
+    RecoveredTwice,
+    /// A source supplies the hidden text of a moderated message. It needs `--swarm`.
+    RemovedTextServed,
+    /// A recovery adopts no members and bans. It needs `--swarm`.
+    AccessNotRecovered,
+    /// A source refuses the requests of a recovery. It needs `--swarm`.
+    ArchiveRefused,
+    /// A ship stays on the standby after the hub has returned. It needs `--swarm`.
+    HubNotRejoined,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 35] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -102,6 +112,11 @@ impl FaultInjection {
         Self::RoomNotMoved,
         Self::BanNotForwarded,
         Self::AnySiteActsForOwner,
+        Self::RecoveredTwice,
+        Self::RemovedTextServed,
+        Self::AccessNotRecovered,
+        Self::ArchiveRefused,
+        Self::HubNotRejoined,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -137,6 +152,11 @@ impl FaultInjection {
             Self::RoomNotMoved => "room-not-moved",
             Self::BanNotForwarded => "ban-not-forwarded",
             Self::AnySiteActsForOwner => "any-site-acts-for-owner",
+            Self::RecoveredTwice => "recovered-twice",
+            Self::RemovedTextServed => "removed-text-served",
+            Self::AccessNotRecovered => "access-not-recovered",
+            Self::ArchiveRefused => "archive-refused",
+            Self::HubNotRejoined => "hub-not-rejoined",
         }
     }
 
@@ -172,6 +192,11 @@ impl FaultInjection {
                 room_not_moved: injection == Some(Self::RoomNotMoved),
                 ban_not_forwarded: injection == Some(Self::BanNotForwarded),
                 any_site_acts_for_owner: injection == Some(Self::AnySiteActsForOwner),
+                recovered_twice: injection == Some(Self::RecoveredTwice),
+                removed_text_served: injection == Some(Self::RemovedTextServed),
+                access_not_recovered: injection == Some(Self::AccessNotRecovered),
+                archive_refused: injection == Some(Self::ArchiveRefused),
+                hub_not_rejoined: injection == Some(Self::HubNotRejoined),
             },
         }
     }

@@ -40,6 +40,16 @@ pub struct FaultInjection {
     pub ban_not_forwarded: bool,
     /// Accepts a request on behalf of an owner from any copy.
     pub any_site_acts_for_owner: bool,
+    /// Logs a recovered message twice.
+    pub recovered_twice: bool,
+    /// Supplies the hidden text of a moderated message to a recovery.
+    pub removed_text_served: bool,
+    /// Adopts no members and bans in a recovery.
+    pub access_not_recovered: bool,
+    /// Refuses the requests of a recovery.
+    pub archive_refused: bool,
+    /// Keeps a ship on the standby after the hub has returned.
+    pub hub_not_rejoined: bool,
 }
 
 /// The test switches of a room. All are off in production.
