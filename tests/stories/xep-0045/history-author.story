@@ -19,6 +19,7 @@ dormouse receives
   <presence from='rabbithole@rooms.wonderland.lit/Hatter'><x xmlns='http://jabber.org/protocol/muc#user'>
     <item affiliation='none' role='participant' jid='dormouse@wonderland.lit/teapot'/><status code='110'/></x></presence>
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Hatter' id='m1'><body>I was the Hatter</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='10' end='16'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/>
     <delay xmlns='urn:xmpp:delay' from='rabbithole@rooms.wonderland.lit' stamp='{sent}'/></message>
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit'><subject/></message>

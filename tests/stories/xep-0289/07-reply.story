@@ -12,6 +12,7 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m1'><body>Hi Hamlet</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m1'><body>Hi Hamlet</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='3' end='9'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 wonderland sends denmark
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' to='elsinore@talk.denmark.lit' id='m1'>
@@ -20,5 +21,6 @@ wonderland sends denmark
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/Alice' id='m1'><body>Hi Hamlet</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='3' end='9'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/></message>
 denmark sends nothing

@@ -12,6 +12,7 @@ alice sends
     <fmuc xmlns='http://isode.com/protocol/fmuc' from='hamlet@denmark.lit/castle'/></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m1'><body>I am Hamlet</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='5' end='11'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 wonderland sends denmark
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' to='elsinore@talk.denmark.lit' id='m1'>
@@ -19,6 +20,7 @@ wonderland sends denmark
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/Alice' id='m1'><body>I am Hamlet</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='5' end='11'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/></message>
 
 alice sends

@@ -31,6 +31,7 @@ tower sends
     <stanza-id xmlns='urn:xmpp:sid:0' by='tower@rooms.verona.lit' id='{theirs}'/></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Juliet' id='m2'><body>Alice has said this</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='5'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{two}'/></message>
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Juliet' id='m3'><body>yes</body>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{theirs}'/></message>

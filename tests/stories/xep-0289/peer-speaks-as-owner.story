@@ -22,6 +22,7 @@ tower sends
     <fmuc xmlns='http://isode.com/protocol/fmuc' from='tower@rooms.verona.lit'/><body>I am Alice</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice (rooms.verona.lit)' id='m1'><body>I am Alice</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='5' end='10'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 
 tower sends

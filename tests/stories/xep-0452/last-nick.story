@@ -32,6 +32,7 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m2'><body>Hatter: tea?</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m2'><body>Hatter: tea?</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='6'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m2}'/></message>
 hatters-server receives
   <message from='rabbithole@rooms.wonderland.lit' id='{m2}'><body>Alice: Hatter: tea?</body>
@@ -52,6 +53,7 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m4'><body>Hatter, wine?</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m4'><body>Hatter, wine?</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='6'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m4}'/></message>
 hares-server receives
   <message from='rabbithole@rooms.wonderland.lit' id='{m4}'><body>Alice: Hatter, wine?</body>
@@ -77,6 +79,7 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m5'><body>Hare, Hatter: anyone?</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m5'><body>Hare, Hatter: anyone?</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='4'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m5}'/></message>
 
 guest sends

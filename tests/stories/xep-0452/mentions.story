@@ -30,9 +30,11 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m1'><body>Mad Hatter, is there tea?</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m1'><body>Mad Hatter, is there tea?</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='10'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 hatter receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m1'><body>Mad Hatter, is there tea?</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='10'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 hares-server receives
   <message from='rabbithole@rooms.wonderland.lit' id='{one}'><body>Alice: Mad Hatter, is there tea?</body></message>
@@ -42,6 +44,7 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m2'><body>Gone, mad hatter?</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m2'><body>Gone, mad hatter?</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='6' end='16'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{two}'/></message>
 hatters-server receives
   <message from='rabbithole@rooms.wonderland.lit' id='{two}'><body>Alice: Gone, mad hatter?</body>
@@ -72,6 +75,8 @@ alice sends
     <reference xmlns='urn:xmpp:reference:0' type='mention' begin='11' end='14' uri='xmpp:dormouse@wonderland.lit'/></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m3'><body>Hare, wake him up</body>
+    <mention xmlns='urn:warren:fmuc:0' jid='dormouse@wonderland.lit'/>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='4'/>
     <reference xmlns='urn:xmpp:reference:0' type='mention' begin='11' end='14' uri='xmpp:dormouse@wonderland.lit'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{three}'/></message>
 dormouses-server receives

@@ -20,6 +20,7 @@ alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m1'><body>Hatter, tea?</body></message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m1'><body>Hatter, tea?</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='6'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/></message>
 hatter receives
   <message from='rabbithole@rooms.wonderland.lit' to='hatter@wonderland.lit' id='{one}'><body>Alice: Hatter, tea?</body>
