@@ -41,9 +41,10 @@ export default {
   private: "Privat",
   thisSiteHint: "Alle an diesem Standort können den Raum finden und beitreten.",
   allSites: "Alle Standorte",
-  allSitesHint: "Alle an jedem Standort können den Raum finden und beitreten.",
+  allSitesHint:
+    "Alle an jedem Standort können den Raum finden und beitreten. Löschen lässt er sich nur am Hauptstandort.",
   listedHint: "Wer möchte, kann den Raum wieder verlassen.",
-  privateHint: "Nur Eingeladene können beitreten. Sie sehen gegenseitig ihre Adressen.",
+  addressesHint: "Die Personen im Raum sehen gegenseitig ihre Adressen.",
 
   details: "Details",
   people: (count) => (count === 1 ? "1 Person" : `${count} Personen`),

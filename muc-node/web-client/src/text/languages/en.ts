@@ -40,9 +40,9 @@ const texts = {
   private: "Private",
   thisSiteHint: "Everybody on this site can find the room and join it.",
   allSites: "All sites",
-  allSitesHint: "Everybody on every site can find the room and join it.",
+  allSitesHint: "Everybody on every site can find the room and join it. It can be deleted only at the main site.",
   listedHint: "They can still leave the room.",
-  privateHint: "Only people who are invited can join. They see each other's addresses.",
+  addressesHint: "People in the room see each other's addresses.",
 
   details: "Details",
   people: (count: number) => (count === 1 ? "1 person" : `${count} people`),

@@ -41,9 +41,10 @@ export default {
   private: "Privada",
   thisSiteHint: "Cualquier persona de esta sede puede encontrar la sala y unirse.",
   allSites: "Todas las sedes",
-  allSitesHint: "Cualquier persona de cualquier sede puede encontrar la sala y unirse.",
+  allSitesHint:
+    "Cualquier persona de cualquier sede puede encontrar la sala y unirse. Solo se puede eliminar en la sede principal.",
   listedHint: "Cada persona puede salir de la sala después.",
-  privateHint: "Solo pueden unirse las personas invitadas. Cada una ve la dirección de las demás.",
+  addressesHint: "Cada persona de la sala ve la dirección de las demás.",
 
   details: "Detalles",
   people: (count) => (count === 1 ? "1 persona" : `${count} personas`),

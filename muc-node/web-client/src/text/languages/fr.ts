@@ -41,9 +41,10 @@ export default {
   private: "Privé",
   thisSiteHint: "Toute personne de ce site peut trouver le salon et y entrer.",
   allSites: "Tous les sites",
-  allSitesHint: "Toute personne de chaque site peut trouver le salon et y entrer.",
+  allSitesHint:
+    "Toute personne de chaque site peut trouver le salon et y entrer. Il ne peut être supprimé que sur le site principal.",
   listedHint: "Chacun peut ensuite quitter le salon.",
-  privateHint: "Seules les personnes invitées peuvent entrer. Chacune voit l’adresse des autres.",
+  addressesHint: "Chaque personne du salon voit l’adresse des autres.",
 
   details: "Détails",
   people: (count) => (count === 1 ? "1 personne" : `${count} personnes`),

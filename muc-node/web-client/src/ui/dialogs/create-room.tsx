@@ -28,7 +28,7 @@ export function CreateRoom() {
       <fieldset class="stack">
         <legend>{t.access}</legend>
         {choice("public", t.public, client.account.allSites ? t.thisSiteHint : t.publicHint)}
-        {choice("private", t.private, t.privateHint)}
+        {choice("private", t.private, t.membersOnlyHint)}
         {client.account.allSites && choice("all-sites", t.allSites, t.allSitesHint)}
         {access === "all-sites" && (
           <div class="dependent">
@@ -36,6 +36,7 @@ export function CreateRoom() {
           </div>
         )}
       </fieldset>
+      <small>{t.addressesHint}</small>
     </FormDialog>
   );
 }
