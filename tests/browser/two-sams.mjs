@@ -196,7 +196,7 @@ async function story(visitor) {
 
   await alice.press("article button", "RV Aurora");
   await alice.press("dialog button", "Write privately");
-  await alice.waitFor("h1", "Sam (RV Aurora)");
+  await alice.waitFor(".header p", `RV Aurora · sam@${aurora.domain}`);
   await alice.write("Your sick leave is approved.");
   await alice.waitForMessage("sick leave");
   await inspect(alice, "sams-conversation");

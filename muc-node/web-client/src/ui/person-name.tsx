@@ -4,7 +4,7 @@ import { t } from "../text/catalogue";
 import type { Person } from "../xmpp/people";
 
 /** The tag has a border, so that no name can imitate it. */
-export function SiteTag({ person: { jid, site } }: { person: Person }) {
+function SiteTag({ person: { jid, site } }: { person: Person }) {
   const text = [isGuest(jid) && t.guestTag, site].filter(Boolean).join(" · ");
   return text ? <bdi class="site-tag">{text}</bdi> : null;
 }

@@ -3,7 +3,6 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Avatar } from "./avatar";
 import { Icon } from "./icon";
-import { SiteTag } from "./person-name";
 
 export function RoomLabel({ room }: { room: Room }) {
   const { partner, presentPartner } = room;
@@ -19,8 +18,8 @@ export function RoomLabel({ room }: { room: Room }) {
       )}
       <bdi class="grow" title={partner?.jid}>
         {room.name}
+        {partner?.site && <small class="grow">{partner.site}</small>}
       </bdi>
-      {partner && <SiteTag person={partner} />}
       {(hasFailure || (room.hasUnsent && room.state !== "ready")) && <small>{t.unsent}</small>}
       {mentions > 0 && !partner && (
         <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>

@@ -115,13 +115,14 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     if (message) setIntent({ kind: "edit", message });
   };
   const subtitle = room.topic || room.info?.description;
+  const address = [partner?.site, partner?.jid].filter(Boolean).join(" · ");
   const Panel = partner ? ConversationDetails : Details;
   const readOnly = occupancy.self?.role === "visitor" ? t.readOnly : undefined;
 
   return (
     <>
       <section class="view" data-room={room.jid} data-state={room.state}>
-        <Header title={room.label} subtitle={partner ? partner.jid : subtitle && <StyledLine text={subtitle} />}>
+        <Header title={room.name} subtitle={partner ? address : subtitle && <StyledLine text={subtitle} />}>
           <IconButton
             icon="search"
             label={t.searchHere}

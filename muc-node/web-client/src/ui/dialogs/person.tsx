@@ -67,9 +67,9 @@ export function Person({ room, person: given }: Props) {
       )}
       {isOther && !jid && <small>{t.addressHidden(nick)}</small>}
       <Problem error={error} />
-      {isOther && (
+      {isOther && room.isModerator && (
         <div class="buttons">
-          {room.isModerator && person.role && (
+          {person.role && (
             <button onClick={() => expel(t.kickPerson(labelOf(shown)), t.kick, { nick, role: "none" })}>
               {t.kick}
             </button>
@@ -79,6 +79,10 @@ export function Person({ room, person: given }: Props) {
               {t.ban}
             </button>
           )}
+        </div>
+      )}
+      {isOther && (
+        <div class="buttons">
           {offersUnstored && (
             <button class={isStored ? undefined : "primary"} onClick={write}>
               {t.writeUnstored}
