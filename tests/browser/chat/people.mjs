@@ -20,7 +20,7 @@ test("people are listed by site, absent ones stay listed, and the summarised one
   await user.waitFor(".person", "Erin Okafor");
   await absent.page.goto("about:blank");
   await user.waitFor(".person[data-presence=absent]", "olga");
-  assert.deepEqual(await user.texts(".people-list h4, .person .author"), [
+  assert.deepEqual(await user.texts(".people-list h3, .person .author"), [
     ...["Here now · 2", "Erin Okafor", "petra"],
     ...["Not here · 1", "olga"],
     "Other sites · 1",

@@ -36,7 +36,7 @@ function personOf(room: Room, member: Member) {
   const { nick, site } = member;
   if (room.info?.showsAddresses && member.jid) return room.authorOf(member);
   // The people behind the upstream site can be on any site.
-  const siteName = site && (site === room.members.upstream ? t.otherSites : room.context.directory.siteName(site));
+  const siteName = site && (site === room.members.upstream ? t.anotherSite : room.context.directory.siteName(site));
   return { jid: "", name: nick, site: siteName ?? "" };
 }
 
@@ -47,7 +47,7 @@ function Rows({ room, title, count, members }: { room: Room; title: string; coun
   rows.sort((a, b) => compareNames(a.person.name, b.person.name));
   return (
     <>
-      <h4>{count ? `${title} · ${count}` : title}</h4>
+      <h3>{count ? `${title} · ${count}` : title}</h3>
       {rows.map(({ member, person }) => (
         <button
           key={`${member.jid} ${member.nick}`}
@@ -139,7 +139,6 @@ export function People({ room }: { room: Room }) {
   const people = value?.people ?? [];
   return (
     <section class="people-list">
-      {total > 0 && <h3>{t.people(total)}</h3>}
       {(search || total >= MIN_PEOPLE_FOR_FILTER) && (
         <Filter
           label={t.filterPeople}
@@ -157,7 +156,7 @@ export function People({ room }: { room: Room }) {
       )}
       {unlisted > 0 && !search && (
         <>
-          <h4>{`${t.otherSites} · ${unlisted}`}</h4>
+          <h3>{`${t.otherSites} · ${unlisted}`}</h3>
           <small>{t.summaryHint}</small>
         </>
       )}

@@ -52,6 +52,7 @@ export default {
   hereNow: "Anwesend",
   notHere: "Nicht anwesend",
   thisSite: "Dieser Standort",
+  anotherSite: "Anderer Standort",
   otherSites: "Andere Standorte",
   summaryHint: "Um Bandbreite zu sparen, erscheinen Personen hier erst, wenn sie schreiben.",
   listBySite: "Alle nach Standort anzeigen",

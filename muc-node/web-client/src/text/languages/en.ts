@@ -50,6 +50,7 @@ const texts = {
   hereNow: "Here now",
   notHere: "Not here",
   thisSite: "This site",
+  anotherSite: "Another site",
   otherSites: "Other sites",
   summaryHint: "To save bandwidth, people appear here when they write.",
   listBySite: "List everyone by site",

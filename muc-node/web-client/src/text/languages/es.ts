@@ -52,6 +52,7 @@ export default {
   hereNow: "Presentes",
   notHere: "No presentes",
   thisSite: "Esta sede",
+  anotherSite: "Otra sede",
   otherSites: "Otras sedes",
   summaryHint: "Para ahorrar ancho de banda, las personas aparecen aquí cuando escriben.",
   listBySite: "Ver a todos por sede",

@@ -52,6 +52,7 @@ export default {
   hereNow: "Personnes présentes",
   notHere: "Personnes absentes",
   thisSite: "Ce site",
+  anotherSite: "Autre site",
   otherSites: "Autres sites",
   summaryHint: "Pour économiser la bande passante, les personnes apparaissent ici quand elles écrivent.",
   listBySite: "Voir tout le monde par site",
