@@ -186,6 +186,14 @@ spec:
                     - key
                     - name
                     type: object
+                  adminGroup:
+                    description: |-
+                      The group whose members are service administrators, like the users in spec.admins. It also turns on the pages at
+                      /admin, where all service administrators can create accounts and reset passwords. Default: no group and no pages.
+                    maxLength: 256
+                    minLength: 1
+                    nullable: true
+                    type: string
                   allowedOrigins:
                     default: []
                     description: |-
@@ -218,6 +226,26 @@ spec:
                     minLength: 1
                     pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$
                     type: string
+                  firstAdminLink:
+                    description: |-
+                      The sign-up link that `muc-node init` has printed. It creates one member of adminGroup, unless the site already
+                      has an administrator's account.
+                    nullable: true
+                    properties:
+                      expires:
+                        description: The time from which the link is invalid.
+                        format: date-time
+                        type: string
+                      tokenSha256:
+                        description: The hash of the link's last path segment. It is not secret.
+                        maxLength: 64
+                        minLength: 64
+                        pattern: ^[0-9a-f]+$
+                        type: string
+                    required:
+                    - expires
+                    - tokenSha256
+                    type: object
                   guests:
                     description: |-
                       Who may log in without an account. Disabled (default): no guests. Invited: guests with an invitation link. Open:
@@ -774,6 +802,12 @@ spec:
                 - Orphan
                 - Cascade
                 - null
+                nullable: true
+                type: string
+              displayName:
+                description: "The site's name for the users of all sites, such as RV Aurora. At most 64 characters. Default: they see its domain."
+                maxLength: 64
+                minLength: 1
                 nullable: true
                 type: string
               domain:

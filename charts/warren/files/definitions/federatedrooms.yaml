@@ -147,7 +147,8 @@ spec:
               bookmark:
                 description: |-
                   Whether the room appears in the bookmarks of its members who connect directly, so that their clients join it
-                  automatically. Default false.
+                  automatically. This also applies to its copies. An open room with federation.allSites appears for every account.
+                  Default false.
                 nullable: true
                 type: boolean
               config:
@@ -304,6 +305,12 @@ spec:
                   FederationPeer allows that peer to join it. In that case, a semi-anonymous room must still set jidExposure.
                 nullable: true
                 properties:
+                  allSites:
+                    description: |-
+                      On a hub: whether the room is offered to every site that follows it, including those that are paired later. A
+                      room with a password is not offered. Default false.
+                    nullable: true
+                    type: boolean
                   collision:
                     description: "Deprecated: a conflicting nickname always gets an alias. Alias has no effect, and Strict is refused."
                     enum:

@@ -444,6 +444,12 @@ spec:
                 - null
                 nullable: true
                 type: string
+              remoteOwners:
+                description: |-
+                  Whether the owners and admins of a room may moderate and manage it from a copy across the link to this peer.
+                  Both sites must allow it. Each site is then trusted to act for its own users. Default false.
+                nullable: true
+                type: boolean
               rooms:
                 description: |-
                   The local rooms that the peer's rooms may join. Set exactly one of localparts and all. Default: only rooms that
@@ -522,6 +528,18 @@ spec:
                   peer receives the local room's archive, including the authors' JIDs. Such a local room recovers a lost archive
                   from the peer, including messages attributed to local users. Enable it only for a fully trusted site. Default
                   false.
+                type: boolean
+              sharesPeople:
+                description: |-
+                  Whether lists of people may cross the link to this peer: the addresses and names of this site's accounts, if
+                  `clients.listAccounts` is set, and the lists from its other peers. Both sites must allow it. Default false.
+                nullable: true
+                type: boolean
+              sharesPublicRooms:
+                description: |-
+                  Whether users may create rooms for all sites. On a hub: the peer is offered such rooms. If both sites also set
+                  `remoteOwners`, the hub hosts those that the other site's users create. Default false.
+                nullable: true
                 type: boolean
               sharesUserRooms:
                 description: |-
