@@ -389,7 +389,7 @@ export default {
   blockedPeople: "Personnes bloquées",
   youBlock: (person) => `Vous avez bloqué ${person}. Vous pouvez annuler ce blocage dans Détails.`,
   guestTag: "Invité",
-  nicknameHere: (nick) => `Pseudonyme ici : ${nick}`,
+  nicknameHere: (nick) => `Pseudonyme ici\u00a0: ${nick}`,
   ambiguousName: (name) =>
     `Plusieurs personnes ici s’appellent ${name}. Sélectionnez le nom au-dessus d’un message ou utilisez l’adresse complète.`,
   writeUnstored: "Écrire sans enregistrer",
