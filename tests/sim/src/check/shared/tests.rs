@@ -9,8 +9,16 @@ const GUEST: usize = 1;
 fn room() -> SharedRoom {
     let members = [0, 1].map(|site| MemberPlan { site, is_permanent: site == 0, writes: true }).into();
     let kind = RoomKind::Invited { members_only: true };
-    let mut room =
-        SharedRoom::new(RoomPlan { kind, source: 0, members, action_interval: 0, standby_hub: None, erased: None });
+    let mut room = SharedRoom::new(RoomPlan {
+        kind,
+        source: 0,
+        members,
+        action_interval: 0,
+        standby_hub: None,
+        erased: None,
+        creation: None,
+        remote_owner: None,
+    });
     change(&mut room, Access::Granted, 1);
     write(&mut room, OWNER, 2, &[0, 1]);
     room
