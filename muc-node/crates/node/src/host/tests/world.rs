@@ -217,7 +217,7 @@ impl World {
             Out::Absent(_) | Out::PeerJoinedAbsent { .. } => {}
             Out::Write(RoomWrite { write_id, room, shard, epoch, fresh, routed, rows }) => {
                 assert_eq!(epoch, self.epoch);
-                assert!(shard.0 < warren_model::ids::SHARDS && !rows.is_empty());
+                assert!(shard.0 < warren_model::ids::SHARDS && (!rows.is_empty() || routed.is_some()));
                 if fresh {
                     self.failed_rooms.remove(&room);
                 }
