@@ -63,17 +63,27 @@ impl World {
         }
     }
 
-    /// Starts a recovery on a hub that has kept its store, once its status asks for one.
+    /// Starts a recovery on a hub that has kept its store, or a further one on its standby, once the status asks for it.
     pub(super) fn watch_hub(&mut self, hub: usize) {
         self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::HubStatus(hub)));
-        let mut processes = self.sites[hub].nodes.iter().filter_map(|slot| slot.process.as_ref());
+        self.recover_if_needed(hub, "loss");
+        if let Some(standby) = self.plan.fleet().and_then(|fleet| fleet.standby) {
+            let records = self.stored_recoveries(standby);
+            if !records.is_empty() && records.iter().all(|record| record.ended.is_some()) {
+                self.recover_if_needed(standby, &format!("loss-{}", records.len()));
+            }
+        }
+    }
+
+    fn recover_if_needed(&mut self, site: usize, id: &str) {
+        let mut processes = self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref());
         if processes.any(|process| process.node.has_detected_loss())
-            && let Some(leader) = self.leader(hub)
+            && let Some(leader) = self.leader(site)
         {
-            self.trace.line(self.now, || format!("site {hub}: the status asks for a RECOVERY"));
+            self.trace.line(self.now, || format!("site {site}: the status asks for a RECOVERY"));
             let request =
-                self.recovery_request(hub, RecoveryPlan { at: self.now, is_declared: false, trusts_all: true });
-            self.command_recovery(leader, request);
+                self.recovery_request(site, RecoveryPlan { at: self.now, is_declared: false, trusts_all: true });
+            self.command_recovery(leader, RecoveryRequest { id: id.into(), ..request });
         }
     }
 

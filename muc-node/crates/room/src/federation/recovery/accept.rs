@@ -94,7 +94,13 @@ impl Federation<'_> {
                         }
                     }
                 }
-                Err(Omission::Untrusted) if entry.state == State::Intact => pull.refuse(key),
+                Err(Omission::Untrusted) if entry.state == State::Intact => {
+                    pull.refuse(key);
+                    // The hub may regain this standby's own message from a ship after the standby's recovery has ended.
+                    if entry.by == *self.room.info.jid() && self.room.info.primary() == Some(source) {
+                        self.room.outbox.push(crate::Effect::LossDetected);
+                    }
+                }
                 Err(Omission::Invalid) => pull.fail("some of its messages are malformed, or too large for this site"),
                 Err(Omission::Unwanted | Omission::Untrusted) => {}
             }
