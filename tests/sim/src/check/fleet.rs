@@ -111,14 +111,27 @@ impl Checker<'_> {
         }
     }
 
+    /// Whether the source of a user's room has removed all members of `site`, and the hub has lost the withdrawal with its
+    /// store. The site keeps a detached copy, and may receive no further entry.
+    fn has_missed_withdrawal(&self, site: usize) -> bool {
+        let plan = &self.shared.plan;
+        let mut members = plan.members.iter().zip(&self.room.final_access).filter(|(user, _)| user.site == site);
+        matches!(plan.kind, RoomKind::Invited { .. })
+            && !self.sites.contains(&site)
+            && self.recovery.is_some_and(|it| it.loss.site == self.fleet.hub)
+            && members.clone().all(|(_, [on_source, _])| !on_source)
+            && members.any(|(_, [_, at_home])| *at_home)
+    }
+
     /// A message that a surviving site knows as moderated or erased ends up removed everywhere.
     fn check_removal(&self, name: &str, message: &FleetMessage, findings: &mut Findings) {
         let is_erased = self.shared.plan.erased == Some(message.author);
         let rows = message.at_loss.iter().chain(&message.at_end);
         let removers: BTreeSet<_> = rows.filter(|row| !row.is_visible).map(|row| row.site).collect();
         let is_binding = removers.iter().any(|site| self.sites.contains(site) && self.is_believed(*site, message));
+        let must_know = |site| is_binding && (is_erased || !self.has_missed_withdrawal(site));
         if let Some(row) =
-            message.at_end.iter().find(|row| row.is_visible && (is_binding || removers.contains(&row.site)))
+            message.at_end.iter().find(|row| row.is_visible && (must_know(row.site) || removers.contains(&row.site)))
         {
             let verb = if is_erased { "erased" } else { "moderated" };
             let details = format!("{name} was {verb} on {removers:?}, but site {} shows it", row.site);
