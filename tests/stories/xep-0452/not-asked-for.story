@@ -14,5 +14,6 @@ alice sends
   <message type='groupchat' to='den@rooms.wonderland.lit' id='m1'><body>Hatter: buy my hats</body></message>
 alice receives
   <message type='groupchat' from='den@rooms.wonderland.lit/Alice' id='m1'><body>Hatter: buy my hats</body>
+    <mention xmlns='urn:warren:fmuc:0' id='{*}' begin='0' end='6'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='den@rooms.wonderland.lit' id='{one}'/></message>
 hatters receives nothing

@@ -21,7 +21,7 @@ use self::resolve::Resolver;
 use crate::feature::notify::percent_decode;
 use crate::feature::retract;
 use crate::payload::{Mention, Message, Payload};
-use crate::state::RoomView;
+use crate::state::{RoomView, mention_key};
 
 pub(crate) const MAX_MENTIONS: usize = 100;
 /// A user with a longer address cannot be mentioned. This bounds the growth of a message on output.
@@ -112,11 +112,17 @@ pub(crate) fn for_reader<'a>(
         && let Some(body) = text_of(&content)
     {
         let repeated = corrected_id(&content).is_some();
-        let own = text::scan(&body, &mentions, |rest, _| {
-            let len = text::match_name(rest, nick)?;
-            Some((len, Mention { user: Some(reader.clone()), repeated, ..Mention::default() }))
-        });
-        if let Some(first) = own.into_iter().next() {
+        let own = |range: Range<usize>| Mention { user: Some(reader.clone()), range, by_address: false, repeated };
+        let named = text::scan(&body, &mentions, |rest, _| Some((text::match_name(rest, nick)?, own(0..0))));
+        let is_reader = |jid: &Jid| {
+            jid.to_bare() == *view.info.jid()
+                && jid.resource().is_some_and(|other| mention_key(other.as_str()) == mention_key(nick))
+        };
+        let referenced = references(&content)
+            .filter(|(jid, _)| is_reader(jid))
+            .map(|(_, range)| own(text::with_marker(&body, range)))
+            .find(|new| !mentions.iter().any(|known| known.range == new.range || known.supersedes(new)));
+        if let Some(first) = named.into_iter().next().or(referenced) {
             mentions.to_mut().push(first);
         }
     }
