@@ -128,8 +128,8 @@ async fn site_that_has_not_agreed_shares_no_list() {
     let mut fleet = Fleet::new(["hq.lit", "ship.lit", "tug.lit"]).await;
     fleet.sites[TUG].edit(SERVICE_FILE, "listAccounts: true", "listAccounts: false");
     fleet.start().await;
-    fleet.pair(HUB, SHIP, "--no-people").await;
-    fleet.pair(HUB, TUG, "").await;
+    fleet.pair(HUB, SHIP, "--rooms ops --no-people").await;
+    fleet.pair(HUB, TUG, "--rooms ops").await;
     let [hub, ship, tug] = &fleet.sites;
     wait_for_search(tug, "alice@hq.lit", "alice@hq.lit/hq.lit").await;
     for (site, other) in [(hub, ship), (hub, tug), (ship, hub)] {
@@ -185,12 +185,12 @@ mod system {
     async fn list_and_new_person_fit_their_budgets_on_a_slow_link() {
         let mut fleet = Fleet::new(["hq.fleet.example", "aurora.fleet.example"]).await;
         fleet.start().await;
-        fleet.pair(HUB, SHIP, "--profile Slow").await;
+        fleet.pair(HUB, SHIP, "--rooms ops --profile slow").await;
         let [hub, ship] = &fleet.sites;
         let link = &fleet.links[&(SHIP, HUB)];
         wait_until_stored(ship, "alice", true).await;
-        let mut before = settled_bytes(link).await;
-        for (numbers, budget) in [(0..1000, 40_000), (1000..1001, 200)] {
+        let check_cost = async |numbers: Range<u32>, budget: u64| {
+            let before = settled_bytes(link).await;
             let people = varied_people(numbers);
             add_people(hub, &people);
             wait_until_stored(ship, &people[0].1, true).await;
@@ -198,8 +198,14 @@ mod system {
             let bytes = settled_bytes(link).await - before;
             eprintln!("{} people: {bytes} bytes", people.len());
             assert!(bytes <= budget);
-            before += bytes;
-        }
+        };
+        check_cost(0..1000, 20_000).await;
+        // A new connection must define the templates of the stanzas again.
+        let accepted = link.counters().accepted;
+        link.reset_all();
+        crate::common::eventually("the ship reconnects", async || link.counters().accepted > accepted).await;
+        check_cost(1000..1001, 200).await;
+        check_cost(1001..1002, 200).await;
     }
 
     #[tokio::test]
@@ -209,7 +215,7 @@ mod system {
         fleet.sites[HUB].store = postgres.database_url().unwrap();
         fleet.start().await;
         for ship in [SHIP, TUG] {
-            fleet.pair(HUB, ship, "").await;
+            fleet.pair(HUB, ship, "--rooms ops").await;
         }
         wait_until_stored(&fleet.sites[TUG], "ship.lit", true).await;
         fleet.cut(HUB, SHIP);

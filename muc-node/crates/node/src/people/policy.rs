@@ -54,13 +54,16 @@ fn leads_to_rooms(peer: &PeerConfig, rooms: &str, site: &Site) -> bool {
 
 /// Whether `peer` may describe the site with the room domain `rooms`.
 fn may_describe(peer: &PeerConfig, rooms: &str, list: &List, site: &Site) -> bool {
-    let is_taken = |domain: &str| {
-        *domain == *site.domain
-            || site.home_domains.contains(domain)
-            || site.peers.get(domain).is_some_and(|other| !other.is_reserve() && other.domain != peer.domain)
-    };
+    let is_own = |domain: &str| *domain == *site.domain || site.home_domains.contains(domain);
+    let other_peer = |domain: &str| site.peers.get(domain).filter(|other| other.domain != peer.domain);
     let users = &list.header.users;
-    !is_taken(users) && !is_taken(rooms) && is_route(peer, users, site) && leads_to_rooms(peer, rooms, site)
+    !is_own(users)
+        && !is_own(rooms)
+        && other_peer(users).is_none()
+        // A site may be a peer for a standby link, while its users are reached through the hub.
+        && other_peer(rooms).is_none_or(|other| other.vouch.covers(users))
+        && is_route(peer, users, site)
+        && leads_to_rooms(peer, rooms, site)
 }
 
 /// The lists of the other sites, at most one for each user domain.
