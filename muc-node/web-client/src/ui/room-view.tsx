@@ -37,11 +37,12 @@ function SiteFact({ room, site }: { room: Room; site: Site }) {
 
 function Facts({ room }: { room: Room }) {
   const { sites, mayHaveMoreSites } = room;
+  const isConnecting = sites.some(({ state }) => state === "connecting");
   useEffect(() => {
-    if (!mayHaveMoreSites) return;
+    if (!mayHaveMoreSites && !isConnecting) return;
     const timer = setTimeout(() => void room.refreshSites(), HUB_RESPONSE_MS);
     return () => clearTimeout(timer);
-  }, [room, mayHaveMoreSites]);
+  }, [room, mayHaveMoreSites, isConnecting]);
   return (
     <p class="facts">
       {sites.length > 0 && <span title={t.sharedHint}>{t.sharedWith}</span>}
