@@ -35,6 +35,19 @@ fn badge(peer: &PeerSummary) -> (&'static str, &'static str) {
     }
 }
 
+/// Turns a reason such as `StoreUnavailable` into "Store unavailable".
+fn words(reason: &str) -> String {
+    let mut text = String::new();
+    for c in reason.chars() {
+        if c.is_ascii_uppercase() && !text.is_empty() {
+            text.extend([' ', c.to_ascii_lowercase()]);
+        } else {
+            text.push(c);
+        }
+    }
+    text
+}
+
 pub(super) async fn page(admin: Admin) -> Result<Response, Refusal> {
     let select = |reply| if let Reply::Status(status) = reply { Some(status) } else { None };
     let mut status = admin.call(Request::Status, select).await?.pop().context("the node returned no status")?;

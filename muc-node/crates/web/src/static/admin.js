@@ -14,7 +14,7 @@ copy?.addEventListener("click", async () => {
     copy.textContent = "Copied";
   } catch {
     // The clipboard needs TLS and the browser's permission.
-    copy.textContent = "Selected";
+    copy.textContent = document.execCommand("copy") ? "Copied" : "Selected";
   }
 });
 
