@@ -27,7 +27,8 @@ use super::pool::Pool;
 use super::{Accounts, Error, Result, address, check_active, existing, guests, inbox, name_of, parse_name, people};
 
 const QUEUE_COUNT: usize = 4;
-const MAX_QUEUED_JOBS: usize = 4096;
+/// The queues together hold the first three requests of 10,000 web clients.
+const MAX_QUEUED_JOBS: usize = 8192;
 /// The rate limit for the requests of one user or occupant. The burst covers the vCards of a large room.
 const REQUEST_RATE: Rate = Rate::per_second(50).with_burst(Duration::from_secs(20));
 /// The number of requests that a write or a search counts as. Each KiB of a request counts as one more.

@@ -8,8 +8,8 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{Error, Result};
 
-/// The number of waiting jobs at which callers are refused.
-const MAX_QUEUED_JOBS: usize = 4096;
+/// The number of waiting jobs at which callers are refused. All users of a large site log in at once after a restart.
+const MAX_QUEUED_JOBS: usize = 16_384;
 
 type Job<S> = Box<dyn FnOnce(&mut S) + Send>;
 

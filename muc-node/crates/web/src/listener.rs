@@ -26,7 +26,7 @@ use super::site::Website;
 use super::{headers, router};
 
 /// The limit for each listener. A WebSocket counts against the limits of the client gateway instead.
-const MAX_CONNECTIONS: usize = 1024;
+const MAX_CONNECTIONS: usize = 4096;
 const MAX_HEADER_BYTES: usize = 32 << 10;
 /// The time for the PROXY header, and again for the TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
