@@ -51,6 +51,8 @@ pub enum FaultInjection {
     ReportsNotRequested,
     /// A site ignores a peer that compares its lists of people after a restart. It needs `--swarm`.
     ListResetsIgnored,
+    /// The leader does not store the lists of people, so the other nodes lack them. It needs `--swarm`.
+    ListsNotStored,
     /// A ship never moves to the standby hub. It needs `--swarm`.
     StandbyNotUsed,
     /// A recovery leaves out the site's own messages. It needs `--swarm`.
@@ -81,7 +83,7 @@ pub enum FaultInjection {
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 35] = [
+    pub const ALL: [Self; 36] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -104,6 +106,7 @@ impl FaultInjection {
         Self::OfferNotRequired,
         Self::ReportsNotRequested,
         Self::ListResetsIgnored,
+        Self::ListsNotStored,
         Self::StandbyNotUsed,
         Self::OwnMessagesNotRecovered,
         Self::FilesNotRecovered,
@@ -144,6 +147,7 @@ impl FaultInjection {
             Self::OfferNotRequired => "offer-not-required",
             Self::ReportsNotRequested => "reports-not-requested",
             Self::ListResetsIgnored => "list-resets-ignored",
+            Self::ListsNotStored => "lists-not-stored",
             Self::StandbyNotUsed => "standby-not-used",
             Self::OwnMessagesNotRecovered => "own-messages-not-recovered",
             Self::FilesNotRecovered => "files-not-recovered",

@@ -163,14 +163,18 @@ fn detects_hub_that_lacks_a_report_after_a_restart() {
 
 #[test]
 fn detects_outdated_list_of_people_and_endless_exchange() {
-    let is_detected = |plan: Plan| {
-        let violations = run_plan(plan.clone(), Some(FaultInjection::ListResetsIgnored), false).violations;
-        let is_reported = |text: &str| violations.iter().any(|violation| violation.details.contains(text));
-        is_reported("lacks the list of site")
-            && is_reported("still exchanges lists")
-            && run_plan(plan, None, false).violations.is_empty()
-    };
-    assert!((0..MAX_SEEDS).map(Plan::swarm_of_tree).map(Plan::with_people).any(is_detected));
+    for (injection, text) in [
+        (FaultInjection::ListsNotStored, "lacks the list of site"),
+        (FaultInjection::ListResetsIgnored, "still exchanges lists"),
+    ] {
+        let is_detected = |plan: Plan| {
+            let violations = run_plan(plan.clone(), Some(injection), false).violations;
+            violations.iter().any(|violation| violation.details.contains(text))
+                && run_plan(plan, None, false).violations.is_empty()
+        };
+        let mut plans = (0..MAX_SEEDS).map(Plan::swarm_of_tree).map(Plan::with_people);
+        assert!(plans.any(is_detected), "{} was not detected", injection.name());
+    }
 }
 
 #[test]

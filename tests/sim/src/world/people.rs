@@ -7,6 +7,7 @@ use warren_xmpp::{Kind, Stanza};
 
 use super::World;
 use super::queue::Event;
+use crate::FaultInjection;
 use crate::names::Domain;
 use crate::rng::Rng;
 
@@ -30,6 +31,7 @@ impl World {
             let stored = state.stored_lists.last().map(|(_, lists)| lists);
             match process.node.lists_to_store() {
                 None => feed(Input::StoredLists(stored.cloned().unwrap_or_default())),
+                Some(_) if self.injection == Some(FaultInjection::ListsNotStored) => {}
                 Some(lists) if Some(lists) != stored => state.stored_lists.push((self.now, lists.clone())),
                 Some(_) => {}
             }
