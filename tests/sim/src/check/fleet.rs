@@ -144,7 +144,11 @@ impl Checker<'_> {
             let situation = if is_erased { Situation::ErasedBeforeLoss } else { Situation::ModeratedBeforeLoss };
             findings.coverage.record(situation);
             if let Some(stored) = message.arrivals.iter().find(|it| it.site == loss.site && it.at > loss.at) {
-                findings.add("removed message returned", format!("{name}: {stored:?}"));
+                // `at_loss` omits a site that committed the lost site's stanza only later, and never got the removal.
+                let mut earlier = message.arrivals.iter().filter(|it| (loss.at..stored.at).contains(&it.at));
+                if !earlier.any(|it| it.via == Some(loss.site)) {
+                    findings.add("removed message returned", format!("{name}: {stored:?}"));
+                }
             }
         }
     }
