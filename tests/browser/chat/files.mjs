@@ -121,7 +121,7 @@ async function shareScripts(alice, bob) {
   for (const [name, content] of Object.entries(files)) {
     await drop(alice, onDisk(name, content));
     await alice.page.keyboard.press("Enter");
-    await bob.press(".sidebar a", `alice@${hq.domain}`);
+    await bob.press(`.sidebar a:has([title="alice@${hq.domain}"])`);
     await bob.waitFor(`${NEWEST} [data-state=complete] .file-name`, name);
     assert.equal(await bob.page.$(`${NEWEST} .file img`), null);
     urls.push(await downloadUrl(bob));
