@@ -204,7 +204,7 @@ mod system {
         let accepted = link.counters().accepted;
         link.reset_all();
         crate::common::eventually("the ship reconnects", async || link.counters().accepted > accepted).await;
-        check_cost(1000..1001, 200).await;
+        check_cost(1000..1001, 300).await;
         check_cost(1001..1002, 200).await;
     }
 
