@@ -139,7 +139,10 @@ async fn recovered_messages_survive_a_rollback_and_the_next_upgrade() -> Result<
     let [hub, ship] = &mut fleet.sites;
     ship.ok("recover").await;
     ship.wait_for_finding("status", "completed").await;
-    ship.edit("peer-hub.yaml", "  acceptsStandby: true\n", "");
+    for field in ["acceptsStandby", "remoteOwners", "sharesPeople", "sharesPublicRooms"] {
+        ship.edit("peer-hub.yaml", &format!("  {field}: true\n"), "");
+    }
+    ship.use_release(previous_binary()).await;
     for (release, body) in [(previous_binary(), "rolled back"), (binary()?, "upgraded")] {
         ship.stop().await;
         ship.binary = release;
@@ -169,13 +172,15 @@ const DIRECTIONS: [(usize, usize); 2] = [(0, 1), (1, 0)];
 impl Upgrade {
     async fn start(hub_nodes: &[&'static str], ship_binary: &'static str) -> Result<Self> {
         let mut hub = Site::empty("hq.fleet.example").await;
-        hub.binary = hub_nodes[0];
+        // The manifests must suit the oldest node.
+        hub.binary = if hub_nodes.contains(&previous_binary()) { previous_binary() } else { hub_nodes[0] };
         let mut ship = Site::empty("ship.fleet.example").await;
         ship.binary = ship_binary;
         if hub_nodes.len() > 1 {
             hub.store = Server::shared().database_url()?;
         }
         hub.init("--rooms ops,news,logbook").await;
+        hub.binary = hub_nodes[0];
         ship.init("").await;
         tokio::join!(hub.start(), ship.start());
         for binary in &hub_nodes[1..] {
