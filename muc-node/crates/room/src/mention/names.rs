@@ -10,13 +10,15 @@ use crate::state::Nick;
 
 /// A nick with more [`tokens`] is mentioned only by a reference.
 const MAX_NICK_TOKENS: usize = 16;
+/// The value of [`start_of`] for a nick without ASCII letters and digits.
+const NO_WORD: u64 = 0;
 
 /// A trie of tokens, whose nodes are keyed by the hash of their path. A nick can be inserted several times.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NameIndex {
     nodes: HashMap<u64, Node>,
-    /// A Bloom filter of each nick's first run of ASCII letters and digits. A removal leaves its bit set.
-    starts: [u64; 16],
+    /// The number of nicks for each value of [`start_of`].
+    starts: HashMap<u64, usize>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -28,13 +30,7 @@ struct Node {
 
 impl NameIndex {
     pub(crate) fn insert(&mut self, nick: &Nick) {
-        let folded: String = fold(nick.trim()).collect();
-        let word = folded.trim_start_matches(|c: char| !c.is_ascii_alphanumeric());
-        if word.is_empty() {
-            self.starts.fill(u64::MAX);
-        } else if let Some((index, bit)) = filter_bits(word).next() {
-            self.starts[index] |= bit;
-        }
+        *self.starts.entry(start_of(nick)).or_default() += 1;
         for (hash, len) in prefixes(nick.trim()) {
             let node = self.nodes.entry(hash).or_default();
             node.uses += 1;
@@ -56,11 +52,17 @@ impl NameIndex {
                 node.ending.remove(at);
             }
         }
+        if let Entry::Occupied(mut entry) = self.starts.entry(start_of(nick)) {
+            *entry.get_mut() -= 1;
+            if *entry.get() == 0 {
+                entry.remove();
+            }
+        }
     }
 
-    /// Only for ASCII text. Rules out most texts in a small room, where the search is a noticeable part of the work.
+    /// Only for ASCII text. Rules out most texts, and is several times faster than the search.
     pub(super) fn may_occur_in(&self, text: &str) -> bool {
-        !self.nodes.is_empty() && filter_bits(text).any(|(index, bit)| self.starts[index] & bit != 0)
+        !self.starts.is_empty() && word_hashes(text).chain([NO_WORD]).any(|hash| self.starts.contains_key(&hash))
     }
 
     /// The longest nick at the start of `text`, and its length there.
@@ -74,16 +76,24 @@ impl NameIndex {
     }
 }
 
-fn filter_bits(text: &str) -> impl Iterator<Item = (usize, u64)> {
-    text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric()).map(|word| {
-        let hash = word.iter().fold(0, |hash, byte| (hash * 31 + usize::from(byte.to_ascii_uppercase())) % 1024);
-        (hash / 64, 1 << (hash % 64))
-    })
+/// The hash of a nick's first run of ASCII letters and digits.
+fn start_of(nick: &str) -> u64 {
+    let folded: String = fold(nick.trim()).collect();
+    word_hashes(&folded).next().unwrap_or(NO_WORD)
+}
+
+fn word_hashes(text: &str) -> impl Iterator<Item = u64> {
+    let words = text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    words.map(|word| word.iter().map(|byte| u64::from(byte.to_ascii_uppercase())).fold(0, mix))
+}
+
+/// One step of FNV-1a.
+fn mix(hash: u64, unit: u64) -> u64 {
+    (hash ^ unit).wrapping_mul(0x0100_0000_01b3)
 }
 
 /// The FNV-1a hash and the length of each folded prefix that ends with a token.
 fn prefixes(text: &str) -> impl Iterator<Item = (u64, usize)> {
-    let mix = |hash: u64, unit: u64| (hash ^ unit).wrapping_mul(0x0100_0000_01b3);
     tokens(text).take(MAX_NICK_TOKENS).scan((0xcbf2_9ce4_8422_2325, 0), move |(hash, len), token| {
         *hash = if is_plain_ascii(token) {
             token.bytes().map(|byte| u64::from(byte.to_ascii_uppercase())).fold(*hash, mix)
@@ -109,6 +119,18 @@ mod tests {
             index.remove(removed);
             assert_eq!(index.longest("sam \nBERG?").map(|(len, _)| len), expected);
         }
-        assert!(index.nodes.is_empty());
+        assert!(index.nodes.is_empty() && index.starts.is_empty());
+    }
+
+    #[test]
+    fn text_without_a_nick_is_ruled_out_in_a_large_room() {
+        let mut index = NameIndex::default();
+        for number in 0..10_000 {
+            index.insert(&format!("[n{number}]").as_str().into());
+        }
+        assert!(!index.may_occur_in("She quite forgot how to speak good English."));
+        assert!(index.may_occur_in("Ask [N42]."));
+        index.insert(&":-)".into());
+        assert!(index.may_occur_in("Ask :-)"));
     }
 }
