@@ -15,7 +15,8 @@ pub enum Fault {
     Before,
     /// Lets the server execute the statement, drops the response and closes the connection.
     After,
-    /// Drops the statement and leaves the connection open, so that both ends wait.
+    /// Drops the statement and leaves the connection open, so that both ends wait. The fault counts once the server has
+    /// executed the earlier statements of a pipeline, so the transaction then holds its locks.
     Silently,
     /// Forwards half of the protocol message that carries the statement, and leaves the connection open.
     Halfway,
@@ -37,7 +38,15 @@ struct Shared {
     pending_fault: Mutex<Option<(String, Fault)>>,
     fault_count: AtomicUsize,
     closed: AtomicBool,
-    is_cut: Arc<AtomicBool>,
+    is_cut: AtomicBool,
+}
+
+/// The state of one connection's responses.
+#[derive(Debug, Default)]
+struct Responses {
+    are_dropped: AtomicBool,
+    /// The number of ReadyForQuery messages, or `usize::MAX` after the end of the connection.
+    completed: AtomicUsize,
 }
 
 impl FaultProxy {
@@ -61,7 +70,7 @@ impl FaultProxy {
             pending_fault: Mutex::new(None),
             fault_count: AtomicUsize::new(0),
             closed: AtomicBool::new(false),
-            is_cut: Arc::default(),
+            is_cut: AtomicBool::new(false),
         });
         let accept_shared = Arc::clone(&shared);
         thread::spawn(move || {
@@ -114,19 +123,19 @@ impl Shared {
         let server = TcpStream::connect(self.upstream)?;
         client.set_nodelay(true)?;
         server.set_nodelay(true)?;
-        let drop_responses = Arc::new(AtomicBool::new(false));
-        let responses = {
-            let (from, to, drop_responses) = (server.try_clone()?, client.try_clone()?, Arc::clone(&drop_responses));
-            let is_cut = Arc::clone(&self.is_cut);
-            thread::spawn(move || drop(forward_responses(from, to, &drop_responses, &is_cut)))
-        };
-        let outcome = self.forward_requests(client, &server, &drop_responses);
-        if !matches!(outcome, Ok(Some(Fault::Silently | Fault::Halfway | Fault::Unfinished))) {
-            let _ = client.shutdown(Shutdown::Both);
-            let _ = server.shutdown(Shutdown::Both);
-        }
-        let _ = responses.join();
-        outcome.map(drop)
+        let responses = Responses::default();
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                drop(forward_responses(&server, client, &responses, &self.is_cut));
+                responses.completed.store(usize::MAX, Ordering::Relaxed);
+            });
+            let outcome = self.forward_requests(client, &server, &responses);
+            if !matches!(outcome, Ok(Some(Fault::Silently | Fault::Halfway | Fault::Unfinished))) {
+                let _ = client.shutdown(Shutdown::Both);
+                let _ = server.shutdown(Shutdown::Both);
+            }
+            outcome.map(drop)
+        })
     }
 
     /// Forwards the client's messages to the server until the client disconnects or a fault is injected.
@@ -134,7 +143,7 @@ impl Shared {
         &self,
         client: &TcpStream,
         mut server: &TcpStream,
-        drop_responses: &AtomicBool,
+        responses: &Responses,
     ) -> io::Result<Option<Fault>> {
         let mut from = io::BufReader::with_capacity(1 << 16, client);
         // The startup message has no type byte.
@@ -144,6 +153,8 @@ impl Shared {
         startup.resize(length, 0);
         from.read_exact(&mut startup[4..])?;
         server.write_all(&startup)?;
+        // The server sends ReadyForQuery after the startup, and after each Sync or Query.
+        let mut requests = 1;
         let mut statements: HashMap<Vec<u8>, Vec<u8>> = HashMap::new();
         loop {
             let Ok(mut message) = read_message(&mut from) else { return Ok(None) };
@@ -172,9 +183,12 @@ impl Shared {
                 }
             };
             match triggered {
-                None => server.write_all(&message)?,
+                None => {
+                    requests += usize::from(matches!(message[0], b'S' | b'Q'));
+                    server.write_all(&message)?;
+                }
                 Some(Fault::After) => {
-                    drop_responses.store(true, Ordering::Relaxed);
+                    responses.are_dropped.store(true, Ordering::Relaxed);
                     server.write_all(&message)?;
                     // Also forward the Execute and Sync messages that complete the statement.
                     client.set_read_timeout(Some(Duration::from_millis(200)))?;
@@ -192,7 +206,10 @@ impl Shared {
                         server.write_all(&message)?;
                         message = read_message(&mut from)?;
                     }
-                    drop_responses.store(true, Ordering::Relaxed);
+                    responses.are_dropped.store(true, Ordering::Relaxed);
+                    while fault == Fault::Silently && responses.completed.load(Ordering::Relaxed) < requests {
+                        thread::sleep(Duration::from_millis(1));
+                    }
                     self.fault_count.fetch_add(1, Ordering::Relaxed);
                     return Ok(Some(fault));
                 }
@@ -208,21 +225,25 @@ fn wait_while_cut(is_cut: &AtomicBool) {
 }
 
 fn forward_responses(
-    mut from: TcpStream,
-    mut to: TcpStream,
-    drop_responses: &AtomicBool,
+    from: &TcpStream,
+    mut to: &TcpStream,
+    responses: &Responses,
     is_cut: &AtomicBool,
 ) -> io::Result<()> {
-    let mut buffer = vec![0; 1 << 16];
+    let mut from = io::BufReader::with_capacity(1 << 16, from);
     loop {
-        let read = from.read(&mut buffer)?;
+        let message = read_message(&mut from);
         wait_while_cut(is_cut);
-        if read == 0 {
+        let is_dropped = responses.are_dropped.load(Ordering::Relaxed);
+        let Ok(message) = message else {
             // If a fault is dropping responses, also hide from the client that the server has closed the connection.
-            return if drop_responses.load(Ordering::Relaxed) { Ok(()) } else { to.shutdown(Shutdown::Both) };
+            return if is_dropped { Ok(()) } else { to.shutdown(Shutdown::Both) };
+        };
+        if message[0] == b'Z' {
+            responses.completed.fetch_add(1, Ordering::Relaxed);
         }
-        if !drop_responses.load(Ordering::Relaxed) {
-            to.write_all(&buffer[..read])?;
+        if !is_dropped {
+            to.write_all(&message)?;
         }
     }
 }
