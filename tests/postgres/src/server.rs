@@ -3,6 +3,7 @@
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -14,12 +15,13 @@ use anyhow::{Context, Result, bail, ensure};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use rustix::net::{AddressFamily, SocketType, bind, getsockname, socket, sockopt};
 use rustix::process::{Pid, Signal, kill_process};
-use tempfile::TempDir;
+use tempfile::{NamedTempFile, TempDir};
 
 const PACKAGE: &str = "postgresql";
 /// The unprivileged users and groups to try if the tests run as root, because `initdb` and the server refuse to run as
 /// root.
 const USERS: [(&str, &str); 2] = [("postgres", "postgres"), ("nobody", "nogroup")];
+const INITDB_FLAGS: [&str; 4] = ["--username=warren", "--auth=trust", "--encoding=UTF8", "--no-locale"];
 
 /// Whether commits are flushed to disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,21 +115,42 @@ impl Server {
             _cleanup_process: cleanup_process,
             _port_reservation: reservation,
         };
-        let data = server.data();
-        let mut init = server.command("initdb");
-        init.args(["-U", "warren", "-A", "trust", "-E", "UTF8", "--no-locale", "-D"]).arg(&data);
-        if durability == Durability::Memory {
-            init.arg("-N");
+        match durability {
+            Durability::Disk => run(&mut server.initdb())?,
+            Durability::Memory => server.init_from_cache()?,
         }
-        let output = init.output().context("cannot run initdb")?;
-        ensure!(output.status.success(), "initdb: {}", String::from_utf8_lossy(&output.stderr));
         if let Some(addr) = extra_addr {
-            let file = data.join("pg_hba.conf");
+            let file = server.data().join("pg_hba.conf");
             let rules = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
             fs::write(&file, format!("{rules}host all all {addr} 255.255.255.0 trust\n"))?;
         }
         server.restart()?;
         Ok(server)
+    }
+
+    fn initdb(&self) -> Command {
+        let mut command = self.command("initdb");
+        command.args(INITDB_FLAGS).arg("-D").arg(self.data());
+        command
+    }
+
+    /// `initdb` takes more CPU time than most tests, so its result is cached beside the test executables.
+    fn init_from_cache(&self) -> Result<()> {
+        let installed_at = fs::metadata(self.bin.join("postgres"))?.ctime();
+        let uid = rustix::process::geteuid().as_raw();
+        let cache_dir = std::env::current_exe()?.with_file_name("");
+        let archive = cache_dir.join(format!("initdb-{installed_at}-{uid}{}.tar", INITDB_FLAGS.concat()));
+        let mut tar = Command::new("tar");
+        tar.current_dir(self.dir.path());
+        if archive.exists() {
+            return run(tar.arg("-xf").arg(&archive));
+        }
+        run(self.initdb().arg("--no-sync"))?;
+        // A concurrent test must never read a partial archive.
+        let partial = NamedTempFile::new_in(&cache_dir)?;
+        run(tar.arg("-cf").arg(partial.path()).arg("data"))?;
+        partial.persist(&archive)?;
+        Ok(())
     }
 
     /// Returns a server that all tests in the process share.
@@ -315,6 +338,12 @@ impl Drop for Server {
         let _ = self.freeze(false);
         let _ = self.kill();
     }
+}
+
+fn run(command: &mut Command) -> Result<()> {
+    let output = command.output().with_context(|| format!("cannot run {command:?}"))?;
+    ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    Ok(())
 }
 
 fn not_installed(program: &str) -> String {
