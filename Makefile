@@ -16,8 +16,10 @@ IP_FAMILY ?= ipv4
 FLAGS    = --profile $(PROFILE) --locked
 TARGET  := $(or $(CARGO_TARGET_DIR),target)
 OUT      = $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
+# No test needs warren-bench, which is slow to compile.
+PROGRAMS := muc-node warren-operator kubectl-warren warren-talk warren-demo warren-sim
 # Tests and demos select the whole workspace: a subset would rebuild dependencies with different features.
-BUILD   := $(CARGO) build $(FLAGS) --workspace --bins
+BUILD   := $(CARGO) build $(FLAGS) --workspace $(addprefix --bin ,$(PROGRAMS))
 TEST    := $(CARGO) test $(FLAGS) --workspace
 export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 # Images and packages select only these, because a workspace build also enables the simulator's fault injection.
@@ -80,6 +82,8 @@ test-browsers:   ## Run a short story of the web client in Firefox and WebKit (a
 	$(BUILD)
 	xvfb-run -a node tests/browser/other-browsers.mjs $(OUT)/muc-node $(TARGET)/web-client $(TARGET)/tmp
 
+# The API server, kubectl and Helm run only briefly, and would spend much of that time on garbage collection.
+test-system: export GOGC ?= 400
 test-system: deps browser cluster-tools $(if $(ONLY)$(NIGHTLY),,test-web-client) ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name, ALL=1 adds the nightly ones, NIGHTLY=1 runs only those)
 	$(BUILD)
 	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)$(if $(NIGHTLY), - default())' \
@@ -158,24 +162,24 @@ ifneq ($(filter operator,$(or $(ONLY),operator)),)
 endif
 
 bench-fleet:     ## Run a hub and SHIPS paired nodes (100) through outages; measure the hub's cost and one link's bytes
-	$(BUILD)
+	$(BUILD) --bin warren-bench
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench fleet
 
 bench-office:    ## Restart a node with PEOPLE web clients (10000), and with a tenth of them; measure their return and their chat
-	$(BUILD)
+	$(BUILD) --bin warren-bench
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench office
 
 bench-recovery:  ## Destroy and rebuild the hub of a standby and SHIPS ships (30); measure the failover, the losses and the bytes
-	$(BUILD)
+	$(BUILD) --bin warren-bench
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench recovery
 
 bench-link:      ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one)
 	@./tests/install-servers iproute2
-	$(BUILD)
+	$(BUILD) --bin warren-bench
 	$(OUT)/warren-bench $(or $(ONLY),link)
 
 bench-uploads: deps ## Measure a node's memory and chat's latency during 10 uploads of UPLOAD_MB megabytes (100), on both stores
-	$(BUILD)
+	$(BUILD) --bin warren-bench
 	$(OUT)/warren-bench uploads
 
 bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms (10000) and a tenth of them, without a release build

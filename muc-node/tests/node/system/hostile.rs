@@ -2,7 +2,7 @@
 //! and the stream continues. Malformed XML ends the stream with the matching stream error, and the node reconnects.
 //! Memory use stays bounded in both cases.
 //!
-//! Each case is repeated 1,000 times or for ten seconds, whichever ends first. `FULL_SIZE=1` (`make soak`) lifts the time limit.
+//! Each case is repeated 1,000 times or for three seconds, whichever ends first. `FULL_SIZE=1` (`make soak`) lifts the time limit.
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
@@ -22,7 +22,7 @@ const HEADER: &str = "<?xml version='1.0'?><stream:stream xmlns='jabber:componen
 
 fn should_stop(tries: u32, since: Instant) -> bool {
     tries >= MAX_TRIES
-        || (tries >= 3 && since.elapsed() > Duration::from_secs(10) && std::env::var_os("FULL_SIZE").is_none())
+        || (tries >= 3 && since.elapsed() > Duration::from_secs(3) && std::env::var_os("FULL_SIZE").is_none())
 }
 
 fn stanza(inner: &str) -> Vec<u8> {
