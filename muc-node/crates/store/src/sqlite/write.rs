@@ -135,16 +135,16 @@ pub fn take_over(conn: &Connection, incarnation: Incarnation, now: UnixMs) -> ru
 
 /// Executes the statements of a group commit, between `BEGIN` and `COMMIT`.
 pub fn write_group(conn: &Connection, lane: Lane, known: Option<Batch>, work: &[Work]) -> Result<Batch, SqlError> {
+    // `UPDATE ... RETURNING` would create a temporary table in every commit. The transaction holds the write lock, so
+    // the row cannot change between the two statements.
     let fence = conn
-        .prepare_cached(
-            "UPDATE lane SET batch = batch + 1 WHERE id = ?1 AND open = 1 AND (?2 IS NULL OR batch = ?2) \
-             RETURNING batch, epoch",
-        )?
+        .prepare_cached("SELECT batch + 1, epoch FROM lane WHERE id = ?1 AND open = 1 AND (?2 IS NULL OR batch = ?2)")?
         .query_row(params![int(lane.0), known.map(|known| int(known.0))], |r| {
             Ok((r.get::<_, i64>(0)?, r.get::<_, u32>(1)?))
         })
         .optional()?;
     let Some((batch, epoch)) = fence else { return Err(SqlError::Fenced) };
+    run(conn, "UPDATE lane SET batch = ?2 WHERE id = ?1", [int(lane.0), batch])?;
     let mut writer = GroupWriter { conn, lane: int(lane.0), batch, epoch: Epoch(epoch), spans: Spans::default() };
     for (index, w) in work.iter().enumerate() {
         w.check().map_err(|why| SqlError::Rejected(index, why))?;
