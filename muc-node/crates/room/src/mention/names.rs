@@ -10,15 +10,15 @@ use crate::state::Nick;
 
 /// A nick with more [`tokens`] is mentioned only by a reference.
 const MAX_NICK_TOKENS: usize = 16;
-/// The value of [`start_of`] for a nick without ASCII letters and digits.
-const NO_WORD: u64 = 0;
 
 /// A trie of tokens, whose nodes are keyed by the hash of their path. A nick can be inserted several times.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NameIndex {
     nodes: HashMap<u64, Node>,
-    /// The number of nicks for each value of [`start_of`].
+    /// The number of nicks for each hash of a [`first_word`].
     starts: HashMap<u64, usize>,
+    /// A bitmap of the [`shape`] of each nick's first word, so that few words need hashing. A removal clears no bit.
+    shapes: [u16; 32],
 }
 
 #[derive(Clone, Debug, Default)]
@@ -30,7 +30,10 @@ struct Node {
 
 impl NameIndex {
     pub(crate) fn insert(&mut self, nick: &Nick) {
-        *self.starts.entry(start_of(nick)).or_default() += 1;
+        let start = first_word(nick);
+        let (index, bit) = shape(&start);
+        self.shapes[index] |= bit;
+        *self.starts.entry(word_hash(&start)).or_default() += 1;
         for (hash, len) in prefixes(nick.trim()) {
             let node = self.nodes.entry(hash).or_default();
             node.uses += 1;
@@ -52,7 +55,7 @@ impl NameIndex {
                 node.ending.remove(at);
             }
         }
-        if let Entry::Occupied(mut entry) = self.starts.entry(start_of(nick)) {
+        if let Entry::Occupied(mut entry) = self.starts.entry(word_hash(&first_word(nick))) {
             *entry.get_mut() -= 1;
             if *entry.get() == 0 {
                 entry.remove();
@@ -62,7 +65,11 @@ impl NameIndex {
 
     /// Only for ASCII text. Rules out most texts, and is several times faster than the search.
     pub(super) fn may_occur_in(&self, text: &str) -> bool {
-        !self.starts.is_empty() && word_hashes(text).chain([NO_WORD]).any(|hash| self.starts.contains_key(&hash))
+        let starts_nick = |word: &[u8]| {
+            let (index, bit) = shape(word);
+            self.shapes[index] & bit != 0 && self.starts.contains_key(&word_hash(word))
+        };
+        !self.starts.is_empty() && (starts_nick(&[]) || words(text).any(starts_nick))
     }
 
     /// The longest nick at the start of `text`, and its length there.
@@ -76,15 +83,23 @@ impl NameIndex {
     }
 }
 
-/// The hash of a nick's first run of ASCII letters and digits.
-fn start_of(nick: &str) -> u64 {
+/// A nick's first run of ASCII letters and digits. It is empty if the nick has none.
+fn first_word(nick: &str) -> Vec<u8> {
     let folded: String = fold(nick.trim()).collect();
-    word_hashes(&folded).next().unwrap_or(NO_WORD)
+    words(&folded).next().unwrap_or_default().to_vec()
 }
 
-fn word_hashes(text: &str) -> impl Iterator<Item = u64> {
-    let words = text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
-    words.map(|word| word.iter().map(|byte| u64::from(byte.to_ascii_uppercase())).fold(0, mix))
+fn words(text: &str) -> impl Iterator<Item = &[u8]> {
+    text.as_bytes().split(|byte| !byte.is_ascii_alphanumeric()).filter(|word| !word.is_empty())
+}
+
+/// An index for a word's initial in either case, and a bit for its length.
+fn shape(word: &[u8]) -> (usize, u16) {
+    (word.first().map_or(0, |initial| usize::from(initial % 32)), 1 << (word.len() % 16))
+}
+
+fn word_hash(word: &[u8]) -> u64 {
+    word.iter().map(|byte| u64::from(byte.to_ascii_uppercase())).fold(0, mix)
 }
 
 /// One step of FNV-1a.
