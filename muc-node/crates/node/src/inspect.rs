@@ -20,7 +20,7 @@ use crate::monitor::Monitor;
 impl Node {
     /// The shards that this node owns.
     pub fn shards(&self) -> impl Iterator<Item = Shard> {
-        (0..warren_model::ids::SHARDS).map(Shard).filter(|shard| self.host.owns(*shard))
+        self.epochs().shards()
     }
 
     /// The node that owns `shard`, as far as this node knows.

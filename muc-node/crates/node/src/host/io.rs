@@ -86,6 +86,10 @@ impl Epochs {
         self.0.get(&shard).copied()
     }
 
+    pub(crate) fn shards(&self) -> impl Iterator<Item = Shard> {
+        self.0.keys().copied()
+    }
+
     pub(super) fn insert(&mut self, shard: Shard, epoch: Epoch) {
         self.0.insert(shard, epoch);
     }
