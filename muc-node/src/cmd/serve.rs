@@ -132,7 +132,7 @@ async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
     let mut signals = Signals::install().context("cannot install signal handlers")?;
     let health = Arc::new(Health::default());
     let mut member = None;
-    let served = serve_until_signal(args, &mut signals, hangups, &health, &mut member).await;
+    let served = Box::pin(serve_until_signal(args, &mut signals, hangups, &health, &mut member)).await;
     if let Some(member) = member {
         // Leave the cluster even after an error, so that another node can take over immediately.
         spawn_blocking(|| member.leave()).await.context("cannot stop the membership threads")?;
@@ -440,6 +440,17 @@ async fn serve_node(
     health: &Health,
     hangups: &mut Signal,
 ) -> anyhow::Result<std::convert::Infallible> {
+    if plan.is_rebuild
+        && let Some(link) = plan.service.and_then(|service| service.clients?.first_admin_link)
+        && health.clock().read().now.wall < link.expires_at
+    {
+        let url = args.store.clone();
+        blocking(move || Ok(url.accounts()?.write(|tx| warren_accounts::end_declared_link(tx, &link))?)).await?;
+        tracing::warn!(
+            "ignoring spec.clients.firstAdminLink, because the site's earlier store may have used it; for a new link, \
+             run `muc-node account invite --admin`"
+        );
+    }
     if !plan.steps.is_empty() {
         tokio::select! {
             biased;
