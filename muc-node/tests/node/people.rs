@@ -124,6 +124,23 @@ async fn erased_disabled_and_deleted_people_and_a_revoked_site_leave_every_list(
 }
 
 #[tokio::test]
+async fn restored_hub_does_not_bring_back_an_erased_person_of_an_offline_ship() {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit", "tug.lit"]).await;
+    let [hub, ship, tug] = &mut fleet.sites;
+    add_people(ship, &[("crew1", "One"), ("crew2", "Two")]);
+    wait_until_stored(hub, "crew1", true).await;
+    hub.back_up().await;
+    ship.ok("erase crew1@ship.lit --yes").await;
+    wait_for_search(tug, "crew", "crew2@ship.lit/Two/ship.lit").await;
+    ship.kill().await;
+    hub.lose_store().await;
+    wait_until_stored(hub, "crew1", false).await;
+    wait_for_search(tug, "crew", "crew2@ship.lit/Two/ship.lit").await;
+    ship.start().await;
+    wait_for_search(hub, "crew", "crew2@ship.lit/Two/ship.lit").await;
+}
+
+#[tokio::test]
 async fn site_that_has_not_agreed_shares_no_list() {
     let mut fleet = Fleet::new(["hq.lit", "ship.lit", "tug.lit"]).await;
     fleet.sites[TUG].edit(SERVICE_FILE, "listAccounts: true", "listAccounts: false");
@@ -165,6 +182,7 @@ fn varied_people(numbers: Range<u32>) -> Vec<(String, String)> {
 
 mod system {
     use tokio::task::spawn_blocking;
+    use warren_model::people::{Coverage, Header, List, PeerLists};
     use warren_test_postgres::{Durability, Server};
 
     use super::*;
@@ -181,18 +199,61 @@ mod system {
         .await
     }
 
+    /// Pairs the ship with the profile `Slow`, and shortens the pause after the cold start.
+    async fn pair_slow_ship<const SITES: usize>(fleet: &Fleet<SITES>) {
+        fleet.pair(HUB, SHIP, "--rooms ops --profile slow").await;
+        for (site, file) in [(HUB, "peer-aurora.fleet.example.yaml"), (SHIP, "peer-hub.yaml")] {
+            fleet.sites[site].edit(file, "profile: Slow", "profile: Slow\n  timers: {retry: 4s}");
+            fleet.sites[site].ok("reload").await;
+        }
+        wait_until_stored(&fleet.sites[SHIP], "alice", true).await;
+    }
+
+    #[tokio::test]
+    async fn lists_of_a_hundred_sites_fit_their_budgets_on_a_slow_link() {
+        let mut fleet = Fleet::new(["hq.fleet.example", "aurora.fleet.example"]).await;
+        let list = |number: u32| {
+            let (_, name) = varied_people(2000 + number..2001 + number).remove(0);
+            let users = format!("{}.fleet.example", name.to_lowercase().replace(' ', "-"));
+            let rooms = format!("rooms.{users}");
+            let version = 1_800_000_000 - number * 77_777;
+            let header =
+                Header { users: users.into(), name: Some(name.into()), coverage: Coverage::All, hops: 2, version };
+            (rooms.into(), List { header, names: varied_people(number * 10..number * 10 + 10).into_iter().collect() })
+        };
+        // The stored lists of a suspended relay stand in for a hundred nodes.
+        let lists = PeerLists::from([("rooms.relay.lit".into(), (0..100).map(list).collect())]);
+        let hub = &mut fleet.sites[HUB];
+        let spec =
+            "domain: rooms.relay.lit, vouch: {domains: ['*.fleet.example']}, sharesPeople: true, suspended: true";
+        hub.write("relay.yaml", &crate::site::manifest("FederationPeer", "relay", spec));
+        hub.start().await;
+        hub.stop().await;
+        AccountStore::sqlite(hub.path("rooms.db"), Options::default())
+            .write(|tx| tx.update_peer_lists(&PeerLists::new(), &lists))
+            .unwrap();
+        fleet.start().await;
+        pair_slow_ship(&fleet).await;
+        for (_, name) in varied_people(0..1000).iter().step_by(10) {
+            wait_until_stored(&fleet.sites[SHIP], name, true).await;
+        }
+        let bytes = settled_bytes(&fleet.links[&(SHIP, HUB)]).await;
+        eprintln!("1000 people on 100 sites, with the pairing and one room: {bytes} bytes");
+        assert!(bytes <= 40_000);
+    }
+
     #[tokio::test]
     async fn list_and_new_person_fit_their_budgets_on_a_slow_link() {
-        let mut fleet = Fleet::new(["hq.fleet.example", "aurora.fleet.example"]).await;
+        let mut fleet = Fleet::new(["hq.fleet.example", "aurora.fleet.example", "borealis.fleet.example"]).await;
         fleet.start().await;
-        fleet.pair(HUB, SHIP, "--rooms ops --profile slow").await;
-        let [hub, ship] = &fleet.sites;
+        fleet.pair(HUB, TUG, "--rooms board").await;
+        pair_slow_ship(&fleet).await;
+        let [_, ship, tug] = &fleet.sites;
         let link = &fleet.links[&(SHIP, HUB)];
-        wait_until_stored(ship, "alice", true).await;
         let check_cost = async |numbers: Range<u32>, budget: u64| {
             let before = settled_bytes(link).await;
             let people = varied_people(numbers);
-            add_people(hub, &people);
+            add_people(tug, &people);
             wait_until_stored(ship, &people[0].1, true).await;
             wait_until_stored(ship, "Partial", false).await;
             let bytes = settled_bytes(link).await - before;
@@ -204,7 +265,10 @@ mod system {
         let accepted = link.counters().accepted;
         link.reset_all();
         crate::common::eventually("the ship reconnects", async || link.counters().accepted > accepted).await;
-        check_cost(1000..1001, 300).await;
+        // The reconnection has delayed traffic, which must not count. After 20 s of silence, each direction also requests
+        // an acknowledgement, so this is the most expensive case.
+        tokio::time::sleep(Duration::from_secs(25)).await;
+        check_cost(1000..1001, 200).await;
         check_cost(1001..1002, 200).await;
     }
 

@@ -160,10 +160,13 @@ pub struct Header {
     pub coverage: Coverage,
     /// The number of links that the list has crossed.
     pub hops: u8,
+    /// Orders the copies of one list. The first receiver raises it with each change, to at least its Unix time in seconds.
+    #[serde(default)]
+    pub version: u32,
 }
 
 impl Header {
-    /// The checksum of all fields.
+    /// The checksum. It omits the version, so that a rebuilt hub need not send unchanged lists again.
     pub fn sum(&self) -> u32 {
         let name = self.name.as_deref().unwrap_or_default();
         checksum(&[&self.users, name, self.coverage.as_str(), &self.hops.to_string()])

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use warren_model::people::{List, PeerLists, checksum};
+use warren_model::people::{Coverage, List, Names, PeerLists, checksum};
 use warren_model::{Now, PeerConfig};
 use warren_room::Site;
 use warren_xmpp::{Condition, ErrorType, Stanza, error_reply, ns, result_reply};
@@ -61,6 +61,31 @@ impl Exchange {
                 lists.values_mut().for_each(List::remove_people);
             }
         }
+        for peer in site.peers.values() {
+            for (rooms, list) in received.get_mut(&peer.domain).into_iter().flatten() {
+                self.discard_if_outdated(peer, rooms, list, site);
+            }
+        }
+    }
+
+    /// If a peer has a later version of a list that this site relays, this site has been restored, and its copy may name
+    /// erased people. The emptied copy takes that version, so a `source` that has been restored too does the same.
+    fn discard_if_outdated(&mut self, source: &PeerConfig, rooms: &str, list: &mut List, site: &Site) {
+        let others = self.links.iter().filter(|(domain, link)| link.shares_people && **domain != source.domain);
+        let latest = others.filter_map(|(_, link)| link.sender.reported_version(rooms)).max().unwrap_or(0);
+        if latest <= list.header.version || !policy::is_route(source, &list.header.users, site) {
+            return;
+        }
+        list.header.version = latest;
+        let Some(link) = self.links.get_mut(&source.domain) else { return };
+        let is_current = *rooms == *source.domain && link.receiver.is_confirmed();
+        if source.shares_people && !is_current {
+            tracing::info!(site = rooms, "discarding a list of people, because a peer has a later version");
+            list.header.coverage = Coverage::Partial;
+            list.names = Names::default();
+            link.receiver.fence();
+            link.sender.reset();
+        }
     }
 
     /// Decides which lists each peer should have. `own` is the shared part of this site's list.
@@ -114,7 +139,7 @@ impl Exchange {
             }
             Ok(Some(link.receiver.compare(&request, &lists, peer)))
         } else if let Some(request) = iq.content.find("list", ns::WARREN_FMUC) {
-            link.receiver.handle(id, &request, &mut lists, peer)
+            link.receiver.handle(id, &request, &mut lists, peer, now)
         } else {
             Err(Condition::BadRequest)
         };

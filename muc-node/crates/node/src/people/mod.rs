@@ -83,7 +83,7 @@ pub(crate) fn refresh(node: &mut Node, now: Now) {
         (None, Some(_)) => Coverage::Partial,
         (None, None) => Coverage::None,
     };
-    let header = Header { users: users.clone(), name: service.display_name.clone(), coverage, hops: 0 };
+    let header = Header { users: users.clone(), name: service.display_name.clone(), coverage, ..Header::default() };
     let mut own = List { header, names: state.accounts.clone().unwrap_or_default() };
     match (&mut state.exchange, &mut state.received) {
         (Some(exchange), Some(received)) => exchange.update_links(received, site, now),
@@ -174,6 +174,10 @@ pub(crate) fn handle_stanza(node: &mut Node, stanza: &Stanza, now: Now) {
         *refreshed = None;
         send_reply(&mut node.egress, exchange.handle_request(peer, stanza, received, now));
     } else if exchange.handle_response(peer, stanza) {
+        // The peer's inventory may show that a list is outdated, and must not be sent.
+        if stanza.content.find("lists", ns::WARREN_FMUC).is_some_and(|lists| !lists.text().is_empty()) {
+            *refreshed = None;
+        }
         refresh(node, now);
         send_due_request(node, peer, now);
     }

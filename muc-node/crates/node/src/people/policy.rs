@@ -39,7 +39,7 @@ pub(super) fn is_in_fleet(peer: &PeerConfig, view: &View) -> bool {
     peer.shares_people || view.hubs.contains(&peer.domain) || view.members.contains(&peer.domain)
 }
 
-fn is_route(peer: &PeerConfig, domain: &str, site: &Site) -> bool {
+pub(super) fn is_route(peer: &PeerConfig, domain: &str, site: &Site) -> bool {
     route_to(&site.peers, domain).is_some_and(|route| route.domain == peer.domain)
 }
 

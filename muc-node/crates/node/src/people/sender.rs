@@ -1,6 +1,7 @@
 //! The end of a link that brings the peer's copy of the lists up to date, one request at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use jid::Jid;
@@ -11,7 +12,7 @@ use warren_xmpp::{ChildRef, Condition, El, IqType, Stanza, StanzaError, StanzaWr
 
 use super::ID_PREFIX;
 use super::policy::Export;
-use super::wire::{self, MAX_SITES, Sums, Update, domain_attr, element, hex, hex_attr};
+use super::wire::{self, InventoryEntry, MAX_SITES, Sums, Update, element, hex, hex_attr};
 use crate::fleet::is_temporary_error;
 
 /// The peer's copy of one list.
@@ -38,8 +39,8 @@ enum Step {
         is_outdated: bool,
     },
     ReadSums(Box<str>),
-    /// Holds the checksums after the update.
-    Update(Box<str>, Sums),
+    /// Holds the checksums of each list after the update.
+    Update(Vec<(Box<str>, Sums)>),
     Delete(Box<str>),
 }
 
@@ -66,6 +67,10 @@ pub(super) struct Sender {
     phase: Phase,
     export: Export,
     remote: BTreeMap<Box<str>, Remote>,
+    /// The versions of the peer's copies at the last comparison.
+    versions: BTreeMap<Box<str>, u32>,
+    /// When a peer on a slow link was sent its first header.
+    cold_start_at: Option<Duration>,
     /// The checksums of the lists that the peer has refused. They are sent again only after a change.
     refused: BTreeMap<Box<str>, u32>,
     pending: Option<Pending>,
@@ -84,6 +89,8 @@ impl Sender {
             phase: Phase::Comparing,
             export: Export::default(),
             remote: BTreeMap::new(),
+            versions: BTreeMap::new(),
+            cold_start_at: None,
             refused: BTreeMap::new(),
             pending: None,
             retry: Retry::default(),
@@ -92,6 +99,10 @@ impl Sender {
             peer_accepts_people: true,
             is_current: false,
         }
+    }
+
+    pub(super) fn reported_version(&self, site: &str) -> Option<u32> {
+        self.versions.get(site).copied()
     }
 
     pub(super) fn set_export(&mut self, export: Export) {
@@ -145,11 +156,13 @@ impl Sender {
             // The request may name people who must no longer be sent.
             self.restart();
         }
-        if self.is_current {
+        // The queue's priorities do not suffice in a cold start: pages would fill the link between the steps of each join.
+        let is_paused = self.cold_start_at.is_some_and(|at| now.mono < at + peer.timers.retry / 2);
+        if self.is_current || is_paused {
             return None;
         }
         let export = self.current_export();
-        let request = self.next_request(&export, peer);
+        let request = self.next_request(&export, peer, now);
         self.is_current = request.is_none();
         let (id, step, payload) = request?;
         let iq = StanzaWriter::new(IqType::Set).from(from).id(Some(id.as_str())).el(payload);
@@ -163,7 +176,7 @@ impl Sender {
         if self.peer_accepts_people { self.export.clone() } else { self.export.clone().without_people() }
     }
 
-    fn next_request(&mut self, export: &Export, peer: &PeerConfig) -> Option<(String, Step, El)> {
+    fn next_request(&mut self, export: &Export, peer: &PeerConfig, now: Now) -> Option<(String, Step, El)> {
         match self.phase {
             Phase::Unsupported => None,
             Phase::Comparing => {
@@ -173,44 +186,59 @@ impl Sender {
                 Some((format!("{ID_PREFIX}?{:x}", self.comparisons), Step::Compare { is_outdated: false }, payload))
             }
             Phase::Updating(token) => {
-                let (step, payload) = self.next_change(export, page_bytes(peer))?;
+                let is_cold_start = peer.slow && self.remote.is_empty();
+                let (step, payload) = self.next_change(export, if is_cold_start { 0 } else { page_bytes(peer) })?;
+                self.cold_start_at = is_cold_start.then_some(now.mono);
                 Some((format!("{ID_PREFIX}{token:x}"), step, payload))
             }
         }
     }
 
     fn next_change(&self, export: &Export, page_bytes: usize) -> Option<(Step, El)> {
-        let about = |site: &str, action: &str| element("list").attr("site", site).attr(action, "true");
         let kept: BTreeSet<_> = export.lists.keys().chain(&export.awaited).collect();
         if let Some(site) = self.remote.keys().find(|site| !kept.contains(site)) {
-            return Some((Step::Delete(site.clone()), about(site, "delete")));
+            return Some((Step::Delete(site.clone()), element("list").attr("delete", site)));
         }
         let outdated = export.lists.iter().filter(|(site, list)| {
             let sum = Some(list.sum());
             self.remote.get(*site).map(Remote::total) != sum && self.refused.get(*site).copied() != sum
         });
+        let mut outdated: Vec<_> = outdated.collect();
         // A long transfer must not delay the names of the other sites, or their removals.
-        let (site, list) = outdated.min_by_key(|(site, list)| match self.remote.get(*site) {
-            Some(Remote::Parts(sums)) => sums.header == partial(&list.header).sum(),
-            _ => false,
-        })?;
-        let mut sums = match self.remote.get(site) {
-            // Such a header deletes all people.
-            _ if list.header.coverage == Coverage::None => Sums::empty(),
-            None => Sums::empty(),
-            Some(Remote::Parts(sums)) => sums.clone(),
-            Some(Remote::Total(_)) => return Some((Step::ReadSums(site.clone()), about(site, "buckets"))),
-        };
-        let update = next_page(list, &mut sums, page_bytes);
-        Some((Step::Update(site.clone(), sums), update.to_element(site)))
+        outdated.sort_by_cached_key(|(site, list)| match self.remote.get(*site) {
+            Some(Remote::Parts(sums)) => (sums.header == partial(&list.header).sum(), list.header.hops),
+            _ => (false, list.header.hops),
+        });
+        let mut texts = Vec::new();
+        let mut updated = Vec::new();
+        let mut bytes = 0;
+        for (site, list) in outdated.into_iter().take(MAX_SITES) {
+            let mut sums = match self.remote.get(site) {
+                // Such a header deletes all people.
+                _ if list.header.coverage == Coverage::None => Sums::empty(),
+                None => Sums::empty(),
+                Some(Remote::Parts(sums)) => sums.clone(),
+                Some(Remote::Total(_)) => {
+                    return Some((Step::ReadSums(site.clone()), element("list").attr("buckets", site)));
+                }
+            };
+            let position = self.remote.keys().take_while(|other| *other < site).count();
+            let text = next_update(site, list, &mut sums, page_bytes).to_text(position);
+            bytes += text.len();
+            if bytes > page_bytes && !texts.is_empty() {
+                break;
+            }
+            texts.push(text);
+            updated.push((site.clone(), sums));
+        }
+        (!texts.is_empty()).then(|| (Step::Update(updated), element("list").text(&texts.join("\n"))))
     }
 
     /// Returns true if the next request may follow at once.
     pub(super) fn handle_response(&mut self, stanza: &Stanza) -> bool {
         let is_error = stanza.head.type_.is_error();
         let condition = StanzaError::read(&stanza.content).map(|error| error.condition);
-        let is_refusal = matches!(condition, Some(Condition::Conflict | Condition::NotAcceptable));
-        if is_error && !is_refusal && is_temporary_error(stanza) {
+        if is_error && condition != Some(Condition::Conflict) && is_temporary_error(stanza) {
             return false;
         }
         let answered = self.pending.take_if(|pending| stanza.head.id.as_deref() == Some(pending.id.as_str()));
@@ -227,13 +255,23 @@ impl Sender {
                     self.restart();
                 }
             }
-            Step::Update(site, _) if condition == Some(Condition::NotAcceptable) => {
-                tracing::warn!(peer = ?stanza.head.from, %site, "a peer refuses a list of people that exceeds its limits");
-                self.remote.remove(&site);
-                self.refused.extend(export.lists.get(&site).map(|list| (site.clone(), list.sum())));
+            _ if condition == Some(Condition::BadRequest) => {
+                tracing::warn!(peer = ?stanza.head.from, "a peer cannot parse the lists of people; upgrade both sites");
+                self.phase = Phase::Unsupported;
             }
             _ if is_error => self.restart(),
-            Step::Update(site, sums) => drop(self.remote.insert(site, Remote::Parts(sums))),
+            Step::Update(updated) => {
+                let refused = payload("refused").map(|sites| sites.text()).unwrap_or_default();
+                for (site, sums) in updated {
+                    if refused.split(' ').any(|other| *other == *site) {
+                        tracing::warn!(peer = ?stanza.head.from, %site, "a peer refuses a list of people that exceeds its limits");
+                        self.remote.remove(&site);
+                        self.refused.extend(export.lists.get(&site).map(|list| (site.clone(), list.sum())));
+                    } else {
+                        self.remote.insert(site, Remote::Parts(sums));
+                    }
+                }
+            }
             Step::Delete(site) => drop(self.remote.remove(&site)),
             Step::ReadSums(site) => match payload("buckets").as_ref().and_then(Sums::parse) {
                 Some(sums) => drop(self.remote.insert(site, Remote::Parts(sums))),
@@ -245,14 +283,14 @@ impl Sender {
 
     /// Returns the peer's token.
     fn handle_comparison(&mut self, response: &ChildRef<'_>, compared: &Export) -> Option<u32> {
-        let inventory = if hex_attr(response, "sum")? == wire::total(&compared.lists) {
-            wire::inventory(&compared.lists)
+        let inventory: Vec<_> = if hex_attr(response, "sum")? == wire::total(&compared.lists) {
+            wire::inventory(&compared.lists).collect()
         } else {
-            let entry = |list: ChildRef<'_>| Some((domain_attr(&list, "site")?, hex_attr(&list, "sum")?));
-            response.children().iter().take(MAX_SITES).filter_map(entry).collect()
+            response.text().lines().take(MAX_SITES).map(InventoryEntry::parse).collect::<Option<_>>()?
         };
+        self.versions = inventory.iter().map(|entry| (entry.site.clone(), entry.version)).collect();
         let mut previous = std::mem::take(&mut self.remote);
-        for (site, sum) in inventory {
+        for InventoryEntry { site, sum, .. } in inventory {
             let candidates = [compared.lists.get(&site).map(Sums::of).map(Remote::Parts), previous.remove(&site)];
             let known = candidates.into_iter().flatten().find(|remote| remote.total() == sum);
             self.remote.insert(site, known.unwrap_or(Remote::Total(sum)));
@@ -278,8 +316,8 @@ fn partial(header: &Header) -> Header {
 }
 
 /// The next update for a copy with the checksums `remote`, which it advances.
-fn next_page(list: &List, remote: &mut Sums, page_bytes: usize) -> Update {
-    let mut update = Update::default();
+fn next_update(site: &str, list: &List, remote: &mut Sums, page_bytes: usize) -> Update {
+    let mut update = Update { site: site.into(), version: list.header.version, ..Update::default() };
     let mut header = list.header.clone();
     for (index, remote_sum) in (0..=u8::MAX).zip(&mut remote.buckets) {
         let bucket = list.names.bucket(index);

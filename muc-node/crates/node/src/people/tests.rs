@@ -12,12 +12,17 @@ use super::*;
 const HUB: usize = 0;
 const SHIP: usize = 1;
 const TUG: usize = 2;
+const START: Now = Now { mono: Duration::ZERO, wall: UnixMs(0) };
 const USERS: [&str; 3] = ["hq.lit", "ship.lit", "tug.lit"];
 const ROOMS: [&str; 3] = ["rooms.hq.lit", "rooms.ship.lit", "rooms.tug.lit"];
 
 fn list(users: &str, count: usize) -> List {
-    let header =
-        Header { users: users.into(), name: Some(users.to_uppercase().into()), coverage: Coverage::All, hops: 0 };
+    let header = Header {
+        users: users.into(),
+        name: Some(users.to_uppercase().into()),
+        coverage: Coverage::All,
+        ..Header::default()
+    };
     List { header, names: (0..count).map(|n| (format!("user{n}"), format!("User <{n}>"))).collect() }
 }
 
@@ -54,7 +59,7 @@ impl Fleet {
             }
             member
         });
-        let mut fleet = Self { members, now: Now { mono: Duration::ZERO, wall: UnixMs(0) }, requests: Vec::new() };
+        let mut fleet = Self { members, now: START, requests: Vec::new() };
         fleet.settle();
         fleet.assert_current();
         fleet
@@ -118,7 +123,7 @@ impl Fleet {
         for member in &self.members {
             for origin in self.members.iter().filter(|origin| origin.site.domain != member.site.domain) {
                 let copy = &member.site.people.sites[&origin.site.domain];
-                assert_eq!(Header { hops: 0, ..copy.header.clone() }, origin.own.header);
+                assert_eq!(Header { hops: 0, version: 0, ..copy.header.clone() }, origin.own.header);
                 assert!(copy.names == origin.own.names, "{} at {}", origin.site.domain, member.site.domain);
             }
         }
@@ -158,9 +163,78 @@ fn lists_converge_after_a_restore_of_any_site() {
         fleet.settle();
         (fleet.members[index].own, fleet.members[index].received) = backup;
         fleet.restart(index);
-        assert!(fleet.settle() < 100);
+        // A restored hub discards the outdated lists of both ships.
+        let discarded = if index == HUB { 2 * 599 } else { 0 };
+        assert!(fleet.settle() < discarded + 100);
         fleet.assert_current();
     }
+}
+
+#[test]
+fn restored_hub_neither_relays_nor_keeps_an_erased_person_of_an_offline_ship() {
+    let mut fleet = Fleet::new();
+    let backup = fleet.members[HUB].received.clone();
+    fleet.members[SHIP].own.names.remove("user1");
+    fleet.members[SHIP].own.names.insert("new", "User New");
+    fleet.settle();
+    fleet.members[SHIP].is_offline = true;
+    fleet.members[HUB].received = backup;
+    for _ in 0..2 {
+        fleet.restart(HUB);
+        assert_eq!(fleet.settle(), 0);
+        assert_eq!(fleet.person(TUG, "user1@ship.lit"), Lookup::Missing);
+        assert_eq!(fleet.person(TUG, "new@ship.lit"), Lookup::Found("User New"));
+        assert_eq!(fleet.person(HUB, "user1@ship.lit"), Lookup::Unknown);
+    }
+    // The list equals the backup again, and the hub's clock is behind.
+    fleet.members[SHIP].own = list(USERS[SHIP], 600);
+    fleet.now.wall = START.wall;
+    fleet.members[SHIP].is_offline = false;
+    fleet.settle();
+    fleet.assert_current();
+}
+
+#[test]
+fn restarted_hub_relays_an_erasure_of_an_offline_ship() {
+    let mut fleet = Fleet::new();
+    fleet.members[TUG].is_offline = true;
+    fleet.members[SHIP].own.names.remove("user1");
+    fleet.settle();
+    fleet.members[SHIP].is_offline = true;
+    fleet.members[TUG].is_offline = false;
+    fleet.restart(HUB);
+    fleet.settle();
+    fleet.assert_current();
+}
+
+#[test]
+fn later_version_at_a_peer_does_not_discard_a_list_that_its_site_has_confirmed() {
+    let mut fleet = Fleet::new();
+    fleet.members[SHIP].is_offline = true;
+    let copy = fleet.members[TUG].received.get_mut(ROOMS[HUB]).unwrap().get_mut(ROOMS[SHIP]).unwrap();
+    copy.header.version = u32::MAX;
+    copy.names.remove("user1");
+    fleet.restart(TUG);
+    fleet.settle();
+    fleet.assert_current();
+}
+
+#[test]
+fn cold_start_on_a_slow_link_carries_only_the_name_of_the_peer() {
+    let mut fleet = Fleet::new();
+    let peer = fleet.members[HUB].site.peers.get_mut(ROOMS[TUG]).unwrap();
+    peer.slow = true;
+    peer.timers = warren_model::PeerTimers::SLOW;
+    fleet.members[TUG].received.clear();
+    fleet.restart(TUG);
+    for _ in 0..30 {
+        fleet.step();
+    }
+    let people = &fleet.members[TUG].site.people;
+    assert_eq!(people.sites.len(), 1);
+    assert_eq!(people.site_name(ROOMS[HUB]), "HQ.LIT");
+    assert_eq!(fleet.settle(), 1200);
+    fleet.assert_current();
 }
 
 #[test]
@@ -258,13 +332,12 @@ fn refused_list_is_deleted_and_not_repeated() {
 #[test]
 fn receiver_refuses_invalid_oversized_and_unwanted_lists() {
     let is_stored = |lines: &str, other_sites: usize, other: &List, shares_people| {
-        let payload =
-            format!("<list xmlns='{}' site='a' users='b' people='all' hops='1'>{lines}</list>", ns::WARREN_FMUC);
+        let payload = format!("<list xmlns='{}'>@a 0 all 1 b\n{lines}</list>", ns::WARREN_FMUC);
         let content = warren_xmpp::Content::parse(payload.as_bytes()).unwrap();
         let mut lists = (0..other_sites).map(|n| (format!("site{n}").into(), other.clone())).collect();
         let peer = PeerConfig { shares_people, ..PeerConfig::default() };
         let request = content.iter().next().unwrap();
-        Receiver::new(0).handle("@0", &request, &mut lists, &peer).is_ok()
+        matches!(Receiver::new(0).handle("@0", &request, &mut lists, &peer, START), Ok(None))
     };
     let empty = List::default();
     assert!(is_stored("sam Sam", 255, &empty, true));
@@ -272,7 +345,15 @@ fn receiver_refuses_invalid_oversized_and_unwanted_lists() {
     assert!(!is_stored("sam Sam", 200, &list("c", 1000), true));
     assert!(!is_stored("sam Sam", 0, &empty, false));
     let oversized: Vec<_> = (0..2000).map(|n| format!("{n:01000}")).collect();
-    for lines in ["sam@hq.lit Sam", "Sam Sam", &format!("sam {}", "a".repeat(65))] {
+    for lines in [
+        "sam@hq.lit Sam",
+        "Sam Sam",
+        "/0 0",
+        ":?",
+        "@c 0 all 1 .",
+        "@c 0 all 1 d \u{202e}",
+        &format!("sam {}", "a".repeat(65)),
+    ] {
         assert!(!is_stored(lines, 0, &empty, true), "{lines}");
     }
     assert!(wire::Update { lines: oversized, ..wire::Update::default() }.apply(Some(list("c", 0))).is_none());

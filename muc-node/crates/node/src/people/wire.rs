@@ -1,7 +1,5 @@
 //! The payloads of the exchange of lists.
 
-use std::collections::BTreeMap;
-
 use data_encoding::BASE64;
 use jid::{DomainPart, NodePart};
 use warren_model::people::{Bucket, Coverage, Header, List, Lists, checksum, clean_name};
@@ -22,28 +20,55 @@ pub(super) fn hex(number: u32) -> String {
     format!("{number:x}")
 }
 
+fn parse_hex(text: &str) -> Option<u32> {
+    u32::from_str_radix(text, 16).ok()
+}
+
 pub(super) fn hex_attr(element: &ChildRef<'_>, name: &str) -> Option<u32> {
-    u32::from_str_radix(&element.attr(name)?, 16).ok()
+    parse_hex(&element.attr(name)?)
 }
 
 pub(super) fn flag(element: &ChildRef<'_>, name: &str) -> bool {
     element.attr(name).as_deref() == Some("true")
 }
 
-pub(super) fn domain_attr(element: &ChildRef<'_>, name: &str) -> Option<Box<str>> {
-    let text = element.attr(name).filter(|text| text.len() <= MAX_DOMAIN_BYTES)?;
-    (DomainPart::new(&text).ok()?.as_str() == &*text).then(|| Box::from(&*text))
+fn parse_domain(text: &str) -> Option<Box<str>> {
+    (text.len() <= MAX_DOMAIN_BYTES && DomainPart::new(text).ok()?.as_str() == text).then(|| text.into())
+}
+
+fn parent_domain(domain: &str) -> Option<&str> {
+    domain.split_once('.').map(|(_, parent)| parent)
 }
 
 pub(super) fn is_oversized(list: &List) -> bool {
     list.names.buckets().any(|bucket| bucket.size() > MAX_BUCKET_BYTES)
 }
 
-/// The checksum of each list, by its site.
-pub(super) type Inventory = BTreeMap<Box<str>, u32>;
+/// Describes one of the receiver's lists.
+pub(super) struct InventoryEntry {
+    pub site: Box<str>,
+    pub sum: u32,
+    pub version: u32,
+}
 
-pub(super) fn inventory(lists: &Lists) -> Inventory {
-    lists.iter().map(|(site, list)| (site.clone(), list.sum())).collect()
+impl InventoryEntry {
+    pub(super) fn to_line(&self) -> String {
+        format!("{} {:x} {:x}", self.site, self.version, self.sum)
+    }
+
+    pub(super) fn parse(line: &str) -> Option<Self> {
+        let (site, numbers) = line.split_once(' ')?;
+        let (version, sum) = numbers.split_once(' ')?;
+        Some(Self { site: parse_domain(site)?, sum: parse_hex(sum)?, version: parse_hex(version)? })
+    }
+}
+
+pub(super) fn inventory(lists: &Lists) -> impl Iterator<Item = InventoryEntry> {
+    lists.iter().map(|(site, list)| InventoryEntry {
+        site: site.clone(),
+        sum: list.sum(),
+        version: list.header.version,
+    })
 }
 
 /// One checksum for all lists.
@@ -84,9 +109,11 @@ impl Sums {
     }
 }
 
-/// A change to one list.
+/// A change to one list. The updates of a page form one text, because the compact link compresses each text separately.
 #[derive(Debug, Default)]
 pub(super) struct Update {
+    pub site: Box<str>,
+    pub version: u32,
     pub header: Option<Header>,
     /// The buckets to empty first.
     pub cleared: Vec<u8>,
@@ -95,26 +122,67 @@ pub(super) struct Update {
 }
 
 impl Update {
-    pub(super) fn to_element(&self, site: &str) -> El {
-        let cleared = (!self.cleared.is_empty()).then(|| BASE64.encode(&self.cleared));
-        let mut list = element("list").attr("site", site).attr_opt("clear", cleared);
-        if let Some(Header { users, name, coverage, hops }) = &self.header {
-            list = list.attr("users", users).attr_opt("name", name.as_ref());
-            list = list.attr("people", coverage.as_str()).attr("hops", hops.to_string());
-        }
-        list.text(&self.lines.join("\n"))
+    /// `position` is that of the list in the receiver's inventory.
+    pub(super) fn to_text(&self, position: usize) -> String {
+        let Self { site, version, .. } = self;
+        let start = match &self.header {
+            Some(Header { users, name, coverage, hops, .. }) => {
+                let users = if parent_domain(site) == Some(&**users) { "." } else { &**users };
+                let name = name.as_deref().unwrap_or_default();
+                format!("@{site} {version:x} {} {hops} {users} {name}", coverage.as_str())
+            }
+            None => format!("/{position} {version:x}"),
+        };
+        let cleared = (!self.cleared.is_empty()).then(|| format!(":{}", BASE64.encode(&self.cleared)));
+        let lines: Vec<_> = [&start].into_iter().chain(&cleared).chain(&self.lines).map(String::as_str).collect();
+        lines.join("\n")
     }
 
-    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        let header = if element.attr("users").is_some() { Some(parse_header(element)?) } else { None };
-        let cleared = BASE64.decode(element.attr("clear").unwrap_or_default().as_bytes()).ok()?;
-        Some(Self { header, cleared, lines: element.text().lines().map(str::to_owned).collect() })
+    /// Parses the updates for a receiver that has `lists`. No user name contains one of the prefixes (RFC 7622).
+    pub(super) fn parse_page(text: &str, lists: &Lists) -> Option<Vec<Self>> {
+        let mut updates = Vec::new();
+        for line in text.lines() {
+            if let Some(header) = line.strip_prefix('@') {
+                updates.push(Self::parse_header(header)?);
+            } else if let Some(reference) = line.strip_prefix('/') {
+                let (position, version) = reference.split_once(' ')?;
+                let site = lists.keys().nth(position.parse().ok()?)?.clone();
+                updates.push(Self { site, version: parse_hex(version)?, ..Self::default() });
+            } else if let Some(cleared) = line.strip_prefix(':') {
+                updates.last_mut()?.cleared = BASE64.decode(cleared.as_bytes()).ok()?;
+            } else {
+                updates.last_mut()?.lines.push(line.to_owned());
+            }
+            if updates.len() > MAX_SITES {
+                return None;
+            }
+        }
+        Some(updates)
+    }
+
+    fn parse_header(line: &str) -> Option<Self> {
+        let mut fields = line.splitn(6, ' ');
+        let site = parse_domain(fields.next()?)?;
+        let version = parse_hex(fields.next()?)?;
+        let people = fields.next()?;
+        let coverage =
+            [Coverage::None, Coverage::Partial, Coverage::All].into_iter().find(|it| it.as_str() == people)?;
+        let hops = fields.next()?.parse().ok()?;
+        let users = fields.next()?;
+        let users = parse_domain(if users == "." { parent_domain(&site)? } else { users })?;
+        let name = fields.next().filter(|name| !name.is_empty()).map(Box::from);
+        Some(Self { site, version, header: Some(Header { users, name, coverage, hops, version }), ..Self::default() })
     }
 
     /// Returns the changed list, or `None` if the update is invalid.
     pub(super) fn apply(self, old: Option<List>) -> Option<List> {
         let header = self.header.or_else(|| Some(old.as_ref()?.header.clone()))?;
-        let mut list = List { header, names: old.unwrap_or_default().names };
+        if header.name.as_deref().is_some_and(|name| clean_name(name) != name) {
+            return None;
+        }
+        let old = old.unwrap_or_default();
+        let version = self.version.max(old.header.version);
+        let mut list = List { header: Header { version, ..header }, names: old.names };
         for index in self.cleared {
             list.names.clear_bucket(index);
         }
@@ -130,14 +198,4 @@ impl Update {
         }
         (!is_oversized(&list)).then_some(list)
     }
-}
-
-fn parse_header(element: &ChildRef<'_>) -> Option<Header> {
-    let name = element.attr("name").map(|name| Box::<str>::from(&*name));
-    if name.as_deref().is_some_and(|name| name.is_empty() || clean_name(name) != name) {
-        return None;
-    }
-    let people = element.attr("people")?;
-    let coverage = [Coverage::None, Coverage::Partial, Coverage::All].into_iter().find(|it| it.as_str() == people)?;
-    Some(Header { users: domain_attr(element, "users")?, name, coverage, hops: element.attr("hops")?.parse().ok()? })
 }

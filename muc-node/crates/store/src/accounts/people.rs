@@ -16,6 +16,10 @@ fn entries(lists: &PeerLists) -> impl Iterator<Item = (&str, &str, &List)> {
     lists.iter().flat_map(|(peer, lists)| lists.iter().map(move |(site, list)| (&**peer, &**site, list)))
 }
 
+fn row_checksum(list: &List) -> u64 {
+    list.sum().wrapping_add(list.header.version).into()
+}
+
 impl Snapshot<'_> {
     /// The unlisted accounts among those that have changed since `version`.
     pub fn unlisted_since(&mut self, version: u64) -> Result<BTreeSet<String>, StoreError> {
@@ -30,7 +34,7 @@ impl Snapshot<'_> {
         let mut lists = PeerLists::new();
         for (peer, site, checksum) in rows {
             let list = match find(cached, &peer, &site) {
-                Some(list) if u64::from(list.sum()) == checksum => list.clone(),
+                Some(list) if row_checksum(list) == checksum => list.clone(),
                 _ => self.site_list(&peer, &site)?,
             };
             lists.entry(peer).or_default().insert(site, list);
@@ -76,7 +80,7 @@ impl Transaction<'_> {
             self.execute(
                 "INSERT INTO site_list (peer, site, checksum, body) VALUES (?1, ?2, ?3, ?4) \
                  ON CONFLICT (peer, site) DO UPDATE SET checksum = excluded.checksum, body = excluded.body",
-                [peer.into(), site.into(), u64::from(list.sum()).into(), body.value()],
+                [peer.into(), site.into(), row_checksum(list).into(), body.value()],
             )?;
         }
         Ok(())
