@@ -53,6 +53,10 @@ pub enum FaultInjection {
     ListResetsIgnored,
     /// The leader does not store the lists of people, so the other nodes lack them. It needs `--swarm`.
     ListsNotStored,
+    /// A node reads earlier lists of people from its store, with the highest version. It needs `--swarm`.
+    OutdatedListsRelayed,
+    /// A room's request for the sites behind a peer gets no answer. It needs `--swarm`.
+    SiteListsLost,
     /// A ship never moves to the standby hub. It needs `--swarm`.
     StandbyNotUsed,
     /// A recovery leaves out the site's own messages. It needs `--swarm`.
@@ -79,11 +83,17 @@ pub enum FaultInjection {
     ArchiveRefused,
     /// A ship stays on the standby after the hub has returned. It needs `--swarm`.
     HubNotRejoined,
+    /// A catch-up omits that a user has left the list of people. It needs `--swarm`.
+    UnlistingNotResent,
+    /// A room that is loaded again sends all presences to a session that declined them. It needs `--swarm`.
+    PresenceChoiceNotStored,
+    /// Each site resolves the mentions of a message again. It needs `--swarm`.
+    PeerMentionsIgnored,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 36] = [
+    pub const ALL: [Self; 41] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -107,6 +117,8 @@ impl FaultInjection {
         Self::ReportsNotRequested,
         Self::ListResetsIgnored,
         Self::ListsNotStored,
+        Self::OutdatedListsRelayed,
+        Self::SiteListsLost,
         Self::StandbyNotUsed,
         Self::OwnMessagesNotRecovered,
         Self::FilesNotRecovered,
@@ -120,6 +132,9 @@ impl FaultInjection {
         Self::AccessNotRecovered,
         Self::ArchiveRefused,
         Self::HubNotRejoined,
+        Self::UnlistingNotResent,
+        Self::PresenceChoiceNotStored,
+        Self::PeerMentionsIgnored,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -148,6 +163,8 @@ impl FaultInjection {
             Self::ReportsNotRequested => "reports-not-requested",
             Self::ListResetsIgnored => "list-resets-ignored",
             Self::ListsNotStored => "lists-not-stored",
+            Self::OutdatedListsRelayed => "outdated-lists-relayed",
+            Self::SiteListsLost => "site-lists-lost",
             Self::StandbyNotUsed => "standby-not-used",
             Self::OwnMessagesNotRecovered => "own-messages-not-recovered",
             Self::FilesNotRecovered => "files-not-recovered",
@@ -161,6 +178,9 @@ impl FaultInjection {
             Self::AccessNotRecovered => "access-not-recovered",
             Self::ArchiveRefused => "archive-refused",
             Self::HubNotRejoined => "hub-not-rejoined",
+            Self::UnlistingNotResent => "unlisting-not-resent",
+            Self::PresenceChoiceNotStored => "presence-choice-not-stored",
+            Self::PeerMentionsIgnored => "peer-mentions-ignored",
         }
     }
 
@@ -201,6 +221,9 @@ impl FaultInjection {
                 access_not_recovered: injection == Some(Self::AccessNotRecovered),
                 archive_refused: injection == Some(Self::ArchiveRefused),
                 hub_not_rejoined: injection == Some(Self::HubNotRejoined),
+                unlisting_not_resent: injection == Some(Self::UnlistingNotResent),
+                presence_choice_not_stored: injection == Some(Self::PresenceChoiceNotStored),
+                peer_mentions_ignored: injection == Some(Self::PeerMentionsIgnored),
             },
         }
     }

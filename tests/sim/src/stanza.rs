@@ -158,6 +158,11 @@ pub fn self_ping(from: &Jid, room: &BareJid, nick: &str, id: &str) -> Stanza {
     build(IqType::Get, from, &occupant(room, nick), Some(id), content)
 }
 
+/// Builds a request for the sites that share a room.
+pub fn sites_query(from: &Jid, room: &BareJid) -> Stanza {
+    build(IqType::Get, from, room, Some("sites"), Content::from_iter([El::ns("sites", ns::WARREN_SITES)]))
+}
+
 /// Builds the response to a ping.
 pub fn pong(ping: &Stanza) -> Option<Stanza> {
     let (from, to) = (ping.head.to.as_ref()?, ping.head.from.as_ref()?);

@@ -162,10 +162,12 @@ fn detects_hub_that_lacks_a_report_after_a_restart() {
 }
 
 #[test]
-fn detects_outdated_list_of_people_and_endless_exchange() {
+fn detects_faults_in_the_lists_of_people_and_sites() {
     for (injection, text) in [
         (FaultInjection::ListsNotStored, "lacks the list of site"),
         (FaultInjection::ListResetsIgnored, "still exchanges lists"),
+        (FaultInjection::OutdatedListsRelayed, "has returned to site"),
+        (FaultInjection::SiteListsLost, "omits site"),
     ] {
         let is_detected = |plan: Plan| {
             let violations = run_plan(plan.clone(), Some(injection), false).violations;
@@ -175,6 +177,23 @@ fn detects_outdated_list_of_people_and_endless_exchange() {
         let mut plans = (0..MAX_SEEDS).map(Plan::swarm_of_tree).map(Plan::with_people);
         assert!(plans.any(is_detected), "{} was not detected", injection.name());
     }
+}
+
+#[test]
+fn detects_unrequested_presence_outdated_listing_and_changed_mention() {
+    let injections = [
+        (FaultInjection::UnlistingNotResent, "still lists"),
+        (FaultInjection::PresenceChoiceNotStored, "has not requested"),
+        (FaultInjection::PeerMentionsIgnored, "lacks the mention"),
+    ];
+    let detects_all = |plan: &Plan| {
+        injections.iter().all(|(injection, text)| {
+            run_plan(plan.clone(), Some(*injection), false).violations.iter().any(|it| it.details.contains(text))
+        })
+    };
+    let plans = (0..MAX_SEEDS).map(Plan::swarm).filter(|plan| !plan.direct_users.is_empty() && plan.compact.is_none());
+    let outcome = run_plan(plans.map(Plan::with_people).find(detects_all).unwrap(), None, false);
+    assert_eq!(outcome.violations, [], "seed {}", outcome.seed);
 }
 
 #[test]

@@ -104,6 +104,7 @@ impl World {
         match stanza.head.kind() {
             Kind::Presence => self.handle_presence(client, stanza),
             Kind::Message => self.handle_message(client, stanza),
+            Kind::Iq if stanza.content.has_ns(warren_xmpp::ns::WARREN_SITES) => self.record_site_list(client, stanza),
             Kind::Iq => self.handle_iq_response(client, stanza),
         }
     }

@@ -6,6 +6,7 @@ use warren_xmpp::{Kind, Stanza, ns};
 use super::World;
 use super::link::format_stanza;
 use super::queue::Event;
+use crate::FaultInjection;
 use crate::coverage::Situation;
 use crate::names::{Domain, MS};
 use crate::rng::Rng;
@@ -14,6 +15,9 @@ use crate::stanza::is_peering_join;
 impl World {
     /// Sees each stanza that reaches a node of `site`. Returns true if the node must not get it now.
     pub(super) fn withholds_control_stanza(&mut self, site: usize, stanza: &Stanza) -> bool {
+        if self.injection == Some(FaultInjection::SiteListsLost) && super::site_list::is_site_list(stanza) {
+            return true;
+        }
         let Some(faults) = self.plan.swarm.as_ref().and_then(|swarm| swarm.control) else { return false };
         if !self.faults_enabled || self.plan.fleet().is_some() && self.now < self.plan.faults_start {
             return false;

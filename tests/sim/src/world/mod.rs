@@ -37,6 +37,7 @@ mod server;
 mod shared;
 mod shutdown;
 mod site;
+mod site_list;
 mod status;
 mod store;
 
@@ -231,6 +232,8 @@ impl World {
             self.check_final_owners();
             self.check_final_reports();
             self.check_final_people();
+            self.check_final_web_users();
+            self.check_final_site_lists();
         }
     }
 

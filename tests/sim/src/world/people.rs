@@ -1,7 +1,7 @@
 //! The sites of a swarm run share their lists of people, which change until the faults end. In the end, every node must
-//! have the current list of every site, and the protocol must be silent.
+//! have the current list of every site, and the protocol must be silent. A person never returns to a leader's list.
 
-use warren_model::people::{Coverage, Names};
+use warren_model::people::{Coverage, Lists, Names};
 use warren_node::Input;
 use warren_xmpp::{Kind, Stanza};
 
@@ -23,6 +23,7 @@ impl World {
         if !self.plan.shares_people() {
             return;
         }
+        self.check_erased_people(site);
         let accounts = self.current_people(site);
         let state = &mut self.sites[site];
         for process in state.nodes.iter().filter_map(|slot| slot.process.as_ref()) {
@@ -30,10 +31,44 @@ impl World {
             feed(Input::Accounts(Some(accounts.clone())));
             let stored = state.stored_lists.last().map(|(_, lists)| lists);
             match process.node.lists_to_store() {
+                None if self.injection == Some(FaultInjection::OutdatedListsRelayed) => {
+                    let earlier = state.stored_lists.get(state.stored_lists.len() / 2);
+                    let mut lists = earlier.map(|(_, lists)| lists.clone()).unwrap_or_default();
+                    for list in lists.values_mut().flat_map(Lists::values_mut) {
+                        list.header.version = u32::MAX;
+                    }
+                    feed(Input::StoredLists(lists));
+                }
                 None => feed(Input::StoredLists(stored.cloned().unwrap_or_default())),
                 Some(_) if self.injection == Some(FaultInjection::ListsNotStored) => {}
                 Some(lists) if Some(lists) != stored => state.stored_lists.push((self.now, lists.clone())),
                 Some(_) => {}
+            }
+        }
+    }
+
+    /// A new leader starts from the store, which may have been restored. Each leader therefore has a separate record.
+    fn check_erased_people(&mut self, site: usize) {
+        let state = &mut self.sites[site];
+        for process in state.nodes.iter().filter_map(|slot| slot.process.as_ref()) {
+            if !process.node.is_leader() {
+                state.listed_people.remove(&process.incarnation);
+                continue;
+            }
+            let listed = state.listed_people.entry(process.incarnation).or_default();
+            for origin in self.plan.tree.others(site) {
+                let list = process.node.site().people.sites.get(Domain::rooms(origin).name());
+                let Some(list) = list.filter(|list| list.header.coverage == Coverage::All) else { continue };
+                for (user, _) in list.names.people() {
+                    if listed.insert((origin, user.to_owned()), true) == Some(false) {
+                        self.history
+                            .errors
+                            .push(format!("people: {user} of site {origin} has returned to site {site}"));
+                    }
+                }
+                for ((_, user), is_listed) in listed.iter_mut().filter(|((other, _), _)| *other == origin) {
+                    *is_listed = list.names.get(user).is_some();
+                }
             }
         }
     }

@@ -15,6 +15,7 @@ use crate::names::{Domain, Micros, SEC};
 use crate::rng::Rng;
 
 const VIEW_INTERVAL: Micros = 3 * SEC;
+const SITE_LIST_INTERVAL: Micros = 7 * VIEW_INTERVAL;
 /// With more changes, the rate limit of an HF link would outlast the run.
 const CHANGES_PER_SITE: usize = 3;
 /// Exceeds the longest backoff on an ordinary link.
@@ -28,6 +29,9 @@ impl World {
     pub(super) fn feed_fleet_views(&mut self) {
         for site in self.plan.tree.sites() {
             self.feed_people(site);
+            if self.now % SITE_LIST_INTERVAL < VIEW_INTERVAL {
+                self.request_site_list(site);
+            }
             let report = self.current_report(site);
             let processes = self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref());
             for process in processes.filter(|process| process.node.is_leader()) {

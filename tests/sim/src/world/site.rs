@@ -118,6 +118,10 @@ pub(crate) struct Site {
     pub first_epoch: Option<Epoch>,
     /// Each state of the stored lists of people, with the time of its write.
     pub stored_lists: Vec<(Micros, PeerLists)>,
+    /// For each leader, whether it still lists each person whom it has listed, by site and user name.
+    pub listed_people: BTreeMap<Incarnation, BTreeMap<(usize, String), bool>>,
+    /// The room's last response to a request for its sites.
+    pub listed_sites: BTreeSet<String>,
     /// Earlier states of the store, to which it can fail over.
     pub snapshots: VecDeque<(Micros, Model)>,
     /// The times at which a process or a connection failed in a way that can lose received stanzas.
@@ -143,6 +147,8 @@ impl Site {
             connections: 0,
             first_epoch: None,
             stored_lists: Vec::new(),
+            listed_people: BTreeMap::new(),
+            listed_sites: BTreeSet::new(),
             snapshots: VecDeque::new(),
             disruptions: Vec::new(),
             recent_joins: VecDeque::new(),

@@ -95,7 +95,8 @@ struct PeerStatus {
     next_answer_at: Duration,
     /// The version of this room's site list that the peer has.
     known_version: Option<String>,
-    next_list_question_at: Duration,
+    /// The last question for only the site list, unless the peer has announced a change since.
+    list_question: Option<Asked>,
     next_list_answer_at: Duration,
     /// The peer has got an answer, and no announcement that its site list is outdated.
     relies_on_site_list: bool,
@@ -275,6 +276,7 @@ impl PeerFeature<'_, DeliveryStatus> {
     pub(super) fn handle_outdated_sites(&mut self, peer: &BareJid) {
         let Some(known) = self.state.peers.get_mut(peer) else { return };
         known.asked.clear();
+        known.list_question = None;
         self.state.outdate_site_lists(peer, self.now.mono);
     }
 
@@ -314,6 +316,9 @@ impl PeerFeature<'_, DeliveryStatus> {
         if known.answers.version().as_ref() != Some(&answer.version) {
             // The stanza with the list was lost.
             return known.asked.clear();
+        }
+        if let Some(asked) = &mut known.list_question {
+            asked.is_answered = true;
         }
         for (id, _) in &answer.items {
             if let Some(asked) = known.asked.get_mut(id) {

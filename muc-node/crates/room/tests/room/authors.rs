@@ -74,7 +74,7 @@ fn lost_list_of_indirect_sites_is_requested_again_and_stored() {
     assert!(output.contains("partial='true'") && !output.contains("<locate"), "{output}");
 
     sites.filters.clear();
-    sites.wait(300);
+    sites.wait(20);
     sites.act(SHIP, |room| room.send_iq(&user(SHIP), "get", query));
     sites.wait(5);
     sites.rooms[SHIP].restart();

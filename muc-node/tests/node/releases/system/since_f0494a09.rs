@@ -102,6 +102,30 @@ async fn new_commands_pair_previous_nodes_and_the_upgraded_hub_can_be_rebuilt() 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn previous_hub_ignores_a_request_for_only_its_site_list() -> Result<()> {
+    let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example"]).await;
+    fleet.sites[HUB].use_release(previous_binary()).await;
+    fleet.start().await;
+    fleet.pair(HUB, SHIP, "--rooms ops").await;
+    let [hub, ship] = &fleet.sites;
+    ship.wait_until_shared().await;
+    let room = ship.room("ops");
+    let mut reader = hub.enter(&hub.room("ops")).await?;
+    let mut author = ship.enter(&room).await?;
+    for body in ["first", "second"] {
+        author.send_groupchat(&room, body).await?;
+        reader.expect_body(body).await?;
+        let reply = author.iq("get", Some(&room), "<sites xmlns='urn:warren:sites:0'/>").await?;
+        let sites = reply.children().next().context("the result is empty")?;
+        let states: Vec<_> = sites.children().filter_map(|site| site.attr("state")).collect();
+        ensure!(sites.attr("partial") == Some("true") && states == ["reachable"], "{reply:?}");
+    }
+    hub.expect_once("ops", &["first", "second"]).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
 async fn previous_ship_works_beside_a_standby_and_uses_it_after_an_upgrade_and_one_field() -> Result<()> {
     let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example", "standby.fleet.example"]).await;
     fleet.sites[SHIP].use_release(previous_binary()).await;

@@ -61,7 +61,7 @@ pub(super) struct Pace {
     /// How long a first answer waits for confirmations, so that one answer usually suffices.
     patience: Duration,
     /// The age at which an unanswered question is repeated. A timer does this, because slow peers rarely ask again.
-    retry: Duration,
+    pub retry: Duration,
     /// The age at which a new request repeats an answered question.
     pub refresh: Duration,
 }
