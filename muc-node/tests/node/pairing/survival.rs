@@ -173,3 +173,19 @@ async fn first_messages_from_a_rebuilt_ship_reach_its_earlier_contacts() -> Resu
     assert!(!conversation_with(&fleet.sites[B], "continues as a new one").await.contains("Check the address"));
     Ok(())
 }
+
+#[tokio::test]
+async fn occupied_room_sends_no_earlier_message_to_its_first_uplink() -> Result<()> {
+    let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
+    fleet.sites[A].declare_room("ops", "title: Local");
+    fleet.start().await;
+    fleet.pair(HUB, A, "--rooms ops").await;
+    let [hub, ship] = &fleet.sites;
+    let mut occupant = ship.say("Confidential").await;
+    ship.declare_room("ops", "federation: {jidExposure: Real, uplink: {candidates: [{peer: hub}]}}");
+    ship.ok("reload").await;
+    occupant.send_groupchat(OPS_ABOARD, "Ahoy").await?;
+    let log = hub.wait_for(&format!("log {OPS}"), "Ahoy").await;
+    assert!(!log.contains("Confidential"), "{log}");
+    Ok(())
+}

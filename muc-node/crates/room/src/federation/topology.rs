@@ -180,15 +180,18 @@ impl<'a> Topology<'a> {
     }
 
     /// The position in this room's log up to which all upstream peers are known to have the entries. If the room has no
-    /// upstream peer yet, returns the end of the log, because older entries are not federated. If the room has
-    /// occupants, it steps back by one entry, so that the join that triggers the federation is sent.
+    /// upstream peer yet, returns the end of the log, because older entries are not federated. A join at the end
+    /// does not count, because it has triggered the federation.
     pub(super) fn upstream_confirmed_position(self, log: &RoomLog) -> Seq {
         if self.state.conversation.is_some() {
             return Seq(0);
         }
         let confirmed =
             self.state.uplinks().map(Peering::resync_after).min().or(self.info.shares().confirmed_through());
-        confirmed.unwrap_or(Seq(log.head().0.saturating_sub(u64::from(self.has_occupants_in_subtree()))))
+        confirmed.unwrap_or_else(|| {
+            let ends_with_join = self.occupants.iter().any(|occupant| occupant.first_join_seq == log.head());
+            Seq(log.head().0.saturating_sub(u64::from(ends_with_join)))
+        })
     }
 
     /// The next time at which this room gives up on an unreachable upstream room and tries a standby.
