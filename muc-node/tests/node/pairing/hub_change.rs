@@ -1,8 +1,10 @@
 //! Rooms and conversations of paired sites after a site was replaced.
 
 use anyhow::Result;
+use warren_testkit::direct::files::download;
 
 use super::survival::{COPY, ROOM, conversation_with, share, write};
+use crate::common::TIMEOUT;
 use crate::site::{Fleet, HUB};
 
 #[tokio::test]
@@ -97,23 +99,59 @@ async fn conversation_returns_to_a_declared_account_but_not_to_a_new_one() -> Re
     Ok(())
 }
 
-#[tokio::test]
-async fn history_returns_to_a_user_who_has_written_before_the_recovery() -> Result<()> {
-    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
-    let [hub, ship] = &mut fleet.sites;
-    let _first = write(ship, "alice@hq.lit", "Question").await?;
-    let _second = write(hub, "alice@ship.lit", "Answer").await?;
-    conversation_with(hub, "Question").await;
-    conversation_with(ship, "Answer").await;
-    ship.lose_store().await;
+/// Site 1 loses its store, and its user ends a conversation with the site `other` by writing before the recovery.
+/// Returns the localpart of the conversation once its history has returned.
+async fn recover_ended_conversation<const SITES: usize>(fleet: &mut Fleet<SITES>, other: usize) -> Result<String> {
+    let partner = format!("alice@{}", fleet.sites[other].domain);
+    let mut author = write(&fleet.sites[1], &partner, "Question").await?;
+    let url = author.upload("plan.txt", b"plan").await?;
+    let path = &url[url.find("/files/").unwrap()..];
+    let _file = write(&fleet.sites[1], &partner, &url).await?;
+    let _answer = write(&fleet.sites[other], "alice@ship.lit", "Answer").await?;
+    download(&fleet.sites[other].url(path), TIMEOUT).await?;
+    conversation_with(&fleet.sites[1], "Answer").await;
+    let rooms = fleet.sites[1].ok("rooms").await;
+    let localpart = rooms[rooms.find("dm~").unwrap()..].split('@').next().unwrap();
+    fleet.sites[1].lose_store().await;
     fleet.pair(HUB, 1, "--rooms ops").await;
-    let [hub, ship] = &fleet.sites;
-    let _third = write(ship, "alice@hq.lit", "Early").await?;
-    conversation_with(hub, "Early").await;
+    let ship = &fleet.sites[1];
+    let _early = write(ship, &partner, "Early").await?;
+    conversation_with(&fleet.sites[other], "Early").await;
     assert!(!conversation_with(ship, "continues as a new one").await.contains("Answer"));
     ship.ok("recover").await;
     ship.wait_for_finding("status", "completed").await;
     assert!(conversation_with(ship, "Answer").await.contains("Question"));
-    assert!(!conversation_with(hub, "Early").await.contains("Question"));
+    assert!(!conversation_with(&fleet.sites[other], "Early").await.contains("Question"));
+    assert_eq!(download(&ship.url(path), TIMEOUT).await?, b"plan");
+    Ok(localpart.to_owned())
+}
+
+#[tokio::test]
+async fn ended_conversation_returns_with_its_files_and_follows_erasures_in_both_directions() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit", "tug.lit"]).await;
+    let localpart = recover_ended_conversation(&mut fleet, 2).await?;
+    for (home, other, text) in [(2, 1, "Answer"), (1, 2, "Question")] {
+        let erase = format!("erase alice@{}", fleet.sites[home].domain);
+        let other = &fleet.sites[other];
+        let log = format!("log {}", other.room(&localpart));
+        assert!(other.ok(&log).await.contains(text));
+        fleet.sites[home].ok(&format!("{erase} --yes")).await;
+        other.wait_until(&log, |log| !log.contains(text)).await;
+        fleet.sites[home].wait_for(&erase, &format!("Confirmed by: rooms.hq.lit, rooms.{}", other.domain)).await;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn offline_erasure_reaches_an_ended_conversation_that_has_returned() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let localpart = recover_ended_conversation(&mut fleet, HUB).await?;
+    let [hub, ship] = &mut fleet.sites;
+    hub.stop().await;
+    hub.ok("erase alice@hq.lit --yes --store sqlite:rooms.db").await;
+    hub.start().await;
+    ship.start().await;
+    let log = ship.wait_until(&format!("log {}", ship.room(&localpart)), |log| !log.contains("Answer")).await;
+    assert!(log.contains("Question"), "{log}");
     Ok(())
 }

@@ -16,10 +16,11 @@ use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, RecordRow, RoomInstance, Seq, UnixMs};
-use warren_xmpp::{El, Kind, Stanza};
+use warren_xmpp::{El, Kind, PresenceType, Stanza};
 
 use self::gate::{Gate, Verdict};
 use self::signal::{Delivery, Offer};
+use super::control::Control;
 use super::peering::{Event, Peering};
 use super::records::{self, Record};
 use super::wire::{self, Fmuc};
@@ -60,6 +61,8 @@ struct Side {
     is_continued: bool,
     /// When the conversation ended because the next copy was lost.
     lost_at: Option<UnixMs>,
+    /// A recovery has passed messages to or from the next copy after this side was closed.
+    shares_history: bool,
 }
 
 /// The stored state of one site's copy. The members are in the affiliation list.
@@ -102,6 +105,11 @@ impl CopyState {
     /// Decodes the body of that record.
     pub fn decode(body: &[u8]) -> Option<Self> {
         ciborium::from_reader(body).ok()
+    }
+
+    /// The copies that have this one's messages through a recovery, and no peering with it.
+    pub(super) fn history_copies(&self) -> impl Iterator<Item = &BareJid> {
+        self.sides.iter().filter(|side| side.shares_history).filter_map(|side| side.room.as_ref())
     }
 
     fn local_side(&self) -> Option<usize> {
@@ -175,10 +183,19 @@ impl FederationState {
         self.conversation.as_ref().is_some_and(|it| it.state.local_side().is_some())
     }
 
-    /// The neighbouring copies that have ever been connected.
+    /// See [`CopyState::history_copies`].
+    pub(super) fn history_copies(&self) -> impl Iterator<Item = &BareJid> {
+        self.conversation.iter().flat_map(|conversation| conversation.state.history_copies())
+    }
+
+    pub(super) fn shares_history_with(&self, peer: &BareJid) -> bool {
+        self.history_copies().any(|copy| copy == peer)
+    }
+
+    /// The neighbouring copies that may have messages of this one.
     pub(super) fn conversation_copies(&self) -> impl Iterator<Item = &BareJid> {
         let sides = self.conversation.iter().flat_map(|conversation| &conversation.state.sides);
-        sides.filter(|side| side.session.is_some()).filter_map(|side| side.room.as_ref())
+        sides.filter(|side| side.session.is_some() || side.shares_history).filter_map(|side| side.room.as_ref())
     }
 }
 
@@ -261,7 +278,7 @@ impl Federation<'_> {
         let is_allowed = self.policy().is_allowed_peer(peer);
         let conversation = self.room.federation.conversation.as_deref_mut();
         let Some((side, conversation)) = conversation.and_then(|it| Some((it.state.side_of(peer)?, it))) else {
-            self.refuse_copy(stanza, peer);
+            self.handle_unconnected_copy(stanza, peer);
             return true;
         };
         let Conversation { state, gate, must_ask_return, .. } = conversation;
@@ -326,6 +343,18 @@ impl Federation<'_> {
             self.announce_ends(peer);
         }
         false
+    }
+
+    /// Only files and erasures follow the messages that a recovery has passed between ended copies.
+    fn handle_unconnected_copy(&mut self, stanza: &Stanza, peer: &BareJid) {
+        let is_admitted = stanza.head.type_ == PresenceType::Available
+            && self.room.federation.shares_history_with(peer)
+            && self.policy().is_allowed_peer(peer);
+        match Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.control) {
+            Some(Control::File(signal)) if is_admitted => self.files().handle_file_signal(peer, signal),
+            Some(Control::Erase(signal)) if is_admitted => self.erasures().handle_erase_signal(peer, &signal, None),
+            _ => self.refuse_copy(stanza, peer),
+        }
     }
 
     fn refuse_copy(&mut self, stanza: &Stanza, peer: &BareJid) {

@@ -159,6 +159,7 @@ impl PeerFeature<'_, Erasures> {
         let others = self.room.federation.peerings().filter(|(peer, _)| !self.leads_to_requester(&task, peer));
         let others: Vec<_> = others.map(|(_, peering)| peering.row()).collect();
         task.add_peers(others);
+        task.add_history_copies(self.room.federation.history_copies());
         for peer in task.peers.keys().filter(|peer| task.awaits(peer)) {
             self.state.retries.remove(peer);
         }
@@ -199,12 +200,20 @@ impl PeerFeature<'_, Erasures> {
         self.send_control(source, wire::control_element().child(report.to_element()));
     }
 
+    fn exchanges_erasures_with(&self, peer: &BareJid) -> bool {
+        let state = self.room.federation;
+        (state.peering(peer).is_some() || state.shares_history_with(peer)) && self.policy().is_allowed_peer(peer)
+    }
+
     /// `p` is the id of the last sequenced stanza that the peer has sent before.
     pub(super) fn handle_erase_signal(&mut self, peer: &BareJid, signal: &EraseSignal, p: Option<&str>) {
-        let Some(peering) = self.room.federation.peering(peer) else { return };
+        if !self.exchanges_erasures_with(peer) {
+            return;
+        }
+        let last_received = self.room.federation.peering(peer).and_then(|peering| peering.row().rx_last.as_deref());
         match signal {
             // A message of the user may still be on its way.
-            EraseSignal::Request { .. } if p.is_some() && p != peering.row().rx_last.as_deref() => {}
+            EraseSignal::Request { .. } if p.is_some() && p != last_received => {}
             EraseSignal::Request { user, until } => self.handle_erase_request(peer, user, *until),
             EraseSignal::Report { id, sites } => self.handle_erase_report(peer, id, sites),
         }
@@ -306,15 +315,15 @@ impl PeerFeature<'_, Erasures> {
     }
 
     fn repeat_erase_requests(&mut self, peer: &BareJid) {
-        let Some(peering) = self.room.federation.peering(peer).filter(|_| self.policy().is_allowed_peer(peer)) else {
+        if !self.exchanges_erasures_with(peer) {
             return self.update_erasures(peer, |_| true, |task| task.give_up_on(peer));
-        };
+        }
         let timers = self.policy().peer_timers(peer);
         let Some(retry) = self.state.retries.get_mut(peer) else { return };
-        let p = match peering.state() {
-            PeeringState::Idle | PeeringState::Rejected => None,
+        let p = match self.room.federation.peering(peer).map(|peering| (peering.state(), peering)) {
+            None | Some((PeeringState::Idle | PeeringState::Rejected, _)) => None,
             // A catch-up may hold copies of the entries from before the erasure.
-            PeeringState::Up if !self.room.delivery.is_syncing(peer) => peering.sequence_ids().0,
+            Some((PeeringState::Up, peering)) if !self.room.delivery.is_syncing(peer) => peering.sequence_ids().0,
             _ => return retry.stop(),
         };
         if retry.deadline().is_none() {

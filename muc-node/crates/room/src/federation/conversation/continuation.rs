@@ -2,7 +2,7 @@
 //!
 //! The copies on the two members' sites, the *ends*, identify the conversation. A copy accepts a new neighbour that
 //! leads to the same ends, and sends it all messages again. A lost end *returns* only in a recovery of its site, and
-//! only if its account is the same person. If the conversation has ended before that, only its messages return.
+//! only if its account is the same person. If the conversation has ended before that, only its history returns.
 
 use std::time::Duration;
 
@@ -216,6 +216,7 @@ impl Federation<'_> {
             Some(RoomProgress { is_done: true, failure: failure.map(str::to_owned), ..RoomProgress::default() })
         };
         let is_up = self.room.federation.is_up(&call.source) && !self.room.delivery.is_syncing(&call.source);
+        let has_local_member = self.member(true).is_some();
         let Some(conversation) = &mut self.room.federation.conversation else { return done(Some(ENDED)) };
         let state = &conversation.state;
         if state.returned_at.is_some() {
@@ -226,6 +227,9 @@ impl Federation<'_> {
         if state.side_of(&call.source).is_none() {
             let Some(local) = state.local_side() else { return done(None) };
             let Some(since) = offer.and_then(|offer| offer.ends[local]) else { return done(Some(ENDED)) };
+            if !has_local_member {
+                return done(Some(ENDED));
+            }
             if state.must_resend() {
                 return Some(RoomProgress::default());
             }
@@ -235,7 +239,10 @@ impl Federation<'_> {
             conversation.must_ask_return = conversation.history_verdict.is_none();
             match conversation.history_verdict {
                 None => Some(RoomProgress::default()),
-                Some(Verdict::Accepted) => None,
+                Some(Verdict::Accepted) => {
+                    self.record_shared_history(&call.source);
+                    None
+                }
                 Some(verdict) => {
                     conversation.history_verdict = None;
                     done(Some(if verdict == Verdict::Gone { ENDED } else { NO_ACCOUNT }))
@@ -249,6 +256,15 @@ impl Federation<'_> {
         } else {
             None
         }
+    }
+
+    /// Called before a recovery passes messages to or from `peer`.
+    pub(in crate::federation) fn record_shared_history(&mut self, peer: &BareJid) {
+        let Some(conversation) = &mut self.room.federation.conversation else { return };
+        for side in &mut conversation.state.sides {
+            side.shares_history |= side.is_closed && side.room.as_ref() == Some(peer);
+        }
+        self.store_conversation();
     }
 
     /// Whether the loss of this copy or of `peer` has ended the conversation, and its messages may still be recovered.

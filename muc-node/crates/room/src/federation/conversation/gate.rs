@@ -151,7 +151,8 @@ impl Federation<'_> {
         let account = self.member(true).cloned();
         let from = self.member(false).cloned();
         let Some(conversation) = &mut self.room.federation.conversation else { return };
-        let returns_since = conversation.state.returns_since().or(conversation.history_since);
+        let history_since = if must_forget { None } else { conversation.history_since };
+        let returns_since = conversation.state.returns_since().or(history_since);
         let must_ask = must_forget || conversation.must_ask_return && returns_since.is_some();
         let gate = &mut conversation.gate;
         gate.question.take_if(|question| question.deadline <= self.now.mono);

@@ -11,6 +11,7 @@ use warren_model::{Direction, Flavour, PeeringRow, RecordRow, RoomRows, Row, Uni
 
 use crate::erasure::Erasure;
 use crate::federation::awake;
+use crate::federation::conversation::CopyState;
 use crate::federation::records::Record;
 
 /// What is known about an erasure on one site, from the worst to the best.
@@ -113,6 +114,14 @@ impl Task {
         }
     }
 
+    /// Like [`Self::add_peers`], for [`CopyState::history_copies`].
+    pub fn add_history_copies<'a>(&mut self, copies: impl Iterator<Item = &'a BareJid>) {
+        let state = if self.own == SiteState::Confirmed { SiteState::Pending } else { SiteState::Failed };
+        for copy in copies.filter(|copy| Some(*copy) != self.source.as_ref()) {
+            self.peers.insert(copy.clone(), only(copy, state));
+        }
+    }
+
     pub fn awaits(&self, peer: &BareJid) -> bool {
         self.peers.get(peer).is_some_and(|sites| sites.values().any(|state| *state == SiteState::Pending))
     }
@@ -158,11 +167,14 @@ pub fn request_rows(rows: &RoomRows, erasure: &Erasure, is_known: bool, now: Uni
     let user = erasure.user();
     let room = &rows.room.jid;
     let earlier = stored_task(room, &rows.records, user);
-    if rows.peerings.is_empty() || !needs_request(room, earlier.as_ref(), is_known) {
+    let conversation = CopyState::restore(&rows.records).next().map(|(_, state)| state).unwrap_or_default();
+    let is_shared = !rows.peerings.is_empty() || conversation.history_copies().next().is_some();
+    if !is_shared || !needs_request(room, earlier.as_ref(), is_known) {
         return Vec::new();
     }
     let mut task = Task::for_own_user(user, erasure.until(now), earlier.as_ref(), now);
     task.add_peers(&rows.peerings);
+    task.add_history_copies(conversation.history_copies());
     task.forget_user_if_finished();
     Task::key(room, user, None).map(|key| vec![task.to_row(&key), awake::row()]).unwrap_or_default()
 }

@@ -90,7 +90,7 @@ impl PeerFeature<'_, Transfers> {
         }
     }
 
-    /// The grant of a peer that has joined, and that could join again.
+    /// The grant of a peer that has joined, and that could join again, or that shares an ended conversation.
     fn grant_of(&self, peer: &BareJid) -> Option<Grant> {
         let state = self.room.federation;
         let grant = self.state.grants.get(&site_of(peer)).filter(|grant| grant.is_active)?;
@@ -101,7 +101,8 @@ impl PeerFeature<'_, Transfers> {
                 && admission::admits_any_user_of(self.room.info, self.room.affiliations, peer)
         };
         let is_allowed = self.room.info.site().files.is_some() && policy.is_allowed_peer(peer);
-        (is_allowed && (policy.is_uplink_candidate(peer) || is_downstream())).then_some(*grant)
+        let is_shared = policy.is_uplink_candidate(peer) || is_downstream() || state.shares_history_with(peer);
+        (is_allowed && is_shared).then_some(*grant)
     }
 
     pub(super) fn exchanges_files_with(&self, peer: &BareJid) -> bool {

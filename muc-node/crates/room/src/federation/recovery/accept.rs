@@ -76,10 +76,6 @@ impl Federation<'_> {
             match self.admit_archived(source, &mut entry) {
                 Ok(content) => {
                     pull.allowance.count_entry(entry.xml.len());
-                    if !entry.files.is_empty() && self.shares_ended_conversation(source) {
-                        entry.files.clear();
-                        pull.fail("the conversation has ended, so its messages have returned without their files");
-                    }
                     let logged = self.log_recovered(source, &entry, &content);
                     if injected(self.room.hooks.faults().recovered_twice) {
                         entry.id = format!("{}-2", entry.id).into();

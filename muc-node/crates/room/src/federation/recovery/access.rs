@@ -88,6 +88,7 @@ impl Federation<'_> {
         } else if self.room.delivery.is_syncing(peer) || self.offers().require_offer(peer).is_some() {
             Gate::Wait
         } else {
+            self.record_shared_history(peer);
             Gate::Open
         }
     }
