@@ -130,6 +130,12 @@ impl Host for NodeHost {
         self.c2s.disconnect(account, Some(credential), reason);
     }
 
+    fn report_omitted_bookmarks(&self, rooms: Vec<BareJid>) {
+        if let Some(api) = self.api.upgrade() {
+            api.health().observations().web().set_omitted_bookmarks(rooms);
+        }
+    }
+
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()> {
         // This fails only after the event loop has exited.
         Box::pin(async { self.control.set_groups(groups).await.unwrap_or_default() })

@@ -141,6 +141,9 @@ impl Snapshot {
         findings.extend(sample.recovery_findings.iter().cloned());
         observations.web.diagnose(&mut findings);
         findings.extend(observations.web.diagnose_passwords());
+        if sample.clients.is_some() {
+            findings.extend(observations.web.diagnose_bookmarks());
+        }
         findings.extend(sample.clients.as_ref().and_then(|clients| observations.web.diagnose_web_client(clients)));
         for certificate in &certificates {
             certificate.diagnose(&sample.domain, now.wall, &mut findings);

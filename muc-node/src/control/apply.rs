@@ -109,6 +109,8 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// The MucService after all steps. `None` if the node has to wait for the operator to apply one.
     pub service: Option<ServiceConfig>,
+    /// The store is empty, but the manifests have a pairing or an identity, which only a running site can produce.
+    pub is_rebuild: bool,
     skipped: Vec<SkippedFile>,
     /// All objects after all steps. Empty if no manifests were given.
     result: Registry,
@@ -127,8 +129,20 @@ pub fn plan(stored: &Registry, desired: Option<DesiredState>, may_await_service:
             None if may_await_service => None,
             _ => Some(single_service(source, stored.services())?),
         };
-        return Ok(Plan { steps: Vec::new(), service, skipped: Vec::new(), result: Registry::default() });
+        return Ok(Plan {
+            steps: Vec::new(),
+            service,
+            is_rebuild: false,
+            skipped: Vec::new(),
+            result: Registry::default(),
+        });
     };
+    let is_rebuild = stored.services().next().is_none()
+        && objects.iter().any(|object| match &object.body {
+            Body::Service(service) => service.identity.is_some(),
+            Body::Peer(peer) => peer.streams.pairing.is_some(),
+            Body::Room { .. } => false,
+        });
     let changes = diff(stored, renumber(stored, objects));
     let mut registry = stored.clone();
     let mut refused = String::new();
@@ -147,7 +161,7 @@ pub fn plan(stored: &Registry, desired: Option<DesiredState>, may_await_service:
     }
     let steps = changes.into_iter().map(|change| Step::new(change, stored)).collect();
     let service = Some(single_service(&directory, registry.services())?);
-    Ok(Plan { steps, service, skipped, result: registry })
+    Ok(Plan { steps, service, is_rebuild, skipped, result: registry })
 }
 
 /// The services among these objects.

@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// two polls, so a service that has just started shows none yet.
 const MIN_READY_SECONDS: i64 = 10;
 /// The problems that another site can cause. They do not fail the test of this one.
-const REMOTE_PROBLEMS: [&str; 12] = [
+const REMOTE_PROBLEMS: [&str; 13] = [
     "CopyDetached",
     "DomainUnreachable",
     "JoinRefused",
@@ -33,6 +33,7 @@ const REMOTE_PROBLEMS: [&str; 12] = [
     "PeerProtocolError",
     "PeerRejected",
     "PeerUnreachable",
+    "TooManyBookmarks",
     "UsersNotVouched",
 ];
 

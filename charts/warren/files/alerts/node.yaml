@@ -280,6 +280,13 @@ groups:
     annotations:
       summary: A copy of another site's room has lost its original.
       runbook_url: docs/troubleshooting.md#copydetached
+  - alert: WarrenTooManyBookmarks
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="TooManyBookmarks"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: Some rooms that users have added to everybody's list are omitted from it.
+      runbook_url: docs/troubleshooting.md#toomanybookmarks
 
   # ---- Pairing ----
   - alert: WarrenPeerRevoked

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_crds::password::{self, SALT_BYTES};
-use warren_model::{ClientSettings, UnixMs};
+use warren_model::{ClientSettings, FirstAdminLink, UnixMs};
 use warren_os::clock;
 use warren_store::accounts::{
     AccountKind, AccountLinkRow, AccountRow, CredentialKind, ItemRow, LinkPurpose, Snapshot, Transaction,
@@ -83,6 +83,15 @@ pub(super) fn settle_first_admin(tx: &mut Transaction<'_>, settings: &ClientSett
     links.retain(|link| link.purpose == LinkPurpose::FirstAdmin);
     if !links.is_empty() && admins::exist(tx, settings)? {
         links.into_iter().try_for_each(|link| tx.put_account_link(&AccountLinkRow { ended: true, ..link }))?;
+    }
+    Ok(())
+}
+
+/// Makes a store that has never had this link treat it as used.
+pub fn end_declared_link(tx: &mut Transaction<'_>, declared: &FirstAdminLink) -> Result<()> {
+    if tx.account_link(&declared.token_hash)?.is_none() {
+        let link = new_link(LinkPurpose::FirstAdmin, declared.token_hash.clone(), declared.expires_at);
+        insert(tx, AccountLinkRow { ended: true, ..link })?;
     }
     Ok(())
 }

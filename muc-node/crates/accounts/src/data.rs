@@ -466,7 +466,7 @@ pub(super) fn load_data(
 }
 
 /// The maximum number of rooms that other users can add to an account's bookmarks. Each costs a join at every login.
-pub(super) const MAX_BOOKMARKS_BY_USERS: usize = 30;
+pub const MAX_BOOKMARKS_BY_USERS: usize = 30;
 
 /// The rooms that bookmark themselves for an account, with their titles. Guests get only declared ones.
 pub(super) fn declared_bookmarks(

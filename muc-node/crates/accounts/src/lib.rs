@@ -60,10 +60,11 @@ use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
 use warren_store::files::FileStore;
 use warren_xmpp::Stanza;
 
-pub use self::account_links::{LinkTerms, new_link_url};
+pub use self::account_links::{LinkTerms, end_declared_link, new_link_url};
 pub use self::admins::is_admin;
 pub use self::bans::BANNED;
 pub use self::credentials::AppPassword;
+pub use self::data::MAX_BOOKMARKS_BY_USERS;
 pub use self::files::{encode_file_name, safe_file_name};
 pub use self::guests::GuestLink;
 pub use self::inbox::erase_waiting_copies;
@@ -209,6 +210,8 @@ pub trait Host: Send + Sync {
     fn read_clock(&self) -> Reading;
     /// Ends the sessions on this node that logged in to `account` with `credential`.
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
+    /// Reports the rooms beyond [`MAX_BOOKMARKS_BY_USERS`], in place of the previous report.
+    fn report_omitted_bookmarks(&self, rooms: Vec<BareJid>);
     /// Passes the groups to this node's rooms.
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()>;
     /// Passes this site's people to the node, or `None` if the site no longer has accounts.

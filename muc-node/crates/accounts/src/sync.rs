@@ -22,6 +22,8 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MIN_POLL_GAP: Duration = Duration::from_millis(20);
 /// The number of connected accounts whose bookmarks are updated between two polls, after a change to the rooms.
 const RELOADS_PER_POLL: usize = 100;
+/// The shortest time between two checks for expiry, which visit all accounts.
+const MIN_EXPIRY_GAP: Duration = Duration::from_millis(250);
 const BOOKMARKS_INTERVAL: Duration = Duration::from_secs(2);
 const PAGE_ROWS: usize = 1000;
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
@@ -63,6 +65,7 @@ struct Follower {
     bookmarked_rooms: Vec<BookmarkedRoom>,
     /// When to read `bookmarked_rooms` again, in monotonic time.
     bookmarks_due: Duration,
+    expiry_due: Duration,
     /// The changes that this node was probably still applying by itself at the last poll, each with its version.
     postponed: Vec<(BareJid, u64)>,
 }
@@ -178,21 +181,17 @@ impl Follower {
     /// Rooms on any node change these bookmarks, so no version of an account reflects them.
     async fn follow_bookmarked_rooms(&mut self, accounts: &Accounts) -> Result<()> {
         let now = clock::now().mono;
-        if now < self.bookmarks_due || self.progress.settings.as_ref().is_none_or(|it| it.peers.is_empty()) {
+        let has_peers = self.progress.settings.as_ref().is_some_and(|it| !it.peers.is_empty());
+        if now < self.bookmarks_due || !has_peers && self.bookmarked_rooms.is_empty() {
             return Ok(());
         }
         self.bookmarks_due = now + BOOKMARKS_INTERVAL;
         #[expect(clippy::redundant_closure_for_method_calls, reason = "the path is not generic over the lifetime")]
         let rooms = accounts.0.poller.run(|store| store.read(|db| db.bookmarked_rooms())).await?;
         let rooms = rooms.map_err(|error| Error::Unavailable(error.to_string()))?;
+        let omitted = rooms.iter().filter(|room| room.is_by_user).skip(MAX_BOOKMARKS_BY_USERS);
+        accounts.0.host.report_omitted_bookmarks(omitted.map(|room| room.jid.clone()).collect());
         if rooms != self.bookmarked_rooms {
-            if rooms.iter().filter(|room| room.is_by_user).count() > MAX_BOOKMARKS_BY_USERS {
-                tracing::warn!(
-                    limit = MAX_BOOKMARKS_BY_USERS,
-                    "users have added too many rooms to everybody's list, so some appear only in the directory; turn \
-                     that setting off in some rooms on the hub"
-                );
-            }
             self.bookmarked_rooms = rooms;
             self.outdated = accounts.online().outdate_all();
         }
@@ -213,7 +212,6 @@ impl Follower {
             let guests = row.link.and_then(|link| changes.guest_groups.get(&link));
             self.directory.update(row, guests, config, now.wall);
         }
-        self.directory.expire(now.wall);
 
         let addresses = changes.rows.iter().filter_map(|row| Some((address(&row.name, config).ok()?, row.version)));
         let (changed, unchanged): (Vec<_>, Vec<_>) =
@@ -223,8 +221,12 @@ impl Follower {
         if changes.meta.version < self.progress.version {
             online.disconnect_all("the service has restored its database: log in again", &*accounts.0.host);
         }
-        online.forget_idle(now.mono);
-        self.changed.extend(online.expired(now.wall).cloned());
+        if now.mono >= self.expiry_due {
+            self.expiry_due = now.mono + MIN_EXPIRY_GAP;
+            self.directory.expire(now.wall);
+            online.forget_idle(now.mono);
+            self.changed.extend(online.expired(now.wall).cloned());
+        }
         let (postponed, changed): (Vec<_>, Vec<_>) =
             changed.into_iter().partition(|(account, _)| online.is_writing_item(account));
         let due = std::mem::replace(&mut self.postponed, postponed).into_iter().chain(changed);

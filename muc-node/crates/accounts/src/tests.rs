@@ -54,6 +54,8 @@ impl Host for Recorder {
         Box::pin(async { true })
     }
 
+    fn report_omitted_bookmarks(&self, _: Vec<BareJid>) {}
+
     fn has_older_nodes(&self) -> bool {
         *self.has_older_nodes.lock().unwrap()
     }

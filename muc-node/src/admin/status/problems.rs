@@ -84,6 +84,7 @@ reasons! {
     PeerLagging,
     PeerClockSkew,
     CopyDetached,
+    TooManyBookmarks,
 }
 
 impl Reason {

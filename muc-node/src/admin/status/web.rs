@@ -1,9 +1,11 @@
-//! The problems of the listeners for direct clients, and of the company login.
+//! The problems of the listeners for direct clients, of the accounts, and of the company login.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
 use hyper::Uri;
+use jid::BareJid;
+use warren_accounts::MAX_BOOKMARKS_BY_USERS;
 use warren_web::{LoginProblems, WebClient};
 
 use super::certificates::CertificateState;
@@ -20,6 +22,7 @@ pub(crate) struct WebObservations {
     xmpp_listeners: Mutex<BTreeMap<&'static str, Option<String>>>,
     login: Mutex<LoginProblems>,
     weak_passwords: Mutex<String>,
+    omitted_bookmarks: Mutex<Vec<BareJid>>,
     web_client: OnceLock<WebClient>,
 }
 
@@ -46,6 +49,25 @@ impl WebObservations {
         let message = lock(&self.weak_passwords).clone();
         let remedy = "Write a long password, or the line that `muc-node account hash` prints, and reload.";
         (!message.is_empty()).then(|| Finding::warning(Reason::WeakPassword, "accounts", message, remedy))
+    }
+
+    pub fn set_omitted_bookmarks(&self, rooms: Vec<BareJid>) {
+        *lock(&self.omitted_bookmarks) = rooms;
+    }
+
+    pub(super) fn diagnose_bookmarks(&self) -> Option<Finding> {
+        let rooms: Vec<_> = lock(&self.omitted_bookmarks).iter().map(ToString::to_string).collect();
+        if rooms.is_empty() {
+            return None;
+        }
+        let message = format!(
+            "users have added more than {MAX_BOOKMARKS_BY_USERS} rooms to everybody's room list, so these appear only \
+             in the directory: {}",
+            rooms.join(", ")
+        );
+        let remedy = "Turn off \"Add to everybody's room list\" in the settings of some rooms, as their owner or as \
+                      an administrator of the hub.";
+        Some(Finding::warning(Reason::TooManyBookmarks, "room list", message, remedy))
     }
 
     pub fn set_login_problems(&self, problems: LoginProblems) {

@@ -15,7 +15,7 @@ use crate::control::apply::InvalidManifests;
 
 /// Apple's systems refuse a server certificate that is valid for more than 825 days.
 const CERTIFICATE_DAYS: i64 = 820;
-/// The lifetime of the first administrator's link. It is short, because an empty store would accept the link again.
+/// The lifetime of the first administrator's link. It is short, because an unpaired site's new store accepts it again.
 pub(super) const ADMIN_LINK_HOURS: i64 = 24;
 
 #[derive(Debug, Args)]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use warren_testkit::direct::DirectClient;
 use warren_xmpp::ns;
 
 use crate::site::{Fleet, HUB, Site};
@@ -25,6 +26,18 @@ async fn expect_bookmarks(site: &Site, rooms: &[&str]) -> Result<()> {
     anyhow::bail!("{} lists {list} instead of {rooms:?}", site.name())
 }
 
+async fn add_to_all_lists(owner: &mut DirectClient, room: &str) -> Result<()> {
+    let fields = ["all-sites", "bookmark"]
+        .map(|it| format!("<field var='{{{}}}{it}'><value>1</value></field>", ns::WARREN_FMUC));
+    let form = format!(
+        "<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'>{}</x></query>",
+        ns::MUC_OWNER,
+        fields.concat()
+    );
+    assert_eq!(owner.iq("set", Some(room), &form).await?.attr("type"), Some("result"));
+    Ok(())
+}
+
 async fn share_rooms(mut fleet: Fleet<3>) -> Result<()> {
     let declared = "bookmark: true, federation: {jidExposure: Real, allSites: true}";
     fleet.sites[HUB].declare_room("news", declared);
@@ -33,14 +46,7 @@ async fn share_rooms(mut fleet: Fleet<3>) -> Result<()> {
     let [hub, ship, tug] = &fleet.sites;
     let room = ship.room("mess");
     let mut owner = ship.enter(&room).await?;
-    let fields = ["all-sites", "bookmark"]
-        .map(|it| format!("<field var='{{{}}}{it}'><value>1</value></field>", ns::WARREN_FMUC));
-    let form = format!(
-        "<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'>{}</x></query>",
-        ns::MUC_OWNER,
-        fields.concat()
-    );
-    assert_eq!(owner.iq("set", Some(&room), &form).await?.attr("type"), Some("result"));
+    add_to_all_lists(&mut owner, &room).await?;
     owner.send_groupchat(&room, "soup").await?;
     hub.wait_for("rooms", "mess@").await;
     hub.expect_once("mess", &["soup"]).await;
@@ -66,6 +72,26 @@ async fn share_rooms(mut fleet: Fleet<3>) -> Result<()> {
 #[tokio::test]
 async fn rooms_for_all_sites_appear_in_the_bookmarks_on_a_later_ship() -> Result<()> {
     share_rooms(Fleet::new(SITES).await).await
+}
+
+#[tokio::test]
+async fn status_names_the_room_that_exceeds_everybodys_list() -> Result<()> {
+    let mut hub = Site::hub("hq.lit").await;
+    hub.start().await;
+    hub.ok(&format!("peer invite ship.lit --rooms ops --address {}", hub.ports.s2s.addr())).await;
+    let mut owner = hub.login("alice").await?;
+    let names: Vec<_> = (0..31).map(|n| format!("deck{n}")).collect();
+    for name in &names {
+        owner.join(&hub.room(name), "Alice").await?;
+        add_to_all_lists(&mut owner, &hub.room(name)).await?;
+    }
+    let status = hub.wait_for_finding("status", "TooManyBookmarks").await;
+    let listed: Vec<_> = names.iter().map(String::as_str).filter(|name| !status.contains(&hub.room(name))).collect();
+    assert_eq!(listed.len(), 30, "{status}");
+    expect_bookmarks(&hub, &listed).await?;
+    hub.ok(&format!("destroy {} --yes", hub.room(listed[0]))).await;
+    hub.wait_until("status", |status| !status.contains("TooManyBookmarks")).await;
+    Ok(())
 }
 
 mod system {

@@ -72,6 +72,22 @@ async fn links_for_the_first_administrator_end_for_good_once_there_is_one() {
 }
 
 #[tokio::test]
+async fn link_of_init_outlasts_a_pairing_but_does_not_return_with_an_empty_store() {
+    let mut site = Site::empty("hq.lit").await;
+    let link = link_in(&site.init("--rooms ops").await);
+    let addr = site.ports.http.addr();
+    site.start().await;
+    site.ok(&format!("peer invite ship.lit --rooms ops --address {}", site.ports.s2s.addr())).await;
+    site.start().await;
+    assert_eq!(redeem(addr, &link, "sam").await.status, 303);
+    site.lose_store().await;
+    assert_eq!(redeem(addr, &link, "eve").await.status, 404);
+    site.start().await;
+    assert_eq!(redeem(addr, &link, "eve").await.status, 404);
+    assert_eq!(redeem(addr, &link_in(&site.ok("account invite --admin").await), "sam").await.status, 303);
+}
+
+#[tokio::test]
 async fn links_expire() {
     let mut site = Site::empty("hq.lit").await;
     let printed = link_in(&site.init("").await);

@@ -137,3 +137,32 @@ fn declared_room_needs_no_change_of_the_peers() {
     assert_eq!(bookmarks(&mut fleet)[1..], ["all Mess"; 3]);
     assert_has(&fleet.join((3, "bob"), "mess"), JOINED);
 }
+
+#[test]
+fn message_from_before_the_move_stays_on_its_site() {
+    let mut fleet = fleet(1);
+    fleet.join(ANN, "mess");
+    fleet.say(ANN, "mess", "gossip");
+    fleet.submit(ANN, "mess", &[(ALL_SITES, "1")]);
+    fleet.wait(10);
+    fleet.say(ANN, "mess", "soup");
+    let log = fleet.log(HUB, "mess");
+    assert!(log.contains("soup") && !log.contains("gossip"), "{log}");
+}
+
+#[test]
+fn hub_hosts_100_rooms_for_the_users_of_each_ship() {
+    let mut fleet = Fleet::new(1);
+    fleet.allow_owners(1);
+    for n in 0..100 {
+        let user = (1, ["bob", "root"][n % 2]);
+        let room = format!("deck{n}");
+        fleet.join(user, &room);
+        assert_has(&fleet.submit(user, &room, &[(ALL_SITES, "1")]), "type='result'");
+    }
+    assert_has(&create(&mut fleet, ANN), "it hosts 100 rooms for this site");
+    assert!(fleet.stored(HUB, "deck99").is_some() && fleet.stored(HUB, "mess").is_none());
+    fleet.allow_owners(2);
+    create(&mut fleet, (2, "ann"));
+    assert_eq!(fleet.affiliation(HUB, "mess", "ann@s2.lit"), Owner);
+}

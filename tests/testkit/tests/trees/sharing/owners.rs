@@ -195,3 +195,21 @@ fn hub_relays_the_requests_for_a_ships_room() {
     fleet.wait(120);
     assert_eq!(fleet.affiliation(1, "plans", "eve@s3.lit"), Outcast);
 }
+
+#[test]
+fn copy_queues_256_bans_during_an_outage_and_refuses_the_next() {
+    let mut fleet = fleet_with_owners(1);
+    fleet.cut_off(1);
+    let items: Vec<_> = (0..256).map(|n| format!("<item jid='spam{n}@s1.lit' affiliation='outcast'/>")).collect();
+    for batch in items.chunks(32) {
+        assert_has(&fleet.query(OWNER, "ops", ns::MUC_ADMIN, &batch.concat()), "type='result'");
+    }
+    assert_has(&request(&mut fleet, OWNER, "bob@s1.lit", "outcast"), "cannot be reached");
+    assert_eq!(fleet.affiliation(1, "ops", "bob@s1.lit"), Member);
+    fleet.offline.clear();
+    fleet.wait(120);
+    let rows = fleet.stored(HUB, "ops").unwrap().affiliations;
+    assert_eq!(rows.iter().filter(|row| row.value == Outcast).count(), 256);
+    fleet.cut_off(1);
+    fleet.set_affiliation(OWNER, "ops", "bob@s1.lit", "outcast");
+}
