@@ -130,6 +130,7 @@ fn plugin_calls_are_authenticated_authorised_and_audited() {
         administrator_with_a_certificate_bans_under_their_name(&mut site).await?;
         retained_room_is_listed_as_undeclared(&site, &viewer).await?;
         all_namespaces_are_covered_on_request(&site).await?;
+        first_administrator_is_invited(&site, &viewer).await?;
         one_of_several_services_is_selected(&site, &viewer).await?;
         ticket_in_another_name_is_impossible(&site, &viewer).await?;
 
@@ -243,6 +244,19 @@ async fn retained_room_is_listed_as_undeclared(site: &Site, viewer: &Path) -> Re
         Ok(())
     })
     .await
+}
+
+async fn first_administrator_is_invited(site: &Site, viewer: &Path) -> Result<()> {
+    let clients = json!({"domain": "chat.lit", "publicUrl": "https://chat.lit", "adminGroup": "admins"});
+    let patch = json!({"spec": {"homeDomains": ["wonderland.lit", "chat.lit"], "clients": clients}}).to_string();
+    site.world.kubectl.run(&["patch", "mucs/chat", "-n", site.world.name(), "--type=merge", "-p", &patch]).await?;
+    let invite = ["account", "invite", "--admin"];
+    let link = eventually("the node creates a link", async || site.run(site.cluster.admin(), &invite).await).await?;
+    ensure!(link.starts_with("https://chat.lit/join/") && link.lines().count() == 1, "{link}");
+    site.refused(viewer, &invite, "create mucservices/accounts").await?;
+    let links = site.run(site.cluster.admin(), &["account", "links"]).await?;
+    ensure!(links.matches("first-admin").count() == 1, "{links}");
+    Ok(())
 }
 
 async fn one_of_several_services_is_selected(site: &Site, viewer: &Path) -> Result<()> {

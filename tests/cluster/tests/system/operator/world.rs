@@ -125,7 +125,8 @@ impl World {
         let admin = free_addr()?;
         let (control, admins) = (control.to_string(), admin.to_string());
         let args = ["serve", "--store", &store, "--admin", &admins, "--control", &control, "--name", name];
-        let args: Vec<_> = args.iter().chain(security).map(|arg| (*arg).to_owned()).collect();
+        let args: Vec<_> =
+            args.iter().chain(&["--c2s=off", "--http=off"]).chain(security).map(|arg| (*arg).to_owned()).collect();
         Process::start("muc-node", &args, admin)
     }
 
