@@ -175,5 +175,5 @@ pub(super) fn minute(time: Timestamp) -> String {
 }
 
 fn date(time: UnixMs) -> String {
-    timestamp(time).strftime("%Y-%m-%d").to_string()
+    timestamp(time).strftime("%-d %b %Y").to_string()
 }
