@@ -192,7 +192,7 @@ pub struct ClientLimitsSpec {
     #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_connections: Option<i32>,
-    /// The maximum number of connections on one node that have not logged in yet. 1 to 1000000. Default 2048.
+    /// The maximum number of connections on one node that have not logged in yet. 1 to 1000000. Default 10240.
     #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_unauthenticated: Option<i32>,

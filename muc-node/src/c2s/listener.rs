@@ -5,7 +5,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use socket2::SockRef;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::sleep;
@@ -16,8 +15,6 @@ use super::tls::Certificate;
 use super::{C2sArgs, Shared};
 use crate::admin::health::Health;
 
-/// The length of the kernel's accept queue. All clients of a failed node arrive at once.
-const BACKLOG: i32 = 4096;
 const BIND_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a failed accept, which usually means that the process has no free file descriptor.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -116,10 +113,9 @@ fn certificate_problem(clients: &ClientsConfig, certificate: Option<&Certificate
 }
 
 fn bind(addr: SocketAddr) -> io::Result<(TcpListener, SocketAddr)> {
-    let listener = warren_tls::bind(addr)?;
-    SockRef::from(&listener).listen(BACKLOG)?;
+    let listener = warren_tls::bind_for_clients(addr)?;
     let addr = listener.local_addr()?;
-    Ok((TcpListener::from_std(listener)?, addr))
+    Ok((listener, addr))
 }
 
 async fn accept(listener: TcpListener, security: Security, shared: Arc<Shared>) {

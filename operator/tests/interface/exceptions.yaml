@@ -124,6 +124,11 @@
   changes:
   - 'MucService.v1alpha1.spec.clients.limits.webhookBodyBytes: default 262144 -> 4194304'
 
+- releases: [e68484c4, f0494a09]
+  reason: The new default accepts more. All 10,000 people of a site log in at once after a restart.
+  changes:
+  - 'MucService.v1alpha1.spec.clients.limits.maxUnauthenticated: default 2048 -> 10240'
+
 - releases: [83d0614, 18bf57b, e68484c4]
   reason: An entry of vouch.domains may be a suffix. The new pattern matches everything that the old one did.
   changes:

@@ -331,7 +331,7 @@ spec:
                       maxUnauthenticated:
                         description: >-
                           The maximum number of connections on one node that have not logged in yet. 1 to
-                          1000000. Default 2048.
+                          1000000. Default 10240.
                         format: int32
                         maximum: 1000000.0
                         minimum: 1.0

@@ -2,6 +2,12 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::os::fd::OwnedFd;
+
+use tokio::net::TcpSocket;
+
+/// The length of the kernel's accept queue. All clients of a failed node arrive at once.
+const CLIENT_BACKLOG: u32 = 4096;
 
 /// Binds a non-blocking listener to `addr`.
 ///
@@ -14,6 +20,14 @@ pub fn bind(addr: SocketAddr) -> io::Result<TcpListener> {
     let listener = with_ipv4_fallback(addr, TcpListener::bind)?;
     listener.set_nonblocking(true)?;
     Ok(listener)
+}
+
+/// Like [`bind`], with a long accept queue. Must be called within a Tokio runtime.
+///
+/// # Errors
+/// Fails if the address cannot be bound.
+pub fn bind_for_clients(addr: SocketAddr) -> io::Result<tokio::net::TcpListener> {
+    TcpSocket::from_std_stream(OwnedFd::from(bind(addr)?).into()).listen(CLIENT_BACKLOG)
 }
 
 fn with_ipv4_fallback<T>(addr: SocketAddr, bind: impl Fn(SocketAddr) -> io::Result<T>) -> io::Result<T> {

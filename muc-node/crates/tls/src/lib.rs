@@ -13,7 +13,7 @@ mod limit;
 pub mod proxy;
 mod sides;
 
-pub use bind::bind;
+pub use bind::{bind, bind_for_clients};
 pub use close::CloseHandle;
 pub use files::{Files, Identity, Reloading, roots};
 pub use io::{BoxedIo, Io};

@@ -11,6 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::oneshot;
 
 const DEFAULT_MAX_CONNECTIONS: usize = 128;
+/// The reserve is available only while no host has more connections than this, so a few hosts cannot fill it.
+const MAX_PER_HOST_WITH_RESERVE: usize = 16;
 
 /// One host's connections, by order of arrival. Dropping a sender evicts its connection.
 type Connections = BTreeMap<u64, oneshot::Sender<()>>;
@@ -18,6 +20,7 @@ type Connections = BTreeMap<u64, oneshot::Sender<()>>;
 #[derive(Default)]
 struct Table {
     max_connections: usize,
+    reserve: usize,
     hosts: HashMap<IpAddr, Connections>,
     /// Each host's number of connections and its oldest one. The last entry is the next to be evicted.
     ranking: BTreeSet<(usize, Reverse<u64>, IpAddr)>,
@@ -61,6 +64,13 @@ impl ConnectionLimit {
         Self(Arc::new(Mutex::new(Table { max_connections, ..Table::default() })))
     }
 
+    /// Admits `reserve` further connections if they come from many hosts, as they do after a restart.
+    #[must_use]
+    pub fn with_reserve(self, reserve: usize) -> Self {
+        lock(&self.0).reserve = reserve;
+        self
+    }
+
     /// Calls `observer` with the number of connections whenever it changes.
     #[must_use]
     pub fn observed_by(self, observer: impl Fn(usize) + Send + 'static) -> Self {
@@ -77,7 +87,8 @@ impl ConnectionLimit {
     pub fn admit(&self, from: IpAddr) -> Ticket {
         let mut table = lock(&self.0);
         while table.total >= table.max_connections
-            && let Some(&(_, _, host)) = table.ranking.last()
+            && let Some(&(count, _, host)) = table.ranking.last()
+            && (count > MAX_PER_HOST_WITH_RESERVE || table.total >= table.max_connections + table.reserve)
         {
             table.update(host, |connections| drop(connections.pop_first()));
         }
@@ -165,6 +176,15 @@ mod tests {
         assert_eq!((quiet.evicted().now_or_never(), total.load(Ordering::Relaxed)), (None, 4));
         drop((quiet, flood));
         assert_eq!((total.load(Ordering::Relaxed), lock(&limit.0).hosts.len()), (0, 0));
+    }
+
+    #[test]
+    fn reserve_admits_many_hosts_but_not_a_few() {
+        for (hosts, expected) in [(2, 40), (100, 70)] {
+            let limit = ConnectionLimit::new(40).with_reserve(30);
+            let _tickets: Vec<_> = (0..100_u8).map(|n| limit.admit([192, 0, 2, n % hosts].into())).collect();
+            assert_eq!(lock(&limit.0).total, expected);
+        }
     }
 
     #[tokio::test]

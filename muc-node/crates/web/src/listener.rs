@@ -27,9 +27,12 @@ use super::{headers, router};
 
 /// The limit for each listener. A WebSocket counts against the limits of the client gateway instead.
 const MAX_CONNECTIONS: usize = 4096;
+/// With these, 10,000 browsers can connect at once.
+const RESERVE_CONNECTIONS: usize = 6144;
 const MAX_HEADER_BYTES: usize = 32 << 10;
-/// The time for the PROXY header, and again for the TLS handshake.
-const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(10);
+/// After a restart, the TLS handshakes of all browsers share the CPU.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time in which the headers of a request must arrive. It also closes idle connections.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// After this time a connection gets no further request, and as long again to finish its response. This bounds the
@@ -88,7 +91,7 @@ pub(super) fn open(scheme: Scheme, addr: SocketAddr, sites: watch::Receiver<Arc<
     let name = scheme.name();
     let host = sites.borrow().services().host.clone();
     let bind = move || {
-        let bound = warren_tls::bind(addr).and_then(TcpListener::from_std);
+        let bound = warren_tls::bind_for_clients(addr);
         let error = bound.as_ref().err().map(|error| format!("cannot listen for {name} on {addr}: {error}"));
         host.set_listener_error(name, error);
         bound
@@ -114,7 +117,8 @@ async fn run(scheme: Scheme, listener: TcpListener, sites: watch::Receiver<Arc<W
     };
     let router = router::new();
     let handle = |socket, from| serve(scheme, socket, from, sites.clone(), router.clone());
-    accept(listener, scheme.name(), MAX_CONNECTIONS, proxy_of, handle).await;
+    let clients = ConnectionLimit::new(MAX_CONNECTIONS).with_reserve(RESERVE_CONNECTIONS);
+    accept(listener, scheme.name(), clients, proxy_of, handle).await;
 }
 
 /// Passes each connection to `handle`, with the client's address. `proxy_of` returns the configuration for a peer that
@@ -122,11 +126,11 @@ async fn run(scheme: Scheme, listener: TcpListener, sites: watch::Receiver<Arc<W
 async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     name: &'static str,
-    max_connections: usize,
+    mut clients: ConnectionLimit,
     proxy_of: impl Fn(IpAddr) -> Option<ProxyConfig>,
     handle: impl Fn(TcpStream, IpAddr) -> F,
 ) {
-    let (mut clients, mut proxied) = (ConnectionLimit::new(max_connections), ConnectionLimit::new(max_connections));
+    let mut proxied = ConnectionLimit::new(MAX_CONNECTIONS);
     let (identified, mut arrivals) = mpsc::channel::<(TcpStream, IpAddr)>(1);
     loop {
         let accepted = tokio::select! {
@@ -162,7 +166,7 @@ async fn identify(
     config: ProxyConfig,
     identified: mpsc::Sender<(TcpStream, IpAddr)>,
 ) {
-    let header = timeout(HANDSHAKE_TIMEOUT, proxy::client_address(&mut socket, from, &config)).await;
+    let header = timeout(PROXY_HEADER_TIMEOUT, proxy::client_address(&mut socket, from, &config)).await;
     match header {
         Ok(Ok(client)) => drop(identified.send((socket, client)).await),
         Ok(Err(error)) => tracing::debug!(%error, %from, "an HTTP connection failed"),
@@ -257,7 +261,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let addr = listener.local_addr().unwrap();
         let config = ProxyConfig { protocol: true, trusted_networks: vec!["127.0.0.0/8".parse().unwrap()] };
-        tokio::spawn(accept(listener, "HTTPS", 3, move |_| Some(config.clone()), echo));
+        tokio::spawn(accept(listener, "HTTPS", ConnectionLimit::new(3), move |_| Some(config.clone()), echo));
         let mut sockets = Vec::new();
         for client in ["192.0.2.1", "192.0.2.2", "192.0.2.2", "192.0.2.2"] {
             let mut socket = TcpStream::connect(addr).await.unwrap();

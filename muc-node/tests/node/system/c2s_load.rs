@@ -70,9 +70,8 @@ async fn client_that_stops_reading_is_disconnected_while_others_receive_everythi
 #[tokio::test]
 async fn half_open_connections_stop_neither_messages_nor_logins_from_the_same_address() -> Result<()> {
     let count = affordable_connections(10_000)?;
-    let config =
-        DirectConfig::default().service(NO_RATE_LIMITS).clients("limits: {maxUnauthenticatedPerAddress: 4096}");
-    let node = config.start().await?;
+    let limits = "limits: {maxUnauthenticated: 2048, maxUnauthenticatedPerAddress: 4096}";
+    let node = DirectConfig::default().service(NO_RATE_LIMITS).clients(limits).start().await?;
     let (mut alice, mut hatter) = (join(&node, "alice").await?, join(&node, "hatter").await?);
     let before = median_latency(&mut alice, &mut hatter, "").await?;
     let (mut sockets, mut times) = (Vec::new(), Vec::new());

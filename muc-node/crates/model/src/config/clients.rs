@@ -257,7 +257,7 @@ impl Default for ClientLimits {
     fn default() -> Self {
         Self {
             max_connections: 20_000,
-            max_unauthenticated: 2048,
+            max_unauthenticated: 10_240,
             max_unauthenticated_per_address: 64,
             max_sessions_per_account: 16,
             max_rooms_per_session: 1000,
