@@ -23,7 +23,7 @@ use warren_xmpp::{StreamCondition, StreamFault};
 /// The time allowed for writing a stream's last bytes, and for the client to close its side.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The initial size of a WebSocket's input buffer. The library's default is 128 KiB.
-const WEBSOCKET_BUFFER_BYTES: usize = 1024;
+const WEBSOCKET_BUFFER_BYTES: usize = 256;
 /// The maximum size of a WebSocket message before authentication.
 const MAX_UNAUTHENTICATED_MESSAGE_BYTES: usize = 16 << 10;
 

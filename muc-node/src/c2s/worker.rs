@@ -4,6 +4,7 @@
 //! pending deliveries, and then writes each connection once. A write costs far more than the stanzas in it, so while
 //! stanzas arrive faster than one for each round of writes, the worker lets them accumulate before it writes again.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::thread;
@@ -35,7 +36,7 @@ const READ_BYTES: usize = 4 << 10;
 const WRITE_BYTES: usize = 48 << 10;
 /// The reads, and the writes, that one connection gets in a turn before the others are served.
 const OPERATIONS_PER_TURN: usize = 4;
-/// The commands, and the batches of deliveries, that are handled in one turn.
+/// The commands, the batches of deliveries, and the waiting connections that are handled in one turn.
 const MESSAGES_PER_TURN: usize = 256;
 /// The worker stops reading from a connection while this much is unwritten, which bounds its WebSocket pongs.
 const MAX_UNWRITTEN_BYTES: usize = 1 << 20;
@@ -110,6 +111,8 @@ struct Worker {
     closing: JoinSet<()>,
     wakeups: Arc<Wakeups>,
     throttled: Vec<StreamId>,
+    /// The throttled connections that wait only for the event loop. A retry visits no more of them than it can read.
+    awaiting_node: VecDeque<StreamId>,
     retry_throttled_at: Duration,
     linger_until: Duration,
     /// Buffers that all connections share, so that an idle connection has none.
@@ -132,6 +135,7 @@ impl Worker {
             closing: JoinSet::new(),
             wakeups: Arc::default(),
             throttled: Vec::new(),
+            awaiting_node: VecDeque::new(),
             retry_throttled_at: Duration::ZERO,
             linger_until: Duration::ZERO,
             read_buffer: vec![0; READ_BYTES].into(),
@@ -182,7 +186,8 @@ impl Worker {
     }
 
     fn deadline(&self) -> Option<Duration> {
-        let throttled = (!self.throttled.is_empty()).then_some(self.retry_throttled_at);
+        let has_throttled = !self.throttled.is_empty() || !self.awaiting_node.is_empty();
+        let throttled = has_throttled.then_some(self.retry_throttled_at);
         let writable = self.gateway.has_writable().then_some(self.linger_until);
         [self.gateway.next_deadline(), throttled, writable].into_iter().flatten().min()
     }
@@ -204,6 +209,10 @@ impl Worker {
             self.retry_throttled_at = now + THROTTLE_POLL_INTERVAL;
             streams.append(&mut self.throttled);
             streams.drain(..).for_each(|id| self.resume_reading(id, Flow::Throttled, now));
+        }
+        for _ in 0..MESSAGES_PER_TURN {
+            let Some(id) = self.awaiting_node.pop_front_if(|_| self.node.has_capacity()) else { break };
+            self.resume_reading(id, Flow::Throttled, now);
         }
         self.wakeups.take(streams);
         for id in streams.drain(..) {
@@ -280,7 +289,14 @@ impl Worker {
             }
             client.flow = match self.gateway.flow(id, now) {
                 _ if client.connection.unwritten_bytes() >= MAX_UNWRITTEN_BYTES => Flow::Backlog,
-                Flow::Open if !self.node.has_capacity() => Flow::Throttled,
+                Flow::Open if !self.node.has_capacity() => {
+                    client.flow = Flow::Throttled;
+                    if self.gateway.is_bound(id) {
+                        return self.awaiting_node.push_back(id);
+                    }
+                    // The login would time out behind the joins of all other clients.
+                    return self.awaiting_node.push_front(id);
+                }
                 flow => flow,
             };
             match client.flow {

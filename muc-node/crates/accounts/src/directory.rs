@@ -17,6 +17,9 @@ pub(super) struct Directory {
     members: HashMap<BareJid, Membership>,
     /// The groups that the rooms have.
     published: Option<Arc<Groups>>,
+    /// Whether `groups` is known to equal `published`. Each stored read position causes a poll, which must not visit all
+    /// groups.
+    is_published: bool,
 }
 
 #[derive(Debug)]
@@ -28,7 +31,7 @@ struct Membership {
 impl Directory {
     /// Forgets all accounts, before they are read again.
     pub fn clear(&mut self) {
-        (self.groups, self.members) = Default::default();
+        *self = Self { published: self.published.take(), ..Self::default() };
     }
 
     /// Records the current state of an account. `guests` is the group of an invited guest.
@@ -39,6 +42,7 @@ impl Directory {
         let admins = in_admin_group(&row.groups, config).then_some(Group::Admins);
         let groups: Vec<Group> = named.chain(guests.cloned()).chain(admins).filter(|_| is_active).collect();
         let old = self.members.remove(&user).map(|old| old.groups).unwrap_or_default();
+        self.is_published &= old == groups;
         // Both lists are sorted. Touch only the groups that differ, so that the others stay shared with the rooms.
         for group in old.iter().filter(|group| groups.binary_search(group).is_err()) {
             self.groups.remove(group, &user);
@@ -58,6 +62,7 @@ impl Directory {
     /// Removes an account that has been deleted.
     pub fn remove(&mut self, user: &BareJid) {
         if let Some(member) = self.members.remove(user) {
+            self.is_published = false;
             member.groups.iter().for_each(|group| self.groups.remove(group, user));
         }
     }
@@ -66,12 +71,16 @@ impl Directory {
     pub fn expire(&mut self, now: UnixMs) {
         let expired = self.members.extract_if(|_, member| member.valid_until.is_some_and(|until| until <= now));
         for (user, member) in expired {
+            self.is_published = false;
             member.groups.iter().for_each(|group| self.groups.remove(group, &user));
         }
     }
 
     /// Returns the groups if they differ from the last result.
     pub fn take_change(&mut self) -> Option<Arc<Groups>> {
+        if std::mem::replace(&mut self.is_published, true) {
+            return None;
+        }
         if let Some(published) = self.published.as_deref().filter(|published| **published == self.groups) {
             // Share the member sets again after a reload, so that the next comparison is cheap.
             self.groups.clone_from(published);

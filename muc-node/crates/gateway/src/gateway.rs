@@ -150,6 +150,11 @@ impl Gateway {
         }
     }
 
+    /// Whether a stream has bound or resumed its session.
+    pub fn is_bound(&self, id: StreamId) -> bool {
+        self.streams.get(id.0).is_some_and(|stream| stream.session.is_some())
+    }
+
     /// Counts bytes that were read from a stream's connection, including any WebSocket framing, for its rate limit.
     pub fn record_read(&mut self, id: StreamId, bytes: usize, now: Duration) {
         if let Some(stream) = self.streams.get_mut(id.0) {

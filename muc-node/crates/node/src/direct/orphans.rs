@@ -11,7 +11,7 @@ use jid::{BareJid, Jid};
 pub(super) const DISCONNECT_TIME: Duration = Duration::from_secs(20);
 
 /// After a restart, all sessions expire together. Removing them in one step would delay the messages of all rooms.
-const MAX_REMOVALS_PER_TICK: usize = 2000;
+const MAX_REMOVALS_PER_TICK: usize = 500;
 
 /// The time since which each session in each room has been an orphan.
 #[derive(Debug, Default)]

@@ -131,6 +131,10 @@ impl Barrier {
             return None;
         }
         let entry = self.entries.pop_front()?;
+        if self.entries.is_empty() {
+            // Thousands of quiet rooms would each retain the capacity for their largest burst.
+            self.entries.shrink_to(1);
+        }
         self.subtract_input(entry.item.as_ref());
         self.output -= entry.output;
         Some(entry)

@@ -313,6 +313,10 @@ impl HostedRoom {
             Ok(answer) => {
                 cx.shared.reads.remove(&read);
                 if let Some(pending) = self.reads.remove(&read) {
+                    if self.reads.is_empty() {
+                        // An emptied map retains its root node.
+                        self.reads = BTreeMap::new();
+                    }
                     let archive_query = self.room().and_then(|room| {
                         let (_, query) =
                             open_archive_queries(room).find(|(read, _)| *read == Some(pending.room_read))?;
@@ -335,6 +339,9 @@ impl HostedRoom {
     /// Handles a committed write.
     pub(super) fn handle_commit(&mut self, write_id: WriteId, at: Batch, cx: &mut Cx<'_>) {
         self.take_pending_write(write_id);
+        if self.pending_writes.is_empty() {
+            self.pending_writes.shrink_to(1);
+        }
         self.barrier.mark_committed(write_id, at);
         self.failures = 0;
         match self.state {

@@ -63,6 +63,9 @@ impl Parked {
 
     pub(super) fn pop(&mut self) -> Option<QueuedInput> {
         let item = self.items.pop_front()?;
+        if self.items.is_empty() {
+            self.items.shrink_to_fit();
+        }
         self.bytes -= item.weight();
         self.stanzas -= usize::from(item.is_stanza());
         if self.oldest == Some(item.arrived) {

@@ -168,6 +168,10 @@ impl Archive {
             }
             return Some(stanza);
         }
+        if self.queued.is_empty() && self.reads().next().is_none() {
+            // The empty collections would retain about 9 KiB in every room.
+            *self = Self::default();
+        }
         self.due = self.compute_deadline(outbox);
         None
     }

@@ -1,6 +1,7 @@
 //! Service discovery for a room (XEP-0045 6.4, 6.5; XEP-0030).
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use jid::BareJid;
 use warren_model::Anonymity;
@@ -129,12 +130,12 @@ fn conference(name: &str) -> Identity {
 
 /// The disco#info result of a room or of the service.
 pub fn conference_info<'a>(name: &str, features: impl IntoIterator<Item = &'a str>, form: Option<DataForm>) -> El {
-    El::typed(DiscoInfoResult {
-        node: None,
-        identities: vec![conference(name)],
-        features: features.into_iter().map(String::from).collect(),
-        extensions: form.into_iter().collect(),
-    })
+    // Clients ask at every login, and the library is slow to serialise the many features.
+    let features: BTreeSet<_> = features.into_iter().collect();
+    El::ns("query", ns::DISCO_INFO)
+        .child(El::typed(conference(name)))
+        .children(features.into_iter().map(|var| El::new("feature").attr("var", var)))
+        .children(form.map(El::typed))
 }
 
 fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, requester: &BareJid) -> El {

@@ -392,6 +392,7 @@ impl Occupants {
         let occupant = self.by_nick.get_mut(nick)?;
         let at = occupant.sessions.iter().position(|session| &session.jid == jid)?;
         let session = occupant.sessions.remove(at);
+        occupant.sessions.shrink_to_fit();
         self.annotated_sessions -= usize::from(session.annotated);
         self.on_request_sessions -= usize::from(session.presence_on_request);
         match &occupant.home {

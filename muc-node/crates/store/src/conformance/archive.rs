@@ -61,6 +61,7 @@ pub(super) fn positions_are_found_by_id_and_time(store: &mut dyn Backend) {
     );
     assert_eq!(find(store, &[id("far-10"), id("far-12"), id("far-1")]), [Some(10), None, None]);
     commit(store, lane, &[trim(1, 12, 0)]);
+    assert_eq!(find(store, &[ArchiveRef::Since(UnixMs(0)), end.clone()]), [Some(13), Some(31)]);
     assert_eq!(find(store, &[since(0), row(11), id("far-10"), row(13)]), [Some(13), None, None, Some(13)]);
     commit(store, lane, &[trim(1, 30, 0)]);
     assert_eq!(find(store, &[since(0), end]), [Some(31), Some(31)], "the whole log is trimmed");

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use jid::BareJid;
 use warren_model::{
     AffiliationRow, Defaults, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow,
-    RecordRow, RoomId, RoomRow, RoomRows, Routed, Seq,
+    RecordRow, RoomId, RoomRow, RoomRows, Routed, Seq, UnixMs,
 };
 
 use super::tables::Table;
@@ -226,6 +226,13 @@ pub fn find(room: RoomId, mark: &ArchiveRef) -> Statement<'_> {
             "SELECT seq FROM log WHERE room = ?1 AND id = ?2 AND kind <= 2 \
              AND seq >= (SELECT low FROM room WHERE id = ?1) ORDER BY seq LIMIT 1",
             [room.0.into(), id.value()],
+        ),
+        // Every archive query and unread count looks up both ends of the log, which need no search.
+        ArchiveRef::Since(UnixMs(0)) => Statement::new("SELECT low FROM room WHERE id = ?1", [room.0.into()]),
+        ArchiveRef::Since(UnixMs(u64::MAX)) => Statement::new(
+            "SELECT coalesce((SELECT max(seq) FROM log WHERE room = ?1 AND seq >= low) + 1, low) \
+             FROM room WHERE id = ?1",
+            [room.0.into()],
         ),
         // Timestamps increase with log positions, so this does a binary search over positions. An index on the
         // timestamp would slow down every write.

@@ -7,6 +7,7 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags};
 
 use super::{Options, avoid_temporary_files, limit_log_size, statement};
@@ -148,6 +149,8 @@ impl SqliteAccounts {
             attempts < MAX_LOCK_ATTEMPTS
         }))?;
         conn.set_prepared_statement_cache_capacity(64);
+        // SQLite would otherwise prepare a cached statement again whenever a parameter might change its plan.
+        conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         conn.pragma_update(None, "synchronous", "NORMAL")?;
         // The threshold is above that of the rooms' writer, which therefore does the checkpoints unless it is idle.
         conn.pragma_update(None, "wal_autocheckpoint", 5000)?;
