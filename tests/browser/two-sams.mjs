@@ -274,6 +274,12 @@ async function story(visitor) {
   await inspect(shipSam, "owner-outage");
   satellite.restore();
   await carol.waitFor("main", "No leaks today");
+
+  // A colleague on another site who closes the tab stays in the list.
+  await shipSam.page.goto("about:blank");
+  await carol.press(".people");
+  await carol.waitFor(".person[data-presence=absent]", "SamRV Aurora");
+  await inspect(carol, "sams-absent");
 }
 
 await run({ origins: sites.map((site) => site.url), screenshots: options.screenshots }, story);

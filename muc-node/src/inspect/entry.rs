@@ -112,7 +112,7 @@ impl Entry {
                 self.affiliation = Some(join.affiliation.as_str());
             }
             Payload::Leave(leave) => {
-                self.cause = Some(cause(leave.cause));
+                self.cause = Some(if leave.unlisting.is_some() { "unlisted" } else { cause(leave.cause) });
                 self.affiliation = Some(leave.affiliation.as_str());
                 self.reason = leave.reason;
             }

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use jid::BareJid;
 use warren_admin::{Erased, Outcome, Reply, SiteErasure};
 use warren_model::{RoomId, RoomRow, RoomRows, Row, Seq};
-use warren_room::erasure::{Erasure, Report, SiteState, request_rows, stored_site_states};
+use warren_room::erasure::{Erasure, Report, SiteState, listing_removal, request_rows, stored_site_states};
 use warren_room::store_tools::config_to_store;
 use warren_room::stored_config;
 use warren_store::{DESTROYED_DOMAIN, Reader, StoreError};
@@ -288,6 +288,7 @@ fn erase_from_room(
     if erasure.review_affiliation(affiliations) {
         changes.push(Row::AffiliationGone(user.clone()));
     }
+    changes.extend(listing_removal(&rows.records, user));
     let has_changes = erasure.has_entries() || !changes.is_empty();
     let request =
         if user_site == UserSite::This { request_rows(&rows, &erasure, has_changes, now) } else { Vec::new() };

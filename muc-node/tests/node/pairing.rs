@@ -4,6 +4,7 @@ mod all_sites;
 mod guards;
 mod hub_change;
 mod identity;
+mod members;
 mod site_loss;
 mod standby;
 pub mod survival;

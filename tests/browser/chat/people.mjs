@@ -31,4 +31,14 @@ test("people are listed by site, absent ones stay listed, and the summarised one
   await user.press(".site-group", hq.domain);
   await user.waitFor(".remote-person", "Silent Sam");
   await inspect(user, "people");
+
+  // The summary would not show this author's return.
+  const author = await device("quinn", hq);
+  await author.join(hq.room("operations"));
+  await author.write("Back tomorrow.");
+  await user.waitFor(".person[data-presence=here]", "quinn");
+  await author.page.goto("about:blank");
+  await user.waitFor(".person[data-presence=absent]", "quinn");
+  await user.waitFor(".people-list h3", "Not here, or only reading · 2");
+  await inspect(user, "people-summary");
 });

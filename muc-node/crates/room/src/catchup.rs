@@ -133,7 +133,9 @@ fn replay_row(room: &mut Room, remote: &str, logged: &Arc<DecodedRow>) {
                 let limits = join.history.clone().unwrap_or_default();
                 room.view().render_join_sequence(occupant, jid, seq, &limits, None, &JoinMode::Reset)
             }),
-        Payload::Leave(_) => room.view().render_self_unavailable(logged).map(|text| vec![text.to(jid)]),
+        Payload::Leave(leave) if leave.unlisting.is_none() => {
+            room.view().render_self_unavailable(logged).map(|text| vec![text.to(jid)])
+        }
         _ => None,
     };
     for bytes in parts.into_iter().flatten() {

@@ -15,6 +15,7 @@ use warren_xmpp::{Content, El, ns};
 pub use crate::feature::erased_users::ErasedUsers;
 use crate::feature::{Moderation, moderation_notice};
 pub use crate::federation::erasures::task::{SiteState, SiteStates, request_rows, stored_site_states};
+pub use crate::federation::listings::listing_removal;
 use crate::payload::{Message, Payload};
 use crate::store_tools::Author;
 

@@ -207,6 +207,18 @@ pub struct Leave {
     /// log records a leave followed by a join.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moved: Option<Moved>,
+    /// Set if no session has left, and the entry only removes the user from the other sites' lists of people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unlisting: Option<Unlisting>,
+}
+
+/// Which peers may list a user who no longer belongs to the room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Unlisting {
+    /// Only those with full presence.
+    Silent,
+    /// Also those with summarised presence.
+    Introduced,
 }
 
 /// The nick that a client moves to, and its role before the move.
@@ -269,6 +281,10 @@ pub struct ConfigChange {
 }
 
 impl Payload {
+    pub(crate) fn unlisting(&self) -> Option<Unlisting> {
+        if let Self::Leave(leave) = self { leave.unlisting } else { None }
+    }
+
     /// Whether this is a change of an occupant whose presence is not broadcast.
     pub(crate) fn is_hidden(&self) -> bool {
         matches!(

@@ -21,6 +21,8 @@ export class Members {
   unlisted = 0;
   /** The domain of the site that can list them. */
   upstream = "";
+  /** How many of the absent people may be among the unlisted ones. */
+  overlap = 0;
   /** Increases when the list should be read again. */
   version = 0;
   /** The nicknames and ids that `follow` has requested in this version. */
@@ -35,7 +37,7 @@ export class Members {
   ) {}
 
   get total() {
-    return this.present + this.absent + this.unlisted;
+    return this.present + this.absent + this.unlisted - this.overlap;
   }
 
   /** Starts a new version as soon as the interval allows. */

@@ -137,6 +137,7 @@ export function People({ room }: { room: Room }) {
     useCallback(async () => ({ version, ...(await members.list(search, length)) }), [members, version, search, length]),
   );
   const people = value?.people ?? [];
+  const absence = members.overlap > 0 ? t.notHereOrReading : t.notHere;
   return (
     <section class="people-list">
       {(search || total >= MIN_PEOPLE_FOR_FILTER) && (
@@ -147,7 +148,7 @@ export function People({ room }: { room: Room }) {
       )}
       <Problem error={error} />
       <Rows room={room} title={t.hereNow} count={search ? 0 : present} members={people.filter(({ role }) => role)} />
-      <Rows room={room} title={t.notHere} count={search ? 0 : absent} members={people.filter(({ role }) => !role)} />
+      <Rows room={room} title={absence} count={search ? 0 : absent} members={people.filter(({ role }) => !role)} />
       {value?.people.length === 0 && <small role="status">{t.noMatches}</small>}
       {value?.more && (
         <button class="row more" onClick={() => setQuery({ search, length: length + MAX_LISTED_PEOPLE })}>

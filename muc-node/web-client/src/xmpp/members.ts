@@ -43,6 +43,7 @@ export async function fetchMembers(link: Link, room: string, { nicks = [], ids =
     present: Number(attr(result, "present")),
     absent: Number(attr(result, "absent")),
     unlisted: Number(attr(result, "unlisted")),
+    overlap: Number(attr(result, "overlap")),
     upstream: attr(result, "upstream"),
   };
 }

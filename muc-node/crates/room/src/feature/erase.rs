@@ -121,6 +121,7 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
 
 fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
     let user = erasure.user().clone();
+    room.federation().remove_listing(&user);
     // Do not kick if the address is a domain, because that would remove all users of the domain.
     if !affiliation::is_domain_entry(&user) && command::kick(room, &user, None) > 0 {
         erasure.note("was removed from the room");
@@ -194,6 +195,7 @@ fn redact_config(room: &mut Room, erasure: &mut Erasure) {
 fn erase_from_lists(room: &mut Room, erasure: &mut Erasure) {
     let user = erasure.user().clone();
     redact_config(room, erasure);
+    room.federation().remove_listing(&user);
     if erasure.review_affiliation(room.affiliations.iter()) {
         affiliation::set(room, &user, Affiliation::None, None, None, false);
     }

@@ -158,6 +158,7 @@ impl Reconnects {
         let concerns_user = |logged: &&Arc<DecodedRow>| {
             let (row, is_user) = (&logged.row, |jid: &Jid| jid.to_bare() == *user);
             !matches!(logged.payload, Payload::Message(_))
+                && logged.payload.unlisting().is_none()
                 && row.ingress.is_none()
                 && row.jid.as_ref().is_some_and(is_user)
         };

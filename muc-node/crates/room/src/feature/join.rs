@@ -6,6 +6,7 @@ use bytes::Bytes;
 use jid::Jid;
 use smallvec::smallvec;
 use subtle::ConstantTimeEq;
+use warren_model::fault::injected;
 use warren_model::{Affiliation, Anonymity, LogKind, UnixMs};
 use warren_xmpp::broadcast::Variants;
 use warren_xmpp::form::is_true;
@@ -377,6 +378,12 @@ fn complete_join(room: &mut Room, incoming: &Incoming<'_>, nick: &Nick, limits: 
     members::apply_join_options(room, &incoming.from, nick, incoming.stanza);
     let list_bytes = affiliation_versions::send_list_on_join(room, &incoming.from, nick, incoming.stanza);
     room.occupants.persist_session(nick, &incoming.from, &mut room.outbox);
+    if injected(room.hooks.faults().presence_choice_not_stored)
+        && room.occupants.set_presence_on_request(&incoming.from, false)
+    {
+        room.occupants.persist_session(nick, &incoming.from, &mut room.outbox);
+        room.occupants.set_presence_on_request(&incoming.from, true);
+    }
     let mode = room.features.reconnects.take_join_mode(incoming.stanza);
     let Some(occupant) = room.occupants.get(nick) else { return };
     let sequence =

@@ -22,7 +22,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     room.features.pending_joins.remove(&incoming.from);
     if incoming.stanza.content.has("unlist", ns::WARREN_MEMBERS) {
-        members::unlist(&mut room.affiliations, &mut room.outbox, &incoming.from.to_bare());
+        members::unlist(room, &incoming.from.to_bare());
     }
     // An unavailable presence from a non-occupant is ignored (XEP-0045 17.3). An occupant's session is removed
     // whichever nick the presence is addressed to, because the client has gone offline.
@@ -52,6 +52,9 @@ pub(crate) fn remove_session(room: &mut Room, nick: &Nick, jid: &Jid, details: &
     };
     let occupant_id = occupant.occupant_id.clone();
     let leave = Leave { affiliation, others_stay, hidden: occupant.hidden, ..details.clone() };
+    if ingress.is_none() && leave.cause == Cause::Kicked {
+        members::unlist(room, &jid.to_bare());
+    }
     let logged = room.append(Entry {
         jid: Some(jid),
         nick,
@@ -62,9 +65,6 @@ pub(crate) fn remove_session(room: &mut Room, nick: &Nick, jid: &Jid, details: &
     let Some(session) = room.occupants.remove(nick, jid) else { return };
     room.outbox.persist(Row::OccupantGone { jid: jid.clone(), nick: Box::from(&**nick) });
     if ingress.is_none() {
-        if leave.cause == Cause::Kicked {
-            members::unlist(&mut room.affiliations, &mut room.outbox, &jid.to_bare());
-        }
         // Remember the nick, so that the member is notified of mentions while absent. This is done only for local
         // occupants, because otherwise every federated site would send a notification.
         notify::record_last_nick(&mut room.affiliations, &mut room.outbox, &jid.to_bare(), nick);

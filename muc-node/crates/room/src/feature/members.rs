@@ -15,10 +15,10 @@ use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, Row};
 use warren_xmpp::{Condition, El, ErrorType, IqType, MessageType, Stanza, StanzaWriter, ns};
 
 use self::absent::Absent;
+pub(crate) use self::absent::{belongs_to_room, shows_absent_people_to};
 use self::page::Request;
 use super::{Feature, Incoming, notify, people};
 use crate::room::{Parts, Room};
-use crate::state::{Affiliations, Outbox};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::WARREN_MEMBERS], handle };
 
@@ -55,6 +55,12 @@ impl MemberList {
         self.has_changed = true;
     }
 
+    /// Records that a user may have left the list without a presence.
+    pub(crate) fn note_unlisted(&mut self, user: &BareJid) {
+        self.moved.push(user.clone());
+        self.has_changed = true;
+    }
+
     /// Must be called when the site's bans or accounts may have changed.
     pub(crate) fn invalidate(&mut self) {
         self.absent = None;
@@ -64,19 +70,22 @@ impl MemberList {
 /// Applies the changes of the current input to the list, and notifies the watchers.
 pub(crate) fn flush(room: &mut Room) {
     let changed = room.affiliations.take_changed();
-    let Parts { view, features, outbox, .. } = room.split();
+    let has_domain_changed = changed.iter().any(super::affiliation::is_domain_entry);
+    if has_domain_changed {
+        room.federation.listings.invalidate();
+    }
+    room.federation().review_listings(&changed);
+    let Parts { view, federation, features, outbox } = room.split();
     let list = &mut features.members;
     // The leave of a hidden occupant changes an entry too, and must stay hidden.
     list.has_changed |= !changed.is_empty() && !people::hides_people(view.info);
-    if changed.iter().any(super::affiliation::is_domain_entry)
-        || list.absent.as_ref().is_some_and(|absent| absent.is_outdated(view.info))
-    {
+    if has_domain_changed || list.absent.as_ref().is_some_and(|absent| absent.is_outdated(view.info)) {
         list.invalidate();
     }
     let moved = std::mem::take(&mut list.moved);
     if let Some(absent) = &mut list.absent {
         for user in changed.iter().chain(&moved) {
-            absent.update(view, user);
+            absent.update(view, &federation.listings, user);
         }
     }
     if std::mem::take(&mut list.has_changed) && !list.watchers.is_empty() {
@@ -113,11 +122,12 @@ pub(super) fn is_only_listed(row: &AffiliationRow) -> bool {
     row.value == Affiliation::None && row.nick.is_none()
 }
 
-/// Undoes `<stay-listed/>`.
-pub(super) fn unlist(affiliations: &mut Affiliations, outbox: &mut Outbox, user: &BareJid) {
-    if affiliations.get(user).is_some_and(is_only_listed) {
-        affiliations.remove(user);
-        outbox.persist(Row::AffiliationGone(user.clone()));
+/// Undoes `<stay-listed/>`. This must precede the user's leave, which may end the room's peerings.
+pub(super) fn unlist(room: &mut Room, user: &BareJid) {
+    if room.affiliations.get(user).is_some_and(is_only_listed) {
+        room.affiliations.remove(user);
+        room.outbox.persist(Row::AffiliationGone(user.clone()));
+        room.federation().review_listings(std::slice::from_ref(user));
     }
 }
 
@@ -137,7 +147,8 @@ fn answer(room: &mut Room, incoming: &Incoming<'_>, request: &Request) {
     let head = &incoming.stanza.head;
     let upstream = people::upstream_source(room).map(|upstream| upstream.domain().to_string());
     let unlisted = people::unlisted(room);
-    let Parts { view, features, outbox, .. } = room.split();
+    let Parts { view, federation, features, outbox } = room.split();
+    let listings = &federation.listings;
     let Some(reader) = view.occupants.by_jid(&incoming.from) else {
         let text = "only people in the room may list its people: join it first";
         return outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, text);
@@ -150,18 +161,21 @@ fn answer(room: &mut Room, incoming: &Incoming<'_>, request: &Request) {
             let text = "too many lists of people requested: try again in a few seconds";
             return outbox.refuse(head, ErrorType::Wait, Condition::ResourceConstraint, text);
         }
-        let entries = view.occupants.len() + view.affiliations.len();
+        let entries = view.occupants.len() + view.affiliations.len() + listings.users().len();
         list.scans.update(&user, now, |limiter| limiter.charge(entries, SCAN_RATE, now));
     }
     if request.watch {
         list.watchers.insert(incoming.from.clone());
     }
     let absent = if absent::is_visible_to(view, reader) {
-        Some(&*list.absent.get_or_insert_with(|| Absent::of(view)))
+        Some(&*list.absent.get_or_insert_with(|| Absent::of(view, listings)))
     } else {
         None
     };
-    let result = page::render(view, reader, absent, request)
+    // A summary does not show who has returned, so these people may be counted both as absent and as unlisted.
+    let overlap = unlisted.min(absent.map_or(0, Absent::upstream_len));
+    let result = page::render(view, listings, reader, absent, request)
+        .attr_opt("overlap", (overlap > 0).then(|| overlap.to_string()))
         .attr_opt("upstream", upstream)
         .attr_opt("unlisted", (unlisted > 0).then(|| unlisted.to_string()));
     outbox.send_result(head, Some(result));

@@ -94,14 +94,14 @@ impl Federation<'_> {
                 fmuc = self.sender().add_occupant_sketch(peer, fmuc);
             }
         }
-        let bytes = if let Some((_, nick)) = first {
+        let bytes = if let Some((user, nick)) = first {
+            let is_listed = self.sender().share_listing(peer, &user, &nick);
             render::presence(
                 self.room.view(),
                 &nick,
                 content.bytes(),
                 fmuc,
-                true,
-                None,
+                render::PresenceOptions { is_join: true, is_listed, change: None },
                 &peer_occupant_jid(peer, &nick),
             )
         } else {

@@ -120,7 +120,9 @@ impl Federation<'_> {
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
         let full_archive = syncing && self.topology().requests_full_archive(peer);
         let (origin, id) = self.id_to_keep(&received, &author);
-        let source = Source { author: author.jid.as_deref(), peer: Some(peer), decided: &fmuc.mentions };
+        let decided =
+            if injected(self.room.hooks.faults().peer_mentions_ignored) { &[] } else { fmuc.mentions.as_slice() };
+        let source = Source { author: author.jid.as_deref(), peer: Some(peer), decided };
         let entry = Entry {
             kind,
             jid: author.jid.as_deref(),

@@ -41,6 +41,7 @@
 //! - `remote_occupants`: presence of the peers' users
 //! - `reconcile`, `sketch`: occupant list reconciliation
 //! - `summary`: a total instead of the occupants of other sites
+//! - `listings`: the absent people of other sites
 //! - `seen`: deduplication of messages that arrive by several routes
 //! - `replica`: primary-replica mode
 //! - `nicks`: nickname conflicts
@@ -95,6 +96,7 @@ mod inbound;
 mod ingest;
 mod lineage;
 mod link;
+pub(crate) mod listings;
 mod maintenance;
 mod moderation;
 mod nicks;
@@ -202,10 +204,14 @@ impl<'a> Federation<'a> {
         self.renegotiate_files(old);
         self.review_held_messages();
         self.sender().report_lifted_service_bans(old);
+        if old.bans != self.room.info.site().bans || old.peers != self.room.info.site().peers {
+            self.room.federation.listings.invalidate();
+        }
     }
 
     /// Applies a change of the room's configuration.
     pub(crate) fn on_config_change(&mut self, old: &RoomConfig) {
+        self.room.federation.listings.invalidate();
         let was_replica = old.uplink().is_some_and(|uplink| uplink.replica.is_some());
         if was_replica != self.room.info.is_replica() {
             self.apply_mode();

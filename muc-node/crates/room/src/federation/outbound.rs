@@ -12,6 +12,7 @@ use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns
 
 use super::downstream::peer_occupant_jid;
 use super::peering::{Event, Peering};
+use super::render::PresenceOptions;
 use super::{Federation, Sender, render, wire};
 use crate::feature::{Moderation, webhook};
 use crate::payload::{Leave, Message, NickChange, Payload, RoleChange};
@@ -62,6 +63,9 @@ impl Federation<'_> {
             (Payload::Turn(turn), _) => {
                 self.sender().introduce_early_author(peer, turn.seq);
                 self.sender().send_turn(peer, logged, turn);
+            }
+            (Payload::Leave(Leave { unlisting: Some(unlisting), .. }), _) => {
+                self.sender().send_unlisting(peer, logged, *unlisting);
             }
             (Payload::Role(change), _) if change.disappears && self.room.info.conceals_hidden_occupants() => {
                 self.sender().send_leave_to_peer(peer, logged, &Leave::default());
@@ -272,8 +276,8 @@ impl Sender<'_> {
         let fmuc = self.add_sequence_ids(peer, logged, &id, about);
         let content = if self.room.info.has_slow_link(peer) { &[] } else { content };
         let is_join = change.is_none() && self.topology().is_uplink_or_candidate(peer);
-        let bytes =
-            render::presence(self.room.view(), nick, content, fmuc, is_join, change, &peer_occupant_jid(peer, nick));
+        let options = PresenceOptions { is_join, is_listed: self.share_listing(peer, user, nick), change };
+        let bytes = render::presence(self.room.view(), nick, content, fmuc, options, &peer_occupant_jid(peer, nick));
         self.room.outbox.send_to_peer(peer, bytes);
     }
 
@@ -310,8 +314,13 @@ impl Sender<'_> {
             self.room.federation.record_listed(peer, &user);
             self.room.federation.user_element_for_peer(peer, &user, !occupant.is_local())
         };
+        let options = PresenceOptions {
+            is_join: as_join,
+            is_listed: !echo && self.share_listing(peer, &user, nick),
+            change: None,
+        };
         let to = if as_join { peer_occupant_jid(peer, nick) } else { Jid::from(peer.clone()) };
-        let bytes = render::presence(self.room.view(), nick, content.bytes(), about, as_join, None, &to);
+        let bytes = render::presence(self.room.view(), nick, content.bytes(), about, options, &to);
         self.room.outbox.send_to_peer(peer, bytes);
     }
 
@@ -339,8 +348,7 @@ impl Sender<'_> {
                 nick,
                 content.bytes(),
                 about,
-                false,
-                None,
+                PresenceOptions::default(),
                 &peer_occupant_jid(&peer, nick),
             );
             self.room.outbox.send_to_peer(&peer, bytes);

@@ -20,7 +20,7 @@ use super::feature::PeerEvent;
 use super::peering::{Event, Peering};
 use super::{Federation, Loss, Sender, Topology};
 use crate::io::Site;
-use crate::payload::Payload;
+use crate::payload::{Payload, Unlisting};
 use crate::room::Room;
 use crate::state::DecodedRow;
 
@@ -105,7 +105,8 @@ impl Sender<'_> {
     /// Cancels the pause of each peering that a new log entry concerns.
     pub(super) fn cancel_pauses_for(&mut self, logged: &DecodedRow) {
         let state = &*self.room.federation;
-        let is_presence = matches!(logged.payload, Payload::Join(_) | Payload::Leave(_) | Payload::Nick(_));
+        let is_presence = matches!(logged.payload, Payload::Join(_) | Payload::Leave(_) | Payload::Nick(_))
+            && logged.payload.unlisting() != Some(Unlisting::Introduced);
         let is_withheld = |peer: &BareJid| {
             is_presence
                 && logged.row.ingress.as_ref() != Some(peer)

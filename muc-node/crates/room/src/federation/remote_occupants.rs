@@ -41,6 +41,9 @@ impl Federation<'_> {
             return;
         }
         if stanza.head.type_ == PresenceType::Unavailable {
+            if fmuc.listed == Some(false) {
+                return self.handle_unlisting(peer, &user.to_bare());
+            }
             if let Some(successor) = &fmuc.successor {
                 self.add_successor(peer, user, successor);
             }
@@ -54,7 +57,12 @@ impl Federation<'_> {
             Some(_) if fmuc.id.is_none() && self.topology().contradicts_last_sync(peer, user, nick) => {
                 self.drive_peering(peer, Event::Lost(Loss::Gap));
             }
-            Some(privileges) => self.upsert_remote_occupant(peer, user, nick, stanza, privileges),
+            Some(privileges) => {
+                if fmuc.listed == Some(true) {
+                    self.handle_listing(peer, user, nick);
+                }
+                self.upsert_remote_occupant(peer, user, nick, stanza, privileges);
+            }
             // The user may not enter, but may already be an occupant who was admitted under earlier rules.
             None => {
                 if let Some(known) = self.room.occupants.by_peer_jid(peer, user).map(|occupant| occupant.nick.clone()) {

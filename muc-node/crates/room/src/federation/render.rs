@@ -6,6 +6,7 @@ use warren_model::Role;
 use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::downstream::peer_occupant_jid;
+use super::policy::Policy;
 use super::{Topology, attachments, wire};
 use crate::mention;
 use crate::payload::{Leave, Message, RoleChange};
@@ -44,23 +45,35 @@ pub(super) fn message(
     writer.finish().to(&Jid::from(peer.clone()))
 }
 
-/// Serialises an occupant's presence for a peer. `is_join` adds the XEP-0045 join element, and `change` supplies
-/// the actor and reason of a role change.
+/// The optional parts of a presence.
+#[derive(Clone, Copy, Default)]
+pub(super) struct PresenceOptions<'a> {
+    /// Adds the XEP-0045 join element.
+    pub is_join: bool,
+    /// Adds the mark of [`super::listings`].
+    pub is_listed: bool,
+    /// Supplies the actor and reason of a role change.
+    pub change: Option<&'a RoleChange>,
+}
+
+/// Serialises an occupant's presence for a peer.
 pub(super) fn presence(
     view: RoomView<'_>,
     nick: &str,
     content: &[u8],
     fmuc: El,
-    is_join: bool,
-    change: Option<&RoleChange>,
+    PresenceOptions { is_join, is_listed, change }: PresenceOptions<'_>,
     to: &Jid,
 ) -> Bytes {
+    let fmuc = fmuc.attr_opt("listed", is_listed.then_some("true"));
+    // Warren reads the address from `<fmuc/>`. Omitting its repetition makes up for the bytes of the mark.
+    let omits_jid = is_listed && Policy::of(view.info).expects_warren(&to.to_bare());
     let mut writer =
         StanzaWriter::new(PresenceType::Available).from(view.info.occupant_jid(nick)).raw(content).el(fmuc);
     if is_join {
         writer = writer.el(El::ns("x", ns::MUC));
     }
-    writer.el(muc_user(view, nick, change)).finish().to(to)
+    writer.el(muc_user(view, nick, change, !omits_jid && view.info.is_non_anonymous())).finish().to(to)
 }
 
 /// Serialises a leave or kick for a peer.
@@ -105,7 +118,7 @@ pub(super) fn presence_content(info: &RoomInfo, peer: &BareJid, content: &Conten
 
 /// Builds the `muc#user` element with an occupant's role and affiliation for peers, including the actor and reason
 /// of `change`.
-fn muc_user(view: RoomView<'_>, nick: &str, change: Option<&RoleChange>) -> El {
+fn muc_user(view: RoomView<'_>, nick: &str, change: Option<&RoleChange>, shows_jid: bool) -> El {
     let Some(occupant) = view.occupants.get(nick) else { return El::ns("x", ns::MUC_USER) };
     let item = Item {
         affiliation: view.affiliations.shown(occupant, view.info),
@@ -115,5 +128,5 @@ fn muc_user(view: RoomView<'_>, nick: &str, change: Option<&RoleChange>) -> El {
         actor: change.and_then(|change| change.actor.as_deref()),
         reason: change.and_then(|change| change.reason.as_deref()),
     };
-    El::ns("x", ns::MUC_USER).child(item.to_element(view.info.is_non_anonymous()))
+    El::ns("x", ns::MUC_USER).child(item.to_element(shows_jid))
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use warren_model::backlog::DeletedBacklog;
+use warren_model::fault::injected;
 use warren_model::{Direction, LogKind, LogRow, Seq};
 use warren_xmpp::{El, ns};
 
@@ -134,6 +135,11 @@ impl Federation<'_> {
             }
             (Payload::Message(_), _) => {}
             (Payload::Turn(turn), _) => self.sender().send_turn(peer, logged, turn),
+            (payload, _)
+                if payload.unlisting().is_some() && !injected(self.room.hooks.faults().unlisting_not_resent) =>
+            {
+                self.send_row_to_peer(peer, logged);
+            }
             _ if after_list => self.send_row_to_peer(peer, logged),
             _ => {}
         }

@@ -20,6 +20,7 @@ use super::gap::GapStatus;
 use super::health::PeeringHealth;
 use super::held::HeldMessages;
 use super::lineage::Lineage;
+use super::listings::Listings;
 use super::outage::Outages;
 use super::peering::{Gaps, Peering};
 use super::policy::Policy;
@@ -52,6 +53,7 @@ pub(crate) struct FederationState {
     pub(super) outages: Outages,
     pub(super) receipts: Receipts,
     pub(super) remote_bans: RemoteBans,
+    pub(crate) listings: Listings,
     pub(super) held: HeldMessages,
     pub(super) unheard: RecentReports,
     pub(super) disclosure: Disclosure,
@@ -79,7 +81,7 @@ impl FederationState {
             early: Overtaking::restore(records),
             outages: Outages::restore(records, now),
             remote_bans: RemoteBans::restore(records),
-
+            listings: Listings::restore(records),
             held: HeldMessages::restore(records),
             disclosure: Disclosure::restore(records),
             conversation: Conversation::restore(records),
@@ -175,6 +177,7 @@ impl FederationState {
             peering.delete_gaps(outbox);
         }
         self.remote_bans.forget_peer(peer, outbox);
+        self.listings.invalidate();
         self.held.forget_peer(peer, outbox);
         self.held.forget_idle_erasures(outbox);
     }

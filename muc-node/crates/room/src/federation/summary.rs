@@ -156,6 +156,11 @@ impl Sender<'_> {
             Some(SummaryOffer::Accepted) => is_configured(self.room.info.site(), peer),
             None => false,
         };
+        let had_full_presence =
+            |peering: &Peering| peering.summary.accepts_totals && peering.summary.introduced.is_none();
+        if is_summarised && self.room.federation.peering(peer).is_some_and(had_full_presence) {
+            self.room.federation.listings.introduce_all(self.room.outbox);
+        }
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             let introduced = is_summarised.then(BTreeSet::new);
             peering.summary = Summary { accepts_totals: offer.is_some(), introduced, total: None };

@@ -32,6 +32,8 @@ use crate::payload::Mention;
 pub(super) struct Fmuc {
     /// Real JID of the user the stanza is about.
     pub from: Option<Jid>,
+    /// Whether that user stays in the list of people while absent.
+    pub listed: Option<bool>,
     pub control: Option<Control>,
     /// The sequence id of this stanza, which identifies an entry in the sending room's log.
     pub id: Option<Box<str>>,
@@ -137,6 +139,7 @@ impl Fmuc {
     pub fn read(content: &Content) -> Option<Self> {
         let fmuc = content.find("fmuc", ns::FMUC)?;
         let mut parsed = Self { from: fmuc.attr("from").and_then(|jid| Jid::new(&jid).ok()), ..Self::default() };
+        parsed.listed = fmuc.attr("listed").and_then(|value| value.parse().ok());
         for child in fmuc.children().iter() {
             let text = |name: &str| child.attr(name).map(|value| Box::from(value.as_ref()));
             if parsed.control.is_none() {

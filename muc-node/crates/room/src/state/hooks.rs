@@ -50,6 +50,12 @@ pub struct FaultInjection {
     pub archive_refused: bool,
     /// Keeps a ship on the standby after the hub has returned.
     pub hub_not_rejoined: bool,
+    /// Omits the end of a listing from a peer's catch-up.
+    pub unlisting_not_resent: bool,
+    /// Does not store that a session gets presence only on request.
+    pub presence_choice_not_stored: bool,
+    /// Resolves the mentions of a peer's message again.
+    pub peer_mentions_ignored: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -20,6 +20,7 @@ mod harness;
 mod joins;
 mod late_authors;
 mod legacy_addresses;
+mod listings;
 mod members;
 mod mentions;
 mod notify;

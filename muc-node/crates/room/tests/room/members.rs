@@ -41,7 +41,7 @@ fn list(harness: &mut RoomHarness, user: &str, attributes: &str) -> String {
 }
 
 /// The absent people are in parentheses.
-fn names(page: &str) -> String {
+pub fn names(page: &str) -> String {
     let name = |item: &str| {
         let nick = item.split('\'').next().unwrap();
         if item.contains(" role=") { nick.to_owned() } else { format!("({nick})") }

@@ -51,6 +51,7 @@ export default {
   filterPeople: "Person suchen",
   hereNow: "Anwesend",
   notHere: "Nicht anwesend",
+  notHereOrReading: "Nicht anwesend oder nur lesend",
   thisSite: "Dieser Standort",
   anotherSite: "Anderer Standort",
   otherSites: "Andere Standorte",

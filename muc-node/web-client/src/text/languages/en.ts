@@ -49,6 +49,7 @@ const texts = {
   filterPeople: "Find a person",
   hereNow: "Here now",
   notHere: "Not here",
+  notHereOrReading: "Not here, or only reading",
   thisSite: "This site",
   anotherSite: "Another site",
   otherSites: "Other sites",

@@ -51,6 +51,7 @@ export default {
   filterPeople: "Buscar a una persona",
   hereNow: "Presentes",
   notHere: "No presentes",
+  notHereOrReading: "No presentes o solo leyendo",
   thisSite: "Esta sede",
   anotherSite: "Otra sede",
   otherSites: "Otras sedes",

@@ -51,6 +51,7 @@ export default {
   filterPeople: "Chercher une personne",
   hereNow: "Personnes présentes",
   notHere: "Personnes absentes",
+  notHereOrReading: "Personnes absentes ou silencieuses",
   thisSite: "Ce site",
   anotherSite: "Autre site",
   otherSites: "Autres sites",

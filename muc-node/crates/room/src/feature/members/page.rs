@@ -10,6 +10,7 @@ use warren_xmpp::{ChildRef, El, ns};
 
 use super::absent::{Absent, name_of};
 use crate::feature::{admin, hats};
+use crate::federation::listings::Listings;
 use crate::search::fold_name;
 use crate::state::{Occupant, RoomView};
 
@@ -67,7 +68,13 @@ enum Person<'a> {
 }
 
 /// Lists the present people, and then the absent ones.
-pub(super) fn render(view: RoomView<'_>, reader: &Occupant, absent: Option<&Absent>, request: &Request) -> El {
+pub(super) fn render(
+    view: RoomView<'_>,
+    listings: &Listings,
+    reader: &Occupant,
+    absent: Option<&Absent>,
+    request: &Request,
+) -> El {
     let mut page = El::ns("members", ns::WARREN_MEMBERS)
         .attr("present", (view.occupants.visible_len() + usize::from(reader.hidden)).to_string())
         .attr("absent", absent.map_or(0, Absent::len).to_string());
@@ -99,7 +106,7 @@ pub(super) fn render(view: RoomView<'_>, reader: &Occupant, absent: Option<&Abse
         .map(Person::Present);
     let absent = if is_lookup { None } else { absent };
     let absent = absent.into_iter().flat_map(Absent::users).filter_map(|user| {
-        let name = name_of(view.info, view.affiliations.get(user)?)?;
+        let name = name_of(view, listings, user)?;
         matches(name, sees_absent_accounts.then_some(&**user)).then_some(Person::Absent(user, name))
     });
 
@@ -110,10 +117,12 @@ pub(super) fn render(view: RoomView<'_>, reader: &Occupant, absent: Option<&Abse
                 .attr_opt("jid", sees_present_accounts.then(|| occupant.bare().into_inner())),
             Person::Absent(user, name) => {
                 let affiliation = view.affiliation(user);
-                let is_local = site.home_domains.contains(user.domain().as_str());
+                let peer = listings.remote(user).and_then(|listing| listing.peer.as_ref());
+                let has_id = peer.is_some() || site.home_domains.contains(user.domain().as_str());
                 El::new("member")
                     .attr("nick", name)
-                    .attr_opt("id", is_local.then(|| String::from(view.info.keys().occupant_id_via(user, None))))
+                    .attr_opt("id", has_id.then(|| String::from(view.info.keys().occupant_id_via(user, peer))))
+                    .attr_opt("site", peer.map(|peer| peer.domain().as_str()))
                     .attr_opt("jid", sees_absent_accounts.then(|| user.as_str()))
                     .attr_opt("affiliation", may_list(affiliation).then(|| affiliation.as_str()))
             }

@@ -84,6 +84,9 @@ impl Federation<'_> {
             scan.read = Some(self.read_page_to_erase(Seq(0)));
         } else if next.is_none() {
             self.end_held_erasure(&user);
+            if self.room.occupants.of_account(&user).next().is_none() {
+                self.remove_listing(&user);
+            }
             if scan.result == SiteState::Confirmed {
                 erase::forget_remote_user(self.room, &mut scan.erasure);
                 self.remove_conversation_member(&user);

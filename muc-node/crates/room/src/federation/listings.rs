@@ -1,0 +1,226 @@
+//! Keeps the people of other sites in the room's list while they are absent (`docs/protocol-fleets.md`).
+//!
+//! A *listing* starts with a mark on a presence that is sent in any case. Its end is a log entry, so that a catch-up
+//! repeats it after an outage. Listings are separate from the affiliations, because a peer must not be able to reserve a
+//! nick or to cause notifications.
+
+use std::collections::BTreeMap;
+
+use jid::{BareJid, Jid, ResourceRef};
+use serde::{Deserialize, Serialize};
+use warren_model::{Affiliation, LogKind, RecordRow, Role, Row};
+
+use super::policy::Policy;
+use super::records::{self, Record};
+use super::wire::{self, Privileges};
+use super::{Federation, Sender, admission, nicks, render};
+use crate::feature::members;
+use crate::payload::{Leave, Payload, Unlisting};
+use crate::state::{DecodedRow, Entry, Outbox, RoomInfo, RoomView};
+
+/// Further people are listed only while they are present.
+const MAX_LISTINGS: usize = 20_000;
+/// The limit on the total length of a listing's address, nick and peer.
+const MAX_LISTING_BYTES: usize = 512;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Listing {
+    pub nick: Box<str>,
+    /// `None` for a local user.
+    pub peer: Option<BareJid>,
+    /// A peer with summarised presence may have this listing.
+    is_introduced: bool,
+}
+
+impl Listing {
+    pub(crate) fn is_from_upstream(&self, info: &RoomInfo) -> bool {
+        self.peer.as_ref().is_some_and(|peer| Policy::of(info).is_uplink_candidate(peer))
+    }
+}
+
+impl Record for Listing {
+    const KIND: &str = "listed";
+}
+
+/// The listings that this room has sent or received.
+#[derive(Debug, Default)]
+pub(crate) struct Listings {
+    users: BTreeMap<BareJid, Listing>,
+    /// All listings were checked against the current configuration.
+    is_reviewed: bool,
+}
+
+impl Listings {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        Self { users: Listing::restore(rows).collect(), is_reviewed: false }
+    }
+
+    pub(crate) fn users(&self) -> impl ExactSizeIterator<Item = &BareJid> {
+        self.users.keys()
+    }
+
+    pub(crate) fn remote(&self, user: &BareJid) -> Option<&Listing> {
+        self.users.get(user).filter(|listing| listing.peer.is_some())
+    }
+
+    /// Must be called when the access of many users may have changed.
+    pub(crate) fn invalidate(&mut self) {
+        self.is_reviewed = false;
+    }
+
+    /// Must be called when a peer changes from full to summarised presence.
+    pub(super) fn introduce_all(&mut self, outbox: &mut Outbox) {
+        for (user, listing) in self.users.iter_mut().filter(|(_, listing)| !listing.is_introduced) {
+            listing.is_introduced = true;
+            listing.save(user, outbox);
+        }
+    }
+
+    /// Returns whether the user is listed afterwards.
+    fn upsert(&mut self, user: BareJid, mut listing: Listing, outbox: &mut Outbox) -> bool {
+        let known = self.users.get(&user);
+        let peer_bytes = listing.peer.as_ref().map_or(0, |peer| peer.as_str().len());
+        if user.as_str().len() + listing.nick.len() + peer_bytes > MAX_LISTING_BYTES
+            || known.is_none() && self.users.len() >= MAX_LISTINGS
+        {
+            return known.is_some();
+        }
+        listing.is_introduced |= known.is_some_and(|known| known.is_introduced);
+        if known != Some(&listing) {
+            listing.save(&user, outbox);
+            self.users.insert(user, listing);
+        }
+        true
+    }
+}
+
+/// The write that deletes the listing of `user` from a stored room, if the room has one.
+pub fn listing_removal(rows: &[RecordRow], user: &BareJid) -> Option<Row> {
+    let key = records::key(Listing::KIND, user);
+    rows.iter().any(|row| row.key == key).then_some(Row::RecordGone(key))
+}
+
+fn may_be_listed(view: RoomView<'_>, user: &BareJid, peer: Option<&BareJid>) -> bool {
+    if !members::shows_absent_people_to(view.info, Role::Participant) {
+        return false;
+    }
+    let Some(peer) = peer else { return view.info.site().is_account(user) && members::belongs_to_room(view, user) };
+    let policy = Policy::of(view.info);
+    policy.may_vouch(peer, user)
+        && (policy.is_uplink_candidate(peer) || policy.allows_downlink_from(peer))
+        && view.affiliations.listed_unless_banned(user, view.info) != Affiliation::Outcast
+        && admission::remote_privileges(view, peer, user, Privileges::default()).is_ok()
+}
+
+impl Sender<'_> {
+    /// Returns whether `user` stays listed, and then records that `peer` needs the end of that listing.
+    pub(super) fn share_listing(&mut self, peer: &BareJid, user: &Jid, nick: &str) -> bool {
+        if !self.policy().may_be_warren(peer) {
+            return false;
+        }
+        let user = user.to_bare();
+        let is_introduced = self.room.federation.summarises_for(peer);
+        let listing = match self.room.federation.listings.users.get(&user) {
+            Some(known) => Listing { is_introduced, ..known.clone() },
+            None if may_be_listed(self.room.view(), &user, None) => {
+                Listing { nick: nick.into(), peer: None, is_introduced }
+            }
+            None => return false,
+        };
+        self.room.federation.listings.upsert(user, listing, self.room.outbox)
+    }
+
+    /// Sends the end of a listing as a leave of the bare JID. An earlier release finds no such occupant, and only advances
+    /// its position, so this needs no negotiation.
+    pub(super) fn send_unlisting(&mut self, peer: &BareJid, logged: &DecodedRow, unlisting: Unlisting) {
+        let row = &logged.row;
+        let Some(user) = &row.jid else { return };
+        let is_withheld = unlisting == Unlisting::Silent && self.room.federation.summarises_for(peer);
+        // In a catch-up, the user may have returned since, and the occupant list has preceded this entry.
+        if is_withheld || !self.room.federation.is_warren(peer) || self.share_listing(peer, user, &row.nick) {
+            return;
+        }
+        let id = self.room.info.position_id(row);
+        let fmuc = self.add_sequence_ids(peer, logged, &id, wire::user_element(user).attr("listed", "false"));
+        let bytes = render::leave(self.room.info, peer, &row.nick, user, &Leave::default(), fmuc);
+        self.room.outbox.send_to_peer(peer, bytes);
+    }
+}
+
+impl Federation<'_> {
+    /// Handles the mark on the presence of an admitted user. It must precede the relaying of that presence.
+    pub(super) fn handle_listing(&mut self, peer: &BareJid, client: &Jid, remote_nick: &ResourceRef) {
+        let user = client.to_bare();
+        if self.room.federation.is_warren(peer) && may_be_listed(self.room.view(), &user, Some(peer)) {
+            let nick = Box::from(&*nicks::local_nick_for(self.room.view(), peer, Some(client), remote_nick));
+            let listing = Listing { nick, peer: Some(peer.clone()), is_introduced: false };
+            self.room.federation.listings.upsert(user, listing, &mut self.room.outbox);
+        }
+    }
+
+    pub(super) fn handle_unlisting(&mut self, peer: &BareJid, user: &BareJid) {
+        // After a failover, the end of an earlier listing can arrive on the old route.
+        let has_returned = self.room.occupants.of_account(user).any(|it| it.peer().is_some_and(|other| other != peer));
+        if self.policy().may_vouch(peer, user) && !has_returned {
+            self.end_listing(user);
+        }
+    }
+
+    /// Ends the listings of users who no longer belong to the room. `changed` are those whose affiliations have changed.
+    pub(crate) fn review_listings(&mut self, changed: &[BareJid]) {
+        let is_reviewed = std::mem::replace(&mut self.room.federation.listings.is_reviewed, true);
+        let users = &self.room.federation.listings.users;
+        let has_ended = |user: &&BareJid| {
+            users.get(*user).is_some_and(|listing| !may_be_listed(self.room.view(), user, listing.peer.as_ref()))
+        };
+        let ended: Vec<_> = if is_reviewed {
+            changed.iter().filter(has_ended).cloned().collect()
+        } else {
+            users.keys().filter(has_ended).cloned().collect()
+        };
+        for user in ended {
+            self.end_listing(&user);
+        }
+    }
+
+    fn end_listing(&mut self, user: &BareJid) {
+        let Some(listing) = self.remove_listing(user) else { return };
+        let unlisting = if listing.is_introduced { Unlisting::Introduced } else { Unlisting::Silent };
+        let leave = Leave { unlisting: Some(unlisting), others_stay: true, hidden: true, ..Leave::default() };
+        let logged = self.room.append(Entry {
+            jid: Some(user),
+            nick: &listing.nick,
+            ingress: listing.peer.as_ref(),
+            ..Entry::new(LogKind::Leave, Payload::Leave(leave))
+        });
+        self.federate_row(&logged);
+    }
+
+    /// Removes a listing on this site only. An erasure must not log the address again, and reaches the peers by itself.
+    pub(crate) fn remove_listing(&mut self, user: &BareJid) -> Option<Listing> {
+        let listing = self.room.federation.listings.users.remove(user)?;
+        Listing::delete(user, &mut self.room.outbox);
+        self.room.features.members.note_unlisted(user);
+        Some(listing)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use warren_model::Now;
+
+    use super::*;
+
+    #[test]
+    fn number_and_size_of_listings_are_limited() {
+        let peer = BareJid::new("ops@rooms.ship.lit").unwrap();
+        let mut outbox = Outbox::new(peer.clone(), Now::default());
+        let mut listings = Listings::default();
+        let mut add = |n: usize, nick: &str| {
+            let listing = Listing { nick: nick.into(), peer: Some(peer.clone()), is_introduced: false };
+            listings.upsert(BareJid::new(&format!("u{n}@ship.lit")).unwrap(), listing, &mut outbox)
+        };
+        assert!(!add(0, &"x".repeat(MAX_LISTING_BYTES)));
+        assert_eq!((0..=MAX_LISTINGS).filter(|n| add(*n, "x")).count(), MAX_LISTINGS);
+    }
+}

@@ -1,0 +1,199 @@
+//! The absent people of other sites in a room's list.
+
+use warren_model::{Affiliation, Anonymity, FlavourHint, PeerConfig, RoomConfig};
+use warren_room::{Input, Site};
+use warren_xmpp::broadcast::PathState;
+use warren_xmpp::ns::{self, WARREN_MEMBERS as NS};
+
+use crate::harness::{NOW, Sites};
+use crate::members::names;
+use crate::three_sites::{ALL, HUB, SHIP, SHORE, address, site_config, three_sites, user};
+
+/// Zoe is a user of the shore.
+const ZOE: &str = "secret@s2.lit";
+
+fn site_with(at: usize, change: fn(&mut PeerConfig)) -> Site {
+    let mut site = Site { direct_domain: Some(format!("s{at}.lit").into()), ..site_config(at) };
+    site.peers.values_mut().for_each(change);
+    site
+}
+
+fn chain() -> Sites {
+    three_sites(None, |at| site_with(at, |peer| peer.flavour = FlavourHint::Warren), NOW.wall)
+}
+
+fn slow_chain() -> Sites {
+    let summarise = |at| {
+        site_with(at, |peer| {
+            peer.slow = true;
+            peer.presence_summary = *peer.domain == *"rooms.s0.lit";
+        })
+    };
+    three_sites(None, summarise, NOW.wall)
+}
+
+fn configure(sites: &mut Sites, at: usize, change: fn(&mut RoomConfig)) {
+    let mut config = sites.rooms[at].room.config().clone();
+    change(&mut config);
+    sites.act(at, |room| room.declare(config));
+}
+
+fn send_presence(sites: &mut Sites, attributes: &str, content: &str) {
+    let presence = format!("<presence from='{ZOE}/web' to='{}/Zoe' {attributes}>{content}</presence>", address(SHORE));
+    sites.act(SHORE, |room| room.stanza(&presence));
+}
+
+fn open_tab(sites: &mut Sites) {
+    send_presence(sites, "", &format!("<x xmlns='{}'><stay-listed xmlns='{NS}'/></x>", ns::MUC));
+}
+
+fn close_tab(sites: &mut Sites) {
+    send_presence(sites, "type='unavailable'", "");
+}
+
+fn leave_room(sites: &mut Sites) {
+    send_presence(sites, "type='unavailable'", &format!("<unlist xmlns='{NS}'/>"));
+}
+
+fn list(sites: &mut Sites, at: usize, search: &str) -> String {
+    let request = format!("<members xmlns='{NS}' search='{search}'/>");
+    sites.act(at, |room| room.send_iq(&user(at), "get", &request)).sent().concat()
+}
+
+/// How each site lists Zoe, starting with the ship.
+fn shown(sites: &mut Sites) -> [String; 3] {
+    ALL.map(|at| names(&list(sites, at, "Zoe")))
+}
+
+fn set_ship_link(sites: &mut Sites, state: PathState) {
+    sites.offline = (state == PathState::Down).then_some(SHIP).into_iter().collect();
+    for (at, to) in [(HUB, SHIP), (SHIP, HUB)] {
+        sites.act(at, |room| room.handle(Input::Path { remote: address(to).domain().as_str().into(), state }));
+    }
+    sites.wait(10);
+}
+
+#[test]
+fn absent_person_stays_listed_until_leaving_and_an_anonymous_room_hides_the_account() {
+    let sites = &mut chain();
+    open_tab(sites);
+    assert_eq!(shown(sites), ["Zoe"; 3]);
+    close_tab(sites);
+    assert_eq!(shown(sites), ["(Zoe)"; 3]);
+    assert!(!list(sites, SHIP, "").contains("secret"));
+    assert_eq!(names(&list(sites, SHIP, "secret")), "");
+    leave_room(sites);
+    assert_eq!(shown(sites), [""; 3]);
+}
+
+#[test]
+fn listing_outlasts_an_outage_and_a_restart_and_its_end_arrives_afterwards() {
+    for (returns, expected) in [(false, ""), (true, "(Zoe)")] {
+        let sites = &mut chain();
+        open_tab(sites);
+        set_ship_link(sites, PathState::Down);
+        leave_room(sites);
+        sites.wait(1000);
+        sites.rooms[SHIP].restart();
+        assert_eq!(shown(sites), ["(Zoe)", "", ""]);
+        if returns {
+            open_tab(sites);
+        }
+        set_ship_link(sites, PathState::Up);
+        sites.wait(100);
+        close_tab(sites);
+        assert_eq!(shown(sites), [expected; 3]);
+    }
+}
+
+#[test]
+fn loss_of_access_ends_the_listing_on_the_sites_behind() {
+    let changes: [fn(&mut RoomConfig); 3] = [
+        |config| config.affiliations.extend([(ZOE.parse().unwrap(), Affiliation::Outcast)]),
+        |config| config.affiliations.extend([("s2.lit".parse().unwrap(), Affiliation::Outcast)]),
+        |config| {
+            config.members_only = true;
+            config.affiliations.extend(ALL.map(|at| (format!("user@s{at}.lit").parse().unwrap(), Affiliation::Member)));
+        },
+    ];
+    for (index, change) in changes.into_iter().enumerate() {
+        for at in [HUB, SHORE] {
+            let sites = &mut chain();
+            open_tab(sites);
+            close_tab(sites);
+            assert_eq!(shown(sites), ["(Zoe)"; 3]);
+            configure(sites, at, change);
+            assert_eq!(shown(sites)[..=at].concat(), "", "change {index} on site {at}");
+        }
+    }
+}
+
+#[test]
+fn erasure_leaves_the_address_on_no_site() {
+    for is_present in [false, true] {
+        let sites = &mut chain();
+        open_tab(sites);
+        if !is_present {
+            close_tab(sites);
+        }
+        sites.act(SHORE, |room| room.erase_user(ZOE));
+        sites.wait(20);
+        assert_eq!(shown(sites), [""; 3]);
+        for room in &sites.rooms {
+            assert!(!room.record_keys().concat().contains(ZOE));
+            assert!(!room.log().into_iter().filter_map(|row| row.jid).any(|jid| jid.as_str().starts_with(ZOE)));
+        }
+    }
+}
+
+#[test]
+fn summary_carries_nothing_for_a_silent_visit_and_lists_an_author() {
+    let sites = &mut slow_chain();
+    sites.received[SHIP].clear();
+    open_tab(sites);
+    leave_room(sites);
+    assert_eq!(sites.received[SHIP].concat(), "");
+
+    open_tab(sites);
+    sites.act(SHORE, |room| room.send_message(&format!("{ZOE}/web"), "<body>Hello</body>"));
+    close_tab(sites);
+    sites.wait(120);
+    assert_eq!(shown(sites), ["(Zoe)"; 3]);
+    assert!(list(sites, SHIP, "").contains("overlap='1'"));
+    set_ship_link(sites, PathState::Down);
+    leave_room(sites);
+    set_ship_link(sites, PathState::Up);
+    sites.wait(120);
+    assert_eq!(shown(sites), [""; 3]);
+}
+
+#[test]
+fn ordinary_client_is_not_listed_and_its_presence_is_no_shorter() {
+    let sites = &mut chain();
+    configure(sites, SHORE, |config| config.anonymity = Anonymity::NonAnonymous);
+    let bytes = |sites: &Sites| sites.received[HUB].iter().rfind(|xml| xml.contains(ZOE)).unwrap().len();
+    send_presence(sites, "", &format!("<x xmlns='{}'/>", ns::MUC));
+    let ordinary = bytes(sites);
+    close_tab(sites);
+    assert_eq!(shown(sites), [""; 3]);
+    open_tab(sites);
+    assert!(bytes(sites) <= ordinary);
+}
+
+#[test]
+fn peer_that_ignores_the_mark_keeps_the_occupant_and_its_position() {
+    let sites = &mut chain();
+    sites.filters.insert((HUB, SHIP), |xml| Some(xml.replace(" listed=", " unknown=")));
+    sites.received[SHIP].clear();
+    open_tab(sites);
+    let unlist = format!("<unlist xmlns='{NS}'/>");
+    let other_tab =
+        format!("<presence type='unavailable' from='{ZOE}/2' to='{}/Zoe'>{unlist}</presence>", address(SHORE));
+    sites.act(SHORE, |room| room.stanza(&other_tab));
+    assert_eq!(shown(sites), ["Zoe"; 3]);
+    close_tab(sites);
+    sites.wait(60);
+    assert_eq!(shown(sites), [""; 3]);
+    let received = sites.received[SHIP].concat();
+    assert!(received.contains("unknown='false'") && !received.contains("<resumed"), "{received}");
+}
