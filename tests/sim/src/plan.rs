@@ -49,6 +49,15 @@ pub struct DirectUserPlan {
     pub resumes: bool,
     /// The client sends its messages without waiting for the response to its join.
     pub sends_behind_join: bool,
+    /// Set if the client gets presence on request, stays listed and mentions others, as the web client does.
+    pub web: Option<WebClientPlan>,
+}
+
+/// The choices of a web client's user.
+#[derive(Clone, Copy, Debug)]
+pub struct WebClientPlan {
+    /// When the user leaves the room's list of people, from another tab.
+    pub unlists_at: Option<Micros>,
 }
 
 /// The value of `clients.reconnectGrace`.
@@ -221,6 +230,7 @@ impl Plan {
                 uses_origin_id: rng.percent(75),
                 resumes: rng.percent(75),
                 sends_behind_join: rng.percent(50),
+                web: None,
             });
         }
         self.tail_loss = None;

@@ -14,7 +14,7 @@ use warren_model::LinkProfile;
 
 use crate::fault::{Fault, schedule_faults};
 use crate::names::{MS, Micros, SEC};
-use crate::plan::{FAULTS_PER_SEED, Plan};
+use crate::plan::{FAULTS_PER_SEED, Plan, WebClientPlan};
 use crate::rng::Rng;
 pub use fleet::{Drill, FleetPlan};
 pub use rooms::{Creation, MemberPlan, RoomKind, RoomPlan};
@@ -117,9 +117,15 @@ impl Plan {
         }
     }
 
-    /// Lets the sites of a swarm run share their lists of people. This changes the timing of a seed.
+    /// Lets the sites of a swarm run share their lists of people, and gives half of its direct users the web client. This
+    /// changes the timing of a seed.
     #[must_use]
-    pub fn with_people(self) -> Self {
+    pub fn with_people(mut self) -> Self {
+        let rng = &mut Rng::for_name(self.seed, "web clients");
+        for user in (1..self.direct_users.len()).step_by(2) {
+            let unlists_at = rng.percent(60).then(|| self.draw_time(rng));
+            self.direct_users[user].web = Some(WebClientPlan { unlists_at });
+        }
         Self { swarm: self.swarm.map(|swarm| Swarm { shares_people: true, ..swarm }), ..self }
     }
 

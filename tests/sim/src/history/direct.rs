@@ -95,7 +95,7 @@ impl DirectCounts {
     }
 }
 
-/// Parses the token in a text such as `d17`.
+/// Parses the token in a text such as `d17` or `d17 @rose`.
 pub fn parse_direct_token(text: &str) -> Option<DirectToken> {
-    text.strip_prefix('d')?.parse().ok()
+    text.strip_prefix('d')?.split(' ').next()?.parse().ok()
 }

@@ -12,7 +12,7 @@ use crate::stanza::{Tampering, bounce, is_groupchat, join, leave, rename, self_p
 use crate::user_action::UserAction;
 
 /// A small pool of nicks, so that users sometimes compete for one.
-const NICKS: [&str; 6] = ["rose", "crow", "jester", "raven", "thistle", "fool"];
+pub(super) const NICKS: [&str; 6] = ["rose", "crow", "jester", "raven", "thistle", "fool"];
 
 impl World {
     /// Connects a new client for a user who has no live one.

@@ -5,6 +5,7 @@
 mod client;
 mod gateway;
 mod screen;
+mod web;
 
 use std::collections::BTreeMap;
 
@@ -127,6 +128,7 @@ impl World {
 
     /// Performs a user's next action, and schedules the one after it.
     fn act_direct(&mut self, user: usize) {
+        self.unlist_if_due(user);
         let is_quiet = self.now + QUIET_TIME > self.plan.end_time();
         let rng = &mut self.direct.rng;
         let wait = if self.faults_enabled { rng.range(200, 3000) * MS } else { rng.range(3, 9) * SEC };

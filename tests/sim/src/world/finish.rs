@@ -250,6 +250,7 @@ fn read_bans(store: &Model, site: usize) -> BTreeSet<String> {
 
 fn classify_row(kind: LogKind, payload: Option<Payload>) -> EntryKind {
     match (kind, payload) {
+        (_, Some(Payload::Leave(leave))) if leave.unlisting.is_some() => EntryKind::Other,
         (LogKind::Join, _) => EntryKind::Join,
         (LogKind::Leave, Some(Payload::Leave(leave))) if matches!(leave.cause, Cause::Kicked | Cause::Banned) => {
             EntryKind::Removed

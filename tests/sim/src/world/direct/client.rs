@@ -10,6 +10,7 @@ use crate::history::direct::{DirectHistory, DirectMessage, DirectToken, parse_di
 use crate::names::{Domain, Micros, SEC, direct_domain, room};
 use crate::plan::DirectUserPlan;
 use crate::stanza::{is_groupchat, stanza_id, status_codes};
+use crate::world::actions::NICKS;
 
 /// The client gives up a connection on which it has waited this long for any input.
 const SILENCE_TIMEOUT: Micros = 8 * SEC;
@@ -53,6 +54,7 @@ pub(super) struct DirectClient {
     user: usize,
     plan: DirectUserPlan,
     nick: String,
+    pub stays_listed: bool,
     stream: Option<Stream>,
     session: Option<Session>,
     /// The messages that the current session has yet to send.
@@ -71,6 +73,7 @@ impl DirectClient {
         Self {
             user,
             nick: plan.name.to_owned(),
+            stays_listed: plan.web.is_some(),
             plan,
             stream: None,
             session: None,
@@ -145,6 +148,9 @@ impl DirectClient {
         while let Some(stream) = &mut self.stream {
             match stream.decoder.next().map_err(|fault| format!("malformed XML: {fault:?}"))? {
                 None => break,
+                Some(Event::Stanza(stanza)) if self.has_declined(&stanza) => {
+                    return Err(format!("a presence that it has not requested, from {:?}", stanza.head.from));
+                }
                 Some(Event::Stanza(stanza)) => self.handle_stanza(&stanza, now, history),
                 Some(Event::Nonza(nonza)) => self.handle_nonza(&nonza, now, history)?,
                 Some(Event::Refused { reason, .. }) => return Err(format!("an invalid stanza: {reason}")),
@@ -160,6 +166,13 @@ impl DirectClient {
         user.session = self.session.as_ref().filter(|_| is_in_room).map(|session| session.jid.clone());
         user.screen = self.screen.ids().to_vec();
         user.absences.extend(self.absent_since.map(|since| since..now));
+    }
+
+    /// Whether the stanza is another occupant's presence, although the client gets presence on request.
+    fn has_declined(&self, stanza: &Stanza) -> bool {
+        self.plan.web.is_some()
+            && stanza.head.kind() == Kind::Presence
+            && real_account(stanza).is_some_and(|account| account.split('@').next() != Some(self.plan.name))
     }
 
     /// The session's state in the room. `None` unless the session can send.
@@ -208,7 +221,11 @@ impl DirectClient {
     fn join(&mut self, now: Micros) {
         self.set_membership(Membership::Joining(now));
         let to = format!("{}/{}", room(self.plan.site), self.nick);
-        self.send(None, format!("<presence to='{to}'><x xmlns='{}'><history maxstanzas='0'/></x></presence>", ns::MUC));
+        let option = |name: &str| format!("<{name} xmlns='{}'/>", ns::WARREN_MEMBERS);
+        let mut options = "<history maxstanzas='0'/>".to_owned();
+        options.extend(self.plan.web.map(|_| option("presence-on-request")));
+        options.extend(self.stays_listed.then(|| option("stay-listed")));
+        self.send(None, format!("<presence to='{to}'><x xmlns='{}'>{options}</x></presence>", ns::MUC));
     }
 
     fn query_archive(&mut self, now: Micros) {
@@ -239,7 +256,9 @@ impl DirectClient {
                 room(self.plan.site).to_string()
             };
             let origin_id = message.has_origin_id.then(|| format!("<origin-id xmlns='{}' id='d{token}'/>", ns::SID));
-            let content = format!("<body>d{token}</body>{}", origin_id.unwrap_or_default());
+            // These nicks change hands, and can belong to a different user on each site.
+            let mention = self.plan.web.map(|_| format!(" @{}", NICKS[token % NICKS.len()])).unwrap_or_default();
+            let content = format!("<body>d{token}{mention}</body>{}", origin_id.unwrap_or_default());
             self.send(Some(token), format!("<message type='groupchat' to='{to}' id='d{token}'>{content}</message>"));
         }
     }
