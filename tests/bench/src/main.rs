@@ -54,6 +54,8 @@ pub enum Limit {
     AtLeast(f64),
     /// A lower bound that profiling has not reached. A miss is reported, and fails the run beyond [`TARGET_TOLERANCE`].
     Target(f64),
+    /// The same for an upper bound.
+    UpperTarget(f64),
     /// No limit. The value depends on the machine and its load, and is only reported.
     Informational,
 }
@@ -64,6 +66,7 @@ impl Bound {
             Limit::AtMost(limit) => self.ratio <= limit,
             Limit::AtLeast(limit) => self.ratio >= limit,
             Limit::Target(target) => self.ratio >= target * (1.0 - TARGET_TOLERANCE),
+            Limit::UpperTarget(target) => self.ratio <= target * (1.0 + TARGET_TOLERANCE),
             Limit::Informational => true,
         }
     }
@@ -72,6 +75,7 @@ impl Bound {
         match self.limit {
             _ if !self.holds() => "FAILED",
             Limit::Target(target) if self.ratio < target => "missed",
+            Limit::UpperTarget(target) if self.ratio > target => "missed",
             Limit::Informational => "info",
             _ => "ok",
         }
@@ -88,7 +92,7 @@ fn main() -> ExitCode {
         Ok(bounds) => {
             for bound in &bounds {
                 let (sign, limit) = match bound.limit {
-                    Limit::AtMost(limit) => ("<=", limit),
+                    Limit::AtMost(limit) | Limit::UpperTarget(limit) => ("<=", limit),
                     Limit::AtLeast(limit) | Limit::Target(limit) => (">=", limit),
                     Limit::Informational => {
                         println!("info   {:<58} {:>7.0} {:8} {}", bound.label, bound.ratio, "", bound.figures);
@@ -176,8 +180,10 @@ mod tests {
 
     #[test]
     fn summary_does_not_count_a_missed_target_as_passed() {
-        let limits = [Limit::Target(1.0), Limit::Target(1.1), Limit::Target(2.0), Limit::Informational];
-        let bounds = limits.map(|limit| Bound { label: "", ratio: 1.0, limit, figures: String::new() });
-        assert_eq!(summary(&bounds), "1 passed, 1 missed, 1 failed");
+        for targets in [[1.0, 1.1, 2.0].map(Limit::Target), [1.0, 0.9, 0.5].map(Limit::UpperTarget)] {
+            let limits = targets.into_iter().chain([Limit::Informational]);
+            let bounds = limits.map(|limit| Bound { label: "", ratio: 1.0, limit, figures: String::new() });
+            assert_eq!(summary(&bounds.collect::<Vec<_>>()), "1 passed, 1 missed, 1 failed");
+        }
     }
 }

@@ -50,7 +50,7 @@ pub async fn cpu_per_message() -> Result<Bound> {
     Ok(Bound {
         label: "CPU per message at 100/s, 1 x 20, node : ngIRCd + sync",
         ratio: warren.div_duration_f64(ngircd + sync),
-        limit: Limit::AtMost(1.5),
+        limit: Limit::UpperTarget(1.5),
         figures: format!("Warren {warren:.2?}, ngIRCd {ngircd:.0?}, write and sync {sync:.0?}"),
     })
 }
