@@ -177,11 +177,12 @@ async fn first_messages_from_a_rebuilt_ship_reach_its_earlier_contacts() -> Resu
 #[tokio::test]
 async fn occupied_room_sends_no_earlier_message_to_its_first_uplink() -> Result<()> {
     let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
-    fleet.sites[A].declare_room("ops", "title: Local");
+    fleet.sites[A].declare_room("ops", "");
     fleet.start().await;
     fleet.pair(HUB, A, "--rooms ops").await;
     let [hub, ship] = &fleet.sites;
     let mut occupant = ship.say("Confidential").await;
+    // Only the uplink changes, because a visible change would log an entry after the message.
     ship.declare_room("ops", "federation: {jidExposure: Real, uplink: {candidates: [{peer: hub}]}}");
     ship.ok("reload").await;
     occupant.send_groupchat(OPS_ABOARD, "Ahoy").await?;
