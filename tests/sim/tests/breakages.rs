@@ -4,7 +4,7 @@
 use std::io::Write as _;
 
 use warren_sim::plan::Plan;
-use warren_sim::swarm::{FleetPlan, RecoveryPlan, RoomKind, RoomPlan, Swarm};
+use warren_sim::swarm::{FleetPlan, Partition, RecoveryPlan, RoomKind, RoomPlan, Swarm};
 use warren_sim::{FaultInjection, run, run_plan};
 
 const MAX_SEEDS: u64 = 100;
@@ -179,21 +179,32 @@ fn detects_faults_in_the_lists_of_people_and_sites() {
     }
 }
 
+/// A short run of two sites with a rolling update, and with an outage during which users leave the list of people.
+fn web_users(seed: u64) -> Plan {
+    const SEC: u64 = 1_000_000;
+    let mut plan = Plan::new(seed).with_direct_users();
+    let start = plan.faults_start;
+    let outage = Partition { sites: [0, 1], period: start + 10 * SEC..start + 55 * SEC, is_silent: false };
+    plan.faults.clear();
+    plan.faults_end = start + 60 * SEC;
+    plan.rolling_update = Some(start + 10 * SEC);
+    plan.swarm = Some(Swarm { partitions: vec![outage], ..Swarm::default() });
+    plan.with_people()
+}
+
 #[test]
 fn detects_unrequested_presence_outdated_listing_and_changed_mention() {
-    let injections = [
+    for (injection, text) in [
         (FaultInjection::UnlistingNotResent, "still lists"),
         (FaultInjection::PresenceChoiceNotStored, "has not requested"),
         (FaultInjection::PeerMentionsIgnored, "lacks the mention"),
-    ];
-    let detects_all = |plan: &Plan| {
-        injections.iter().all(|(injection, text)| {
-            run_plan(plan.clone(), Some(*injection), false).violations.iter().any(|it| it.details.contains(text))
-        })
-    };
-    let plans = (0..MAX_SEEDS).map(Plan::swarm).filter(|plan| !plan.direct_users.is_empty() && plan.compact.is_none());
-    let outcome = run_plan(plans.map(Plan::with_people).find(detects_all).unwrap(), None, false);
-    assert_eq!(outcome.violations, [], "seed {}", outcome.seed);
+    ] {
+        let is_detected = |seed: &u64| {
+            run_plan(web_users(*seed), Some(injection), false).violations.iter().any(|it| it.details.contains(text))
+        };
+        let seed = (0..MAX_SEEDS).find(is_detected).unwrap_or_else(|| panic!("{} was not detected", injection.name()));
+        assert_eq!(run_plan(web_users(seed), None, false).violations, [], "seed {seed}");
+    }
 }
 
 #[test]
