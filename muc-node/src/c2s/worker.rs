@@ -36,7 +36,7 @@ const READ_BYTES: usize = 4 << 10;
 const WRITE_BYTES: usize = 48 << 10;
 /// The reads, and the writes, that one connection gets in a turn before the others are served.
 const OPERATIONS_PER_TURN: usize = 4;
-/// The commands, the batches of deliveries, and the waiting connections that are handled in one turn.
+/// The commands, and the batches of deliveries, that are handled in one turn.
 const MESSAGES_PER_TURN: usize = 256;
 /// The worker stops reading from a connection while this much is unwritten, which bounds its WebSocket pongs.
 const MAX_UNWRITTEN_BYTES: usize = 1 << 20;
@@ -210,7 +210,7 @@ impl Worker {
             streams.append(&mut self.throttled);
             streams.drain(..).for_each(|id| self.resume_reading(id, Flow::Throttled, now));
         }
-        for _ in 0..MESSAGES_PER_TURN {
+        for _ in 0..self.awaiting_node.len() {
             let Some(id) = self.awaiting_node.pop_front_if(|_| self.node.has_capacity()) else { break };
             self.resume_reading(id, Flow::Throttled, now);
         }
