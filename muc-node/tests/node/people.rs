@@ -214,7 +214,7 @@ mod system {
         let mut fleet = Fleet::new(["hq.fleet.example", "aurora.fleet.example"]).await;
         let list = |number: u32| {
             let (_, name) = varied_people(2000 + number..2001 + number).remove(0);
-            let users = format!("{}.fleet.example", name.to_lowercase().replace(' ', "-"));
+            let users = format!("{}.ships.example", name.to_lowercase().replace(' ', "-"));
             let rooms = format!("rooms.{users}");
             let version = 1_800_000_000 - number * 77_777;
             let header =
@@ -225,7 +225,7 @@ mod system {
         let lists = PeerLists::from([("rooms.relay.lit".into(), (0..100).map(list).collect())]);
         let hub = &mut fleet.sites[HUB];
         let spec =
-            "domain: rooms.relay.lit, vouch: {domains: ['*.fleet.example']}, sharesPeople: true, suspended: true";
+            "domain: rooms.relay.lit, vouch: {domains: ['*.ships.example']}, sharesPeople: true, suspended: true";
         hub.write("relay.yaml", &crate::site::manifest("FederationPeer", "relay", spec));
         hub.start().await;
         hub.stop().await;

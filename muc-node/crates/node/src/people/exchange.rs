@@ -138,7 +138,7 @@ impl Exchange {
                 link.sender.handle_reset(now);
             }
             Ok(Some(link.receiver.compare(&request, &lists, peer)))
-        } else if let Some(request) = iq.content.find("list", ns::WARREN_FMUC) {
+        } else if let Some(request) = iq.content.find("people", ns::WARREN_FMUC) {
             link.receiver.handle(id, &request, &mut lists, peer, now)
         } else {
             Err(Condition::BadRequest)

@@ -4,7 +4,6 @@ use warren_model::people::{Bucket, Coverage, List, Lists};
 use warren_model::{Now, PeerConfig};
 use warren_xmpp::{ChildRef, Condition, El};
 
-use super::ID_PREFIX;
 use super::wire::{self, MAX_SITES, Sums, Update, element, hex, hex_attr};
 
 /// The most that one peer's lists may hold, which is about 130,000 people.
@@ -64,7 +63,7 @@ impl Receiver {
         peer: &PeerConfig,
         now: Now,
     ) -> Result<Option<El>, Condition> {
-        if id.strip_prefix(ID_PREFIX) != Some(hex(self.token).as_str()) {
+        if id != wire::request_id(self.token) {
             return Err(Condition::Conflict);
         }
         self.fence();

@@ -189,7 +189,7 @@ impl Sender {
                 let is_cold_start = peer.slow && self.remote.is_empty();
                 let (step, payload) = self.next_change(export, if is_cold_start { 0 } else { page_bytes(peer) })?;
                 self.cold_start_at = is_cold_start.then_some(now.mono);
-                Some((format!("{ID_PREFIX}{token:x}"), step, payload))
+                Some((wire::request_id(token), step, payload))
             }
         }
     }
@@ -197,7 +197,7 @@ impl Sender {
     fn next_change(&self, export: &Export, page_bytes: usize) -> Option<(Step, El)> {
         let kept: BTreeSet<_> = export.lists.keys().chain(&export.awaited).collect();
         if let Some(site) = self.remote.keys().find(|site| !kept.contains(site)) {
-            return Some((Step::Delete(site.clone()), element("list").attr("delete", site)));
+            return Some((Step::Delete(site.clone()), element("people").attr("delete", site)));
         }
         let outdated = export.lists.iter().filter(|(site, list)| {
             let sum = Some(list.sum());
@@ -219,7 +219,7 @@ impl Sender {
                 None => Sums::empty(),
                 Some(Remote::Parts(sums)) => sums.clone(),
                 Some(Remote::Total(_)) => {
-                    return Some((Step::ReadSums(site.clone()), element("list").attr("buckets", site)));
+                    return Some((Step::ReadSums(site.clone()), element("people").attr("buckets", site)));
                 }
             };
             let position = self.remote.keys().take_while(|other| *other < site).count();
@@ -231,7 +231,7 @@ impl Sender {
             texts.push(text);
             updated.push((site.clone(), sums));
         }
-        (!texts.is_empty()).then(|| (Step::Update(updated), element("list").text(&texts.join("\n"))))
+        (!texts.is_empty()).then(|| (Step::Update(updated), element("people").text(&texts.join("\n"))))
     }
 
     /// Returns true if the next request may follow at once.

@@ -332,12 +332,12 @@ fn refused_list_is_deleted_and_not_repeated() {
 #[test]
 fn receiver_refuses_invalid_oversized_and_unwanted_lists() {
     let is_stored = |lines: &str, other_sites: usize, other: &List, shares_people| {
-        let payload = format!("<list xmlns='{}'>@a 0 all 1 b\n{lines}</list>", ns::WARREN_FMUC);
+        let payload = format!("<people xmlns='{}'>@a 0 all 1 b\n{lines}</people>", ns::WARREN_FMUC);
         let content = warren_xmpp::Content::parse(payload.as_bytes()).unwrap();
         let mut lists = (0..other_sites).map(|n| (format!("site{n}").into(), other.clone())).collect();
         let peer = PeerConfig { shares_people, ..PeerConfig::default() };
         let request = content.iter().next().unwrap();
-        matches!(Receiver::new(0).handle("@0", &request, &mut lists, &peer, START), Ok(None))
+        matches!(Receiver::new(0).handle("@AAAA", &request, &mut lists, &peer, START), Ok(None))
     };
     let empty = List::default();
     assert!(is_stored("sam Sam", 255, &empty, true));

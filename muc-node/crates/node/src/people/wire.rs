@@ -5,6 +5,8 @@ use jid::{DomainPart, NodePart};
 use warren_model::people::{Bucket, Coverage, Header, List, Lists, checksum, clean_name};
 use warren_xmpp::{ChildRef, El, ns};
 
+use super::ID_PREFIX;
+
 /// The most lists that one peer may send.
 pub(super) const MAX_SITES: usize = 256;
 /// Keeps a bucket within one stanza. It allows about 25,000 people on a site.
@@ -14,6 +16,11 @@ const BUCKETS: usize = 256;
 
 pub(super) fn element(name: &str) -> El {
     El::ns(name, ns::WARREN_FMUC)
+}
+
+/// The id is short, because it crosses the link twice for each change.
+pub(super) fn request_id(token: u32) -> String {
+    format!("{ID_PREFIX}{}", BASE64.encode(&token.to_be_bytes()[1..]))
 }
 
 pub(super) fn hex(number: u32) -> String {
