@@ -79,6 +79,10 @@ export class Members {
     return (await this.#fetch(query)).people;
   }
 
+  async findById(id: string) {
+    return (await this.lookUp({ ids: [id] })).find((person) => person.id === id);
+  }
+
   /** Reads the first `length` people who match. */
   async list(search: string, length: number) {
     const people: Member[] = [];

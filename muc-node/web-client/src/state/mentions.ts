@@ -9,6 +9,9 @@ import { DRAFT_PREFIX } from "./store";
 
 const accountUri = (jid: string) => `xmpp:${encodeURIComponent(localpart(jid))}@${domain(jid)}`;
 
+const nameOffsets = (text: string, name: string) =>
+  wordOffsets(text, name).filter((at) => !/^[-._@][\p{L}\p{N}]/u.test(text.slice(at + name.length)));
+
 export class Mentions {
   readonly #key: string;
   /** The URI for each `@name` that completion has inserted. */
@@ -65,6 +68,26 @@ export class Mentions {
     return text;
   }
 
+  /** The longest chosen name with which `text` begins. It stands for either an account or a nickname. */
+  leading(text: string) {
+    const choice = [...this.#chosen]
+      .sort(([a], [b]) => b.length - a.length)
+      .find(([label]) => nameOffsets(text, label).includes(0));
+    if (!choice) return undefined;
+    const [label, uri] = choice;
+    const [address = "", nick] = uri.slice("xmpp:".length).split("/");
+    const person = nick ? { nick: decodeURIComponent(nick) } : { jid: decodeURIComponent(address) };
+    return { ...person, name: label.slice(1), rest: text.slice(label.length).trim() };
+  }
+
+  /** Drops the choices of a finished command. The message box may already hold the next draft. */
+  forget(text: string) {
+    for (const label of this.#chosen.keys()) {
+      if (nameOffsets(text, label).length > 0) this.#chosen.delete(label);
+    }
+    this.room.context.tabStore.set(this.#key, [...this.#chosen]);
+  }
+
   /** Adds the references for the chosen names that remain in the text. The room resolves any other name. */
   attach(draft: Draft): Draft {
     const { context, history, info } = this.room;
@@ -77,11 +100,9 @@ export class Mentions {
     const names = new Map([...kept.map(({ jid, name }) => [name, accountUri(jid)] as const), ...this.#chosen]);
     const references: Reference[] = [];
     for (const [name, uri] of [...names].sort(([a], [b]) => b.length - a.length)) {
-      for (const at of wordOffsets(text, name)) {
-        const end = at + name.length;
-        const isExtended = /^[-._@][\p{L}\p{N}]/u.test(text.slice(end));
-        if (!isExtended && !references.some(({ start }) => start === at + 1))
-          references.push({ uri, start: at + 1, end });
+      for (const at of nameOffsets(text, name)) {
+        if (!references.some(({ start }) => start === at + 1))
+          references.push({ uri, start: at + 1, end: at + name.length });
       }
     }
     // The message box can still hold another draft during an edit.

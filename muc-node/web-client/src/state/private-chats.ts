@@ -66,8 +66,7 @@ export class PrivateChats {
     if (room.state !== "ready") throw Failure.offline();
     const id = newId();
     const deliver = async () => {
-      const found = await room.members.lookUp({ ids: [chat.person] });
-      const recipient = found.find((other) => other.id === chat.person);
+      const recipient = await room.members.findById(chat.person);
       if (!recipient) throw Failure.offline();
       await sendChecked(
         this.context.link,

@@ -1,10 +1,10 @@
 // The slash commands of the message box. Each is a shortcut to something that a button also does.
 import { navigate } from "../browser/route";
-import { addressOf, invitePerson, isAddress } from "../state/people";
+import { addressOf, invitePerson } from "../state/people";
 import type { Room } from "../state/room";
+import { findOccupant, findTarget } from "../state/target";
 import { t } from "../text/catalogue";
-import { possibleNames, splitName } from "../text/commands";
-import { foldAddress, foldCase } from "../text/words";
+import { foldAddress } from "../text/words";
 import { setRights, setTopic } from "../xmpp/administration";
 import { locateRoom } from "../xmpp/discovery";
 import { Help } from "./dialogs/help";
@@ -27,41 +27,26 @@ interface Call extends Shell {
   rest: string;
 }
 
-async function target({ room, rest }: Call) {
-  const found = await room.members.lookUp({ nicks: possibleNames(rest) });
-  // An address selects its account, even if another person has it as a nickname.
-  const hasAddress = isAddress(rest.replace(/\s.*/s, ""));
-  const occupants = new Map(hasAddress ? [] : found.map((person) => [person.nick, person]));
-  const { name, rest: text } = splitName(rest, [...occupants.keys()]);
-  if (!name) throw new Error(t.nameMissing);
-  const person = occupants.get(name);
-  // Nicknames are unique, but the names in the transcript are not.
-  const readings = possibleNames(rest)
-    .filter(({ length }) => length >= name.length)
-    .map(foldCase);
-  const hasNamesake = room.knownPeople.some(
-    (other) => other.jid && other.jid !== person?.jid && readings.includes(foldCase(other.name)),
-  );
-  if (person && hasNamesake) throw new Error(t.ambiguousName(name));
-  return { name, person, text };
-}
+const setRole =
+  (role: string) =>
+  async ({ client, room, rest }: Call) => {
+    const { name, jid, occupant, text } = await findTarget(room, rest);
+    const person = occupant ?? (await findOccupant(room, jid));
+    if (!person) throw new Error(t.absent(name));
+    return setRights(client.link, room.jid, { nick: person.nick, role }, text);
+  };
 
-const setRole = (role: string) => async (call: Call) => {
-  const { name, person, text } = await target(call);
-  if (!person) throw new Error(t.nobodyNamed(name));
-  return setRights(call.client.link, call.room.jid, { nick: name, role }, text);
-};
-
-const setAffiliation = (affiliation: string) => async (call: Call) => {
-  const { name, person, text } = await target(call);
-  if (!person && !name.includes("@")) throw new Error(t.nobodyNamed(name));
-  if (person && !person.jid) throw new Error(t.addressHidden(name));
-  return setRights(call.client.link, call.room.jid, { jid: person?.jid ?? name, affiliation }, text);
-};
+const setAffiliation =
+  (affiliation: string) =>
+  async ({ client, room, rest }: Call) => {
+    const { name, jid, text } = await findTarget(room, rest);
+    if (!jid) throw new Error(t.addressHidden(name));
+    return setRights(client.link, room.jid, { jid, affiliation }, text);
+  };
 
 async function invite({ client, showDialog, room, rest }: Call) {
   if (!rest) return showDialog(<Invite room={room} />);
-  const jid = addressOf(client.account, rest);
+  const jid = room.mentions.leading(rest)?.jid || addressOf(client.account, rest);
   await invitePerson(client, room.jid, jid);
   client.report(t.invitedPerson(jid), room.jid);
 }
@@ -77,11 +62,9 @@ async function join({ client, rest }: Call) {
 
 async function msg(call: Call) {
   if (!call.rest) return call.showDialog(<NewConversation />);
-  const { name, person, text } = await target(call);
-  if (person) return writePrivately(call.client, call.room, person, text);
-  // An absent person's name in a room may be the username of someone else, so only a full address will do.
-  if (!name.includes("@")) throw new Error(t.nobodyNamed(name));
-  await openConversation(call.client, foldAddress(name), text);
+  const { jid, occupant, text } = await findTarget(call.room, call.rest);
+  if (occupant) return writePrivately(call.client, call.room, occupant, text);
+  await openConversation(call.client, jid, text);
 }
 
 function retract({ showDialog, room }: Call) {
@@ -130,4 +113,5 @@ export async function runCommand(name: string, call: Call) {
   const command = COMMANDS.get(name);
   if (!command) throw new Error(t.unknownCommand(name));
   await command(call);
+  call.room.mentions.forget(call.rest);
 }

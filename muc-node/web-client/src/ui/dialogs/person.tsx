@@ -2,7 +2,7 @@
 import { canConverse, isRemote, labelOf } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
-import { type Rights, setRights } from "../../xmpp/administration";
+import { setRights } from "../../xmpp/administration";
 import type { Occupant } from "../../xmpp/presence";
 import { domain } from "../../xmpp/stanza";
 import { Avatar } from "../avatar";
@@ -17,6 +17,8 @@ interface Props {
   person: Pick<Occupant, "id" | "nick" | "jid"> & Partial<Occupant>;
 }
 
+type Change = { role: string } | { affiliation: string };
+
 export function Person({ room, person: given }: Props) {
   const { client, showDialog } = useShell();
   const { error, run } = useAction();
@@ -25,15 +27,16 @@ export function Person({ room, person: given }: Props) {
   const { id, nick, jid } = person;
   const shown = room.authorOf({ nick, jid: room.info?.showsAddresses === false ? "" : jid });
   const isOther = id !== room.ownId;
-  const change = (rights: Rights) => run(() => setRights(client.link, room.jid, rights).then(() => showDialog()));
-  const expel = (title: string, action: string, rights: Rights) =>
+  const apply = async (rights: Change, reason = "") => {
+    if ("affiliation" in rights) return setRights(client.link, room.jid, { jid, ...rights }, reason);
+    const current = await room.members.findById(id);
+    if (!current) throw new Error(t.absent(labelOf(shown)));
+    return setRights(client.link, room.jid, { nick: current.nick, ...rights }, reason);
+  };
+  const change = (rights: Change) => run(() => apply(rights).then(() => showDialog()));
+  const expel = (title: string, action: string, rights: Change) =>
     showDialog(
-      <FormDialog
-        title={title}
-        action={action}
-        danger
-        onSubmit={(field) => setRights(client.link, room.jid, rights, field("reason"))}
-      >
+      <FormDialog title={title} action={action} danger onSubmit={(field) => apply(rights, field("reason"))}>
         <Input label={t.reason} name="reason" />
       </FormDialog>,
     );
@@ -55,14 +58,14 @@ export function Person({ room, person: given }: Props) {
         </p>
       </div>
       {isOther && room.isModerator && person.role && (
-        <Select label={t.role} options={t.roles} value={person.role} onChange={(role) => change({ nick, role })} />
+        <Select label={t.role} options={t.roles} value={person.role} onChange={(role) => change({ role })} />
       )}
       {isOther && room.isAdmin && jid && person.affiliation && (
         <Select
           label={t.rights}
           options={t.affiliations}
           value={person.affiliation}
-          onChange={(affiliation) => change({ jid, affiliation })}
+          onChange={(affiliation) => change({ affiliation })}
         />
       )}
       {isOther && !jid && <small>{t.addressHidden(nick)}</small>}
@@ -70,12 +73,10 @@ export function Person({ room, person: given }: Props) {
       {isOther && room.isModerator && (
         <div class="buttons">
           {person.role && (
-            <button onClick={() => expel(t.kickPerson(labelOf(shown)), t.kick, { nick, role: "none" })}>
-              {t.kick}
-            </button>
+            <button onClick={() => expel(t.kickPerson(labelOf(shown)), t.kick, { role: "none" })}>{t.kick}</button>
           )}
           {room.isAdmin && jid && (
-            <button onClick={() => expel(t.banPerson(labelOf(shown)), t.ban, { jid, affiliation: "outcast" })}>
+            <button onClick={() => expel(t.banPerson(labelOf(shown)), t.ban, { affiliation: "outcast" })}>
               {t.ban}
             </button>
           )}
