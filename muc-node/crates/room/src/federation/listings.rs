@@ -4,11 +4,11 @@
 //! repeats it after an outage. Listings are separate from the affiliations, because a peer must not be able to reserve a
 //! nick or to cause notifications.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use jid::{BareJid, Jid, ResourceRef};
 use serde::{Deserialize, Serialize};
-use warren_model::{Affiliation, LogKind, RecordRow, Role, Row};
+use warren_model::{Affiliation, LogKind, RecordRow, Role, Row, Seq};
 
 use super::policy::Policy;
 use super::records::{self, Record};
@@ -22,6 +22,7 @@ use crate::state::{DecodedRow, Entry, Outbox, RoomInfo, RoomView};
 const MAX_LISTINGS: usize = 20_000;
 /// The limit on the total length of a listing's address, nick and peer.
 const MAX_LISTING_BYTES: usize = 512;
+const MAX_RECENT_ENDS: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Listing {
@@ -48,11 +49,13 @@ pub(crate) struct Listings {
     users: BTreeMap<BareJid, Listing>,
     /// All listings were checked against the current configuration.
     is_reviewed: bool,
+    /// The log positions of the latest ends since the room was loaded.
+    recent_ends: VecDeque<Seq>,
 }
 
 impl Listings {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
-        Self { users: Listing::restore(rows).collect(), is_reviewed: false }
+        Self { users: Listing::restore(rows).collect(), ..Self::default() }
     }
 
     pub(crate) fn users(&self) -> impl ExactSizeIterator<Item = &BareJid> {
@@ -61,6 +64,14 @@ impl Listings {
 
     pub(crate) fn remote(&self, user: &BareJid) -> Option<&Listing> {
         self.users.get(user).filter(|listing| listing.peer.is_some())
+    }
+
+    /// The first position after `seq` at which a listing may have ended since the room was loaded.
+    pub(super) fn first_end_after(&self, seq: Seq) -> Option<Seq> {
+        match self.recent_ends.partition_point(|end| *end <= seq) {
+            0 if self.recent_ends.len() == MAX_RECENT_ENDS => Some(Seq(seq.0 + 1)),
+            index => self.recent_ends.get(index).copied(),
+        }
     }
 
     /// Must be called when the access of many users may have changed.
@@ -100,14 +111,20 @@ pub fn listing_removal(rows: &[RecordRow], user: &BareJid) -> Option<Row> {
     rows.iter().any(|row| row.key == key).then_some(Row::RecordGone(key))
 }
 
+/// An older node would keep the record of a user whom it erases.
+fn may_start_listing(view: RoomView<'_>, user: &BareJid, peer: Option<&BareJid>) -> bool {
+    !view.info.site().has_older_nodes && may_be_listed(view, user, peer)
+}
+
 fn may_be_listed(view: RoomView<'_>, user: &BareJid, peer: Option<&BareJid>) -> bool {
     if !members::shows_absent_people_to(view.info, Role::Participant) {
         return false;
     }
     let Some(peer) = peer else { return view.info.site().is_account(user) && members::belongs_to_room(view, user) };
     let policy = Policy::of(view.info);
+    let is_suspended = view.info.site().peers.get(peer.domain().as_str()).is_some_and(|peer| peer.suspended);
     policy.may_vouch(peer, user)
-        && (policy.is_uplink_candidate(peer) || policy.allows_downlink_from(peer))
+        && (is_suspended || policy.is_uplink_candidate(peer) || policy.allows_downlink_from(peer))
         && view.affiliations.listed_unless_banned(user, view.info) != Affiliation::Outcast
         && admission::remote_privileges(view, peer, user, Privileges::default()).is_ok()
 }
@@ -122,7 +139,7 @@ impl Sender<'_> {
         let is_introduced = self.room.federation.summarises_for(peer);
         let listing = match self.room.federation.listings.users.get(&user) {
             Some(known) => Listing { is_introduced, ..known.clone() },
-            None if may_be_listed(self.room.view(), &user, None) => {
+            None if may_start_listing(self.room.view(), &user, None) => {
                 Listing { nick: nick.into(), peer: None, is_introduced }
             }
             None => return false,
@@ -135,7 +152,11 @@ impl Sender<'_> {
     pub(super) fn send_unlisting(&mut self, peer: &BareJid, logged: &DecodedRow, unlisting: Unlisting) {
         let row = &logged.row;
         let Some(user) = &row.jid else { return };
-        let is_withheld = unlisting == Unlisting::Silent && self.room.federation.summarises_for(peer);
+        let lineage = &self.room.federation.lineage;
+        // The full archive must not reveal who has read the room before the peer was admitted.
+        let precedes_peer = lineage.admission(peer).is_some_and(|admission| row.seq <= admission.head)
+            && lineage.past_admissions(peer).is_empty();
+        let is_withheld = precedes_peer || unlisting == Unlisting::Silent && self.room.federation.summarises_for(peer);
         // In a catch-up, the user may have returned since, and the occupant list has preceded this entry.
         if is_withheld || !self.room.federation.is_warren(peer) || self.share_listing(peer, user, &row.nick) {
             return;
@@ -151,7 +172,7 @@ impl Federation<'_> {
     /// Handles the mark on the presence of an admitted user. It must precede the relaying of that presence.
     pub(super) fn handle_listing(&mut self, peer: &BareJid, client: &Jid, remote_nick: &ResourceRef) {
         let user = client.to_bare();
-        if self.room.federation.is_warren(peer) && may_be_listed(self.room.view(), &user, Some(peer)) {
+        if self.room.federation.is_warren(peer) && may_start_listing(self.room.view(), &user, Some(peer)) {
             let nick = Box::from(&*nicks::local_nick_for(self.room.view(), peer, Some(client), remote_nick));
             let listing = Listing { nick, peer: Some(peer.clone()), is_introduced: false };
             self.room.federation.listings.upsert(user, listing, &mut self.room.outbox);
@@ -193,6 +214,11 @@ impl Federation<'_> {
             ingress: listing.peer.as_ref(),
             ..Entry::new(LogKind::Leave, Payload::Leave(leave))
         });
+        let ends = &mut self.room.federation.listings.recent_ends;
+        if ends.len() == MAX_RECENT_ENDS {
+            ends.pop_front();
+        }
+        ends.push_back(logged.row.seq);
         self.federate_row(&logged);
     }
 

@@ -11,6 +11,7 @@ use warren_model::{FmucKeyRow, LogRow, Seq, UnixMs};
 use warren_xmpp::{El, ns};
 
 use super::gap;
+use super::listings::Listings;
 use super::state::FederationState;
 use crate::ids::{long_form, may_be_issued_by, short_form};
 use crate::state::{RoomInfo, RoomLog};
@@ -199,6 +200,7 @@ pub(super) fn parse_newest(text: &str) -> Vec<Hashes> {
 /// each originating room, and all earlier ones from that room.
 pub(super) struct Claims<'a> {
     messages: &'a SeenMessages,
+    listings: &'a Listings,
     log: &'a RoomLog,
     room: &'a BareJid,
     peer: &'a BareJid,
@@ -224,7 +226,15 @@ impl<'a> Claims<'a> {
             None => None,
         };
         let newest = seen.iter().map(|(by, id)| (by, locate(by, id))).collect();
-        Self { messages: &federation.seen, log, room: info.jid(), peer, needs_own, newest }
+        Self {
+            messages: &federation.seen,
+            listings: &federation.listings,
+            log,
+            room: info.jid(),
+            peer,
+            needs_own,
+            newest,
+        }
     }
 
     /// Adds the claims of a `<newest/>` that name a message which this room has.
@@ -285,7 +295,9 @@ impl<'a> Claims<'a> {
             });
         // The claims do not cover the reports of gaps.
         let first_report = self.log.history().iter().find(|logged| logged.row.seq > base && gap::has_report(logged));
-        let needed = [first_missing.map(|entry| entry.seq), first_report.map(|logged| logged.row.seq)];
+        // Nor do they cover the ends of listings, except those that preceded a named message on its route.
+        let first_unlisting = self.listings.first_end_after(self.newest_known().unwrap_or(base).max(base));
+        let needed = [first_missing.map(|entry| entry.seq), first_report.map(|logged| logged.row.seq), first_unlisting];
         let position = needed.into_iter().flatten().min().map_or(self.log.head(), |seq| Seq(seq.0.saturating_sub(1)));
         let certain = self.implied_position(base);
         let is_covered = self.messages.forgotten_through.max(self.log.loaded_head()) <= certain;

@@ -197,3 +197,67 @@ fn peer_that_ignores_the_mark_keeps_the_occupant_and_its_position() {
     let received = sites.received[SHIP].concat();
     assert!(received.contains("unknown='false'") && !received.contains("<resumed"), "{received}");
 }
+
+#[test]
+fn end_of_a_listing_reaches_a_ship_that_has_a_standby_and_has_missed_no_message() {
+    let sites = &mut chain();
+    configure(sites, SHIP, |config| {
+        config.federation.as_mut().unwrap().uplink.as_mut().unwrap().standby.push(address(3));
+    });
+    open_tab(sites);
+    for at in ALL {
+        sites.act(at, |room| room.send_message(&user(at), "<body>Hello</body>"));
+    }
+    sites.wait(10);
+    set_ship_link(sites, PathState::Down);
+    leave_room(sites);
+    sites.wait(1000);
+    set_ship_link(sites, PathState::Up);
+    sites.wait(100);
+    assert_eq!(shown(sites), [""; 3]);
+}
+
+#[test]
+fn suspension_of_a_ship_keeps_its_absent_people() {
+    let sites = &mut chain();
+    let session = "zoe@s0.lit/web";
+    let join = format!("<x xmlns='{}'><stay-listed xmlns='{NS}'/></x>", ns::MUC);
+    sites.act(SHIP, |room| {
+        room.stanza(&format!("<presence from='{session}' to='{}/Zoe'>{join}</presence>", address(SHIP)))
+    });
+    sites.act(SHIP, |room| room.leave(session, "Zoe"));
+    sites.set_site(HUB, site_with(HUB, |peer| peer.suspended = *peer.domain == *"rooms.s0.lit"));
+    sites.wait(10);
+    assert_eq!(shown(sites), ["(Zoe)"; 3]);
+}
+
+#[test]
+fn full_archive_has_no_address_of_an_earlier_reader() {
+    let without_ship = |at| {
+        let mut site = site_with(at, |peer| peer.flavour = FlavourHint::Warren);
+        site.peers.remove("rooms.s0.lit");
+        site
+    };
+    let sites = &mut three_sites(None, without_ship, NOW.wall);
+    set_ship_link(sites, PathState::Down);
+    sites.act(HUB, |room| room.send_message(&user(HUB), "<body>Hello</body>"));
+    open_tab(sites);
+    leave_room(sites);
+    sites.set_site(HUB, site_with(HUB, |peer| peer.shares_archive = true));
+    sites.filters.insert((SHIP, HUB), |xml| Some(xml.replace("<peering ", "<peering all='true' ")));
+    set_ship_link(sites, PathState::Up);
+    sites.wait(1000);
+    let received = sites.received[SHIP].concat();
+    assert!(received.contains("Hello") && !received.contains(ZOE), "{received}");
+}
+
+#[test]
+fn site_with_an_older_node_stores_no_listing() {
+    let sites = &mut chain();
+    for at in [HUB, SHORE] {
+        sites.set_site(at, Site { has_older_nodes: true, ..site_with(at, |peer| peer.flavour = FlavourHint::Warren) });
+        open_tab(sites);
+        assert!(!sites.rooms[at].record_keys().concat().contains(ZOE));
+        leave_room(sites);
+    }
+}
