@@ -14,6 +14,9 @@ use super::sender::Sender;
 use super::wire;
 use crate::fleet::{Term, View};
 
+/// How many seconds a reported version may be ahead of the clock. A false report could otherwise exhaust the versions.
+const MAX_VERSION_LEAD: u64 = 365 * 24 * 3600;
+
 #[derive(Debug)]
 struct Link {
     sender: Sender,
@@ -63,16 +66,18 @@ impl Exchange {
         }
         for peer in site.peers.values() {
             for (rooms, list) in received.get_mut(&peer.domain).into_iter().flatten() {
-                self.discard_if_outdated(peer, rooms, list, site);
+                self.discard_if_outdated(peer, rooms, list, site, now);
             }
         }
     }
 
     /// If a peer has a later version of a list that this site relays, this site has been restored, and its copy may name
     /// erased people. The emptied copy takes that version, so a `source` that has been restored too does the same.
-    fn discard_if_outdated(&mut self, source: &PeerConfig, rooms: &str, list: &mut List, site: &Site) {
+    fn discard_if_outdated(&mut self, source: &PeerConfig, rooms: &str, list: &mut List, site: &Site, now: Now) {
         let others = self.links.iter().filter(|(domain, link)| link.shares_people && **domain != source.domain);
-        let latest = others.filter_map(|(_, link)| link.sender.reported_version(rooms)).max().unwrap_or(0);
+        let versions = others.filter_map(|(_, link)| link.sender.reported_version(rooms));
+        let limit = now.wall.0 / 1000 + MAX_VERSION_LEAD;
+        let latest = versions.filter(|version| u64::from(*version) <= limit).max().unwrap_or(0);
         if latest <= list.header.version || !policy::is_route(source, &list.header.users, site) {
             return;
         }

@@ -212,11 +212,23 @@ fn later_version_at_a_peer_does_not_discard_a_list_that_its_site_has_confirmed()
     let mut fleet = Fleet::new();
     fleet.members[SHIP].is_offline = true;
     let copy = fleet.members[TUG].received.get_mut(ROOMS[HUB]).unwrap().get_mut(ROOMS[SHIP]).unwrap();
-    copy.header.version = u32::MAX;
+    copy.header.version += 1000;
     copy.names.remove("user1");
     fleet.restart(TUG);
     fleet.settle();
     fleet.assert_current();
+}
+
+#[test]
+fn version_from_the_far_future_is_ignored() {
+    let mut fleet = Fleet::new();
+    fleet.members[SHIP].is_offline = true;
+    fleet.members[TUG].received.get_mut(ROOMS[HUB]).unwrap().get_mut(ROOMS[SHIP]).unwrap().header.version = u32::MAX;
+    fleet.members[HUB].own.names.insert("new", "User New");
+    fleet.restart(HUB);
+    fleet.settle();
+    assert!(fleet.members[HUB].received[ROOMS[SHIP]][ROOMS[SHIP]].header.version < u32::MAX);
+    assert!(matches!(fleet.person(HUB, "user1@ship.lit"), Lookup::Found(_)));
 }
 
 #[test]
