@@ -136,7 +136,7 @@ fn usable_link(db: &mut Snapshot<'_>, hash: &[u8], settings: &ClientSettings) ->
         Some(link) if is_usable(db, &link, settings)? => Ok(link),
         _ => Err(Error::NotFound(
             "this link has expired, was already used or was revoked: log in if you have used it, or ask your \
-             administrator for a new one"
+             administrator for a new one. If you run this site, `muc-node account invite --admin` creates one"
                 .to_owned(),
         )),
     }
