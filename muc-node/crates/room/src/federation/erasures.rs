@@ -10,7 +10,7 @@ pub(crate) mod task;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use warren_model::{PeeringState, RecordRow, UnixMs};
 use warren_xmpp::{El, ns};
 
@@ -126,6 +126,20 @@ impl PeerFeature<'_, Erasures> {
             let task = Task::for_own_user(user, until, earlier, self.now.wall);
             self.pass_erasure_on(key, task);
         }
+    }
+
+    /// Whether a message from `peer` is one that the user's site has had erased here. A ship's request can overtake the
+    /// backlog between the hub and the standby, and no second request follows that backlog.
+    pub(super) fn has_overtaken(&self, peer: &BareJid, user: &Jid, sent_at: UnixMs) -> bool {
+        self.state.tasks.values().any(|task| {
+            let (Some(erased), Some(source)) = (&task.user, &task.source) else { return false };
+            sent_at <= task.until
+                && *erased == user.to_bare()
+                && source != peer
+                && (task.own == SiteState::Pending || task.awaits(peer))
+                && self.policy().is_standby_pair(peer)
+                && self.policy().is_site_of(source, erased)
+        })
     }
 
     /// Adds a new peering between a ship and the standby to the open tasks.

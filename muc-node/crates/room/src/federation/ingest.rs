@@ -103,6 +103,10 @@ impl Federation<'_> {
             return;
         }
         let user = fmuc.from.as_ref().filter(|_| received.moderation.is_none());
+        let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
+        if user.is_some_and(|user| self.erasures().has_overtaken(peer, user, sent_at)) {
+            return self.status().record_refusal(peer, stanza);
+        }
         let Some(content) = self.admit_conversation_entry(kind, user, content) else {
             return self.status().record_refusal(peer, stanza);
         };
@@ -117,7 +121,6 @@ impl Federation<'_> {
         if author.jid.as_ref().is_some_and(|user| retract::corrects_removed_message(self.room, user, &content)) {
             return self.status().record_refusal(peer, stanza);
         }
-        let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
         let full_archive = syncing && self.topology().requests_full_archive(peer);
         let (origin, id) = self.id_to_keep(&received, &author);
         let decided =
