@@ -79,7 +79,7 @@ impl Positions<'_> {
             return Start { position: Some(claims.position(Seq(0))), ..Start::default() };
         }
         match join.behind {
-            Some(behind) => self.after_time(&claims.only_known(), self.now.wall.minus(behind), user),
+            Some(behind) => self.after_time(&claims.only_known(), behind, user),
             None if join.peering => {
                 let position = self.without_time(&claims, user);
                 let missed = join.waiting.map(|waiting| self.after_wait(&claims, waiting, user));
@@ -131,11 +131,12 @@ impl Positions<'_> {
         confirmed.max(base.map(|base| self.claims(seen, false).position(base)))
     }
 
-    /// Places a peer that was up to date with another room, or with an earlier state of this one, at the time `since`.
+    /// Places a peer that was up to date with another room, or with an earlier state of this one, until `behind` ago.
     /// Such a peer may name a message that is older than this room's log, so an unknown id proves nothing.
-    fn after_time(self, claims: &Claims<'_>, since: UnixMs, user: Option<&Jid>) -> Start {
-        let Self { topology, peer, .. } = self;
-        let cutoff = since.minus(TIME_MARGIN + topology.policy().peer_timers(peer).ack_timeout);
+    fn after_time(self, claims: &Claims<'_>, behind: Duration, user: Option<&Jid>) -> Start {
+        let topology = self.topology;
+        let since = self.now.wall.minus(behind);
+        let cutoff = self.cutoff(behind).minus(TIME_MARGIN);
         let older = self.last_before(cutoff);
         let base = older.unwrap_or_default();
         let wanted = claims.position(self.owed_after().map_or(base, |owed| owed.min(base)));
@@ -159,14 +160,20 @@ impl Positions<'_> {
 
     /// Places a peer whose first join has been delayed. It gets what it would have received without that delay.
     fn after_wait(self, claims: &Claims<'_>, waiting: Duration, user: Option<&Jid>) -> Start {
-        let cutoff =
-            self.now.wall.minus(waiting.saturating_add(self.topology.policy().peer_timers(self.peer).ack_timeout));
+        let cutoff = self.cutoff(waiting);
         let older = self.last_before(cutoff);
         Start {
             position: Some(claims.position(older.unwrap_or_default()).max(self.floor(user))),
             skip_before: older.is_none().then_some(cutoff),
             ..Start::default()
         }
+    }
+
+    /// The time that is `age` plus `ackTimeout` ago. It counts from the expiry time, because a clock that has jumped
+    /// ahead would make every entry from before the jump seem too old to send.
+    fn cutoff(self, age: Duration) -> UnixMs {
+        let ack_timeout = self.topology.policy().peer_timers(self.peer).ack_timeout;
+        self.topology.info.site().expiry_time(self.now.wall).minus(age.saturating_add(ack_timeout))
     }
 
     /// The position of the last message that was logged before `cutoff`, if it is still in memory.
