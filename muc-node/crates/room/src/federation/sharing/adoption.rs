@@ -129,7 +129,7 @@ impl Federation<'_> {
                 identity.is_certain |= is_trusted;
             });
         }
-        let mut changes = self.lost_entries(copy, &snapshot.notes, version, is_complete);
+        let mut changes = self.lost_entries(copy, &snapshot.notes, version, is_complete, recovery);
         let site = self.room.info.site();
         let is_of_site = |user: &BareJid| next_site(site, user).is_some_and(|it| *it.domain == *copy.domain().as_str());
         let members = snapshot.notes.entries.iter().filter(|(_, entry)| entry.value >= Affiliation::Member);
@@ -201,6 +201,7 @@ impl Federation<'_> {
         notes: &Notes,
         version: Version,
         is_complete: bool,
+        recovery: &Recovery,
     ) -> Vec<(BareJid, Affiliation)> {
         let info = &self.room.info;
         let state_recovery = &self.room.peer_features.offers.state_recovery;
@@ -216,18 +217,27 @@ impl Federation<'_> {
             let is_declared = theirs.is_declared
                 || theirs.value != Affiliation::Outcast
                     && (info.config().affiliations_authoritative || row.is_some_and(|row| row.managed));
+            let is_in_every_offer = notes.is_created && info.site().home_domains.contains(user.domain().as_str());
             // An offer omits the members of other sites, and a promoted copy has bans of its own.
             let is_known = theirs.value != Affiliation::None
                 || is_complete
                 || is_of_site
                 || ours == Affiliation::Outcast && copy != info.jid() && version > state_recovery.journal.trusted
-                || notes.is_created && info.site().home_domains.contains(user.domain().as_str());
-            let is_outdated = state_recovery.journal.overrides(key, version)
-                || version < state_recovery.journal.trusted && (!is_of_site || ours == Affiliation::Outcast);
-            let is_denied_by_own_site = || {
-                let mut own = state_recovery.reports.iter().filter(|(room, _)| route == Some(room.domain().as_str()));
-                theirs.value > ours && own.any(|(_, it)| it.version > version && !it.members.contains(&key))
+                || is_in_every_offer;
+            let newer_reports_of_site = || {
+                let reports = state_recovery.reports.iter();
+                reports.filter(|(room, it)| route == Some(room.domain().as_str()) && it.version > version)
             };
+            // A ship's newer state replaces the standby's only for the entries that the ship's offer covers.
+            let is_best_source = is_of_site
+                || is_complete
+                    && theirs.value != Affiliation::Outcast
+                    && !is_in_every_offer
+                    && !newer_reports_of_site().any(|(room, _)| recovery.trusted.contains(room.domain().as_str()));
+            let is_outdated = state_recovery.journal.overrides(key, version)
+                || version < state_recovery.journal.trusted && (!is_best_source || ours == Affiliation::Outcast);
+            let is_denied_by_own_site =
+                || theirs.value > ours && newer_reports_of_site().any(|(_, it)| !it.members.contains(&key));
             let is_lost = theirs.value != ours && is_known && !is_declared && !is_outdated && !is_denied_by_own_site();
             is_lost.then(|| (user.clone(), theirs.value))
         };
