@@ -259,6 +259,18 @@ fn swarm_seeds_pass() {
 }
 
 #[test]
+fn swarm_seeds_with_people_pass() {
+    for (seed, situation) in [
+        (1_798_810_029, "a ship's erasure reaches the hub before the standby's backlog"),
+        (1_798_810_156, "a reloaded room whose clock has jumped ahead places a peer by time"),
+        (1_798_810_240, "a ship's newer state reaches the recovering hub before the standby's"),
+    ] {
+        let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
+        assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");
+    }
+}
+
+#[test]
 fn seeds_with_a_standby_or_a_recovery_pass() {
     let mut coverage = Coverage::default();
     for (seed, situation) in [
