@@ -172,7 +172,7 @@ fn answer(room: &mut Room, incoming: &Incoming<'_>, request: &Request) {
     } else {
         None
     };
-    // A summary does not show who has returned, so these people may be counted both as absent and as unlisted.
+    // Summarised presence omits rejoins, so these people may be counted both as absent and as unlisted.
     let overlap = unlisted.min(absent.map_or(0, Absent::upstream_len));
     let result = page::render(view, listings, reader, absent, request)
         .attr_opt("overlap", (overlap > 0).then(|| overlap.to_string()))

@@ -153,7 +153,7 @@ impl Sender<'_> {
         let row = &logged.row;
         let Some(user) = &row.jid else { return };
         let lineage = &self.room.federation.lineage;
-        // The full archive must not reveal who has read the room before the peer was admitted.
+        // The full archive must not reveal the room's readers from before the peer's admission.
         let precedes_peer = lineage.admission(peer).is_some_and(|admission| row.seq <= admission.head)
             && lineage.past_admissions(peer).is_empty();
         let is_withheld = precedes_peer || unlisting == Unlisting::Silent && self.room.federation.summarises_for(peer);
