@@ -114,6 +114,8 @@ pub struct Plan {
     pub reconfigures: bool,
     /// Some messages are urgent, and some links have `catchUp: LiveFirst`.
     pub delivery: bool,
+    /// Some messages react to an urgent one.
+    pub reactions: bool,
     /// Some messages have files.
     pub files: bool,
     /// The further rooms and faults of a plan from [`Plan::swarm`].
@@ -190,6 +192,7 @@ impl Plan {
             direct_users: Vec::new(),
             reconfigures: false,
             delivery: false,
+            reactions: false,
             files: false,
             swarm: None,
         }
@@ -246,6 +249,11 @@ impl Plan {
     /// Whether the sender of the message with this token marks it as urgent.
     pub fn is_urgent(&self, token: usize) -> bool {
         self.delivery && Rng::new(self.seed ^ 0x5_05a1 ^ ((token as u64) << 40)).percent(20)
+    }
+
+    /// Whether the message with this token reacts to the last urgent message that its sender has received.
+    pub fn is_reaction(&self, token: usize) -> bool {
+        self.reactions && Rng::new(self.seed ^ 0xac_4ed1 ^ ((token as u64) << 40)).percent(40)
     }
 
     /// Whether `site` has `catchUp: LiveFirst` for `peer`.

@@ -191,8 +191,8 @@ fn messages_that_overtake_are_logged_once_on_each_site() {
     let mut overtakings = 0;
     for seed in 0..4 {
         for plan in [Plan::with_tree(seed), Plan::new(seed).with_link(LinkProfile::Slow)] {
-            let outcome = run_plan(plan.with_delivery(), None, false);
-            assert!(outcome.violations.is_empty(), "seed {seed} with --delivery: {:?}", outcome.violations);
+            let outcome = run_plan(Plan { reactions: true, ..plan.with_delivery() }, None, false);
+            assert!(outcome.violations.is_empty(), "seed {seed} with --delivery --reactions: {:?}", outcome.violations);
             overtakings += outcome.overtakings;
         }
     }
