@@ -5,6 +5,7 @@
 
 mod files;
 mod overtaking;
+mod page;
 mod reconnect;
 mod sites;
 mod users;
@@ -22,7 +23,7 @@ use crate::{Bound, Limit};
 /// The name that selects all measurements.
 const ALL: &str = "link";
 type Measurement = fn() -> Result<Vec<Bound>>;
-const MEASUREMENTS: [(&str, Measurement); 17] = [
+const MEASUREMENTS: [(&str, Measurement); 19] = [
     ("link-bytes", compact_bytes),
     ("link-bytes", xml_bytes),
     ("link-300", at_300_bits_per_second),
@@ -34,6 +35,8 @@ const MEASUREMENTS: [(&str, Measurement); 17] = [
     ("link-burst", overtaking::live_first_after_burst),
     ("link-duplex", overtaking::against_backlog),
     ("link-hub", overtaking::through_hub),
+    ("link-page", page::delays),
+    ("link-page", page::bytes),
     ("link-cut", reconnect::against_backlog),
     ("link-rooms", reconnect::quiet_rooms),
     ("link-conversations", reconnect::quiet_conversations),

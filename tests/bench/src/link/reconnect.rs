@@ -77,7 +77,7 @@ pub fn quiet_conversations() -> Result<Vec<Bound>> {
     })
 }
 
-fn block_on<T>(measurement: impl Future<Output = Result<T>>) -> Result<T> {
+pub fn block_on<T>(measurement: impl Future<Output = Result<T>>) -> Result<T> {
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(measurement)
 }
 

@@ -18,7 +18,7 @@ use warren_testkit::peers::{Ca, Child, Dns};
 use super::users::{CASTS, Cast, Text};
 use crate::server::{Link, Tls};
 
-const S2S_PORT: u16 = 5269;
+pub const S2S_PORT: u16 = 5269;
 const ADMIN_PORT: u16 = 9090;
 /// The time allowed for a step that does not involve the shaped link.
 const LOCAL_TIMEOUT: Duration = Duration::from_mins(1);
@@ -137,7 +137,7 @@ impl Sites {
             std::fs::create_dir_all(dir.join("manifests"))?;
             std::fs::write(dir.join("manifests/site.yaml"), manifests(index, profile, &links, ""))?;
             started_at = Instant::now();
-            let node = runtime.block_on(start_node(&host, &dir, cast, dns.addr(), &ca, &[]))?;
+            let node = runtime.block_on(start_node(&host, &dir, cast, dns.addr(), Some(&ca), &[]))?;
             let screen = Arc::<Mutex<Screen>>::default();
             let recorder = screen.clone();
             let record = move |text: &str| recorder.lock().unwrap_or_else(PoisonError::into_inner).record(text);
@@ -336,14 +336,14 @@ pub async fn start_node(
     dir: &Path,
     cast: &Cast,
     dns: SocketAddr,
-    ca: &Ca,
+    ca: Option<&Ca>,
     flags: &[OsString],
 ) -> Result<Child> {
     let admin: SocketAddr = (host.addr(), ADMIN_PORT).into();
     let store = format!("sqlite:{}", dir.join("rooms.sqlite").display());
     let mut node = program("muc-node", ["serve", "--store", &store, "--admin", &admin.to_string(), "--manifests"])?;
     node.args.push(dir.join("manifests").into());
-    node.args.extend(s2s_args((Ipv4Addr::UNSPECIFIED, S2S_PORT).into(), dns, Some(ca), cast.service)?);
+    node.args.extend(s2s_args((Ipv4Addr::UNSPECIFIED, S2S_PORT).into(), dns, ca, cast.service)?);
     node.args.extend_from_slice(flags);
     let (nsenter, args) = host.command_prefix();
     node.args.splice(..0, args.into_iter().chain([node.name.into()]));

@@ -71,7 +71,7 @@ pub const SENTENCES: [&str; 10] = [
     "Antenna realigned, signal is much cleaner on our end",
 ];
 
-const URGENT_HEADER: &str =
+pub const URGENT_HEADER: &str =
     "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
 
 /// The kind of text in a message.

@@ -63,7 +63,8 @@ stringData: {{crew: '{USER}:{PASSWORD}'}}
 
     async fn start(&self, dns: &Dns, ca: &Ca) -> Result<Running> {
         let flags = [format!("--c2s={}", self.addr(C2S_PORT)), format!("--http={}", self.addr(HTTP_PORT))];
-        let node = start_node(&self.host, &self.dir, self.cast, dns.addr(), ca, &flags.map(OsString::from)).await?;
+        let node =
+            start_node(&self.host, &self.dir, self.cast, dns.addr(), Some(ca), &flags.map(OsString::from)).await?;
         let connector = Connector::plain(self.addr(C2S_PORT), self.cast.home);
         let mut user = connector.login(USER, PASSWORD).await.with_context(|| node.report())?;
         user.join(&self.room(), self.cast.nicks[0]).await?;
