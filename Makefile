@@ -188,7 +188,7 @@ bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms
 
 sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
 	$(BUILD)
-	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm) $(SIM_FLAGS)
+	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery --reactions) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm) $(SIM_FLAGS)
 
 fuzz: export PATH := $(PATH):$(abspath $(TARGET))/cargo-fuzz/bin
 fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs a C++ compiler; installs cargo-fuzz into target)

@@ -89,11 +89,13 @@ pub enum FaultInjection {
     PresenceChoiceNotStored,
     /// Each site resolves the mentions of a message again. It needs `--swarm`.
     PeerMentionsIgnored,
+    /// Every reaction to an urgent message overtakes. It needs `--delivery` and `--reactions`.
+    LaterReactionsOvertake,
 }
 
 impl FaultInjection {
     /// All variants.
-    pub const ALL: [Self; 41] = [
+    pub const ALL: [Self; 42] = [
         Self::BarrierOff,
         Self::InputsNotKept,
         Self::WatermarkMovedOnWrite,
@@ -135,6 +137,7 @@ impl FaultInjection {
         Self::UnlistingNotResent,
         Self::PresenceChoiceNotStored,
         Self::PeerMentionsIgnored,
+        Self::LaterReactionsOvertake,
     ];
 
     /// Returns the value of `--breakage` that selects this variant.
@@ -181,6 +184,7 @@ impl FaultInjection {
             Self::UnlistingNotResent => "unlisting-not-resent",
             Self::PresenceChoiceNotStored => "presence-choice-not-stored",
             Self::PeerMentionsIgnored => "peer-mentions-ignored",
+            Self::LaterReactionsOvertake => "later-reactions-overtake",
         }
     }
 
@@ -224,6 +228,7 @@ impl FaultInjection {
                 unlisting_not_resent: injection == Some(Self::UnlistingNotResent),
                 presence_choice_not_stored: injection == Some(Self::PresenceChoiceNotStored),
                 peer_mentions_ignored: injection == Some(Self::PeerMentionsIgnored),
+                later_reactions_overtake: injection == Some(Self::LaterReactionsOvertake),
             },
         }
     }

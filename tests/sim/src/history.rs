@@ -5,7 +5,7 @@ pub mod direct;
 pub mod fleet;
 pub mod shared;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warren_model::{OutagePolicy, PeerTimers};
 
@@ -324,6 +324,8 @@ pub struct History {
     pub live_first: BTreeSet<(usize, usize)>,
     /// The messages that their senders marked as urgent.
     pub urgent: BTreeSet<Token>,
+    /// The urgent message to which each reaction refers.
+    pub reactions: BTreeMap<Token, Token>,
     /// The messages that clients sent, indexed by token.
     pub sent: Vec<SentMessage>,
     /// The final state of every client session.

@@ -88,6 +88,9 @@ struct Args {
     /// Add urgent messages, and set `catchUp: LiveFirst` on random links.
     #[arg(long)]
     delivery: bool,
+    /// Add reactions to the urgent messages.
+    #[arg(long)]
+    reactions: bool,
     /// Add files to some messages.
     #[arg(long)]
     files: bool,
@@ -120,13 +123,14 @@ struct Args {
 impl Args {
     fn plan(&self, seed: u64) -> Plan {
         if self.swarm {
-            let plan = Plan::swarm(seed);
+            let plan = Plan { reactions: self.reactions, ..Plan::swarm(seed) };
             return if self.no_people { plan } else { plan.with_people().with_owners() };
         }
         let plan = if self.tree { Plan::with_tree(seed) } else { Plan::new(seed) };
         let plan = Plan {
             reconfigures: self.reconfigure,
             delivery: self.delivery,
+            reactions: self.reactions,
             files: self.files,
             ..plan.with_link(self.link.profile())
         };
@@ -279,11 +283,12 @@ fn report_failure(outcome: &Outcome, args: &Args, injection: Option<FaultInjecti
     let reconfigure = if args.reconfigure { " --reconfigure" } else { "" };
     let tree = if args.tree { " --tree" } else { "" };
     let delivery = if args.delivery { " --delivery" } else { "" };
+    let reactions = if args.reactions { " --reactions" } else { "" };
     let files = if args.files { " --files" } else { "" };
     let swarm = if args.swarm { " --swarm" } else { "" };
     let people = if args.no_people { " --no-people" } else { "" };
     let options = format!(
-        "{swarm}{people}{tree}{}{}{reconfigure}{injection}",
+        "{swarm}{people}{tree}{}{}{reconfigure}{reactions}{injection}",
         args.link.option(),
         if args.direct { " --direct" } else { "" }
     );

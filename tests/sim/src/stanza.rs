@@ -51,6 +51,12 @@ pub fn mark_urgent(stanza: Stanza) -> Stanza {
     Stanza::new(stanza.head, stanza.content.with(El::ns("headers", ns::SHIM).child(header)))
 }
 
+/// Adds a reaction (XEP-0444) to the message with the stanza id `target`.
+pub fn add_reaction(stanza: Stanza, target: &str) -> Stanza {
+    let reactions = El::ns("reactions", ns::REACTIONS).attr("id", target).child(El::new("reaction").text("✅"));
+    Stanza::new(stanza.head, stanza.content.with(reactions))
+}
+
 /// Extra content that a misbehaving user adds to a message.
 #[derive(Clone, Debug)]
 pub enum Tampering {

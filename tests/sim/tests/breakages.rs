@@ -129,6 +129,19 @@ fn detects_delivery_status_that_claims_too_much() {
 }
 
 #[test]
+fn detects_later_reaction_that_overtakes() {
+    let violations = |seed, injection| {
+        run_plan(Plan { reactions: true, ..Plan::with_tree(seed).with_delivery() }, injection, false).violations
+    };
+    let is_detected = |seed: &u64| {
+        let found = violations(*seed, Some(FaultInjection::LaterReactionsOvertake));
+        found.iter().any(|violation| violation.rule == "replication out of order")
+    };
+    let seed = (0..MAX_SEEDS).find(is_detected);
+    assert!(seed.is_some_and(|seed| violations(seed, None).is_empty()), "{seed:?}");
+}
+
+#[test]
 fn detects_file_that_stays_incomplete() {
     let is_incomplete = |seed, injection| {
         let outcome = run_plan(Plan { files: true, ..Plan::new(seed) }, injection, false);

@@ -40,6 +40,8 @@ alice receives
       <field var='withtext'/>
       <field type='list-multi' var='ids'>
         <validate xmlns='http://jabber.org/protocol/xdata-validate' datatype='xs:string'><open/></validate></field>
+      <field type='list-multi' var='{urn:warren:fmuc:0}reactions-to'>
+        <validate xmlns='http://jabber.org/protocol/xdata-validate' datatype='xs:string'><open/></validate></field>
     </x></query></iq>
 
 # One occupant's messages between two ids.

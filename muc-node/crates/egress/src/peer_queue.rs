@@ -8,19 +8,20 @@ use warren_xmpp::broadcast::{PeerClass, Precedence};
 
 use crate::fair_queue::FairQueue;
 
-/// Under a flood, this many urgent or live bytes are written for each byte of the ordered streams.
+/// Under a flood, this many overtaking bytes are written for each byte of the ordered streams.
 const OVERTAKING_WEIGHT: usize = 3;
-/// The urgent and live bytes that may pass before the ordered streams get their share. This is about ten messages.
+/// The overtaking bytes that may pass before the ordered streams get their share. This is about ten messages.
 const OVERTAKING_BURST_BYTES: usize = 8 << 10;
 /// An ordered lane gets a turn after this many stanzas of a higher precedence have passed it.
 const MAX_PASSING_STANZAS: u8 = 7;
 
 const CONTROL: usize = 0;
 const URGENT: usize = 1;
-const LIVE: usize = 2;
+const REACTION: usize = 2;
+const LIVE: usize = 3;
 /// The lanes of the ordered streams, with the highest precedence first.
-const ORDERED: [usize; 3] = [3, 4, 5];
-const LANES: usize = 6;
+const ORDERED: [usize; 3] = [4, 5, 6];
+const LANES: usize = 7;
 
 fn ordered_lane(precedence: Precedence) -> usize {
     match precedence {
@@ -42,6 +43,8 @@ pub(crate) struct PeerQueue<T> {
     lanes: [FairQueue<Queued<T>>; LANES],
     /// The bytes that have passed the ordered lanes, less the weighted bytes that those have written.
     deficit: usize,
+    /// The same for urgent bytes alone, so that an urgent message never waits because another class has passed.
+    urgent_deficit: usize,
     /// For each ordered lane, the stanzas of a higher precedence that have passed it since its last turn.
     passed: [u8; LANES],
     len: usize,
@@ -49,7 +52,7 @@ pub(crate) struct PeerQueue<T> {
 
 impl<T> Default for PeerQueue<T> {
     fn default() -> Self {
-        Self { lanes: Default::default(), deficit: 0, passed: [0; LANES], len: 0 }
+        Self { lanes: Default::default(), deficit: 0, urgent_deficit: 0, passed: [0; LANES], len: 0 }
     }
 }
 
@@ -70,6 +73,7 @@ impl<T> PeerQueue<T> {
         let lane = match class {
             PeerClass::Control => CONTROL,
             PeerClass::Urgent => URGENT,
+            PeerClass::Reaction => REACTION,
             PeerClass::Live => LIVE,
             // Files have their own queue.
             PeerClass::Ordered | PeerClass::Preview | PeerClass::File => {
@@ -97,16 +101,18 @@ impl<T> PeerQueue<T> {
 
     /// The lane of the next item apart from control traffic.
     fn next_message_lane(&self) -> Option<usize> {
-        let overtaking = [URGENT, LIVE].into_iter().find(|lane| !self.lanes[*lane].is_empty());
+        let overtaking = [URGENT, REACTION, LIVE].into_iter().find(|lane| !self.lanes[*lane].is_empty());
         let ordered = self.next_ordered_lane();
-        if self.deficit >= OVERTAKING_BURST_BYTES { ordered.or(overtaking) } else { overtaking.or(ordered) }
+        let deficit = if overtaking == Some(URGENT) { self.urgent_deficit } else { self.deficit };
+        if deficit >= OVERTAKING_BURST_BYTES { ordered.or(overtaking) } else { overtaking.or(ordered) }
     }
 
     fn next_lane(&self) -> Option<usize> {
         if self.lanes[CONTROL].is_empty() { self.next_message_lane() } else { Some(CONTROL) }
     }
 
-    /// The class of the next item apart from control traffic, if it is urgent or live.
+    /// The class of the next item apart from control traffic, if it is urgent or live. Such an item may exceed the
+    /// window of a compact link. A reaction may not, because it would lengthen the queue before an urgent message.
     pub(crate) fn overtaking_class(&self) -> Option<PeerClass> {
         match self.next_message_lane()? {
             URGENT => Some(PeerClass::Urgent),
@@ -123,12 +129,16 @@ impl<T> PeerQueue<T> {
         let lane = self.next_lane()?;
         let queued = self.lanes[lane].pop()?;
         self.len -= 1;
-        self.deficit = match lane {
-            _ if self.next_ordered_lane().is_none() => 0,
-            CONTROL => self.deficit,
-            URGENT | LIVE => self.deficit + queued.bytes,
-            _ => self.deficit.saturating_sub(queued.bytes * OVERTAKING_WEIGHT),
-        };
+        let has_ordered = self.next_ordered_lane().is_some();
+        for (deficit, counted) in [(&mut self.deficit, URGENT..=LIVE), (&mut self.urgent_deficit, URGENT..=URGENT)] {
+            if !has_ordered {
+                *deficit = 0;
+            } else if counted.contains(&lane) {
+                *deficit += queued.bytes;
+            } else if ORDERED.contains(&lane) {
+                *deficit = deficit.saturating_sub(queued.bytes * OVERTAKING_WEIGHT);
+            }
+        }
         if ORDERED.contains(&lane) {
             self.passed[lane] = 0;
             for lower in lane + 1..LANES {

@@ -12,7 +12,7 @@ use self::words::Words;
 pub use self::words::fold_name;
 pub(crate) use self::words::{continues_word, is_word_by_itself};
 use crate::attachment;
-use crate::feature::retract;
+use crate::feature::{acknowledgement, retract};
 use crate::payload::Payload;
 
 const MAX_QUERY_WORDS: usize = 64;
@@ -63,7 +63,9 @@ impl SearchText {
 
 /// The terms under which the store indexes a log entry.
 pub fn terms_of(row: &LogRow) -> Vec<Term> {
-    let Some(document) = Document::of(row) else { return Vec::new() };
+    let Some(document) = Document::of(row) else {
+        return reaction_target(row).iter().map(|id| reaction_term(id)).collect();
+    };
     let mut terms = Vec::with_capacity(32);
     let spelled = Words::as_spelled(&document.text());
     let unified = spelled.unified();
@@ -86,6 +88,16 @@ pub fn terms_of(row: &LogRow) -> Vec<Term> {
 fn prefixes(word: &str) -> impl Iterator<Item = &str> {
     let prefix = |chars: usize| word.char_indices().nth(chars - 1).map(|(at, last)| &word[..at + last.len_utf8()]);
     PREFIX_CHARS.into_iter().filter_map(prefix)
+}
+
+/// The stanza id of the message to which a log entry reacts.
+pub(crate) fn reaction_target(row: &LogRow) -> Option<Box<str>> {
+    let Payload::Message(message) = Payload::decode(&row.payload)? else { return None };
+    acknowledgement::reaction_target(&Content::from_canonical(&message.content)?)
+}
+
+pub(crate) fn reaction_term(target: &str) -> Term {
+    Term::of(&["reacts:", target])
 }
 
 pub(crate) fn nick_term(nick: &str) -> Term {

@@ -49,6 +49,8 @@ pub enum PeerClass {
     Control,
     /// Urgent messages that pass the backlog.
     Urgent,
+    /// Reactions to urgent messages that pass the backlog, and their receipts.
+    Reaction,
     /// Other new messages that pass the backlog.
     Live,
     /// The room's ordered stream, which includes the backlog.

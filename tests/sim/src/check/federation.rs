@@ -1,6 +1,6 @@
 //! Checks that each message reaches every other site exactly once and in order.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warren_model::OutagePolicy;
 
@@ -73,7 +73,15 @@ fn check_replication(history: &History, site: usize, other: usize, findings: &mu
     // configured to log them by itself during an outage, and order is then not guaranteed: after a crash, messages that
     // were in flight to the primary can be logged after newer ones.
     let in_order = !history.is_replica(site) || history.replica == Some(OutagePolicy::Refuse);
+    let mut reacted = BTreeSet::new();
     for (token, entry) in federated_messages(history, site, other) {
+        // A user's first reaction to an urgent message may overtake like that message, and a later one never.
+        let may_pass = match history.reactions.get(&token) {
+            Some(target) => {
+                reacted.insert((entry.jid.split('/').next(), target)) && may_overtake(history, true, site, other)
+            }
+            None => may_overtake(history, history.urgent.contains(&token), site, other),
+        };
         match copies.remove(&*entry.id).as_deref() {
             None | Some([]) => {
                 findings.add(
@@ -92,7 +100,7 @@ fn check_replication(history: &History, site: usize, other: usize, findings: &mu
                     && last > copy.seq
                     && in_order
                 {
-                    if may_overtake(history, history.urgent.contains(&token), site, other) {
+                    if may_pass {
                         findings.overtakings += 1;
                         continue;
                     }

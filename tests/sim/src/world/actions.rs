@@ -119,6 +119,13 @@ impl World {
         if matches!(kind, MessageKind::Groupchat) && self.plan.is_urgent(token) {
             stanza = crate::stanza::mark_urgent(stanza);
             self.history.urgent.insert(token);
+        } else if matches!(kind, MessageKind::Groupchat)
+            && self.plan.is_reaction(token)
+            && let Some(target) =
+                self.history.receipts.iter().rfind(|it| it.session == client && self.history.urgent.contains(&it.token))
+        {
+            stanza = crate::stanza::add_reaction(stanza, &target.id);
+            self.history.reactions.insert(token, target.token);
         }
         if let Some(tampering) = tampering {
             stanza = tamper(stanza, &tampering);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use warren_egress::LinkReport;
 use warren_model::{PeerConfig, PeerTimers, RoomId};
-use warren_xmpp::broadcast::PeerClass::{self, Control, File, Live, Ordered, Preview, Urgent};
+use warren_xmpp::broadcast::PeerClass::{self, Control, File, Live, Ordered, Preview, Reaction, Urgent};
 use warren_xmpp::broadcast::{Output, Precedence};
 
 use crate::world::{World, settings};
@@ -135,7 +135,7 @@ fn failed_connection_drops_urgent_stanzas_too() {
 
 #[test]
 fn backlog_keeps_a_quarter_of_the_link_under_a_flood() {
-    for class in [Urgent, Live] {
+    for class in [Urgent, Reaction, Live] {
         let mut world = World::with_compact_link();
         for _ in 0..600 {
             world.send_to_peer(1, "old");
@@ -143,6 +143,22 @@ fn backlog_keeps_a_quarter_of_the_link_under_a_flood() {
         }
         let written = world.write_to_peer(700);
         assert_eq!(written[300..].iter().filter(|id| *id == "old").count(), 100, "{class:?}");
+    }
+}
+
+#[test]
+fn flood_of_reactions_never_delays_an_urgent_message() {
+    let mut world = World::with_compact_link();
+    for _ in 0..600 {
+        world.send_to_peer(1, "old");
+        world.send_to_peer_as(1, Reaction, "ack");
+    }
+    world.write_to_peer(300);
+    for _ in 0..8 {
+        world.write_to_peer(2);
+        assert_eq!(world.egress.overtaking_class(PEER), None, "reactions stay within the link's window");
+        world.send_to_peer_as(2, Urgent, "sos");
+        assert_eq!(world.write_to_peer(1), ["sos"]);
     }
 }
 

@@ -8,8 +8,10 @@ use warren_model::fault::injected;
 use warren_model::{LogKind, Role, UnixMs};
 use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 
+use super::acknowledgement::needs_no_voice;
 use super::{
-    Feature, Incoming, create, is_reserved_element, is_transient_message, repeats, retract, subject, transient, urgent,
+    Feature, Incoming, create, is_reserved_element, is_transient_message, mention_all, push, repeats, retract, subject,
+    transient, urgent,
 };
 use crate::attachment;
 use crate::ids::MessageDigest;
@@ -45,7 +47,10 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
         return;
     }
     let Some(occupant) = room.occupants.get(nick) else { return };
-    if kind == LogKind::Message && occupant.role < Role::Participant {
+    if kind == LogKind::Message
+        && occupant.role < Role::Participant
+        && !needs_no_voice(&room.federation, &incoming.from, &content)
+    {
         return room.outbox.refuse(
             head,
             ErrorType::Auth,
@@ -73,6 +78,7 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     }
     create::unlock(room);
     if room.info.is_replica() {
+        mention_all::apply_policy(room, &incoming.from, &content, &mut Vec::new());
         let stanza = Stanza::new(head.clone(), content);
         return room.federation().forward_to_primary(stanza, &incoming.from, &nick, kind);
     }
@@ -98,7 +104,11 @@ pub(crate) fn log_local_message(
     kind: LogKind,
     known: Precomputed,
 ) -> Arc<DecodedRow> {
-    let mentions = mention::decide(room.view(), Source { author: Some(user), peer: None, decided: &[] }, content, kind);
+    let source = Source { author: Some(user), peer: None, decided: &[] };
+    let mut mentions = mention::decide(room.view(), source, content, kind);
+    if let Some(mentions) = &mut mentions {
+        mention_all::apply_policy(room, user, content, mentions);
+    }
     let logged = room.append(Entry {
         jid: Some(user),
         nick,
@@ -126,19 +136,19 @@ pub(crate) fn log_local_message(
     logged
 }
 
-/// Broadcasts a logged message or subject. For a message, also applies any retraction in it and notifies absent
-/// users.
+/// Broadcasts a logged message or subject. For a message, also applies any retraction in it and notifies users.
 pub(crate) fn publish(room: &mut Room, logged: &Arc<DecodedRow>, content: &Content) {
     broadcast_message(room, logged);
     if logged.row.kind == LogKind::Message {
         retract::apply_retraction(room, logged, content);
         let Parts { view, federation, features, outbox } = room.split();
         features.notifier.notify_absent_users(logged, content, view, federation, &features.pending_joins, outbox);
+        push::on_message(room, logged, content);
     }
 }
 
 /// Sends a logged message or subject to the local occupants and the federated rooms.
-pub(super) fn broadcast_message(room: &mut Room, logged: &Arc<DecodedRow>) {
+pub(crate) fn broadcast_message(room: &mut Room, logged: &Arc<DecodedRow>) {
     if logged.row.kind == LogKind::Subject {
         room.info.persist(&room.log, &mut room.outbox);
     }

@@ -3,6 +3,7 @@
 //! A stanza is offered to each feature in the order of [`ALL`], until one handles it. The order matters: for example,
 //! `subject` must see a groupchat message before `message` does.
 
+pub(crate) mod acknowledgement;
 pub(crate) mod activity;
 mod admin;
 pub(crate) mod affiliation;
@@ -29,6 +30,7 @@ mod iq;
 pub(crate) mod join;
 pub(crate) mod leave;
 pub(crate) mod members;
+mod mention_all;
 pub(crate) mod message;
 pub(crate) mod moderate;
 pub(crate) mod nick;
@@ -40,6 +42,7 @@ mod ping;
 pub(crate) mod presence;
 mod presence_broadcast;
 pub(crate) mod private;
+pub(crate) mod push;
 mod register;
 pub(crate) mod remote_owner;
 pub(crate) mod repeats;
@@ -90,12 +93,14 @@ pub(crate) struct FeatureState {
     grants: groups::Grants,
     invitations: invite::Invitations,
     pub(crate) members: members::MemberList,
+    mention_all_rates: urgent::UrgentRates,
     nick_rate: nick::NickRate,
     notifier: notify::Notifier,
     pending_joins: pending_joins::PendingJoins,
     pending_notices: change_notices::PendingNotices,
     people_requests: Gcra,
     private_messages: private::PrivateMessenger,
+    pub(crate) push: push::PushState,
     reconnects: fast_reconnect::Reconnects,
     repeats: repeats::Repeats,
     retractions: retract::Retractions,

@@ -5,18 +5,19 @@
 //! reaches that place. Acknowledgements, `<seen/>` and the sequences to further peers all use the position of the turn,
 //! so they still imply every earlier message of the same origin.
 //!
-//! - `candidates`: the messages that may overtake
+//! - `candidates`, `acknowledgements`: the messages and reactions that may overtake
 //! - `send`: which of them a peer gets early, and when
 //! - `receive`, `arrivals`: the acceptance of early copies, and the record of them
 //! - `turns`: what a peer gets at a message's turn
 
+mod acknowledgements;
 mod arrivals;
 mod candidates;
 mod receive;
 mod send;
 mod turns;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use serde::de::DeserializeOwned;
@@ -126,6 +127,7 @@ impl Record for Durable {
 pub(super) struct Overtaking {
     durable: Durable,
     candidates: candidates::Candidates,
+    acknowledgements: acknowledgements::Acknowledgements,
     arrivals: arrivals::Arrivals,
     lookups: turns::Lookups,
 }
@@ -135,6 +137,7 @@ impl Overtaking {
         Self {
             durable: Durable::restore(records).next().map(|(_, durable)| durable).unwrap_or_default(),
             candidates: candidates::Candidates::restore(records),
+            acknowledgements: acknowledgements::Acknowledgements::restore(records),
             arrivals: arrivals::Arrivals::restore(records),
             lookups: turns::Lookups::default(),
         }
@@ -223,6 +226,17 @@ trait PositionRecord: Serialize + DeserializeOwned {
         // Serialising plain data into a `Vec` cannot fail.
         let _ = ciborium::into_writer(self, &mut body);
         outbox.persist(Row::Record(RecordRow { key: Self::key(seq), body }));
+    }
+
+    /// Saves the record and adds it to `records`. Deletes the oldest one beyond `max`.
+    fn insert(self, seq: Seq, records: &mut BTreeMap<Seq, Self>, max: usize, outbox: &mut Outbox) {
+        self.save(seq, outbox);
+        records.insert(seq, self);
+        if records.len() > max
+            && let Some((oldest, _)) = records.pop_first()
+        {
+            Self::delete(oldest, outbox);
+        }
     }
 
     fn delete(seq: Seq, outbox: &mut Outbox) {

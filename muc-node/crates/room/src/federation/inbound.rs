@@ -12,6 +12,7 @@ use super::peering::{Event, Peering, SequenceCheck};
 use super::replica::reflection;
 use super::wire::{self, Fmuc, Privileges};
 use super::{Federation, Loss, admission, nicks};
+use crate::feature::acknowledgement::needs_no_voice;
 use crate::feature::{Moderation, is_transient_message, message, sanitize_message, subject_only, transient};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Nick};
@@ -262,7 +263,10 @@ impl Federation<'_> {
         // Check that the author has voice. This also applies if the author is the peer room itself (`user` is `None`),
         // because a room's address can have an affiliation here.
         let privileges = admission::remote_privileges(self.room.view(), peer, author, Privileges::default());
-        let privileges = privileges.ok().filter(|privileges| privileges.role >= Role::Participant)?;
+        let privileges = privileges.ok().filter(|privileges| {
+            privileges.role >= Role::Participant
+                || needs_no_voice(&self.room.federation, author, &sanitize_message(&stanza.content))
+        })?;
         let known =
             user.and_then(|user| self.room.occupants.by_peer_jid(peer, user)).map(|occupant| occupant.nick.clone());
         match (known.or(other), from.resource()) {

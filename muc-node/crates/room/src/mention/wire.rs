@@ -24,6 +24,7 @@ pub(crate) fn parse(element: &ChildRef<'_>) -> Mention {
         range: range_of(element),
         by_address: element.attr("by").is_some_and(|by| by == "jid"),
         repeated: element.attr("repeated").is_some_and(|value| value == "true"),
+        all: element.attr("all").is_some_and(|value| value == "true"),
     }
 }
 
@@ -59,6 +60,9 @@ pub(crate) fn for_clients(view: RoomView<'_>, message: &Message, mentions: &[Men
     let info = view.info;
     let offsets = local_offsets(info.site(), &message.content, &message.files);
     let render = |mention: &Mention| {
+        if mention.all {
+            return Some(with_range(element(mention), &mention.range, &offsets));
+        }
         let user = mention.user.as_ref()?;
         let shows_addresses =
             info.is_non_anonymous() && (mention.by_address || info.config().broadcast_roles().is_none());
@@ -67,16 +71,25 @@ pub(crate) fn for_clients(view: RoomView<'_>, message: &Message, mentions: &[Men
         } else if mention.by_address {
             return Some(element(mention).attr("jid", user.as_str()));
         } else {
-            // Only the mentioned user's client needs to recognise the id, and that user has joined this room directly.
-            element(mention).attr("id", info.keys().occupant_id(user, false))
+            element(mention).attr("id", occupant_id(view, user))
         };
         Some(with_range(element, &mention.range, &offsets))
     };
     mentions.iter().filter_map(render).collect()
 }
 
+/// The id by which the mentioned user's client recognises a mention, and other clients that user's acknowledgement.
+fn occupant_id(view: RoomView<'_>, user: &BareJid) -> Box<str> {
+    match view.occupants.of_account(user).max_by_key(|occupant| occupant.is_local()) {
+        Some(occupant) if !view.info.site().is_home_user(user) => Box::from(&*occupant.occupant_id),
+        _ => view.info.keys().occupant_id(user, peers_for_user(view.info, user).next().is_some()),
+    }
+}
+
 fn element(mention: &Mention) -> El {
-    El::ns("mention", ns::WARREN_FMUC).attr_opt("repeated", mention.repeated.then_some("true"))
+    El::ns("mention", ns::WARREN_FMUC)
+        .attr_opt("all", mention.all.then_some("true"))
+        .attr_opt("repeated", mention.repeated.then_some("true"))
 }
 
 fn with_range(element: El, range: &Range<usize>, offsets: &Offsets) -> El {

@@ -56,6 +56,8 @@ pub struct FaultInjection {
     pub presence_choice_not_stored: bool,
     /// Resolves the mentions of a peer's message again.
     pub peer_mentions_ignored: bool,
+    /// Lets every reaction to an urgent message overtake, not only a user's first.
+    pub later_reactions_overtake: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -292,6 +292,16 @@ fn nick_means_the_user_who_has_it_on_the_authors_site() {
 }
 
 #[test]
+fn anonymous_room_names_a_remote_user_by_the_id_of_that_users_messages() {
+    let mut sites = fleet(Anonymity::SemiAnonymous);
+    sites.act(SHIP, |room| room.join(&sam(SHIP), "sam"));
+    let mention = shown(&sites.act(HUB, |room| room.send_message(&user(HUB), "<body>@sam</body>"))).concat();
+    sites.act(SHIP, |room| room.send_message(&sam(SHIP), "<body>here</body>"));
+    let id = mention.split(' ').next().unwrap();
+    assert!(id.starts_with("id=") && sites.shown(HUB).split_once("<body>here").unwrap().1.contains(id), "{mention}");
+}
+
+#[test]
 fn anonymous_room_withholds_an_absent_members_address_from_peers() {
     let mut sites = fleet(Anonymity::SemiAnonymous);
     let affiliations = [("sam@s0.lit".parse().unwrap(), Affiliation::Member)].into();

@@ -1,5 +1,7 @@
 //! Early copies between a hub and two ships, over links that can hold back the ordered stream.
 
+mod acknowledgements;
+
 use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::{FmucKeyRow, History, LogKind, OutagePolicy, PeerConfig, RoomConfig, Row, Uplink, Vouch};
 use warren_room::payload::Payload;

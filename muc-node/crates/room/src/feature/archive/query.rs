@@ -10,6 +10,7 @@ use warren_xmpp::{ChildRef, Condition, El, ErrorType, ns, rsm};
 use xmpp_parsers::data_forms_validate::{Datatype, Method, Validate};
 use xmpp_parsers::rsm::SetQuery;
 
+use super::search::Criterion;
 use crate::search::SearchText;
 use crate::state::Refusal;
 
@@ -21,6 +22,8 @@ const MAX_PAGE_SIZE: usize = 100;
 const FULLTEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 /// The name that ejabberd uses for the search field.
 const WITHTEXT_FIELD: &str = "withtext";
+/// Selects the reactions (XEP-0444) to the messages with the given stanza ids.
+const REACTIONS_FIELD: &str = "{urn:warren:fmuc:0}reactions-to";
 
 /// A validated archive query.
 #[derive(Debug)]
@@ -31,7 +34,7 @@ pub(super) struct ArchiveQuery {
     /// The message ids that the query names, in three groups: the lower bounds (`after`), the upper bounds (`before`),
     /// and the individually requested messages. [`Page::bounds`] gives the sizes of the first two groups.
     pub ids: Vec<String>,
-    pub text: Option<SearchText>,
+    pub search: Option<Criterion>,
     pub page: Page,
 }
 
@@ -78,10 +81,11 @@ pub(super) struct Requester<'a> {
 /// The form that lists the supported filters (section 4.1.5).
 pub(super) fn filter_form() -> El {
     let open = Validate { datatype: Some(Datatype::String), method: Some(Method::Open), list_range: None };
-    let ids = Field { validate: Some(open), ..Field::new("ids", FieldType::ListMulti) };
+    let id_fields = ["ids", REACTIONS_FIELD]
+        .map(|var| El::typed(Field { validate: Some(open.clone()), ..Field::new(var, FieldType::ListMulti) }));
     let text_fields = ["start", "end", "before-id", "after-id", FULLTEXT_FIELD, WITHTEXT_FIELD]
         .map(|var| El::new("field").attr("var", var));
-    El::typed(form(ns::MAM, [Field::new("with", FieldType::JidSingle)])).children(text_fields).child(El::typed(ids))
+    El::typed(form(ns::MAM, [Field::new("with", FieldType::JidSingle)])).children(text_fields).children(id_fields)
 }
 
 impl ArchiveQuery {
@@ -91,6 +95,7 @@ impl ArchiveQuery {
         let (mut start, mut end, mut by) = (UnixMs(0), UnixMs(u64::MAX), None);
         let (mut lower, mut upper, mut selected) = (Vec::new(), Vec::new(), Vec::new());
         let mut words = Vec::new();
+        let mut targets = Vec::new();
         for Field { var, mut values, .. } in query.form.into_iter().flat_map(|form| form.fields) {
             values.retain(|value| !value.trim().is_empty());
             let Some(first) = values.first() else { continue };
@@ -105,6 +110,7 @@ impl ArchiveQuery {
                 "before-id" => upper.extend(values),
                 "ids" => selected.extend(values),
                 FULLTEXT_FIELD | WITHTEXT_FIELD => words.extend(values),
+                REACTIONS_FIELD => targets.extend(values),
                 _ => {
                     let text = "unsupported filter: use with, start, end, before-id, after-id, ids or withtext";
                     return Err((ErrorType::Cancel, Condition::FeatureNotImplemented, text));
@@ -121,7 +127,7 @@ impl ArchiveQuery {
         let counts_only = max == Some(0) && after.is_none() && before.is_none();
         lower.extend(after);
         upper.extend(before);
-        if lower.len() + upper.len() + selected.len() > MAX_PAGE_SIZE {
+        if lower.len() + upper.len() + selected.len() + targets.len() > MAX_PAGE_SIZE {
             return Err(bad_request("a query may name at most 100 ids"));
         }
         // If the query selects messages by id and sets no `max`, make the page large enough for all of them.
@@ -135,8 +141,13 @@ impl ArchiveQuery {
             author: by,
             bounds: (lower.len(), upper.len()),
         };
-        let text = (!words.is_empty()).then(|| SearchText::parse(&words.join(" "))).transpose().map_err(bad_request)?;
-        Ok(Self { start, end, ids: [lower, upper, selected].concat(), text, page })
+        let search = match (words.is_empty(), targets.is_empty()) {
+            (true, true) => None,
+            (false, true) => Some(Criterion::Text(SearchText::parse(&words.join(" ")).map_err(bad_request)?)),
+            (true, false) => Some(Criterion::ReactionsTo(targets)),
+            (false, false) => return Err(bad_request("reactions have no text: use either reactions-to or a search")),
+        };
+        Ok(Self { start, end, ids: [lower, upper, selected].concat(), search, page })
     }
 }
 

@@ -78,12 +78,12 @@ impl RunningQuery {
         };
         let whole_archive = [UnixMs(0), UnixMs(u64::MAX)].map(ArchiveRef::Since);
         let mut refs = whole_archive.to_vec();
-        if let Some(ArchiveQuery { start, end, ids, text, page }) = query {
+        if let Some(ArchiveQuery { start, end, ids, search, page }) = query {
             refs = [start, end].map(ArchiveRef::Since).into();
             refs.extend(ids.iter().map(|id| federation.lookup_key(id, view.info)));
             request.period = (start, end);
             request.page = Some(page);
-            request.search = text.map(Search::new);
+            request.search = search.map(Search::new);
         }
         // A lookup skips expired entries by itself. That saves a read in each of the rooms that a user searches.
         if request.search.is_some() && refs == whole_archive {

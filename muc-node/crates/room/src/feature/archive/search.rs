@@ -1,4 +1,4 @@
-//! The full-text filter of an archive query (XEP-0431).
+//! The filters of an archive query that use the search index: full text (XEP-0431), and the targets of reactions.
 //!
 //! A search alternates between two lookups. The first finds messages with the text. The second finds their corrections,
 //! because only the newest version of a message is a result.
@@ -8,17 +8,35 @@ use warren_model::{LogRow, Query, Seq};
 
 use super::query::Author;
 use super::running::{Batch, MAX_SCANNED_ROWS, Scan};
-use crate::search::{Document, MessageName, SearchText, nick_term, user_term};
+use crate::search::{Document, MessageName, SearchText, nick_term, reaction_target, reaction_term, user_term};
 use crate::state::RoomView;
 
 const CORRECTIONS_PER_LOOKUP: usize = 256;
 /// A long message counts as several scanned rows, because all of its text is split into words.
 const BYTES_PER_SCANNED_ROW: usize = 1024;
 
+#[derive(Debug)]
+pub(super) enum Criterion {
+    Text(SearchText),
+    /// The reactions to the messages with these stanza ids.
+    ReactionsTo(Vec<String>),
+}
+
+impl Criterion {
+    /// If the entry matches, returns the names by which a correction would supersede it.
+    fn check(&self, row: &LogRow) -> Option<Vec<MessageName>> {
+        match self {
+            Self::Text(text) if text.matches(row) => Some(Document::of(row)?.names()),
+            Self::Text(_) => None,
+            Self::ReactionsTo(ids) => ids.contains(&reaction_target(row)?.into_string()).then(Vec::new),
+        }
+    }
+}
+
 /// The state of a search between two store reads.
 #[derive(Debug)]
 pub(super) struct Search {
-    text: SearchText,
+    criterion: Criterion,
     /// Multiplies the size of a lookup. It grows while the page is not full.
     stride: usize,
     unchecked: Option<Unchecked>,
@@ -35,8 +53,8 @@ struct Unchecked {
 }
 
 impl Search {
-    pub(super) fn new(text: SearchText) -> Self {
-        Self { text, stride: 1, unchecked: None }
+    pub(super) fn new(criterion: Criterion) -> Self {
+        Self { criterion, stride: 1, unchecked: None }
     }
 
     /// The next store read.
@@ -54,9 +72,12 @@ impl Search {
             });
         }
         let Scan { after, before, backwards, max, .. } = scan;
-        let terms = self.text.terms().chain(author.map(author_term)).collect();
+        let (terms, mode) = match &self.criterion {
+            Criterion::Text(text) => (text.terms().chain(author.map(author_term)).collect(), Match::All),
+            Criterion::ReactionsTo(ids) => (ids.iter().map(|id| reaction_term(id)).collect(), Match::Any),
+        };
         let wanted = max.saturating_mul(self.stride);
-        Query::Search(Lookup { room, terms, mode: Match::All, after, before, backwards, wanted })
+        Query::Search(Lookup { room, terms, mode, after, before, backwards, wanted })
     }
 
     /// Handles the result of [`Self::query`]. Returns the next matches once their corrections have been checked.
@@ -103,8 +124,10 @@ impl Search {
         let mut last = None;
         for row in &candidates.rows {
             last = Some(row);
-            if author.is_none_or(|author| author.wrote(row)) && self.text.matches(row) {
-                matches.extend(Document::of(row).map(|document| (row.clone(), document.names())));
+            if author.is_none_or(|author| author.wrote(row))
+                && let Some(names) = self.criterion.check(row)
+            {
+                matches.push((row.clone(), names));
                 if matches.len() == wanted {
                     reached = row.seq;
                     break;

@@ -3,17 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use warren_model::gcra::{Keyed, Rate};
-use warren_model::{LogKind, RecordRow, Seq};
+use warren_model::{LogKind, LogRow, RecordRow, Seq};
 use warren_xmpp::{Content, ns};
 
-use super::PositionRecord;
+use super::{Overtaking, PositionRecord};
 use crate::feature::{retract, urgent};
 use crate::federation::{Sender, digest, wire};
 use crate::payload::{Message, Payload};
-use crate::state::{DecodedRow, Outbox};
+use crate::state::{DecodedRow, Outbox, RoomInfo};
 
 /// A larger message would itself block a slow link for minutes.
 pub(super) const MAX_EARLY_BYTES: usize = 16 << 10;
@@ -25,6 +25,7 @@ const PEER_URGENT_RATE: Rate = Rate::per_minute(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Priority {
     Urgent,
+    Acknowledgement,
     Live,
 }
 
@@ -37,9 +38,22 @@ pub(super) struct Candidate {
     /// The version that this message corrects or retracts. A peer must have that version first.
     pub follows: Option<Seq>,
     /// A hash of the author and the original `id` attribute, which all versions of a message share.
-    family: u64,
+    pub family: u64,
     /// A later version exists, which need not be a candidate.
     is_superseded: bool,
+}
+
+impl Candidate {
+    pub(super) fn new(info: &RoomInfo, row: &LogRow, message: &Message, family: u64) -> Self {
+        Self {
+            id: info.id_of(row),
+            ingress: row.ingress.clone(),
+            turn: (!message.early).then_some(row.seq),
+            follows: None,
+            family,
+            is_superseded: false,
+        }
+    }
 }
 
 impl PositionRecord for Candidate {
@@ -56,13 +70,6 @@ pub(super) struct Candidates {
 impl Candidates {
     pub(super) fn restore(records: &[RecordRow]) -> Self {
         Self { urgent: Candidate::restore(records).collect(), ..Self::default() }
-    }
-
-    pub(super) fn with_priority(&self, priority: Priority) -> &BTreeMap<Seq, Candidate> {
-        match priority {
-            Priority::Urgent => &self.urgent,
-            Priority::Live => &self.live,
-        }
     }
 
     pub(super) fn get(&self, seq: Seq) -> Option<&Candidate> {
@@ -95,18 +102,23 @@ impl Candidates {
 
     fn insert(&mut self, seq: Seq, candidate: Candidate, priority: Priority, outbox: &mut Outbox) {
         if priority == Priority::Urgent {
-            candidate.save(seq, outbox);
-            self.urgent.insert(seq, candidate);
+            candidate.insert(seq, &mut self.urgent, MAX_URGENT_CANDIDATES, outbox);
         } else {
             self.live.insert(seq, candidate);
         }
-        if self.urgent.len() > MAX_URGENT_CANDIDATES
-            && let Some((oldest, _)) = self.urgent.pop_first()
-        {
-            Candidate::delete(oldest, outbox);
-        }
         if self.live.len() > MAX_LIVE_CANDIDATES {
             self.live.pop_first();
+        }
+    }
+}
+
+impl Overtaking {
+    /// The candidates of one priority, in the order of sending.
+    pub(super) fn with_priority(&self, priority: Priority) -> Box<dyn Iterator<Item = (&Seq, &Candidate)> + '_> {
+        match priority {
+            Priority::Urgent => Box::new(self.candidates.urgent.iter()),
+            Priority::Acknowledgement => Box::new(self.acknowledgements.candidates()),
+            Priority::Live => Box::new(self.candidates.live.iter()),
         }
     }
 }
@@ -115,7 +127,7 @@ impl Sender<'_> {
     /// Sends early copies of a new log entry where they are useful, now or later.
     pub(in crate::federation) fn offer_early_copies(&mut self, logged: &DecodedRow) {
         if let (Payload::Message(message), LogKind::Message) = (&logged.payload, logged.row.kind)
-            && self.add_candidate(logged, message)
+            && (self.track_acknowledgements(logged, message) || self.add_candidate(logged, message))
         {
             for peer in self.room.federation.peers().cloned().collect::<Vec<_>>() {
                 self.send_early_copies(&peer);
@@ -139,7 +151,7 @@ impl Sender<'_> {
         let target = retracted.clone().or_else(corrected);
         let family = match retracted.as_ref().and_then(|id| candidates.find(|candidate| candidate.id == *id)) {
             Some((_, candidate)) => candidate.family,
-            None => family_of(logged, target.as_deref().or(message.id.as_deref()).unwrap_or_default()),
+            None => family_of(row.jid.as_ref(), target.as_deref().or(message.id.as_deref()).unwrap_or_default()),
         };
         let previous = candidates.supersede(family, self.room.outbox);
         let is_notice = row.nick.is_empty() && retracted.is_none();
@@ -157,13 +169,10 @@ impl Sender<'_> {
             return false;
         };
         let candidate = Candidate {
-            id: self.room.info.id_of(row),
-            ingress: row.ingress.clone(),
-            turn: (!message.early).then_some(row.seq),
             follows: target.and(previous),
-            family,
             // Only one retraction inherits the urgency, which would otherwise escape the sender's rate limit.
             is_superseded: retracted.is_some(),
+            ..Candidate::new(self.room.info, row, message, family)
         };
         self.room.federation.early.candidates.insert(row.seq, candidate, priority, self.room.outbox);
         true
@@ -181,12 +190,12 @@ impl Sender<'_> {
     }
 }
 
-fn family_of(logged: &DecodedRow, id: &str) -> u64 {
-    let author = logged.row.jid.as_ref().map(|jid| jid.to_bare().to_string()).unwrap_or_default();
+pub(super) fn family_of(author: Option<&Jid>, id: &str) -> u64 {
+    let author = author.map(|jid| jid.to_bare().to_string()).unwrap_or_default();
     digest(Some(&format!("{author} {id}")), &Content::empty())
 }
 
-/// Reactions and the like stay in order, because each one replaces its predecessor and needs its target.
+/// Excludes reactions and the like, because each one replaces its predecessor and needs its target.
 pub(super) fn may_overtake(content: &Content) -> bool {
     let is_attachment = content.iter().any(|child| matches!(child.ns, ns::REACTIONS | ns::FASTEN));
     retract::target(content).is_some() || content.has("body", ns::CLIENT) && !is_attachment

@@ -3,12 +3,15 @@
 use jid::{BareJid, Jid};
 use warren_model::backlog::BacklogLimits;
 use warren_model::{Direction, FmucKeyRow, LogKind, PeeringState, Row, Seq};
+use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Content, Stanza};
 
 use super::arrivals::Arrival;
 use super::candidates::{MAX_EARLY_BYTES, may_overtake};
 use super::{EarlyReceipt, EarlySignal};
+use crate::feature::acknowledgement::reaction_target;
 use crate::feature::{Moderation, is_transient_message, retract, sanitize_message, urgent};
+use crate::federation::feature::send_control_as;
 use crate::federation::peering::{Event, Peering};
 use crate::federation::wire::{self, Fmuc};
 use crate::federation::{Federation, Loss, Topology};
@@ -29,15 +32,21 @@ impl Federation<'_> {
         match (&fmuc.early, self.room.federation.peering_state(peer)) {
             // An early copy can also overtake the response to this room's join.
             (Some(EarlySignal::Copy), Some(PeeringState::Joining | PeeringState::Syncing | PeeringState::Up)) => {
-                if self.topology().may_be_overtaken(peer) && self.topology().admits_early_copy(peer, stanza) {
+                // Clients ignore a reaction that precedes its message.
+                let target = reaction_target(&stanza.content);
+                if target.as_ref().is_none_or(|id| self.room.federation.early.acknowledgements.target(id).is_some())
+                    && self.topology().may_be_overtaken(peer)
+                    && self.topology().admits_early_copy(peer, stanza)
+                {
                     self.ingest_early_copy(peer, from, stanza, fmuc);
                 }
                 // A known id from another route proves nothing, because the content may differ.
                 let arrival = self.room.federation.early.arrivals.waiting(&id);
                 let is_stored = arrival.is_some_and(|arrival| arrival.peer == *peer)
                     && !self.room.peer_features.status.has_refused(&id);
-                let receipt = EarlyReceipt { id, is_stored };
-                self.sender().send_priority_control(peer, wire::control_element().child(receipt.to_element()));
+                let receipt = wire::control_element().child(EarlyReceipt { id, is_stored }.to_element());
+                let class = if target.is_some() { PeerClass::Reaction } else { PeerClass::Control };
+                send_control_as(&self.room.info, &mut self.room.outbox, peer, class, receipt);
             }
             (
                 Some(EarlySignal::Turn | EarlySignal::Withdrawn),
@@ -118,6 +127,7 @@ impl Federation<'_> {
         let early = &mut self.room.federation.early;
         let Some((seq, arrival)) = early.arrivals.set_turn(id, position, &mut self.room.outbox) else { return };
         early.candidates.set_turn(seq, position, &mut self.room.outbox);
+        early.acknowledgements.set_turn(seq, position, &mut self.room.outbox);
         let Arrival { origin, id, digest, .. } = arrival;
         let turn = Payload::Turn(Turn { seq, origin: origin.clone(), id: id.clone() });
         let logged = self.room.append(Entry { ingress: Some(peer), ..Entry::new(LogKind::Waiting, turn) });
@@ -173,7 +183,7 @@ impl Topology<'_> {
         !self.info.site().has_older_nodes
             && is_valid_id
             && is_new
-            && may_overtake(content)
+            && (may_overtake(content) || reaction_target(content).is_some())
             // The margin is for the elements that the sender has added.
             && content.bytes().len() <= 2 * MAX_EARLY_BYTES
             && state.early.arrivals.has_space_for(peer, urgent::is_urgent(content))

@@ -91,7 +91,7 @@ impl EarlyCopies {
 impl Overtaking {
     /// Whether an urgent message has reached the peer neither early nor in sequence.
     pub(in crate::federation) fn has_urgent_message_for(&self, peer: &BareJid, peering: &Peering) -> bool {
-        self.candidates.with_priority(Priority::Urgent).iter().any(|(seq, candidate)| {
+        self.with_priority(Priority::Urgent).any(|(seq, candidate)| {
             candidate.ingress.as_ref() != Some(peer)
                 && candidate.turn.is_none_or(|turn| turn > peering.row().tx_acked)
                 && !peering.early.is_stored(*seq)
@@ -165,7 +165,7 @@ impl Sender<'_> {
         {
             copies.progress.pop_first();
         }
-        for priority in [Priority::Urgent, Priority::Live] {
+        for priority in [Priority::Urgent, Priority::Acknowledgement, Priority::Live] {
             for (seq, id) in self.select_candidates(peer, priority) {
                 self.begin_early_copy(peer, Unanswered { seq, id, priority, since: self.now.mono, read: None });
             }
@@ -193,16 +193,15 @@ impl Sender<'_> {
         let would_wait = |seq: Seq, candidate: &Candidate| {
             // A message that has overtaken on an earlier link would otherwise wait here for that link's backlog.
             let Some(turn) = candidate.turn else { return early.arrivals.get(seq).is_some() };
-            let may_pass = priority == Priority::Urgent || is_live_first && seq > copies.live_after;
+            let may_pass = priority != Priority::Live || is_live_first && seq > copies.live_after;
             may_pass && self.has_backlog_before(peer, peering, turn, priority)
         };
         let due: Vec<_> = early
-            .candidates
             .with_priority(priority)
-            .iter()
             .filter(|(seq, candidate)| !is_delivered(candidate) && !copies.progress.contains_key(*seq))
             .filter(|(seq, _)| !self.room.federation.was_withdrawn_by(peer, **seq))
             .filter(|(seq, candidate)| candidate.follows.is_none_or(peer_has) && would_wait(**seq, candidate))
+            .take(if priority == Priority::Live { usize::MAX } else { free })
             .map(|(seq, candidate)| (*seq, candidate.id.clone()))
             .collect();
         let is_overloaded = priority == Priority::Live && due.len() > MAX_LIVE_QUEUE;
@@ -225,6 +224,11 @@ impl Sender<'_> {
         if priority == Priority::Urgent {
             let needed = if self.room.info.has_slow_link(peer) { 1 } else { MIN_PASSED_STANZAS };
             return ahead.nth(needed - 1).is_some();
+        }
+        if priority == Priority::Acknowledgement {
+            // Otherwise, the responses to one message would travel twice on an idle link.
+            let acknowledgements = &self.room.federation.early.acknowledgements;
+            return ahead.filter(|(seq, _)| !acknowledgements.contains(*seq)).nth(MIN_PASSED_STANZAS - 1).is_some();
         }
         // Second copies do not count. They would otherwise sustain the queue that justifies them.
         let mut ahead = ahead.filter(|(seq, _)| !peering.early.progress.contains_key(seq)).peekable();
@@ -286,7 +290,11 @@ impl Sender<'_> {
             .child(EarlySignal::Copy.to_element())
             .children(self.offers().require_offer(peer));
         let is_late = self.room.federation.peering(peer).is_some_and(|it| logged.row.seq <= it.early.backlog_through);
-        let class = if priority == Priority::Urgent { PeerClass::Urgent } else { PeerClass::Live };
+        let class = match priority {
+            Priority::Urgent => PeerClass::Urgent,
+            Priority::Acknowledgement => PeerClass::Reaction,
+            Priority::Live => PeerClass::Live,
+        };
         let bytes = render::message(self.topology(), peer, logged, message, fmuc, is_late);
         self.room.outbox.send_to_peer_as(peer, class, bytes);
         true

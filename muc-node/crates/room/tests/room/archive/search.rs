@@ -145,3 +145,18 @@ fn search_is_refused_once_the_user_has_lost_access() {
         assert!(response.contains("forbidden") && !response.contains("<body"), "{response}");
     }
 }
+
+#[test]
+fn archive_selects_the_reactions_to_given_messages() {
+    let mut harness = occupied_room();
+    let targets = ["a", "b"].map(|id| say(&mut harness, ALICE, id, "tea", ""));
+    let reactions = [0, 1, 0].map(|target| {
+        for _ in 0..100 {
+            harness.send_message(HATTER, "<body>filler</body>");
+        }
+        say(&mut harness, HATTER, "r", "", &format!("<reactions xmlns='{}' id='{}'/>", ns::REACTIONS, targets[target]))
+    });
+    let filter = form(&[("{urn:warren:fmuc:0}reactions-to", &targets[0])]);
+    assert_eq!(query_page(&mut harness, ALICE, &filter).ids, [&*reactions[0], &*reactions[2]]);
+    assert_eq!(terms_of(&harness.log().pop().unwrap()), [Term::of(&["reacts:", &targets[0]])]);
+}
