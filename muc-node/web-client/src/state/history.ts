@@ -1,6 +1,7 @@
 // A bounded window onto a room's log, in the log's order and without gaps.
-import type { Cursor, Page } from "../xmpp/archive";
+import { type Cursor, type Page, reactionsTo } from "../xmpp/archive";
 import type { Entry } from "../xmpp/entry";
+import type { Values } from "../xmpp/forms";
 import { failedWith } from "../xmpp/link";
 import { buildTranscript, isAmendment, type Message, removedContent, scrub } from "./transcript";
 
@@ -9,6 +10,7 @@ export const MAX_WINDOW_ENTRIES = 300;
 const MAX_LATER_AMENDMENTS = 5000;
 const FIRST_PAGE_ENTRIES = 30;
 const PAGE_ENTRIES = 100;
+const MAX_REACTION_TARGETS = 50;
 
 /** The entries of `candidates` that are not in `known`. */
 function without(candidates: Entry[], known: Entry[]) {
@@ -27,6 +29,8 @@ export class History {
   atEnd = false;
   /** Whether the user is at the newest message. Otherwise, a full window keeps its older entries. */
   following = true;
+  /** The urgent messages whose reactions beyond the window are loaded. */
+  readonly withReactions = new Set<string>();
   #entries: Entry[];
   /** Amendments beyond the window's end, which may concern messages in it. */
   #later: Entry[] = [];
@@ -41,7 +45,7 @@ export class History {
   #messages?: Message[];
 
   constructor(
-    private readonly read: (cursor: Cursor, max: number) => Promise<Page>,
+    private readonly read: (cursor: Cursor, max: number, filter?: Values) => Promise<Page>,
     private readonly changed: () => void,
     cached: Entry[] = [],
   ) {
@@ -120,11 +124,35 @@ export class History {
       const newer = await this.read({ after: older.entries.at(-1)?.id ?? "" }, PAGE_ENTRIES);
       this.atStart = older.complete;
       this.#mayPredateRecovery = false;
+      this.withReactions.clear();
       // The amendments of the previous window still apply if it lay further on.
       const isBackwards = (this.#entries[0]?.at ?? 0) >= (newer.entries[0]?.at ?? 0);
       this.#update(older.entries, isBackwards ? [...this.#entries.filter(isAmendment), ...this.#later] : []);
       this.#extend(newer);
     });
+  }
+
+  /** Whether acknowledgements of the message may lie beyond the window. */
+  lacksReactions({ id, urgent }: Entry) {
+    return !!urgent && !this.atEnd && !this.withReactions.has(id);
+  }
+
+  loadReactions() {
+    return this.#load(async () => {
+      const ids = this.messages.filter((message) => this.lacksReactions(message)).flatMap(({ versions }) => versions);
+      while (ids.length > 0) await this.#readReactions(ids.splice(0, MAX_REACTION_TARGETS));
+    });
+  }
+
+  async #readReactions(ids: string[]) {
+    const found: Entry[] = [];
+    for (let after = this.lastId; after && found.length < MAX_LATER_AMENDMENTS;) {
+      const page = await this.read({ after }, PAGE_ENTRIES, reactionsTo(ids));
+      found.push(...page.entries);
+      after = page.complete ? undefined : page.last;
+    }
+    for (const id of ids) this.withReactions.add(id);
+    this.#update(this.#entries, [...found, ...without(this.#later, found)]);
   }
 
   /** Runs one load at a time, because each starts from the window that the previous one left. */
@@ -173,6 +201,7 @@ export class History {
     for (const notice of this.#unstored.splice(0))
       merged.splice(merged.findLastIndex((entry) => entry.at <= notice.at) + 1, 0, notice);
     this.#later = [];
+    this.withReactions.clear();
     this.#append(merged, "newest");
   }
 

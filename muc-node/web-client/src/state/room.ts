@@ -1,4 +1,5 @@
 // One room of the user's list. It keeps the occupancy, the history, the unread counts and the outbox in step.
+import { wordAlert } from "../text/alert";
 import { t } from "../text/catalogue";
 import { summaryOf } from "../text/format";
 import { hasPhrase } from "../text/words";
@@ -13,9 +14,11 @@ import * as ns from "../xmpp/ns";
 import type { Draft } from "../xmpp/outgoing";
 import { statusCodes } from "../xmpp/presence";
 import { attr, domain, type Element, localpart } from "../xmpp/stanza";
+import type { InboxItem } from "../xmpp/unread";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
 import { followsRecovery, History } from "./history";
+import { Inbox, type Item } from "./inbox";
 import { Mentions } from "./mentions";
 import { Members } from "./members";
 import { Occupancy } from "./occupancy";
@@ -24,7 +27,7 @@ import { isGuest, isRemote, labelOf } from "./people";
 import { CACHE_PREFIX } from "./store";
 import type { Message } from "./transcript";
 import { Typing } from "./typing";
-import { Unread, type Weight } from "./unread";
+import { type Scanned, Unread, type Weight } from "./unread";
 import { Uploads } from "./uploads";
 
 const MAX_CACHED_ENTRIES = 50;
@@ -37,7 +40,8 @@ interface Snapshot {
   topic: string;
   ownId?: string;
   count: number;
-  mentions: number;
+  inbox?: InboxItem[];
+  scanned?: Scanned;
 }
 
 export class Room {
@@ -46,6 +50,7 @@ export class Room {
   readonly members: Members;
   readonly history: History;
   readonly unread: Unread;
+  readonly inbox: Inbox;
   readonly outbox: Outbox;
   readonly uploads: Uploads;
   readonly delivery: Delivery;
@@ -63,10 +68,9 @@ export class Room {
   ownId?: string;
   /** A message has put this conversation into the list, and may precede the join. */
   alertsOnEntry = false;
-  /** The newest urgent message from someone else, until the user dismisses it. */
-  pinned?: Pick<Entry, "id" | "jid" | "nick">;
   #needsRecount = false;
   #saved = "";
+  #enteredAt = 0;
 
   constructor(
     readonly context: Context,
@@ -80,13 +84,14 @@ export class Room {
     this.occupancy = new Occupancy(context, jid, (cause) => this.interrupt(cause));
     this.members = new Members(context, jid, this.occupancy);
     this.history = new History(
-      (cursor, max) => readArchive(context.link, jid, cursor, max),
+      (cursor, max, filter) => readArchive(context.link, jid, cursor, max, filter),
       () => context.changed(),
       cached?.entries,
     );
-    this.unread = new Unread(context, jid, (entry) => this.weigh(entry));
+    this.unread = new Unread(this);
     this.unread.count = cached?.count ?? 0;
-    this.unread.mentions = cached?.mentions ?? 0;
+    this.unread.scanned = cached?.scanned;
+    this.inbox = new Inbox(this, cached?.inbox);
     this.outbox = new Outbox(context, jid);
     this.uploads = new Uploads(context, this);
     this.delivery = new Delivery(context, jid);
@@ -121,7 +126,7 @@ export class Room {
 
   /** The number of unread messages that address the user. */
   get addressed() {
-    return this.partner ? this.unread.count : this.unread.mentions;
+    return Math.max(this.partner ? this.unread.count : 0, this.inbox.count);
   }
 
   get name() {
@@ -155,14 +160,21 @@ export class Room {
   }
 
   get maySendUrgent() {
+    if (isGuest(this.context.account.jid)) return false;
     const senders = this.info?.urgentSenders;
     if (senders === "members") return this.isModerator || this.occupancy.self?.affiliation === "member";
     return senders === "moderators" ? this.isModerator : senders !== "none";
   }
 
-  unpin() {
-    this.pinned = undefined;
-    this.context.changed();
+  /** Other messages stay unread, except where only the read position can clear the inbox. */
+  async clearInbox() {
+    const { history, inbox, unread } = this;
+    const { pending } = inbox;
+    if (this.partner || inbox.unlisted > 0) {
+      if (!history.atEnd) await history.loadLatest();
+      unread.markRead(history.entries);
+    }
+    for (const { id } of pending) inbox.dismiss(id);
   }
 
   get hasUnsent() {
@@ -191,19 +203,31 @@ export class Room {
   weigh(entry: Entry): Weight {
     if (entry.removal || this.isOwn(entry)) return "none";
     const { account, preferences } = this.context;
-    const own = entry.mentioned?.find(({ jid, id }) => (jid ? jid === account.jid : id === this.ownId));
-    if (entry.kind !== "text") return own && !own.repeated ? "mention" : "none";
+    const own = entry.mentioned?.filter(({ all, jid, id }) => all || (jid ? jid === account.jid : id === this.ownId));
+    if (entry.kind !== "text") return own?.some(({ repeated }) => !repeated) ? "mention" : "none";
     const hasWord = (word: string) => hasPhrase(`${entry.reply?.quote ?? ""} ${summaryOf(entry)}`, word);
-    return own || entry.urgent || preferences.words.some(hasWord) ? "mention" : "message";
+    return own?.length || entry.urgent || preferences.words.some(hasWord) ? "mention" : "message";
+  }
+
+  /** Whether the message of a notification has been seen on any device, or removed. */
+  isNotificationObsolete(id: string, shownAt = Infinity) {
+    const { history, inbox, occupancy, unread } = this;
+    if (this.state !== "ready") return false;
+    if (inbox.hasSeen(id) || history.messages.some((message) => message.id === id && message.removal)) return true;
+    if (unread.hasReceivedMention(id) && !inbox.has(id) && inbox.unlisted === 0) return true;
+    // This tab may never load the message of an earlier push, but the counts cover it.
+    return occupancy.archived && shownAt < this.#enteredAt && unread.count + inbox.count === 0;
   }
 
   /** Joins the room. With `configuration`, the room must be new. The outcome is in `state` and `refusal`. */
   async enter(configuration?: Values) {
     if (this.state === "entering" || this.state === "ready") return;
     this.state = "entering";
+    this.#enteredAt = Date.now();
     this.refusal = undefined;
     // After a lost connection, the user must hear of what a notification would have announced.
     const known = this.occupancy.self ? this.#notifiable : Infinity;
+    const knownUrgent = this.occupancy.self && this.inbox.urgent.map(({ id }) => id);
     this.context.changed();
     try {
       await this.#join(configuration);
@@ -220,7 +244,9 @@ export class Room {
       this.state = "ready";
       if (this.alertsOnEntry && this.unread.count > 0) this.#alertOfNewest().catch(ignoreFailure);
       this.alertsOnEntry = false;
-      if (this.#notifiable > known) this.context.alert({ room: this.jid, title: this.name, text: t.newMessages });
+      const urgent = knownUrgent && this.inbox.urgent.findLast(({ id }) => !knownUrgent.includes(id));
+      if (urgent) void this.#alertOfUrgent(urgent);
+      else if (this.#notifiable > known) this.context.alert({ room: this.jid, title: this.name, text: t.newMessages });
       this.outbox.flush();
       this.uploads.flush();
       this.context.changed();
@@ -276,6 +302,7 @@ export class Room {
     this.occupancy.interrupt();
     this.outbox.rewind();
     this.delivery.rewind();
+    this.history.withReactions.clear();
     this.history.atEnd = false;
     this.state = cause.temporary ? "waiting" : "refused";
     this.refusal = cause;
@@ -283,6 +310,7 @@ export class Room {
       this.occupancy.self = undefined;
       this.topic = "";
       this.history.clear();
+      this.inbox.reset();
       this.unread.reset();
     }
     this.context.changed();
@@ -305,6 +333,10 @@ export class Room {
     if (this.#needsRecount) this.recount();
   }
 
+  recountLater() {
+    this.#needsRecount = true;
+  }
+
   recount() {
     this.#needsRecount = false;
     this.#recount()
@@ -314,10 +346,7 @@ export class Room {
 
   async #recount() {
     // While the user is in the room, removals arrive as messages.
-    const { stale, removed } = await this.unread.recount(
-      this.nick,
-      this.state === "ready" ? undefined : this.history.firstId,
-    );
+    const { stale, removed } = await this.unread.recount(this.state === "ready" ? undefined : this.history.firstId);
     if (stale) this.history.clear();
     else this.history.remove(removed);
   }
@@ -369,12 +398,18 @@ export class Room {
     if (!this.unread.receive(entry.id, this.weigh(entry))) return;
     if (followsRecovery(entry) && this.occupancy.archived) this.history.clear();
     this.history.receive(entry);
-    if (entry.urgent && entry.kind === "text" && this.weigh(entry) !== "none")
-      this.pinned = { id: entry.id, jid: entry.jid, nick: entry.nick };
+    if (this.inbox.receive(entry)) this.#needsRecount = true;
     if (entry.kind === "notice" && this.info) void this.refreshSites();
     if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
-    if (entry.kind === "correction" && this.unread.mentions > 0) this.#needsRecount = true;
     this.#alert(entry);
+  }
+
+  async #alertOfUrgent(item: Item) {
+    await this.inbox.load([item]);
+    const { id, entry } = item;
+    // The entry can be a correction, but the notification stands for the original.
+    if (entry) this.#alert({ ...entry, id, kind: "text", urgent: true });
+    else this.context.alert({ room: this.jid, message: id, title: this.name, text: t.urgent, urgent: true });
   }
 
   async #alertOfNewest() {
@@ -385,12 +420,19 @@ export class Room {
 
   #alert(entry: Entry) {
     const weight = this.weigh(entry);
-    if (weight !== "none" && (this.notify === "all" || (this.notify === "mentions" && weight === "mention"))) {
-      this.alertsOnEntry = false;
-      const title = this.partner ? t.privateFrom(this.label) : t.personInRoom(labelOf(this.authorOf(entry)), this.name);
-      const alert = { room: this.jid, title, text: summaryOf(entry) };
-      this.context.alert(entry.urgent ? { ...alert, title: `${t.urgent} · ${title}`, urgent: true } : alert);
-    }
+    if (weight === "none") return;
+    this.alertsOnEntry = false;
+    const summary = {
+      room: this.jid,
+      id: entry.id,
+      name: this.name,
+      author: this.partner ? this.label : labelOf(this.authorOf(entry)),
+      text: summaryOf(entry),
+      private: !!this.partner,
+      urgent: entry.urgent,
+    };
+    const isWanted = () => this.notify === "all" || (this.notify === "mentions" && weight !== "message");
+    this.context.alert(wordAlert(summary, t.alerts), isWanted);
   }
 
   #receiveError(stanza: Element) {
@@ -434,7 +476,8 @@ export class Room {
       topic: this.topic,
       ownId: this.ownId,
       count: this.unread.count,
-      mentions: this.unread.mentions,
+      inbox: this.occupancy.archived ? this.inbox.snapshot : [],
+      scanned: this.unread.scanned,
     };
     const json = JSON.stringify(snapshot);
     if (json !== this.#saved) this.context.store.set(CACHE_PREFIX + this.jid, snapshot);

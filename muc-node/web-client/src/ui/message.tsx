@@ -6,6 +6,7 @@ import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { formatMoment, formatTime, formatTimeOn, summaryOf } from "../text/format";
+import { Acknowledgements } from "./acknowledgement";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { DeliveryDialog, DeliveryMark } from "./delivery";
@@ -77,6 +78,8 @@ interface ActionProps {
 function Actions({ room, message, onIntent }: ActionProps) {
   const { showDialog } = useShell();
   const isOwn = room.isOwn(message);
+  const markUnread = () =>
+    void room.unread.markUnread(message.id).catch((error: unknown) => room.context.report(error, room.jid));
   return (
     // Safari does not focus a clicked button, so the default would take the focus from the message.
     <div class="actions" onMouseDown={(event) => event.preventDefault()}>
@@ -92,6 +95,9 @@ function Actions({ room, message, onIntent }: ActionProps) {
       ))}
       <AddReaction room={room} message={message} />
       <IconButton icon="reply" label={t.reply} onClick={() => onIntent({ kind: "reply", message })} />
+      {!isOwn && room.occupancy.archived && room.state === "ready" && (
+        <IconButton icon="unread" label={t.markUnread} onClick={markUnread} />
+      )}
       {isOwn && room.isShared && (
         <IconButton
           icon="info"
@@ -133,9 +139,12 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
   // The arrow keys select a message, and Tab then reaches its controls.
   const tabIndex = focused ? 0 : -1;
   const emphasis = message.urgent ? "urgent" : room.weigh(message) === "mention" && "mention";
+  // A correction that stands in for its original lacks that message's id and reactions.
+  const isAcknowledgeable = message.urgent && message.stored && message.kind === "text";
   const classes = ["message", grouped && "grouped", late && "late", linked && "linked", emphasis];
   return (
     <article
+      data-id={id}
       class={classes.filter(Boolean).join(" ")}
       tabIndex={-1}
       onPointerEnter={(event) => setHovered(event.pointerType === "mouse")}
@@ -178,6 +187,7 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
         <FileCard key={file.id} room={room} file={file} tabIndex={tabIndex} />
       ))}
       {room.isOwn(message) && <DeliveryMark room={room} message={message} tabIndex={tabIndex} />}
+      {isAcknowledgeable && <Acknowledgements room={room} message={message} tabIndex={tabIndex} />}
       <Reactions room={room} message={message} tabIndex={tabIndex} />
       {(hovered || focused) && !message.removal && <Actions room={room} message={message} onIntent={onIntent} />}
     </article>

@@ -12,6 +12,8 @@ export interface Page {
   entries: Entry[];
   /** The archive has no further entries in the direction of the query. */
   complete: boolean;
+  /** The next `after`, which a filtered page has even if it is empty. */
+  last?: string;
 }
 
 export async function readArchive(link: Link, room: string, cursor: Cursor, max: number, filter?: Values) {
@@ -29,8 +31,11 @@ export async function readArchive(link: Link, room: string, cursor: Cursor, max:
   const fin = await link
     .request("set", room, xml("query", { xmlns: ns.MAM, queryid }, filter && submission(filter), set))
     .finally(stopListening);
-  return { entries, complete: isTrue(attr(fin, "complete")), first: childText(fin?.getChild("set"), "first") };
+  const bound = (name: string) => childText(fin?.getChild("set"), name);
+  return { entries, complete: isTrue(attr(fin, "complete")), first: bound("first"), last: bound("last") };
 }
+
+export const reactionsTo = (ids: string[]): Values => ({ FORM_TYPE: [ns.MAM], [`{${ns.NOTICE}}reactions-to`]: ids });
 
 export interface Criteria {
   text: string;

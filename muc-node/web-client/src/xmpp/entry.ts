@@ -28,10 +28,14 @@ export interface Mention {
   id: string;
   /** The text from its `@` on. Empty if the mention has no `@`. */
   name: string;
+  /** The text of a mention without `@`. */
+  label?: string;
   /** The number of `@` signs from the start of `name` to the end of the text. */
   markersToEnd?: number;
   /** An earlier version of the message has already mentioned the person. */
   repeated: boolean;
+  /** The mention is `@all`, and names no person. */
+  all?: true;
 }
 
 export interface Entry {
@@ -145,8 +149,13 @@ function parseMention(element: Element, body: string, files: Attachment[]): Ment
   const begin = Number(attr(element, "begin"));
   const rest = [...body].slice(begin);
   const name = rest.slice(0, Number(attr(element, "end")) - begin).join("");
-  const person = { jid: attr(element, "jid"), id: attr(element, "id"), repeated: attr(element, "repeated") === "true" };
-  if (countMarkers(name.charAt(0)) === 0) return { ...person, name: "" };
+  const person = {
+    jid: attr(element, "jid"),
+    id: attr(element, "id"),
+    repeated: attr(element, "repeated") === "true",
+    ...(attr(element, "all") === "true" && { all: true as const }),
+  };
+  if (countMarkers(name.charAt(0)) === 0) return { ...person, name: "", ...(person.id && { label: name }) };
   return { ...person, name, markersToEnd: countMarkers(splitCaption(rest.join(""), files).text) };
 }
 

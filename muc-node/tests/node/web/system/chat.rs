@@ -41,8 +41,10 @@ stories! {
     }
     delivery {
         urgent_message_waits_during_an_outage,
+        sender_sees_who_has_acknowledged,
     }
     economy {
+        inbox_finds_a_mention,
         first_visit_takes_at_most_120_kb,
         return_visit_takes_at_most_1_5_kb_for_each_room,
         long_archive_shows_every_message_in_order,
@@ -51,6 +53,10 @@ stories! {
     files {
         files_reach_the_other_site,
         picture_opens_in_a_viewer,
+    }
+    inbox {
+        mention_stays_marked_on_every_device,
+        inbox_lists_what_concerns_the_user,
     }
     messages {
         code_fence_with_a_language_is_shown_as_code,
@@ -66,6 +72,11 @@ stories! {
     }
     people {
         people_are_listed_by_site,
+    }
+    push {
+        push_reaches_the_service_worker,
+        all_mentions_everyone,
+        preferences_name_the_cause,
     }
     rooms {
         user_without_bookmarks_sees_the_rooms,

@@ -81,7 +81,7 @@ export default {
   notifyLevels: {
     all: "Alle Nachrichten",
     mentions: "Erwähnungen",
-    none: "Keine",
+    none: "Nur dringende Nachrichten",
   },
   topic: "Thema",
   changeTopic: "Thema ändern",
@@ -174,6 +174,17 @@ export default {
   beginning: "Es gibt keine älteren Nachrichten.",
   olderOffline: "Für ältere Nachrichten ist eine Verbindung nötig.",
   newMessages: "Neue Nachrichten",
+  inbox: "Posteingang",
+  inboxEmpty: "Sie sind auf dem Laufenden",
+  inboxHint: "Erwähnungen, Antworten, private und dringende Nachrichten bleiben hier, bis Sie sie gesehen haben.",
+  clearInbox: "Posteingang leeren",
+  mentionsAndReplies: "Erwähnungen und Antworten",
+  nextMention: "Nächste Erwähnung",
+  markRead: "Als gelesen markieren",
+  markUnread: "Als ungelesen markieren",
+  markedUnread: "Als ungelesen markiert",
+  urgentMessages: (count) => (count === 1 ? "1 dringende Nachricht" : `${count} dringende Nachrichten`),
+  olderMentions: (rooms) => `In ${rooms} kann es ältere Erwähnungen geben.`,
   jumpToLatest: "Zur neuesten Nachricht",
   messageGone: "Diese Nachricht ist nicht mehr verfügbar.",
   arrivedLate: (count, time) =>
@@ -201,6 +212,7 @@ export default {
     reattached: "{sites} teilt diesen Raum wieder",
     gap: "Möglicherweise haben nicht alle Nachrichten jeden Standort erreicht",
     sites: "Die Verbindungen zu anderen Standorten haben sich geändert",
+    "not-all": "Ihre Nachricht wurde gesendet, aber Sie dürfen hier nicht alle mit @all benachrichtigen",
     "not-urgent": "Ihre Nachricht wurde gesendet, aber nicht als dringend",
     held: "Bei {sites} sieht niemand Ihre Nachrichten",
     dropped: "Bei {sites} sieht niemand Ihre Nachrichten",
@@ -267,7 +279,6 @@ export default {
   edit: "Bearbeiten",
   delete: "Löschen",
   deleteMessage: "Diese Nachricht löschen?",
-  personInRoom: (person, room) => `${person} in ${room}`,
   typing: (people) =>
     `${people.length > 2 ? "Mehrere Personen" : people.join(" und ")} ${people.length === 1 ? "schreibt" : "schreiben"}…`,
 
@@ -276,6 +287,7 @@ export default {
   insertEmoji: "Emoji einfügen",
   findEmoji: "Emoji suchen (auf Englisch)",
   suggestions: "Vorschläge",
+  allHint: "Benachrichtigt alle in diesem Raum",
   replyingTo: (person) => `Antwort an ${person}`,
   editing: "Nachricht bearbeiten",
   readOnly: "Hier kann nur schreiben, wem ein Moderator es erlaubt hat.",
@@ -351,6 +363,13 @@ export default {
     "file-link": "Der Standort hat die Nachricht mit einem Link, aber keine Kopie der Datei.",
   },
   urgent: "Dringend",
+  acknowledge: "Bestätigen",
+  acknowledgements: "Bestätigungen",
+  acknowledged: "Bestätigt",
+  acknowledgedBy: (people) => `Bestätigt von ${people}`,
+  notAcknowledged: "Noch nicht bestätigt",
+  notAcknowledgedBy: (people) => `Noch nicht bestätigt von ${people}`,
+  mentionedPerson: "einer erwähnten Person",
   markUrgent: "Als dringend markieren",
   urgentHint: "Benachrichtigt die anderen und überholt wartende Nachrichten.",
 
@@ -399,7 +418,6 @@ export default {
   writeUnstored: "Ohne Speicherung schreiben",
   notStored: "Nicht gespeichert",
   writePrivately: "Privat schreiben",
-  privateFrom: (person) => `${person} (privat)`,
   privateVia: (room) => `Privat, über ${room}`,
   privateHistory:
     "Diese Nachrichten werden nicht gespeichert, und die Zustellung wird nicht bestätigt. Sie kommen nur an, solange die andere Person verbunden ist, und verschwinden beim Schließen dieses Tabs.",
@@ -422,10 +440,46 @@ export default {
   status: "Statusmeldung",
   highlightWords: "Hervorgehobene Wörter, durch Kommas getrennt",
   tooManyWords: (limit) => `Sie können höchstens ${limit} Wörter hervorheben.`,
-  enableNotifications: "Desktop-Benachrichtigungen einschalten",
+  allowUrgent: "Bei dringenden Nachrichten trotzdem benachrichtigen",
+  dndHint: "„Nicht stören“ gilt für alle Ihre Geräte.",
+  enableNotifications: "Benachrichtigungen einschalten",
+  testNotifications: "Testbenachrichtigung senden",
+  useNtfy: "Benachrichtigungen in der ntfy-App erhalten",
   notificationStates: {
-    granted: "Desktop-Benachrichtigungen sind eingeschaltet.",
-    denied: "Ihr Browser blockiert Benachrichtigungen dieser Website.",
+    checking: "Benachrichtigungen werden geprüft…",
+    default: "Benachrichtigungen sind auf diesem Gerät ausgeschaltet.",
+    on: "Benachrichtigungen erreichen dieses Gerät auch bei geschlossenem Tab, bis Ihre Anmeldung endet.",
+    testSent:
+      "Der Push-Dienst hat den Test angenommen. Wenn nichts erscheint, prüfen Sie die Benachrichtigungseinstellungen des Geräts.",
+    insecure:
+      "Browser erlauben Benachrichtigungen nur über HTTPS. Fragen Sie einen Administrator nach der HTTPS-Adresse.",
+    homeScreen:
+      "Wählen Sie auf dem iPhone oder iPad „Teilen“ und „Zum Home-Bildschirm“. Öffnen Sie Warren dann von dort, um Benachrichtigungen einzuschalten.",
+    unsupported: "Dieser Browser kann keine Benachrichtigungen anzeigen.",
+    denied:
+      "Ihr Browser blockiert Benachrichtigungen dieser Website. Erlauben Sie sie in den Website-Einstellungen, außerhalb eines privaten Fensters.",
+    noWorker:
+      "Ihr Browser hat den Service Worker abgelehnt. Benachrichtigungen gibt es daher nur in einem offenen Tab am Computer. Prüfen Sie, ob dieses Gerät dem Zertifikat der Website vertraut.",
+    off: "Benachrichtigungen erfordern einen offenen Tab, weil Web Push an diesem Standort ausgeschaltet ist.",
+    guest: "Benachrichtigungen erfordern einen offenen Tab, weil Sie Gast sind.",
+    noPush: "Benachrichtigungen erfordern einen offenen Tab, weil dieser Browser kein Web Push erlaubt.",
+    serviceUnreachable:
+      "Benachrichtigungen erfordern einen offenen Tab, weil Ihr Browser seinen Push-Dienst im Internet nicht erreicht.",
+    hostNotAllowed:
+      "Benachrichtigungen erfordern einen offenen Tab, weil dieser Standort den Push-Dienst Ihres Browsers nicht erlaubt.",
+    serviceFailed:
+      "Dieser Standort konnte den Test nicht an den Push-Dienst Ihres Browsers zustellen. Versuchen Sie es erneut, oder fragen Sie einen Administrator.",
+    throttled: "Es gab zu viele Versuche. Versuchen Sie es in einer Minute erneut.",
+    unknown: "Web Push lässt sich gerade nicht prüfen. Prüfen Sie Ihre Verbindung, und versuchen Sie es erneut.",
+  },
+  alerts: {
+    inRoom: "{author} in {name}",
+    private: "{author} (privat)",
+    urgent: "Dringend",
+    reminder: "Dringende Erinnerung",
+    expired: "Ihre Anmeldung ist abgelaufen. Melden Sie sich erneut an, um weiter Benachrichtigungen zu erhalten.",
+    backlog: "{count} neue Nachrichten. Die letzte: {text}",
+    test: "Dies ist eine Testbenachrichtigung.",
   },
   playSound: "Ton bei Benachrichtigungen abspielen",
 
@@ -433,6 +487,8 @@ export default {
   shortcuts: {
     "Ctrl K": "Zu Raum oder Person wechseln",
     "Ctrl Shift F": "Nachrichten suchen",
+    "Ctrl I": "Posteingang",
+    "Ctrl J": "Nächste Erwähnung",
     "Alt ↑ ↓": "Vorheriger oder nächster Raum",
     "↑": "Ihre letzte Nachricht bearbeiten",
     "Shift Enter": "Neue Zeile",

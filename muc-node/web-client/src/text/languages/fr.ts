@@ -81,7 +81,7 @@ export default {
   notifyLevels: {
     all: "Tous les messages",
     mentions: "Mentions",
-    none: "Aucune",
+    none: "Messages urgents seulement",
   },
   topic: "Sujet",
   changeTopic: "Changer le sujet",
@@ -173,6 +173,18 @@ export default {
   beginning: "Il n’y a pas de messages plus anciens.",
   olderOffline: "Les messages plus anciens nécessitent une connexion.",
   newMessages: "Nouveaux messages",
+  inbox: "Boîte de réception",
+  inboxEmpty: "Vous êtes à jour",
+  inboxHint:
+    "Les mentions, les réponses et les messages privés ou urgents restent ici tant que vous ne les avez pas vus.",
+  clearInbox: "Vider",
+  mentionsAndReplies: "Mentions et réponses",
+  nextMention: "Mention suivante",
+  markRead: "Marquer comme lu",
+  markUnread: "Marquer comme non lu",
+  markedUnread: "Marqué comme non lu",
+  urgentMessages: (count) => (count === 1 ? "1 message urgent" : `${count} messages urgents`),
+  olderMentions: (rooms) => `Il peut y avoir des mentions plus anciennes dans ${rooms}.`,
   jumpToLatest: "Aller au dernier message",
   messageGone: "Ce message n’est plus disponible.",
   arrivedLate: (count, time) =>
@@ -200,6 +212,7 @@ export default {
     reattached: "{sites} partage de nouveau ce salon",
     gap: "Des messages n’ont peut-être pas atteint tous les sites",
     sites: "Les connexions avec les autres sites ont changé",
+    "not-all": "Votre message a été envoyé, mais vous ne pouvez pas avertir tout le monde ici avec @all",
     "not-urgent": "Votre message a été envoyé, mais pas comme urgent",
     held: "Personne ne voit vos messages sur {sites}",
     dropped: "Personne ne voit vos messages sur {sites}",
@@ -264,7 +277,6 @@ export default {
   edit: "Modifier",
   delete: "Supprimer",
   deleteMessage: "Supprimer ce message ?",
-  personInRoom: (person, room) => `${person} dans ${room}`,
   typing: (people) =>
     `${people.length > 2 ? "Plusieurs personnes" : people.join(" et ")} ${people.length === 1 ? "écrit" : "écrivent"}…`,
 
@@ -273,6 +285,7 @@ export default {
   insertEmoji: "Insérer un émoji",
   findEmoji: "Chercher un émoji (en anglais)",
   suggestions: "Suggestions",
+  allHint: "Avertit tout le monde dans ce salon",
   replyingTo: (person) => `Réponse à ${person}`,
   editing: "Modification du message",
   readOnly: "Seules les personnes autorisées par un modérateur peuvent écrire ici.",
@@ -348,6 +361,13 @@ export default {
     "file-link": "Le site a le message avec un lien, mais pas de copie du fichier.",
   },
   urgent: "Urgent",
+  acknowledge: "Acquitter",
+  acknowledgements: "Acquittements",
+  acknowledged: "Acquitté",
+  acknowledgedBy: (people) => `Acquitté par ${people}`,
+  notAcknowledged: "Pas encore acquitté",
+  notAcknowledgedBy: (people) => `Pas encore acquitté par ${people}`,
+  mentionedPerson: "une personne mentionnée",
   markUrgent: "Marquer comme urgent",
   urgentHint: "Alerte les autres et passe avant les messages en attente.",
 
@@ -396,7 +416,6 @@ export default {
   writeUnstored: "Écrire sans enregistrer",
   notStored: "Non enregistré",
   writePrivately: "Écrire en privé",
-  privateFrom: (person) => `${person} (privé)`,
   privateVia: (room) => `En privé, via ${room}`,
   privateHistory:
     "Ces messages ne sont pas enregistrés et leur remise n’est pas confirmée. Ils n’arrivent que si l’autre personne est connectée, et disparaissent à la fermeture de cet onglet.",
@@ -419,10 +438,46 @@ export default {
   status: "Message de statut",
   highlightWords: "Mots à signaler, séparés par des virgules",
   tooManyWords: (limit) => `Vous pouvez définir au plus ${limit} mots à signaler.`,
-  enableNotifications: "Activer les notifications de bureau",
+  allowUrgent: "M’avertir quand même des messages urgents",
+  dndHint: "« Ne pas déranger » s’applique à tous vos appareils.",
+  enableNotifications: "Activer les notifications",
+  testNotifications: "Envoyer une notification de test",
+  useNtfy: "Recevoir les notifications dans l’application ntfy",
   notificationStates: {
-    granted: "Les notifications de bureau sont activées.",
-    denied: "Votre navigateur bloque les notifications de ce site.",
+    checking: "Vérification des notifications…",
+    default: "Les notifications sont désactivées sur cet appareil.",
+    on: "Les notifications arrivent sur cet appareil même onglet fermé, jusqu’à la fin de votre session.",
+    testSent:
+      "Le service push a accepté le test. Si rien n’apparaît, vérifiez les réglages de notification de l’appareil.",
+    insecure:
+      "Les navigateurs n’autorisent les notifications qu’en HTTPS. Demandez l’adresse HTTPS à un administrateur.",
+    homeScreen:
+      "Sur iPhone ou iPad, choisissez Partager puis « Sur l’écran d’accueil ». Ouvrez ensuite Warren depuis cet écran pour activer les notifications.",
+    unsupported: "Ce navigateur ne peut pas afficher de notifications.",
+    denied:
+      "Votre navigateur bloque les notifications de ce site. Autorisez-les dans les paramètres du site, hors navigation privée.",
+    noWorker:
+      "Votre navigateur a refusé le service worker. Les notifications ne fonctionnent donc que dans un onglet ouvert sur un ordinateur. Vérifiez que cet appareil fait confiance au certificat du site.",
+    off: "Les notifications nécessitent un onglet ouvert, car Web Push est désactivé sur ce site.",
+    guest: "Les notifications nécessitent un onglet ouvert, car vous êtes invité.",
+    noPush: "Les notifications nécessitent un onglet ouvert, car ce navigateur n’autorise pas Web Push.",
+    serviceUnreachable:
+      "Les notifications nécessitent un onglet ouvert, car votre navigateur ne joint pas son service push sur Internet.",
+    hostNotAllowed:
+      "Les notifications nécessitent un onglet ouvert, car ce site n’autorise pas le service push de votre navigateur.",
+    serviceFailed:
+      "Ce site n’a pas pu remettre le test au service push de votre navigateur. Réessayez, ou contactez un administrateur.",
+    throttled: "Il y a eu trop de tentatives. Réessayez dans une minute.",
+    unknown: "Impossible de vérifier Web Push pour le moment. Vérifiez votre connexion et réessayez.",
+  },
+  alerts: {
+    inRoom: "{author} dans {name}",
+    private: "{author} (privé)",
+    urgent: "Urgent",
+    reminder: "Rappel urgent",
+    expired: "Votre session a expiré. Reconnectez-vous pour continuer à recevoir des notifications.",
+    backlog: "{count} nouveaux messages. Le dernier : {text}",
+    test: "Ceci est une notification de test.",
   },
   playSound: "Émettre un son pour les notifications",
 
@@ -430,6 +485,8 @@ export default {
   shortcuts: {
     "Ctrl K": "Aller à un salon ou à une personne",
     "Ctrl Shift F": "Rechercher des messages",
+    "Ctrl I": "Boîte de réception",
+    "Ctrl J": "Mention suivante",
     "Alt ↑ ↓": "Salon précédent ou suivant",
     "↑": "Modifier votre dernier message",
     "Shift Enter": "Nouvelle ligne",

@@ -1,0 +1,17 @@
+// Who has acknowledged an urgent message. Only a reaction counts, and never a read position.
+import type { Entry, Mention } from "../xmpp/entry";
+import type { Message } from "./transcript";
+
+export const acknowledgementsOf = ({ reactions, author }: Message) =>
+  [...reactions.values()].filter((reaction) => reaction.emojis?.length && reaction.author !== author);
+
+/**
+ * The mentions of the people who have not acknowledged the message. An anonymous room repeats a mentioned address, but
+ * does not show whose reactions belong to it.
+ */
+export function awaitedMentions(message: Message, showsAddresses: boolean) {
+  const answers: Entry[] = [message, ...acknowledgementsOf(message)];
+  const isAwaited = ({ jid, id }: Mention) =>
+    (jid ? showsAddresses : id) && !answers.some((entry) => (jid ? entry.jid === jid : entry.author === id));
+  return [...new Map(message.mentioned?.filter(isAwaited).map((one) => [one.jid || one.id, one])).values()];
+}

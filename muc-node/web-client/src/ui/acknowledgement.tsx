@@ -1,0 +1,148 @@
+// The button that acknowledges an urgent message, and the people who have or have not done so.
+import { useEffect } from "preact/hooks";
+import { acknowledgementsOf, awaitedMentions } from "../state/acknowledgements";
+import { labelOf } from "../state/people";
+import type { Room } from "../state/room";
+import type { Message } from "../state/transcript";
+import { t } from "../text/catalogue";
+import { compareNames, formatTimeOn, summaryOf } from "../text/format";
+import type { Entry } from "../xmpp/entry";
+import { ignoreFailure } from "../xmpp/link";
+import type { Person } from "../xmpp/people";
+import { Shortened } from "./controls";
+import { Dialog } from "./dialogs/dialog";
+import { useShell } from "./hooks";
+import { Icon } from "./icon";
+import { PersonName } from "./person-name";
+
+const MAX_NAMES_IN_SUMMARY = 3;
+const MAX_NAMES_PER_GROUP = 10;
+const RETRY_INTERVAL_MS = 3000;
+
+interface Props<T = Message> {
+  room: Room;
+  message: T;
+  tabIndex?: number;
+}
+
+type Row = Person & { time?: string };
+
+const loaded = (room: Room, { id }: Entry) => room.history.messages.find(({ versions }) => versions.includes(id));
+
+export function AcknowledgeButton({ room, message, tabIndex }: Props<Entry>) {
+  const current = loaded(room, message);
+  const { id } = current ?? message;
+  const own = room.outbox.reactionTo(id)?.draft.reaction ?? current?.reactions.get(room.ownId ?? "");
+  if (room.isOwn(message) || own?.emojis?.length) return null;
+  const acknowledge = (event: Event) => {
+    // The button is about to disappear.
+    (event.currentTarget as HTMLElement).closest("article")?.focus();
+    room.send({ text: "", reaction: { id, emojis: ["✅"] } });
+  };
+  return (
+    <button class="acknowledge primary danger" tabIndex={tabIndex} onClick={acknowledge}>
+      {t.acknowledge}
+    </button>
+  );
+}
+
+function peopleOf(room: Room, message: Message) {
+  const acknowledged = acknowledgementsOf(message).map((reaction) => ({
+    ...room.authorOf(reaction),
+    time: formatTimeOn(reaction.writtenAt ?? reaction.at, message.at),
+  }));
+  const mentions = room.history.lacksReactions(message) ? [] : awaitedMentions(message, !!room.info?.showsAddresses);
+  const awaited = mentions.map(({ jid, id, name, label }) => {
+    const nick = label || name.slice(1) || room.history.entries.findLast(({ author }) => id && author === id)?.nick;
+    return room.authorOf({ jid, nick: nick || jid || t.mentionedPerson });
+  });
+  return { acknowledged, awaited };
+}
+
+function Group({ title, state, people }: { title: string; state: string; people: Row[] }) {
+  if (people.length === 0) return null;
+  return (
+    <section class="delivery-group" data-state={state}>
+      <h3>
+        <bdi class="site">{title}</bdi> <span class="badge">{people.length}</span>
+      </h3>
+      <Shortened items={people} limit={MAX_NAMES_PER_GROUP}>
+        {(person) => (
+          <p>
+            <PersonName person={person} />
+            <small>{person.time}</small>
+          </p>
+        )}
+      </Shortened>
+    </section>
+  );
+}
+
+function AcknowledgementDialog({ room, message }: Props) {
+  // The dialog must follow the client's changes.
+  useShell();
+  const current = loaded(room, message) ?? message;
+  const { acknowledged, awaited } = peopleOf(room, current);
+  const sites = [...new Set(acknowledged.map(({ site }) => site))].sort(compareNames);
+  const ownSite = room.isShared && room.info?.showsAddresses ? t.thisSite : "";
+  return (
+    <Dialog title={t.acknowledgements}>
+      <div class="stack">
+        <blockquote class="grow">{summaryOf(current)}</blockquote>
+        <Group title={t.notAcknowledged} state="waiting" people={awaited} />
+        {sites.map((site) => (
+          <Group
+            key={site}
+            title={[t.acknowledged, site || ownSite].filter(Boolean).join(" · ")}
+            state="stored"
+            people={acknowledged.filter((person) => person.site === site).map((person) => ({ ...person, site: "" }))}
+          />
+        ))}
+      </div>
+    </Dialog>
+  );
+}
+
+function listOf(people: Person[]) {
+  const names = people.slice(0, MAX_NAMES_IN_SUMMARY).map((person) => `\u2068${labelOf(person)}\u2069`);
+  return names.join(", ") + (people.length > names.length ? ` ${t.andMore(people.length - names.length)}` : "");
+}
+
+export function Acknowledgements({ room, message, tabIndex }: Props) {
+  const { showDialog } = useShell();
+  const isIncomplete = room.history.lacksReactions(message);
+  const mustLoad = isIncomplete && room.state === "ready" && room.occupancy.archived;
+  useEffect(() => {
+    if (!mustLoad) return;
+    const load = () => void room.history.loadReactions().catch(ignoreFailure);
+    load();
+    const timer = setInterval(() => room.history.loading || load(), RETRY_INTERVAL_MS);
+    return () => clearInterval(timer);
+  }, [room, mustLoad]);
+  const { acknowledged, awaited } = peopleOf(room, message);
+  const line = (mark: "check" | "clock", text: string) => (
+    <button
+      class="answers"
+      data-mark={mark}
+      tabIndex={tabIndex}
+      aria-haspopup="dialog"
+      onClick={() => showDialog(<AcknowledgementDialog room={room} message={message} />)}
+    >
+      <Icon name={mark} />
+      {text}
+    </button>
+  );
+  return (
+    <>
+      {acknowledged.length > 0 && line("check", t.acknowledgedBy(listOf(acknowledged)))}
+      {awaited.length > 0 && line("clock", t.notAcknowledgedBy(listOf(awaited)))}
+      {acknowledged.length + awaited.length === 0 && !isIncomplete && room.isOwn(message) && (
+        <p class="answers">
+          <Icon name="clock" />
+          {t.notAcknowledged}
+        </p>
+      )}
+      <AcknowledgeButton room={room} message={message} tabIndex={tabIndex} />
+    </>
+  );
+}
