@@ -18,6 +18,21 @@ async function watchStanzas(user, listener) {
   return protocol;
 }
 
+/** @type {(reader: import("./bot.mjs").Bot, room: string) => Promise<void>} */
+function bookmark(reader, room) {
+  const item = `<item id='${room}'><conference xmlns='urn:xmpp:bookmarks:1' autojoin='true'/></item>`;
+  return reader.exchange(
+    `<iq type='set' id='add'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:bookmarks:1'>${item}</publish></pubsub></iq>`,
+    "result",
+  );
+}
+
+/** @type {(user: import("./world.mjs").User, rooms: number, text?: string) => Promise<unknown>} */
+const waitForCounts = (user, rooms, text = "") =>
+  until("all rooms have their counts", async () => {
+    return (await user.texts(".lists .count")).filter((count) => !text || count === text).length === rooms;
+  });
+
 // Only the full browser checks whether the client can be installed.
 test("a first visit takes at most 120 KB until the user can write", async () => {
   const guest = await tab("about:blank");
@@ -47,14 +62,7 @@ test("a return visit takes at most 1.5 KB for each room until all marks are righ
   await user.page.goto("about:blank");
   for (const room of rooms) {
     await writer.join(room, "Bob");
-    const item = `<item id='${room}'><conference xmlns='urn:xmpp:bookmarks:1' autojoin='true'/></item>`;
-    await Promise.all([
-      writer.say(room, ...numbered(100)),
-      reader.exchange(
-        `<iq type='set' id='add'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:bookmarks:1'>${item}</publish></pubsub></iq>`,
-        "result",
-      ),
-    ]);
+    await Promise.all([writer.say(room, ...numbered(100)), bookmark(reader, room)]);
   }
 
   // The client joins the rooms after the marks, so the relay's total would depend on the timing of this test.
@@ -66,9 +74,39 @@ test("a return visit takes at most 1.5 KB for each room until all marks are righ
   });
   protocol.on("Network.loadingFinished", ({ encodedDataLength }) => (bytes += encodedDataLength));
   await user.page.goto(`${ship.url}/chat#room=${ship.room("unlisted")}`);
-  await user.waitFor("title", `(${rooms.length * 100})`);
+  await waitForCounts(user, rooms.length, "100");
   console.log(`return visit with ${rooms.length} rooms: ${bytes} bytes`);
   assert.ok(counts >= rooms.length && bytes <= rooms.length * 1500);
+});
+
+test("the inbox finds a mention 5,000 messages back in one of 100 rooms within 150 KB", async () => {
+  const rooms = numbered(100).map((number) => ship.room(`busy-${number}`));
+  const writer = await bot("bob", ship);
+  const reader = await bot("vera", ship);
+  const user = await device("vera", ship);
+  await user.page.evaluate(() => navigator.serviceWorker.ready);
+  await user.page.goto("about:blank");
+  for (const room of rooms) {
+    await writer.join(room, "Bob");
+    await Promise.all([writer.say(room, ...numbered(50)), bookmark(reader, room)]);
+  }
+  const busiest = ship.room("busy-57");
+  await writer.say(busiest, "@vera, the pump is leaking");
+  for (let first = 0; first < 5000; first += 1000) await writer.say(busiest, ...numbered(1000, first));
+
+  let last = Date.now();
+  await watchStanzas(user, () => (last = Date.now()));
+  ship.web.bytes = 0;
+  await user.page.goto(`${ship.url}/chat#page=inbox`);
+  await user.waitFor(".result", "the pump is leaking");
+  await waitForCounts(user, rooms.length);
+  await until("the client has joined all rooms", () => Date.now() - last > 2500);
+  console.log(`return visit to the inbox: ${ship.web.bytes} bytes`);
+  assert.ok(ship.web.bytes <= 150_000);
+  await user.waitFor("title", "(1)");
+  await user.press(".result");
+  assert.ok(await (await user.waitFor("article.linked", "the pump is leaking")).isIntersectingViewport());
+  await user.waitForNo("title", "(1)");
 });
 
 test("scrolling through a long archive shows every message in order, and keeps the DOM bounded", async () => {

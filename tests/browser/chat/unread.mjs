@@ -23,14 +23,14 @@ test("members by group and by domain see unread and mention marks on every devic
   for (const room of rooms) await oscar.say(room, "The disk is full", "Carol, can you look?");
   for (const user of [laptop, phone]) {
     await user.page.goto(`${hq.url}/chat#page=directory`);
-    await user.waitFor("title", "(4)");
-    assert.deepEqual(await user.texts(".sidebar .badge"), ["@1", "2", "@1", "2"]);
+    await user.waitFor("title", "(2)");
+    assert.deepEqual(await user.texts(".lists .badge"), ["@1", "2", "@1", "2"]);
   }
 
   await laptop.chord("Control", "k");
   await laptop.page.keyboard.type("sta\n");
   await laptop.waitFor(".divider.new + article", "The disk is full");
-  await phone.waitFor("title", "(2)");
+  await phone.waitFor("title", "(1)");
 });
 
 test("only a mention that works is styled, and a correction can add one", async () => {

@@ -58,7 +58,8 @@ test("a new user gets through a working day on two sites", async () => {
     method: "POST",
     body: "Release 2.4.0: all 312 tests passed",
   });
-  await maya.waitFor("title", "(3)");
+  await maya.waitFor(".lists .unread", "Alerts");
+  await maya.waitFor("title", "(2)");
   await maya.waitFor(".site[data-state=reachable]");
   await inspect(maya, "day-room");
 

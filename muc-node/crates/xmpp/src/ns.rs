@@ -70,6 +70,8 @@ pub const WARREN_PEOPLE: &str = "urn:warren:people:0";
 pub const WARREN_MEMBERS: &str = "urn:warren:members:0";
 /// The sites that share a room, and their reachability.
 pub const WARREN_SITES: &str = "urn:warren:sites:0";
+/// Replies (XEP-0461).
+pub const REPLY: &str = "urn:xmpp:reply:0";
 /// The numbers of unread messages and mentions in a room.
 pub const WARREN_UNREAD: &str = "urn:warren:unread:0";
 /// Warren's files, which travel with their room.

@@ -11,6 +11,7 @@ import { Directory } from "./directory";
 import { Entrance } from "./entrance";
 import { arrowStep, ShellContext, useWindowEvent } from "./hooks";
 import { IconButton } from "./icon";
+import { InboxView } from "./inbox-view";
 import { PrivateView } from "./private-view";
 import { RoomView } from "./room-view";
 import { SearchView } from "./search-view";
@@ -51,6 +52,7 @@ function View({ client, route }: { client: Client; route: Route }) {
   const chat = client.privateChats.find(route.room, route.person);
   const room = client.rooms.get(route.room ?? "");
   if (route.page === "search") return <SearchView route={route} />;
+  if (route.page === "inbox") return <InboxView />;
   if (chat) return <PrivateView key={href(route)} chat={chat} room={room} />;
   if (room && room.state !== "refused") return <RoomView key={room.jid} room={room} linked={route.message} />;
   if (route.room) return <Entrance key={route.room} jid={route.room} room={room} />;
@@ -65,7 +67,7 @@ export function App({ client }: { client: Client }) {
   const rooms = client.sortedRooms;
 
   const counts = [
-    ...rooms.map((room) => (room.notify === "none" ? 0 : room.unread.count)),
+    ...rooms.map((room) => (room.notify === "none" ? room.inbox.urgent.length : room.addressed)),
     ...client.privateChats.all.map((chat) => chat.unread),
   ];
   const title = formatTitle(
@@ -84,6 +86,9 @@ export function App({ client }: { client: Client }) {
     } else if (shortcutLetter(event) === "f" && event.shiftKey && !dialog) {
       event.preventDefault();
       navigate({ page: "search" });
+    } else if (shortcutLetter(event) === "i" && !event.shiftKey && !dialog) {
+      event.preventDefault();
+      navigate({ page: "inbox" });
     } else if (event.altKey && arrowStep(event) && !dialog) {
       event.preventDefault();
       const index = rooms.findIndex((room) => room.jid === route.room) + arrowStep(event);

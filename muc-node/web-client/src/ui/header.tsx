@@ -17,7 +17,7 @@ export function Header({
   const { sortedRooms, invitations, privateChats } = useShell().client;
   const hasNews =
     invitations.all.length > 0 ||
-    sortedRooms.some((room) => room.unread.count > 0) ||
+    sortedRooms.some((room) => room.unread.count + room.addressed > 0) ||
     privateChats.all.some((chat) => chat.unread > 0);
   return (
     <header class="header">

@@ -14,6 +14,7 @@ const PATHS = {
   file: "M4.5 2.5h7l4 4v11h-11zM11 3v4h4",
   forward: "M8 4l6 6-6 6",
   goTo: "M3 10h13M11 5l5 5-5 5",
+  inbox: "M2.5 11L5 4h10l2.5 7v5h-15zM3 11h4l1 2h4l1-2h4",
   info: "M10 2.5a7.5 7.5 0 100 15 7.5 7.5 0 000-15M10 9.5v4M10 6.5v.2",
   list: "M7 5h10M7 10h10M7 15h10M3 5h.5M3 10h.5M3 15h.5",
   logOut: "M8 3H4v14h4M8 10h9M14 7l3 3-3 3",
@@ -26,6 +27,7 @@ const PATHS = {
   send: "M10 16V4M5 9l5-5 5 5",
   settings: "M3 6h14M3 14h14M7 3v6M13 11v6",
   trash: "M3 6h14M8 6V3h4v3M5 6l1 11h8l1-11",
+  unread: "M11 5H2.5v11h14v-6M3 6l6.5 5L12 9M16 3a2 2 0 100 4 2 2 0 000-4",
   urgent: "M10 3l8 14H2zM10 8.5v3.5M10 14.5v.2",
 };
 

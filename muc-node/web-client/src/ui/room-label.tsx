@@ -6,7 +6,9 @@ import { Icon } from "./icon";
 
 export function RoomLabel({ room }: { room: Room }) {
   const { partner, presentPartner } = room;
-  const { count, mentions, more } = room.unread;
+  const { count, more } = room.unread;
+  const urgent = room.inbox.urgent.length;
+  const mentions = room.inbox.count - urgent;
   const total = `${count}${more ? "+" : ""}`;
   const hasFailure = room.outbox.items.some((item) => item.held) || room.uploads.items.some((item) => item.error);
   return (
@@ -21,7 +23,13 @@ export function RoomLabel({ room }: { room: Room }) {
         {partner?.site && <small class="grow">{partner.site}</small>}
       </bdi>
       {(hasFailure || (room.hasUnsent && room.state !== "ready")) && <small>{t.unsent}</small>}
-      {mentions > 0 && !partner && (
+      {urgent > 0 && (
+        <span class="urgent-label" role="img" aria-label={t.urgentMessages(urgent)}>
+          <Icon name="urgent" />
+          {urgent}
+        </span>
+      )}
+      {mentions > 0 && (!partner || count === 0) && (
         <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>
           @{mentions}
         </span>

@@ -4,6 +4,7 @@ import { hasAttention } from "../browser/notifications";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { ignoreFailure } from "../xmpp/link";
+import { useWindowEvent } from "./hooks";
 
 const LOAD_DISTANCE_PX = 400;
 const BOTTOM_DISTANCE_PX = 30;
@@ -11,14 +12,24 @@ const BOTTOM_DISTANCE_PX = 30;
 const ROUNDING_PX = 1;
 const TARGET_MARGIN_PX = 100;
 const RETRY_DELAY_MS = 3000;
+/** After this time without input, showing a mention must not cancel its notification on the user's phone. */
+const UNATTENDED_AFTER_MS = 60_000;
+const INPUT_EVENTS = ["keydown", "pointerdown", "pointermove", "wheel", "click", "hashchange"];
 
-export function jumpToLatest({ history, state, occupancy, context }: Room) {
+export function jumpToLatest({ history, state, occupancy, context, unread }: Room) {
+  unread.held = false;
   history.following = true;
   if (!history.atEnd && state === "ready" && occupancy.archived) history.loadLatest().catch(ignoreFailure);
   context.changed();
 }
 
 const distanceToBottom = (box: HTMLElement) => box.scrollHeight - box.scrollTop - box.clientHeight;
+
+/** A message that is taller than half of the box must fill that much of it. */
+function isOnScreen({ offsetTop, offsetHeight }: HTMLElement, { scrollTop, clientHeight }: HTMLElement) {
+  const visible = Math.min(offsetTop + offsetHeight, scrollTop + clientHeight) - Math.max(offsetTop, scrollTop);
+  return visible > 0 && visible + ROUNDING_PX >= Math.min(offsetHeight, clientHeight / 2);
+}
 
 export class Scroller {
   /** The history is at the place where the view should start. */
@@ -27,28 +38,45 @@ export class Scroller {
   readUpTo = "";
   /** The selector of the element to scroll to after the next render. */
   #target = "";
+  /** The target is a message of the inbox, which a screen reader should read. */
+  #focusesTarget = false;
   /** A visible message, which keeps its place on the screen when the content above it changes. */
   #anchor?: { element: HTMLElement; top: number };
   #scrollTop = 0;
   #height = 0;
   #paused = false;
+  #lastInput = Date.now();
 
   constructor(private readonly room: Room) {}
 
   /** Starts at the linked message, at the first unread one, or at the end. */
   async open(linked?: string) {
-    const { history, unread, occupancy, context } = this.room;
-    this.opened = false;
+    const { history, inbox, unread, occupancy, context } = this.room;
+    this.opened = unread.held = false;
+    this.#focusesTarget = inbox.has(linked);
     if (unread.count > 0) this.readUpTo = unread.position;
     const start = linked ?? (unread.count > 0 ? unread.position : "");
     if (occupancy.archived) {
-      if (start) await history.loadAround(start).then(() => history.loadNewer());
+      if (start) await history.loadAround(start).then(() => (linked && history.isFull ? undefined : history.loadNewer()));
       else if (!history.atEnd) await history.loadLatest();
     }
-    if (linked && !history.has(linked)) context.report(t.messageGone, this.room.jid);
+    if (linked && !history.has(linked)) {
+      context.report(t.messageGone, this.room.jid);
+      if (occupancy.archived) this.room.recountLater();
+      else inbox.dismiss(linked);
+    }
     if (start) this.#target = linked ? ".linked" : ".divider.new";
     this.opened = true;
     context.changed();
+  }
+
+  get #isAttended() {
+    return Date.now() - this.#lastInput < UNATTENDED_AFTER_MS;
+  }
+
+  onInput() {
+    if (!this.#isAttended) this.room.context.changed();
+    this.#lastInput = Date.now();
   }
 
   onScroll(box: HTMLElement) {
@@ -69,6 +97,7 @@ export class Scroller {
     if (box.scrollTop < this.#scrollTop - growth - ROUNDING_PX) this.#followIfAtBottom(box);
     if (target) {
       box.scrollTop = target.offsetTop - TARGET_MARGIN_PX;
+      if (this.#focusesTarget) target.focus({ preventScroll: true });
       this.#followIfAtBottom(box);
       this.room.context.changed();
     } else if (this.room.history.following) {
@@ -96,7 +125,9 @@ export class Scroller {
     if (!this.opened || this.#target || state !== "ready") return;
 
     if (history.atEnd && distanceToBottom(box) < BOTTOM_DISTANCE_PX) history.following = true;
-    if (history.atEnd && history.following && hasAttention()) unread.markRead(history.entries);
+    const isReading = hasAttention() && !unread.held;
+    if (isReading && this.#isAttended) this.#markSeen(box);
+    if (history.atEnd && history.following && isReading) unread.markRead(history.entries);
     else if (unread.count > 0) this.readUpTo = unread.position;
 
     if (history.loading || this.#paused || !occupancy.archived) return;
@@ -110,6 +141,15 @@ export class Scroller {
     ) {
       // A full window of mostly reactions is near both edges, and would otherwise move back and forth for ever.
       this.#pauseDuring(history.loadOlder());
+    }
+  }
+
+  #markSeen(box: HTMLElement) {
+    const { history, inbox } = this.room;
+    for (const { id } of inbox.pending) {
+      const message = history.messages.find(({ versions }) => versions.includes(id));
+      const article = message && box.querySelector<HTMLElement>(`[data-id="${CSS.escape(message.id)}"]`);
+      if (article && isOnScreen(article, box)) inbox.see(id);
     }
   }
 
@@ -144,5 +184,15 @@ export function useScrolling(room: Room, linked?: string) {
       room.history.following = true;
     };
   }, [room]);
+  useLayoutEffect(() => {
+    const listener = () => scroller.onInput();
+    for (const name of INPUT_EVENTS) addEventListener(name, listener, { passive: true });
+    return () => INPUT_EVENTS.forEach((name) => removeEventListener(name, listener));
+  }, [scroller]);
+  useWindowEvent("click", ({ target }) => {
+    // A link to the current address causes no navigation.
+    if (linked && ready && target instanceof Element && target.closest("a")?.href === location.href)
+      scroller.open(linked).catch(() => (scroller.opened = true));
+  });
   return { ref, scroller };
 }

@@ -17,7 +17,7 @@ import { Report } from "./report";
 import { RoomLabel } from "./room-label";
 
 function RoomLink({ room, current }: { room: Room; current: boolean }) {
-  const { count } = room.unread;
+  const count = room.unread.count + room.addressed;
   return (
     <a
       class={room.notify === "none" ? "row muted" : count > 0 ? "row unread" : "row"}
@@ -52,7 +52,7 @@ function InvitationCard({ invitation }: { invitation: Invitation }) {
 
 export function Sidebar({ route }: { route: Route }) {
   const { client, showDialog } = useShell();
-  const { account, privateChats, sortedRooms } = client;
+  const { account, inboxCount, privateChats, sortedRooms } = client;
   const avatar = sortedRooms.find((room) => room.occupancy.self)?.occupancy.self?.avatar;
   const conversations = sortedRooms.filter((room) => room.partner);
   const link = (room: Room) => (
@@ -83,6 +83,19 @@ export function Sidebar({ route }: { route: Route }) {
         <span class="grow">{t.goTo}</span>
         <kbd>{t.switcherKeys}</kbd>
       </button>
+      <a
+        class={inboxCount > 0 ? "row find unread" : "row find"}
+        href={href({ page: "inbox" })}
+        aria-current={route.page === "inbox" && "page"}
+      >
+        <Icon name="inbox" />
+        <span class="grow">{t.inbox}</span>
+        {inboxCount > 0 && (
+          <span class="badge mentions" role="img" aria-label={t.unread(String(inboxCount))}>
+            {inboxCount}
+          </span>
+        )}
+      </a>
       <a class="row find" href={href({ page: "search" })} aria-current={route.page === "search" && "page"}>
         <Icon name="search" />
         {t.searchMessages}
@@ -145,7 +158,11 @@ export function Sidebar({ route }: { route: Route }) {
           <Avatar name={account.nick} seed={account.jid} jid={account.jid} hash={avatar} />
           <span class="grow">
             <bdi>{account.nick}</bdi>
-            <small>{t.account}</small>
+            {client.preferences.dnd ? (
+              <small class="dnd">{t.availabilities.get("dnd")}</small>
+            ) : (
+              <small>{t.account}</small>
+            )}
           </span>
         </a>
         <IconButton icon="settings" label={t.preferences} onClick={() => showDialog(<Preferences />)} />

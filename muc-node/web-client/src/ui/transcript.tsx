@@ -1,6 +1,8 @@
 // A room's messages, with the dividers between them.
 import { Fragment } from "preact";
 import { useMemo } from "preact/hooks";
+import { shortcutLetter } from "../browser/keyboard";
+import { navigate } from "../browser/route";
 import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
@@ -8,7 +10,7 @@ import { formatDay, formatTime } from "../text/format";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { Invite } from "./dialogs/invite";
-import { arrowStep, useShell } from "./hooks";
+import { arrowStep, useShell, useWindowEvent } from "./hooks";
 import { Icon } from "./icon";
 import { RoomMessage } from "./message";
 import { Notice } from "./notice";
@@ -47,6 +49,20 @@ function firstUnread(room: Room, readUpTo: string) {
   return first && messages.findLast(({ versions }) => versions.includes(first.id))?.id;
 }
 
+function NextMention({ count, onClick }: { count: number; onClick: () => void }) {
+  useWindowEvent("keydown", (event) => {
+    if (shortcutLetter(event) !== "j" || event.shiftKey || document.querySelector("dialog")) return;
+    event.preventDefault();
+    onClick();
+  });
+  return (
+    <button class="next-mention primary" aria-keyshortcuts="Control+J" onClick={onClick}>
+      {t.nextMention}
+      {count > 1 && ` (${count})`}
+    </button>
+  );
+}
+
 export function Transcript({
   room,
   linked,
@@ -63,6 +79,12 @@ export function Transcript({
     () => new Map(messages.flatMap((message) => message.versions.map((id) => [id, message] as const))),
     [messages],
   );
+  const { pending } = room.inbox;
+  const showNextMention = () => {
+    const message = pending[0]?.id;
+    if (message === linked) scroller.open(message).catch(() => (scroller.opened = true));
+    else navigate({ room: room.jid, message });
+  };
   const rows = useMemo(() => arrange(messages), [messages]);
   return (
     <>
@@ -112,6 +134,10 @@ export function Transcript({
         <p class="grow">
           {room.state === "ready" ? room.typing.nicks.length > 0 && t.typing(room.typing.nicks) : room.refusal?.message}
         </p>
+        <p role="status">{room.unread.held && t.markedUnread}</p>
+        {pending.length > 0 && room.state === "ready" && !room.unread.held && (
+          <NextMention count={pending.length} onClick={showNextMention} />
+        )}
         {!following && (
           <button class="jump" onClick={() => jumpToLatest(room)}>
             <Icon name="down" />

@@ -1,8 +1,10 @@
-// The label of an urgent message, and the bar that keeps it in view while a backlog arrives behind it.
+// The label of an urgent message, and the bar that leads to it.
+import { useEffect } from "preact/hooks";
 import { href } from "../browser/route";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { summaryOf } from "../text/format";
+import { AcknowledgeButton } from "./acknowledgement";
 import { Icon, IconButton } from "./icon";
 import { PersonName } from "./person-name";
 
@@ -16,19 +18,24 @@ export function UrgentLabel() {
 }
 
 export function UrgentBar({ room }: { room: Room }) {
-  const { pinned, history } = room;
+  const { inbox, history } = room;
+  const { pinned } = inbox;
+  useEffect(() => {
+    if (pinned) void inbox.load([pinned]);
+  });
   if (!pinned) return null;
-  // Only a loaded message reflects its corrections and its removal.
-  const message = history.messages.find(({ id }) => id === pinned.id);
-  const isInView = history.following && message === history.messages.at(-1);
-  if (message?.removal || isInView) return null;
+  const { id, entry } = pinned;
+  const loaded = history.messages.find(({ versions }) => versions.includes(id));
+  if (loaded && (loaded.removal || (history.following && loaded === history.messages.at(-1)))) return null;
+  const message = loaded ?? (entry && { ...entry, id, urgent: true as const });
   return (
     <p class="urgent-bar">
       <UrgentLabel />
-      <a class="grow" href={href({ room: room.jid, message: pinned.id })}>
-        <PersonName person={room.authorOf(pinned)} /> {message && summaryOf(message)}
+      <a class="grow" href={href({ room: room.jid, message: id })}>
+        {message && <PersonName person={room.authorOf(message)} />} {message ? summaryOf(message) : t.loading}
       </a>
-      <IconButton icon="close" label={t.close} onClick={() => room.unpin()} />
+      {message && <AcknowledgeButton room={room} message={message} />}
+      <IconButton icon="close" label={t.close} onClick={() => inbox.dismiss(id)} />
     </p>
   );
 }

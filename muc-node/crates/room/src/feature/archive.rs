@@ -263,7 +263,11 @@ pub fn open_archive_queries(room: &Room) -> impl Iterator<Item = (Option<ReadId>
 /// Handles the result of a store read.
 pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
     if let Some((head, mut count)) = room.features.archive.counting.remove(&read) {
-        if let Some(query) = count.advance(answer, room.view()) {
+        // A count can take many reads, and the user may have been banned meanwhile.
+        if let Some(Err(reason)) = head.from.as_ref().map(|reader| may_read(room.view(), reader)) {
+            room.outbox.refuse(&head, ErrorType::Auth, Condition::Forbidden, reason);
+            start_queued_queries(room);
+        } else if let Some(query) = count.advance(answer, room.view()) {
             room.features.archive.counting.insert(room.outbox.query_store(Reader::Archive, query), (head, count));
         } else {
             room.outbox.send_result(&head, Some(count.to_element()));

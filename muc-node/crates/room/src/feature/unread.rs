@@ -3,13 +3,19 @@
 //! A count is an archive query, so [`super::archive`] checks the user's access and schedules it. It reads the room log
 //! backwards, and the room keeps no state about its readers.
 
+mod inbox;
+
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, LogKind, LogRow, Query, QueryResult, Seq, UnixMs};
+use warren_xmpp::form::is_true;
 use warren_xmpp::{ChildRef, Content, El, ns};
 
+use self::inbox::Inbox;
+use super::{acknowledgement, urgent};
 use crate::federation::FederationState;
 use crate::mention;
 use crate::payload::{Message, Payload};
@@ -22,6 +28,10 @@ const MAX_SCANNED_ROWS: usize = 1000;
 const MAX_SCANNED_BYTES: usize = 1 << 20;
 /// Limits the reads in a log that consists mostly of joins and leaves.
 const MAX_PAGES: usize = 8;
+/// A deep count multiplies these three limits by this factor.
+const DEEP_FACTOR: usize = 20;
+/// A user without a read position may be new, so older messages to everyone stay out of that user's inbox.
+const MAX_BROADCAST_AGE: Duration = Duration::from_hours(72);
 const MAX_WORDS: usize = 20;
 /// With more removed messages than this, the result declares the client's cache stale instead of listing them.
 const MAX_REMOVED_IDS: usize = 50;
@@ -50,6 +60,14 @@ struct Versions {
     /// The newest version mentions the reader.
     is_mention: bool,
     is_counted: bool,
+    /// The version that has been counted as a mention.
+    listed: Option<Seq>,
+    /// The stanza id of the newest correction.
+    newest: Option<Box<str>>,
+}
+
+fn version_key(row: &LogRow, id: &str) -> (Option<BareJid>, String) {
+    (row.jid.as_ref().map(Jid::to_bare), id.to_owned())
 }
 
 /// Whether `phrase` occurs in `text` as whole words.
@@ -69,6 +87,7 @@ pub(super) struct UnreadCount {
     cached: Option<Seq>,
     /// The entries from this position on have been scanned.
     before: Seq,
+    limit_factor: usize,
     pages: usize,
     scanned_rows: usize,
     scanned_bytes: usize,
@@ -78,6 +97,9 @@ pub(super) struct UnreadCount {
     corrected: BTreeMap<(Option<BareJid>, String), Versions>,
     last: Option<Box<str>>,
     removed: Vec<Box<str>>,
+    inbox: Option<Inbox>,
+    /// After the scan: the position of the message of the inbox that is being read.
+    checking: Option<Seq>,
 }
 
 impl UnreadCount {
@@ -97,13 +119,17 @@ impl UnreadCount {
         let start = || ArchiveRef::Since(UnixMs(0));
         let end = || ArchiveRef::Since(UnixMs(u64::MAX));
         let lookup = |name| request.attr(name).map(|id| federation.lookup_key(&id, info));
-        let refs = vec![start(), end(), lookup("after").unwrap_or_else(start), lookup("cached").unwrap_or_else(end)];
+        let mut refs =
+            vec![start(), end(), lookup("after").unwrap_or_else(start), lookup("cached").unwrap_or_else(end)];
+        let inbox = children.find("inbox", ns::WARREN_UNREAD).map(|inbox| Inbox::parse(&inbox)).transpose()?;
+        refs.extend(inbox.iter().flat_map(Inbox::unlocated).map(|id| federation.lookup_key(id, info)));
         let count = Self {
             reader: Reader { account: from.to_bare(), nick: request.attr("nick").map(Box::from), words },
             has_read_position: request.attr("after").is_some(),
             read: Seq(0),
             cached: None,
             before: Seq(0),
+            limit_factor: if request.attr("deep").is_some_and(|deep| is_true(&deep)) { DEEP_FACTOR } else { 1 },
             pages: 0,
             scanned_rows: 0,
             scanned_bytes: 0,
@@ -112,16 +138,38 @@ impl UnreadCount {
             corrected: BTreeMap::new(),
             last: None,
             removed: Vec::new(),
+            inbox,
+            checking: None,
         };
         Ok((count, Query::Find { room: info.id(), refs }))
     }
 
     /// Handles the result of the previous query. Returns the next one, or `None` if the count has ended.
     pub(super) fn advance(&mut self, answer: &QueryResult, view: RoomView<'_>) -> Option<Query> {
+        if self.checking.is_none() {
+            if let Some(query) = self.advance_scan(answer, view) {
+                return Some(query);
+            }
+        } else if let QueryResult::Log(rows) = answer
+            && let Some(row) = rows.first()
+            && let Some(Payload::Message(message)) = Payload::decode(&row.payload)
+        {
+            self.keep_if_known(row, &message, view.info);
+        }
+        let seq = self.inbox.as_ref()?.last_known_before(self.checking.unwrap_or(self.before))?;
+        self.checking = Some(seq);
+        let after = Seq(seq.0.saturating_sub(1));
+        Some(Query::Messages { room: view.info.id(), after, before: seq.next(), backwards: true, max: 1 })
+    }
+
+    fn advance_scan(&mut self, answer: &QueryResult, view: RoomView<'_>) -> Option<Query> {
         let order = view.log.order();
         match answer {
             QueryResult::Positions(positions) => {
-                let [Some(start), Some(end), read, cached] = positions[..] else { return None };
+                let [Some(start), Some(end), read, cached, ref known @ ..] = positions[..] else { return None };
+                if let Some(inbox) = &mut self.inbox {
+                    inbox.locate(known);
+                }
                 let previous = |seq: Seq| Seq(seq.0.saturating_sub(1));
                 self.read = match read {
                     Some(read) if self.has_read_position => order.anchor_of(read),
@@ -145,8 +193,12 @@ impl UnreadCount {
         // Recovered messages are not new.
         self.before = order.last_in_place(Seq(self.before.0.saturating_sub(1))).next();
         let after = self.cached.map_or(self.read, |cached| cached.min(self.read));
-        let max = PAGE_ROWS.min(MAX_SCANNED_ROWS.saturating_sub(self.scanned_rows));
-        if self.has_reached(after) || max == 0 || self.pages == MAX_PAGES || self.scanned_bytes >= MAX_SCANNED_BYTES {
+        let max = PAGE_ROWS.min((MAX_SCANNED_ROWS * self.limit_factor).saturating_sub(self.scanned_rows));
+        if self.has_reached(after)
+            || max == 0
+            || self.pages == MAX_PAGES * self.limit_factor
+            || self.scanned_bytes >= MAX_SCANNED_BYTES * self.limit_factor
+        {
             return None;
         }
         Some(Query::Messages { room: view.info.id(), after, before: self.before, backwards: true, max })
@@ -171,10 +223,31 @@ impl UnreadCount {
         }
         let is_own = row.jid.as_ref().is_some_and(|author| author.to_bare() == self.reader.account);
         let is_from_room = row.nick.is_empty();
-        if row.seq <= self.read || row.kind != LogKind::Message || is_own || is_from_room {
-            return;
+        if row.seq <= self.read {
+            self.keep_if_known(row, &message, info);
+        } else if is_own {
+            if let Some(inbox) = &mut self.inbox
+                && let Some(id) = Content::from_canonical(&message.content).as_ref().and_then(acknowledgement::target)
+            {
+                inbox.acknowledge(id);
+            }
+        } else if row.kind == LogKind::Message && !is_from_room {
+            self.count(row, &message, view);
         }
-        self.count(row, &message, view);
+    }
+
+    /// Lists a message that is not counted, if the client has it in its inbox.
+    fn keep_if_known(&mut self, row: &LogRow, message: &Message, info: &RoomInfo) {
+        if let Some(inbox) = &mut self.inbox
+            && inbox.is_known(row.seq)
+            && message.retracted.is_none()
+            && !inbox.is_acknowledged(row, info)
+            && let Some(content) = Content::from_canonical(&message.content)
+        {
+            let later =
+                mention::version_ids(message, &content).find_map(|id| self.corrected.get(&version_key(row, &id)));
+            inbox.add(row, info, urgent::is_urgent(&content), later.and_then(|versions| versions.newest.clone()));
+        }
     }
 
     /// Counts a message once. If its original has been read, it counts only if a correction has added a mention.
@@ -184,22 +257,50 @@ impl UnreadCount {
         let reader = &self.reader;
         let mentions = mention::for_reader(view, row, message, &reader.account, reader.nick.as_deref());
         let own = mentions.iter().find(|mention| mention.is_of(&reader.account));
-        let key = |id: &str| (row.jid.as_ref().map(Jid::to_bare), id.to_owned());
-        let later = mention::version_ids(message, &content).find_map(|id| self.corrected.remove(&key(&id)));
+        let later =
+            mention::version_ids(message, &content).find_map(|id| self.corrected.remove(&version_key(row, &id)));
         let mut versions = later.unwrap_or_else(|| Versions {
             is_mention: own.is_some() || reader.has_highlight_word(&body),
             is_counted: false,
+            listed: None,
+            newest: None,
         });
         let corrected = mention::corrected_id(&content);
         let is_new = corrected.is_none() || versions.is_mention && own.is_some_and(|mention| !mention.repeated);
         if is_new && !versions.is_counted {
             versions.is_counted = true;
             self.messages += 1;
-            self.mentions += usize::from(versions.is_mention || super::urgent::is_urgent(&content));
+        }
+        let is_urgent = urgent::is_urgent(&content);
+        let is_outdated = !self.has_read_position
+            && view.now.wall.since(row.at) > MAX_BROADCAST_AGE
+            && self.inbox.as_ref().is_some_and(|inbox| !inbox.is_known(row.seq))
+            && !mentions.iter().any(|mention| mention.names(&self.reader.account));
+        if is_new && !is_outdated && (is_urgent || versions.is_mention && (own.is_some() || versions.listed.is_none()))
+        {
+            self.list(row, view.info, is_urgent, &mut versions);
         }
         if let Some(id) = corrected {
-            self.corrected.insert(key(&id), versions);
+            versions.newest.get_or_insert_with(|| view.info.id_of(row));
+            self.corrected.insert(version_key(row, &id), versions);
         }
+    }
+
+    /// Counts a mention. An earlier version replaces a later one, because reactions and notifications refer to it.
+    fn list(&mut self, row: &LogRow, info: &RoomInfo, is_urgent: bool, versions: &mut Versions) {
+        let later = versions.listed.take();
+        self.mentions -= usize::from(later.is_some());
+        if let Some(inbox) = &mut self.inbox {
+            if let Some(later) = later {
+                inbox.remove(later);
+            }
+            if inbox.is_acknowledged(row, info) {
+                return;
+            }
+            inbox.add(row, info, is_urgent, versions.newest.clone());
+        }
+        self.mentions += 1;
+        versions.listed = Some(row.seq);
     }
 
     /// The payload of the IQ result.
@@ -208,7 +309,8 @@ impl UnreadCount {
             .attr("count", self.messages.to_string())
             .attr("mentions", self.mentions.to_string())
             .attr_opt("last", self.last.as_deref())
-            .attr_opt("more", (!self.has_reached(self.read)).then_some("true"));
+            .attr_opt("more", (!self.has_reached(self.read)).then_some("true"))
+            .children(self.inbox.iter().flat_map(|inbox| inbox.to_elements(self.read)));
         if self.cached.is_some_and(|cached| self.has_reached(cached)) && self.removed.len() <= MAX_REMOVED_IDS {
             result.children(self.removed.iter().map(|id| El::new("removed").attr("id", id)))
         } else {

@@ -11,6 +11,7 @@ use warren_model::{Affiliation, Vouch};
 
 use super::Source;
 use super::text::{Form, match_name, tokens};
+use crate::feature::webhook;
 use crate::federation::peers_for_user;
 use crate::payload::Mention;
 use crate::search::is_word_by_itself;
@@ -112,6 +113,14 @@ impl<'a> Resolver<'a> {
         let (len, author) = authors.max_by_key(|(len, _)| *len)?;
         let author = author.to_bare();
         self.may_join(&author).then_some((len, author))
+    }
+
+    /// The author of the recent message with this stanza id. A webhook has no account to mention.
+    pub(super) fn recent_author_of(&self, id: &str) -> Option<BareJid> {
+        let mut recent = self.view.log.history().iter().rev().take(RECENT_MESSAGES);
+        let row = &recent.find(|logged| *self.view.info.id_of(&logged.row) == *id)?.row;
+        let author = row.jid.as_ref().filter(|jid| !webhook::is_webhook(self.view.occupants, jid))?.to_bare();
+        (!row.nick.is_empty() && self.may_join(&author)).then_some(author)
     }
 
     fn user_names_at(&mut self, text: &str) -> Vec<(usize, Rank, BareJid)> {

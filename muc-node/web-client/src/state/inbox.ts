@@ -1,0 +1,208 @@
+// A room's mentions and urgent messages that have not been on the screen.
+import { readArchive } from "../xmpp/archive";
+import type { Entry } from "../xmpp/entry";
+import { failedWith, ignoreFailure } from "../xmpp/link";
+import * as ns from "../xmpp/ns";
+import type { Count, InboxItem, ReadState } from "../xmpp/unread";
+import type { Room } from "./room";
+
+/** Applies to mentions and to urgent messages separately, as in the room. */
+const MAX_ITEMS = 50;
+const MAX_MARKS = 2 * MAX_ITEMS;
+
+export interface Item extends InboxItem {
+  /** The newest version, once it has been loaded. */
+  entry?: Entry;
+  requested?: boolean;
+}
+
+export class Inbox {
+  unseen: ReadState["unseen"] = new Map();
+  seen: ReadState["seen"] = new Set();
+  /** The number of unread mentions that exceed the limit of the list. */
+  unlisted = 0;
+  /** Oldest first. */
+  #items: Item[];
+  /** The newest live urgent message. It keeps its bar, because a backlog can push it off the screen at once. */
+  #pinned = "";
+
+  constructor(
+    private readonly room: Room,
+    cached: InboxItem[] = [],
+  ) {
+    this.#items = cached;
+  }
+
+  get pending() {
+    return this.#items.filter((item) => this.#isPending(item));
+  }
+
+  get count() {
+    return this.pending.length + this.unlisted;
+  }
+
+  get urgent() {
+    return this.pending.filter((item) => item.urgent);
+  }
+
+  /** The message for the room's bar. */
+  get pinned() {
+    return this.urgent.at(-1) ?? this.#find(this.#pinned);
+  }
+
+  /** The ids that a count must check. */
+  get known() {
+    return [...new Set([...this.#items.map(({ id }) => id), ...this.unseen.keys()])].slice(0, MAX_MARKS + 1);
+  }
+
+  /** The form for the offline cache, which holds no text. */
+  get snapshot(): InboxItem[] {
+    return this.pending.map(({ id, at, urgent, version }) => ({ id, at, urgent, version, read: false }));
+  }
+
+  has(id?: string) {
+    return this.pending.some((item) => item.id === id);
+  }
+
+  /** False if it is unknown whether the message has been on the screen of any device. */
+  hasSeen(id: string) {
+    return this.seen.has(id) || (!this.unseen.has(id) && !this.has(id) && this.room.unread.hasPassed(id));
+  }
+
+  #find(id?: string) {
+    return this.#items.find((item) => item.id === id);
+  }
+
+  #isPending({ id, read }: Item) {
+    return !this.seen.has(id) && (!read || this.unseen.has(id));
+  }
+
+  /** Handles a live entry. Returns whether only the room knows its effect on the inbox. */
+  receive(entry: Entry) {
+    const { id, at, kind, target = "" } = entry;
+    const amended = this.#items.find(
+      ({ id, entry: known }) =>
+        target && known?.author === entry.author && [id, known.senderId, known.originId, known.target].includes(target),
+    );
+    if (kind === "reaction") {
+      if (this.room.isOwn(entry) && entry.emojis?.length) this.dismiss(target);
+    } else if (kind === "retraction") {
+      this.#remove(entry.author ? (amended?.id ?? "") : target);
+    } else if (kind === "correction" && amended) {
+      this.#setVersion(amended, id);
+      amended.entry = entry;
+    } else if (this.room.weigh(entry) === "mention" && !this.#find(id)) {
+      this.#items.push({ id, at, urgent: !!entry.urgent, version: "", read: false, entry });
+      if (entry.urgent) this.#pinned = id;
+      this.#prune();
+    }
+    if (kind !== "retraction" && kind !== "correction") return false;
+    // With the texts, further amendments need no count.
+    void this.load(this.#items);
+    const mayHaveLostMention = kind === "correction" && !!amended && !amended.urgent;
+    return mayHaveLostMention || this.#items.some((item) => !item.entry);
+  }
+
+  /** Applies the counts that checked `known`. */
+  update(counts: Count[], known: string[], position: "current" | "moved") {
+    const listed = counts.flatMap(({ items }) => items);
+    this.#items = this.#items.filter(({ id }) => !known.includes(id) || listed.some((item) => item.id === id));
+    for (const id of counts.flatMap(({ gone }) => gone)) this.#remove(id);
+    for (const found of listed) {
+      const item: Item = this.#find(found.id) ?? { ...found };
+      if (!this.#items.includes(item)) this.#items.push(item);
+      item.read = found.read || position === "moved";
+      item.at = found.at;
+      item.requested = false;
+      this.#setVersion(item, found.version || this.unseen.get(item.id) || item.version);
+    }
+    if (position === "current") {
+      const surplus = counts.map(({ mentions, items }) => mentions - items.filter(({ read }) => !read).length);
+      this.unlisted = Math.max(0, this.room.unread.scanned?.unlisted ?? 0, ...surplus);
+    }
+    this.#items.sort((a, b) => a.at - b.at);
+    this.#prune();
+  }
+
+  /** Takes the marks of `stored`, and keeps the changes that this device has made since `base`. */
+  merge(base: ReadState, stored: ReadState) {
+    const kept = [...stored.unseen].filter(([id]) => this.unseen.has(id) || !base.unseen.has(id));
+    this.unseen = new Map([...kept, ...[...this.unseen].filter(([id]) => !base.unseen.has(id))]);
+    this.seen = new Set([...stored.seen, ...[...this.seen].filter((id) => !base.seen.has(id))]);
+    for (const id of this.seen) this.unseen.delete(id);
+  }
+
+  /** Handles a move of the read position to the end of the log. */
+  passAll() {
+    this.unlisted = 0;
+    // Without an archive, no other device could open the messages.
+    if (!this.room.occupancy.archived) return;
+    for (const { id, version } of this.pending) this.unseen.set(id, version);
+    for (const item of this.#items) item.read = true;
+    this.seen.clear();
+  }
+
+  see(id: string) {
+    const item = this.#find(id);
+    if (!item || !this.#isPending(item)) return;
+    this.unseen.delete(id);
+    if (!item.read) this.seen = new Set([...this.seen, id].slice(-MAX_MARKS));
+    this.#prune();
+  }
+
+  /** Like `see`, and also closes the bar. */
+  dismiss(id: string) {
+    if (id === this.#pinned) this.#pinned = "";
+    this.see(id);
+    this.#prune();
+  }
+
+  /** Drops the messages of a room that the user may no longer read. */
+  reset() {
+    this.#items = [];
+    this.unlisted = 0;
+  }
+
+  /** Loads the texts of `items`. After a failure, the next count allows another attempt. */
+  async load(items: Item[]) {
+    const { context, jid, state } = this.room;
+    const missing = items.filter(({ entry, requested }) => !entry && !requested).slice(0, MAX_ITEMS);
+    if (missing.length === 0 || state !== "ready") return;
+    for (const item of missing) item.requested = true;
+    const ids = missing.map(({ id, version }) => version || id);
+    try {
+      const page = await readArchive(context.link, jid, { before: "" }, ids.length, { FORM_TYPE: [ns.MAM], ids });
+      for (const item of missing) {
+        item.entry ??= page.entries.find(({ id }) => id === (item.version || item.id));
+        item.requested = page.complete || page.entries.length === 0;
+        if (item.entry?.removal) this.#remove(item.id);
+      }
+      context.changed();
+    } catch (error) {
+      ignoreFailure(error);
+      if (failedWith(error, "item-not-found", "resource-constraint")) this.room.recountLater();
+    }
+  }
+
+  #setVersion(item: Item, version: string) {
+    if (version !== item.version) item.entry = undefined;
+    item.version = version;
+    if (this.unseen.has(item.id)) this.unseen.set(item.id, version);
+  }
+
+  #remove(id: string) {
+    this.#items = this.#items.filter((item) => item.id !== id);
+    this.unseen.delete(id);
+  }
+
+  #prune() {
+    this.#items = this.#items.filter((item) => this.#isPending(item) || item.id === this.#pinned);
+    for (const urgent of [false, true]) {
+      for (const { id, read } of this.pending.filter((item) => item.urgent === urgent).slice(0, -MAX_ITEMS)) {
+        this.#remove(id);
+        if (!read) this.unlisted++;
+      }
+    }
+    this.room.context.changed();
+  }
+}
