@@ -34,13 +34,21 @@ impl Directory {
         *self = Self { published: self.published.take(), ..Self::default() };
     }
 
-    /// Records the current state of an account. `guests` is the group of an invited guest.
-    pub fn update(&mut self, row: &AccountRow, guests: Option<&Group>, config: &ClientsConfig, now: UnixMs) {
-        let Ok(user) = address(&row.name, config) else { return };
+    /// Records the current state of an account. `others` has the group of an invited guest, and those of the followed
+    /// rooms. Returns whether the followed rooms have changed.
+    pub fn update<'a>(
+        &mut self,
+        row: &AccountRow,
+        others: impl Iterator<Item = &'a Group>,
+        config: &ClientsConfig,
+        now: UnixMs,
+    ) -> bool {
+        let Ok(user) = address(&row.name, config) else { return false };
         let named = row.groups.iter().map(|name| Group::Named(name.as_str().into()));
         let is_active = check_active(row, config, now).is_ok();
         let admins = in_admin_group(&row.groups, config).then_some(Group::Admins);
-        let groups: Vec<Group> = named.chain(guests.cloned()).chain(admins).filter(|_| is_active).collect();
+        let mut groups: Vec<Group> = named.chain(others.cloned()).chain(admins).filter(|_| is_active).collect();
+        groups.sort_unstable();
         let old = self.members.remove(&user).map(|old| old.groups).unwrap_or_default();
         self.is_published &= old == groups;
         // Both lists are sorted. Touch only the groups that differ, so that the others stay shared with the rooms.
@@ -50,9 +58,12 @@ impl Directory {
         for group in groups.iter().filter(|group| old.binary_search(group).is_err()) {
             self.groups.insert(group.clone(), user.clone());
         }
+        let is_followers = |group: &&Group| matches!(group, Group::FollowersOf(_));
+        let follows_other_rooms = old.iter().filter(is_followers).ne(groups.iter().filter(is_followers));
         if !groups.is_empty() {
             self.members.insert(user, Membership { groups, valid_until: row.valid_until });
         }
+        follows_other_rooms
     }
 
     pub fn has_admins(&self) -> bool {

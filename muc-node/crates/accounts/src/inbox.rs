@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use tokio::time::sleep;
-use warren_model::{ArchiveRef, ClientSettings, RoomId, UnixMs};
+use warren_model::{ArchiveRef, ClientSettings, LogRow, RoomId, UnixMs};
 use warren_room::erasure::ErasedUsers;
 use warren_room::ids::Keys;
 use warren_room::payload::Payload;
@@ -103,12 +103,21 @@ fn has_source(db: &mut Snapshot<'_>, stanza: &Stanza, room_id: Option<RoomId>) -
     };
     // Of a room's messages to an account, only a notification has an id. It is that of the original.
     let Some(id) = stanza.head.id.as_deref() else { return Ok(true) };
-    let original = match Keys::new(&room.secret, &address).decode(id) {
+    Ok(find_message(db, room.id, &archive_ref(&Keys::new(&room.secret, &address), id))?.is_some())
+}
+
+pub(super) fn archive_ref(keys: &Keys, id: &str) -> ArchiveRef {
+    match keys.decode(id) {
         Some((epoch, seq)) => ArchiveRef::Row(epoch, seq),
         None => ArchiveRef::Id(id.into()),
-    };
-    let payload = db.log_entry(room.id, &original)?.and_then(|entry| Payload::decode(&entry.payload));
-    Ok(matches!(payload, Some(Payload::Message(message)) if message.retracted.is_none()))
+    }
+}
+
+/// Reads a message from a room's log, unless it has been removed.
+pub(super) fn find_message(db: &mut Snapshot<'_>, room: RoomId, message: &ArchiveRef) -> Result<Option<LogRow>> {
+    Ok(db.log_entry(room, message)?.filter(|entry| {
+        matches!(Payload::decode(&entry.payload), Some(Payload::Message(message)) if message.retracted.is_none())
+    }))
 }
 
 /// Checks one page of all waiting messages, and deletes those that are outdated or that `erased` has written. Returns

@@ -26,6 +26,7 @@ mod oidc;
 mod online;
 mod people;
 mod pool;
+mod push;
 mod scram;
 mod self_service;
 mod single_item;
@@ -52,6 +53,7 @@ pub use warren_crds::password::MIN_PASSWORD_CHARS;
 pub use warren_gateway::account::Avatar;
 use warren_model::clock_guard::Reading;
 use warren_model::people::{Names, People};
+use warren_model::push::Push;
 use warren_model::{Blocklists, ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
 use warren_os::entropy;
 use warren_store::StoreError;
@@ -202,6 +204,10 @@ pub trait Host: Send + Sync {
     fn send_to_room(&self, stanza: Bytes);
     /// Passes a session's stanza on to the room of a conversation, which acknowledges it.
     fn forward(&self, stanza: Stanza);
+    /// Queues a notification for a push service.
+    fn push(&self, push: Push);
+    /// Counts a notification whose recipients could not be looked up.
+    fn count_dropped_notification(&self);
     /// Whether no node of the site runs a release without private conversations.
     fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool>;
     /// Whether a node of the site is known to run an earlier release.
@@ -245,6 +251,8 @@ struct Shared {
     writer: Pool<AccountStore>,
     /// A separate queue, so that a flood of requests cannot delay a revocation.
     poller: Pool<AccountStore>,
+    /// A separate queue, so that notifications cannot delay a login.
+    push_reader: Pool<AccountStore>,
     file_readers: Pool<FileStore>,
     file_writer: Pool<FileStore>,
     hashers: Pool<()>,
@@ -254,6 +262,7 @@ struct Shared {
     logged_in: Notify,
     online: Mutex<Online>,
     queues: data::Queues,
+    push: push::State,
     conversation_limiters: conversations::Limiters,
     /// Starts the next poll at once.
     wake: Notify,
@@ -273,8 +282,8 @@ impl Drop for Threads {
             // The panic hook has already reported a panic.
             drop(thread.join());
         }
-        let Shared { readers, writer, poller, file_readers, file_writer, hashers, .. } = &*self.accounts.0;
-        [readers, writer, poller].into_iter().for_each(Pool::stop);
+        let Shared { readers, writer, poller, push_reader, file_readers, file_writer, hashers, .. } = &*self.accounts.0;
+        [readers, writer, poller, push_reader].into_iter().for_each(Pool::stop);
         [file_readers, file_writer].into_iter().for_each(Pool::stop);
         hashers.stop();
     }
@@ -298,6 +307,7 @@ impl Accounts {
             let stores = (0..count).map(|_| store.connect_files()).collect::<Result<Vec<_>, _>>()?;
             Pool::start(name, stores).context(cannot_start)
         };
+        let runtime = runtime::Builder::new_current_thread().enable_time().build().context(cannot_start)?;
         let (queues, inboxes) = data::Queues::new();
         let accounts = Self(Arc::new(Shared {
             host,
@@ -306,6 +316,7 @@ impl Accounts {
             readers: connections("account-reader", READER_COUNT)?,
             writer: connections("account-writer", 1)?,
             poller: connections("account-poller", 1)?,
+            push_reader: connections("push-reader", 1)?,
             file_readers: file_connections("file-reader", READER_COUNT)?,
             file_writer: file_connections("file-writer", 1)?,
             hashers: Pool::start("password-hasher", vec![(); HASHER_COUNT]).context(cannot_start)?,
@@ -314,11 +325,11 @@ impl Accounts {
             logged_in: Notify::new(),
             online: Mutex::default(),
             queues,
+            push: push::State::new(runtime.handle().clone()),
             conversation_limiters: conversations::Limiters::default(),
             wake: Notify::new(),
             progress: watch::Sender::default(),
         }));
-        let runtime = runtime::Builder::new_current_thread().enable_time().build().context(cannot_start)?;
         runtime.spawn(sync::follow_changes(accounts.clone()));
         runtime.spawn(sync::delete_expired(accounts.clone()));
         runtime.spawn(inbox::delete_outdated(accounts.clone()));

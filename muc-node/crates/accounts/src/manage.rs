@@ -10,6 +10,7 @@ use warren_store::StoreError;
 use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, Transaction};
 
 use super::credentials::{self, new_credential};
+use super::push::delete_topic;
 use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
 
 const MAX_GROUPS: usize = 1000;
@@ -48,7 +49,8 @@ pub(super) fn new_row(name: String, kind: AccountKind) -> AccountRow {
     AccountRow::new(name, kind, (Vec::new(), 0), clock::wall())
 }
 
-/// Stores an account with a new password. This ends all its other credentials, and its sign-up or reset link.
+/// Stores an account with a new password. This ends all its other credentials, its ntfy topic, and its sign-up or reset
+/// link.
 pub(super) fn put_with_password(
     tx: &mut Transaction<'_>,
     row: &mut AccountRow,
@@ -58,6 +60,7 @@ pub(super) fn put_with_password(
     tx.put_account(row)?;
     tx.delete_links_for(&row.name)?;
     credentials::revoke(tx, &row.name, |_| true)?;
+    delete_topic(tx, &row.name)?;
     credentials::insert(tx, new_credential(&row.name, CredentialKind::Password, scram::encode(password)))
 }
 
@@ -125,14 +128,15 @@ impl Accounts {
         self.change(username, |_, row| check_local(row).map(|()| row.groups = groups)).await
     }
 
-    /// Disables or enables an account of any kind. Disabling also ends its browser sessions. Returns whether that was
-    /// a change.
+    /// Disables or enables an account of any kind. Disabling also ends its browser sessions and its ntfy topic. Returns
+    /// whether that was a change.
     pub async fn set_disabled(&self, username: &str, disabled: bool) -> Result<bool> {
         self.change(username, move |tx, row| {
             row.disabled = disabled;
             if disabled {
                 tx.delete_links_for(&row.name)?;
                 tx.delete_links_by(&row.name)?;
+                delete_topic(tx, &row.name)?;
             }
             credentials::revoke(tx, &row.name, |credential| disabled && credential.kind == CredentialKind::Session)
                 .map(drop)
@@ -212,6 +216,7 @@ pub fn erase_data(tx: &mut Transaction<'_>, name: &str) -> Result<Option<usize>,
     tx.items(name, None)?.iter().try_for_each(|item| tx.delete_item(name, &item.collection, &item.id))?;
     tx.take_inbox(name, clock::wall())?;
     tx.delete_networks(name)?;
+    tx.delete_subscriptions(name)?;
     tx.unlist(name)?;
     tx.put_account(&mut AccountRow { display_name: None, ..row })?;
     Ok(count)
@@ -223,6 +228,7 @@ pub(super) fn store_declared(tx: &mut Transaction<'_>, declared: &BTreeMap<Box<s
     for row in tx.accounts_of_kind(AccountKind::Declared)?.into_iter().filter(|row| !declared.contains_key(&*row.name))
     {
         credentials::revoke(tx, &row.name, |_| true)?;
+        delete_topic(tx, &row.name)?;
         tx.put_account(&mut AccountRow { kind: AccountKind::Local, groups: BTreeSet::new(), ..row })?;
     }
     for (name, DeclaredAccount { groups, scram: password }) in declared {

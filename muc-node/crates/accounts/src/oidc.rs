@@ -130,6 +130,7 @@ impl Accounts {
                 return Ok(false);
             }
             credentials::revoke(tx, &name, |_| true)?;
+            super::push::delete_topic(tx, &name)?;
             refresh::discard_token(tx, &mut row)?;
             tx.put_account(&mut row)?;
             Ok(true)

@@ -117,8 +117,13 @@ impl Accounts {
                 return Err(Error::NotAuthorized);
             }
             let session = tx.session(&hash)?.ok_or(Error::NotAuthorized)?;
+            let subscription = tx.subscription(&hash)?;
             put_with_password(tx, &mut row, &new)?;
-            Ok(tx.put_credential(&CredentialRow { scram_keys, ..session })?)
+            tx.put_credential(&CredentialRow { scram_keys, ..session })?;
+            if let Some(subscription) = subscription {
+                tx.put_subscription(&subscription)?;
+            }
+            Ok(())
         })
         .await
     }

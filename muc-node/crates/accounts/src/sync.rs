@@ -14,7 +14,7 @@ use warren_store::accounts::{AccountRow, BookmarkedRoom, Meta, Snapshot};
 
 use super::data::MAX_BOOKMARKS_BY_USERS;
 use super::directory::Directory;
-use super::{Accounts, Error, Result, account_links, address, blocklists, links, manage, people};
+use super::{Accounts, Error, Result, account_links, address, blocklists, links, manage, people, push};
 
 /// The longest time for which a node acts on an outdated account while the store is reachable.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -56,8 +56,8 @@ struct Follower {
     /// Whether there were administrators when the links for the first one were last settled.
     had_admins: Option<bool>,
     blocklists: Blocklists,
-    /// Whether the last poll has passed blocklists to the rooms.
-    has_new_blocklists: bool,
+    /// Whether the last poll has passed blocklists or followers to the rooms.
+    has_new_choices: bool,
     /// The connected accounts that must be reloaded now.
     changed: HashSet<BareJid>,
     /// The connected accounts whose declared bookmarks may be outdated.
@@ -82,6 +82,8 @@ struct Changes {
     unlisted: BTreeSet<String>,
     /// The groups of the invited guests among `rows`, by the id of their link.
     guest_groups: HashMap<u64, Group>,
+    /// The [`Group::FollowersOf`] of the accounts among `rows`, by name.
+    follower_groups: HashMap<String, Vec<Group>>,
     has_unsettled_links: bool,
     blocklists: blocklists::Update,
 }
@@ -106,8 +108,8 @@ pub(super) async fn follow_changes(accounts: Accounts) {
             _ => {}
         }
         is_failing = result.is_err();
-        // Any user can change a blocklist, and each change visits all loaded rooms.
-        let gap = if std::mem::take(&mut follower.has_new_blocklists) { POLL_INTERVAL } else { MIN_POLL_GAP };
+        // Any user can change a blocklist or follow a room, and each change visits all loaded rooms.
+        let gap = if std::mem::take(&mut follower.has_new_choices) { POLL_INTERVAL } else { MIN_POLL_GAP };
         sleep(gap).await;
         if is_failing || follower.outdated.is_empty() {
             tokio::select! {
@@ -151,7 +153,7 @@ impl Follower {
             accounts.0.host.set_people(people.clone()).await;
         }
         if let Some(lists) = changes.blocklists.apply(&mut self.blocklists, &settings.clients) {
-            self.has_new_blocklists = !is_new;
+            self.has_new_choices = !is_new;
             accounts.0.host.set_blocklists(lists).await;
         }
         let Meta { version, last_deletion, .. } = changes.meta;
@@ -210,7 +212,8 @@ impl Follower {
         }
         for row in &changes.rows {
             let guests = row.link.and_then(|link| changes.guest_groups.get(&link));
-            self.directory.update(row, guests, config, now.wall);
+            let others = changes.follower_groups.get(&row.name).into_iter().flatten().chain(guests);
+            self.has_new_choices |= self.directory.update(row, others, config, now.wall);
         }
 
         let addresses = changes.rows.iter().filter_map(|row| Some((address(&row.name, config).ok()?, row.version)));
@@ -264,13 +267,24 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
         rows.extend(page.into_iter().map(|row| AccountRow { refresh_token: None, ..row }));
     }
     let guest_groups = if rows.iter().any(|row| row.link.is_some()) { links::groups(db)? } else { HashMap::new() };
+    let follower_groups = push::follower_groups(db, &rows)?;
     let has_unsettled_links = !links::unsettled(db)?.is_empty();
     let blocklists = match &deleted {
         Some(deleted) => blocklists::Update::read_changed(db, &rows, deleted)?,
         None => blocklists::Update::read_all(db)?,
     };
     let deleted = deleted.unwrap_or_default();
-    Ok(Changes { meta, is_complete, rows, deleted, unlisted, guest_groups, has_unsettled_links, blocklists })
+    Ok(Changes {
+        meta,
+        is_complete,
+        rows,
+        deleted,
+        unlisted,
+        guest_groups,
+        follower_groups,
+        has_unsettled_links,
+        blocklists,
+    })
 }
 
 /// Deletes expired guests, sessions, messages and links. Every node does this, because the work is idempotent.
@@ -285,6 +299,12 @@ pub(super) async fn delete_expired(accounts: Accounts) {
         }
         while accounts.current_settings().is_ok() {
             let now = accounts.0.host.read_clock().expiry_time;
+            // Deleting a session also deletes its subscription.
+            match accounts.notify_expired_logins(now, CLEANUP_ROWS).await {
+                Ok(CLEANUP_ROWS) => continue,
+                Ok(_) => {}
+                Err(_) => break,
+            }
             let deleted = accounts.write(move |tx| {
                 let guests = tx.expired_guests(now, CLEANUP_ROWS)?;
                 guests.iter().try_for_each(|guest| tx.delete_account(&guest.name))?;

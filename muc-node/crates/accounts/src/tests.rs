@@ -2,6 +2,7 @@
 
 mod data;
 mod logins;
+mod notifications;
 mod references;
 mod uploads;
 
@@ -35,6 +36,7 @@ struct Recorder {
     output: Mutex<Vec<String>>,
     groups: Mutex<Arc<Groups>>,
     has_older_nodes: Mutex<bool>,
+    pushes: Mutex<Vec<Push>>,
 }
 
 impl Host for Recorder {
@@ -48,6 +50,14 @@ impl Host for Recorder {
 
     fn forward(&self, stanza: Stanza) {
         self.send_to_room(stanza.to_bytes());
+    }
+
+    fn count_dropped_notification(&self) {
+        self.output.lock().unwrap().push("dropped a notification".to_owned());
+    }
+
+    fn push(&self, push: Push) {
+        self.pushes.lock().unwrap().push(push);
     }
 
     fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool> {

@@ -1,4 +1,4 @@
-//! The account page: the user's name, avatar, password, app passwords and browser sessions.
+//! The account page: the user's name, avatar, password, app passwords, ntfy topic and browser sessions.
 
 use std::net::IpAddr;
 
@@ -14,6 +14,7 @@ use warren_model::UnixMs;
 
 use crate::account_link::has_recent_reset;
 use crate::listener::Peer;
+use crate::ntfy_page::{self, Topic};
 use crate::request::Form;
 use crate::response::{Frame, Refusal, redirect, render};
 use crate::session::Session;
@@ -36,7 +37,17 @@ struct AccountPage<'a> {
     app_passwords: Option<Vec<AppPassword>>,
     created: Option<Token>,
     confirmation: Option<&'static str>,
-    is_password_refused: bool,
+    offers_ntfy: bool,
+    ntfy_topic: Option<Topic<'a>>,
+    ntfy_confirmation: Option<&'static str>,
+    alert_place: Place,
+}
+
+#[derive(PartialEq, Eq)]
+enum Place {
+    Top,
+    Password,
+    Ntfy,
 }
 
 impl<'a> AccountPage<'a> {
@@ -55,7 +66,10 @@ impl<'a> AccountPage<'a> {
             app_passwords,
             created: None,
             confirmation: None,
-            is_password_refused: false,
+            offers_ntfy: ntfy_page::is_offered(site, account),
+            ntfy_topic: accounts.ntfy_topic(account).await?.and_then(|name| Topic::new(site, name)),
+            ntfy_confirmation: None,
+            alert_place: Place::Top,
         })
     }
 
@@ -75,6 +89,7 @@ impl<'a> AccountPage<'a> {
 #[derive(Deserialize)]
 pub(super) struct AccountQuery {
     saved: Option<String>,
+    ntfy: Option<ntfy_page::Action>,
 }
 
 pub(super) async fn page(
@@ -89,7 +104,8 @@ pub(super) async fn page(
         Some("session") => Some("That browser is logged out."),
         _ => None,
     };
-    Ok(render(&AccountPage { confirmation, ..AccountPage::load(&site, &session).await? }))
+    let ntfy_confirmation = query.ntfy.and_then(ntfy_page::Action::confirmation);
+    Ok(render(&AccountPage { confirmation, ntfy_confirmation, ..AccountPage::load(&site, &session).await? }))
 }
 
 /// The fields of all forms on the page. Those that are present select the action.
@@ -108,6 +124,7 @@ pub(super) struct AccountForm {
     revoke: Option<u64>,
     /// The name of a new app password.
     label: String,
+    ntfy: Option<ntfy_page::Action>,
 }
 
 enum Outcome {
@@ -122,20 +139,29 @@ pub(super) async fn submit(
     Form(form): Form<AccountForm, MAX_FORM_BYTES>,
 ) -> Result<Response, Refusal> {
     let Some(session) = session else { return Ok(redirect("/?ended")) };
-    let is_password_form = form.password.is_some();
-    match apply(&site.services().accounts, &session, form, peer.addr).await {
+    let alert_place = if form.ntfy.is_some() && ntfy_page::is_offered(&site, &session.account) {
+        Place::Ntfy
+    } else if form.password.is_some() {
+        Place::Password
+    } else {
+        Place::Top
+    };
+    let result = match form.ntfy {
+        Some(action) => action.apply(&site, &session).await.map(Outcome::Redirect),
+        None => apply(&site.services().accounts, &session, form, peer.addr).await.map_err(|error| match error {
+            Error::NotAuthorized => Refusal::new(StatusCode::FORBIDDEN, "your current password is wrong"),
+            other => other.into(),
+        }),
+    };
+    match result {
         Ok(Outcome::Redirect(location)) => Ok(redirect(location)),
         Ok(Outcome::AppPassword(password)) => {
             Ok(render(&AccountPage { created: Some(password), ..AccountPage::load(&site, &session).await? }))
         }
-        Err(error) => {
-            let refusal = match error {
-                Error::NotAuthorized => Refusal::new(StatusCode::FORBIDDEN, "your current password is wrong"),
-                other => other.into(),
-            };
+        Err(refusal) => {
             let page = AccountPage::load(&site, &session).await?;
             let frame = page.frame.with_alert(&refusal);
-            Ok(refusal.finish(render(&AccountPage { frame, is_password_refused: is_password_form, ..page })))
+            Ok(refusal.finish(render(&AccountPage { frame, alert_place, ..page })))
         }
     }
 }

@@ -13,6 +13,7 @@ use crate::assets::{ClientKind, HOW_TO_INSTALL};
 use crate::response::{Refusal, redirect, render};
 use crate::session::Session;
 use crate::site::CurrentSite;
+use crate::subscriptions;
 
 /// Converse.js sets `style` attributes, and shows avatars from `data:` and `blob:` URLs. Scripts and connections are
 /// limited to this service.
@@ -60,6 +61,7 @@ pub(super) async fn credentials(
         return Err(Refusal::new(StatusCode::UNAUTHORIZED, "your session has ended: log in again"));
     };
     let rooms = site.services().accounts.bookmarks(&account.name).await?;
+    let push = subscriptions::describe(&site, &account, &token).await?;
     Ok(Json(json!({
         "jid": account.jid,
         "password": token,
@@ -76,6 +78,7 @@ pub(super) async fn credentials(
         "otherSites": site.settings().peers.values().any(|peer| peer.shares_user_rooms),
         "allSites": site.settings().peers.values().any(|peer| peer.gets_public_rooms() || peer.hosts_public_rooms()),
         "upload": site.services().accounts.max_upload_bytes(&account.jid).map(|max| json!({ "maxBytes": max })),
+        "push": push,
         "people": site.services().accounts.may_list_people(&account.jid),
     })))
 }

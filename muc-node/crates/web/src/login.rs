@@ -112,7 +112,7 @@ pub(super) async fn as_guest(
     Form(form): Form<GuestForm>,
 ) -> Result<Response, Refusal> {
     match site.services().accounts.create_guest(Some(form.nick.trim()), peer.addr).await {
-        Ok((_, token)) => session::enter(&site, &token, &headers),
+        Ok((_, token)) => session::enter(&site, &token, &headers).await,
         Err(error) => Ok(StartPage::new(&site, Occasion::Visit).refuse(&error.into())),
     }
 }
@@ -146,7 +146,7 @@ pub(super) async fn with_invitation(
     let accounts = &site.services().accounts;
     let link = accounts.guest_link(&token).await?.ok_or_else(invalid_link)?;
     match accounts.redeem_guest_link(&token, Some(form.nick.trim())).await.map_err(Refusal::from) {
-        Ok((_, token)) => session::enter(&site, &token, &headers),
+        Ok((_, token)) => session::enter(&site, &token, &headers).await,
         Err(refusal) => {
             let frame = Frame::new("Invitation", &site).with_alert(&refusal);
             Ok(refusal.finish(render(&InvitationPage { frame, room: &link.room, logged_in_as: None })))

@@ -13,7 +13,10 @@ use crate::listener::{Peer, Scheme};
 use crate::origin::{self, PublicUrl};
 use crate::response::{self, Refusal};
 use crate::site::CurrentSite;
-use crate::{account, account_link, admin, assets, chat, files, headers, login, oidc, session, webhook, websocket};
+use crate::{
+    account, account_link, admin, assets, chat, files, headers, login, ntfy_page, oidc, session, subscriptions,
+    webhook, websocket,
+};
 
 /// Each request must have the extensions [`CurrentSite`], [`Peer`] and [`Scheme`]. A layer applies to the routes
 /// above it.
@@ -30,6 +33,9 @@ pub(super) fn new() -> Router {
         .route("/chat", get(chat::page))
         .route("/session", get(chat::credentials))
         .route("/account", get(account::page).post(account::submit))
+        .route("/ntfy/{topic}", get(ntfy_page::page))
+        .route("/push/subscribe", post(subscriptions::subscribe))
+        .route("/push/test", post(subscriptions::test))
         .route("/join/{token}", get(account_link::page).post(account_link::submit))
         .route("/reset/{token}", get(account_link::page).post(account_link::submit))
         .merge(admin::routes())

@@ -60,7 +60,7 @@ pub(super) async fn start(
     if let Some(time) = authenticated_at {
         accounts.set_authentication_time(token.expose(), time.min(clock::wall())).await?;
     }
-    let response = enter(site, &token, headers)?;
+    let response = enter(site, &token, headers).await?;
     // The notice cannot be dismissed, because the person who used the link could then hide it from the user.
     if has_recent_reset(&accounts.password_resets(&account.name).await?) {
         return Ok(([(header::LOCATION, "/account")], response).into_response());
@@ -69,7 +69,11 @@ pub(super) async fn start(
 }
 
 /// Sets the cookie of a new session, and sends the browser to the web client.
-pub(super) fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
+pub(super) async fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
+    // The new cookie replaces that of the previous login, which may have been another person's.
+    if let Some(previous) = site.public_url()?.cookie(headers, COOKIE) {
+        site.services().accounts.end_push_subscription(&previous).await?;
+    }
     // The store decides when the session ends. The cookie must outlast any extension.
     let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().max_session_lifetime());
     let link = requested_link(headers).unwrap_or_default();

@@ -26,7 +26,7 @@ pub struct DueRefresh {
     pub subject: String,
     /// The encrypted refresh token.
     pub refresh_token: Vec<u8>,
-    /// Whether the account has a browser session or an app password, or awaits the end of a rejection.
+    /// Whether the account has a browser session, an app password or an ntfy topic, or awaits the end of a rejection.
     pub is_needed: bool,
 }
 
@@ -106,6 +106,7 @@ impl Accounts {
             for row in tx.due_refreshes(now, max)? {
                 tx.postpone_refresh(&row.name, clock::wall().plus(lease))?;
                 let is_needed = rejected_since(tx, &row)?.is_some()
+                    || crate::push::has_topic(tx, &row.name)?
                     || tx.credentials(&row.name)?.iter().any(|credential| credentials::is_valid(credential, now));
                 if let (Some(issuer), Some(subject), Some(refresh_token)) = (row.issuer, row.subject, row.refresh_token)
                 {

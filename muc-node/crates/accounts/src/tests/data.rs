@@ -10,7 +10,7 @@ const BOOKMARKS: &str =
 
 impl Node {
     /// Sends an IQ to the account of `ann`, and returns the reply.
-    async fn request(&self, from: impl fmt::Display, type_: &str, payload: &str) -> String {
+    pub(super) async fn request(&self, from: impl fmt::Display, type_: &str, payload: &str) -> String {
         self.receive(&format!("<iq type='{type_}' id='request' from='{from}' to='ann@example.org'>{payload}</iq>"));
         self.expect("id='request'").await
     }

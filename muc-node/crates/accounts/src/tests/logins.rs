@@ -24,6 +24,17 @@ fn rejected(retry_for: Duration) -> Refresh {
 }
 
 #[tokio::test]
+async fn ntfy_topic_keeps_an_account_confirmed_after_its_last_session() {
+    let site = Site::new();
+    let node = site.node();
+    let ann = node.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
+    let token = node.accounts.create_session(&ann, "", HOUR).await.unwrap();
+    node.accounts.replace_ntfy_topic(&ann, token.expose()).await.unwrap();
+    node.accounts.end_session(token.expose()).await.unwrap();
+    assert!(node.accounts.claim_due_refreshes(HOUR, 9).await.unwrap()[0].is_needed);
+}
+
+#[tokio::test]
 async fn rejected_token_is_retried_until_the_time_since_its_first_rejection_is_up() {
     const GRACE: Duration = Duration::from_millis(20);
     let site = Site::new();

@@ -10,6 +10,7 @@
 
 pub(crate) mod backup;
 mod bookmarks;
+mod bulk;
 pub(crate) mod clock;
 mod deletions;
 mod fleet;
@@ -19,6 +20,7 @@ mod people;
 mod read;
 mod rooms;
 mod rows;
+mod subscriptions;
 mod write;
 
 use std::path::PathBuf;
@@ -33,6 +35,7 @@ pub use self::rows::{
     AccountKind, AccountLinkRow, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow,
     LinkPurpose, Meta,
 };
+pub use self::subscriptions::SubscriptionRow;
 pub use self::write::Transaction;
 use crate::postgres::{PostgresAccounts, Workload};
 use crate::sql::{Columns, Statement};

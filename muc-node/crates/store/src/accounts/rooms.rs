@@ -56,9 +56,14 @@ impl Snapshot<'_> {
         Ok(self.count(Statement::new(sql, [user.value(), user.domain().as_str().into()]))? > 0)
     }
 
+    /// The position of a message in a room's log. `None` if retention has deleted it.
+    pub fn log_position(&mut self, room: RoomId, message: &ArchiveRef) -> Result<Option<Seq>> {
+        Ok(self.query(find(room, message), Columns::get)?.pop())
+    }
+
     /// Reads a message from a room's log. `None` if retention has deleted it.
     pub fn log_entry(&mut self, room: RoomId, message: &ArchiveRef) -> Result<Option<LogRow>> {
-        let Some(seq) = self.query(find(room, message), Columns::get::<Seq>)?.pop() else { return Ok(None) };
+        let Some(seq) = self.log_position(room, message)? else { return Ok(None) };
         let statement = Statement::new(LogRow::select("AND seq = ?2"), [room.value(), seq.value()]);
         Ok(self.query(statement, LogRow::read)?.pop())
     }

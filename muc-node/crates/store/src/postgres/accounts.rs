@@ -109,6 +109,13 @@ CREATE TABLE IF NOT EXISTS pairing_key (id int8 PRIMARY KEY, seed bytea NOT NULL
 CREATE TABLE IF NOT EXISTS used_code (code text PRIMARY KEY);
 ";
 
+/// The migration step that adds the Web Push subscription of a browser session.
+pub const SUBSCRIPTIONS: &str = r#"
+ALTER TABLE account_credential ADD COLUMN IF NOT EXISTS push_endpoint text COLLATE "C",
+    ADD COLUMN IF NOT EXISTS push_keys bytea;
+CREATE UNIQUE INDEX IF NOT EXISTS account_credential_push ON account_credential (push_endpoint);
+"#;
+
 pub struct PostgresAccounts {
     connection: Connection,
     /// The session of the open transaction. It is dropped after an error, which makes the server roll back.

@@ -74,6 +74,7 @@ const STEPS: &[Step] = &[
     ),
     Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
     Step::new("add the people of a fleet", PEOPLE),
+    Step::new("add push subscriptions", super::accounts::SUBSCRIPTIONS),
 ];
 
 fn latest_schema() -> u32 {

@@ -120,6 +120,13 @@ CREATE TABLE IF NOT EXISTS pairing_key (id INTEGER PRIMARY KEY, seed BLOB NOT NU
 CREATE TABLE IF NOT EXISTS used_code (code TEXT PRIMARY KEY) WITHOUT ROWID;
 ";
 
+/// The migration step that adds the Web Push subscription of a browser session.
+pub const SUBSCRIPTIONS: &str = "
+ALTER TABLE account_credential ADD COLUMN push_endpoint TEXT;
+ALTER TABLE account_credential ADD COLUMN push_keys BLOB;
+CREATE UNIQUE INDEX IF NOT EXISTS account_credential_push ON account_credential (push_endpoint);
+";
+
 pub struct SqliteAccounts {
     path: PathBuf,
     options: Options,

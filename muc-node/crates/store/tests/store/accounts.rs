@@ -14,7 +14,7 @@ use warren_model::{
 };
 use warren_store::accounts::{
     AccountKind, AccountRow, AccountStore, CredentialKind, CredentialRow, GuestLinkRow, InboxRow, ItemRow, Snapshot,
-    Transaction,
+    SubscriptionRow, Transaction,
 };
 use warren_store::conformance::rows::{self, EPOCH, NOW, bare, room, trim, work};
 use warren_store::{Backend, Incarnation, Options, Sqlite, StoreError, Work};
@@ -78,13 +78,49 @@ fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
     deletions_are_listed_while_their_record_is_complete(connect);
     networks_are_bounded_and_end_with_their_account(connect);
     inbox_pages_cover_all_accounts(connect);
+    endpoint_belongs_to_one_session_and_ends_with_it(connect);
     let lane = backend.take_over(Incarnation(1), NOW).unwrap().lane;
     let mut commit = |work: Work| {
         backend.commit(lane, &[work]).unwrap();
     };
     undeclared_affiliations_are_found(&mut commit, connect);
     references_follow_their_room(&mut commit, connect);
+    bulk_queries_return_each_row_once(connect);
     tombstone_from_a_wrong_clock_prunes_only_by_the_trusted_time(backend, lane, connect);
+}
+
+fn endpoint_belongs_to_one_session_and_ends_with_it(connect: Connect<'_>) {
+    let store = &mut connect();
+    let expiry = UnixMs(NOW.0 + 1);
+    let names = ["first".to_owned(), "second".to_owned()];
+    for (id, name) in (9000..).zip(&names) {
+        let row = SubscriptionRow { session: id, account: name.clone(), endpoint: "e".into(), keys: vec![0, 255] };
+        write(store, |tx| tx.put_credential(&session(id, name, NOW)));
+        write(store, |tx| tx.put_subscription(&row));
+        assert!(read(store, |db| db.subscriptions(&names, NOW)).is_empty());
+        write(store, |tx| tx.put_credential(&session(id, name, expiry)));
+        assert!(read(store, |db| db.subscriptions(&names, NOW)) == [row], "extending a session keeps its subscription");
+    }
+    write(store, |tx| tx.delete_subscription("first", "e"));
+    write(store, |tx| tx.delete_subscriptions("first"));
+    assert!(write(store, |tx| tx.take_expired_subscriptions(NOW, 9)).is_empty());
+    assert!(read(store, |db| db.subscription(b"second")).is_some());
+    write(store, |tx| tx.delete_credential(&session(9001, "second", expiry)));
+    assert!(read(store, |db| db.subscription(b"second")).is_none());
+}
+
+fn bulk_queries_return_each_row_once(connect: Connect<'_>) {
+    let store = &mut connect();
+    let names: Vec<String> = (0..130).map(|n| format!("bulk{n}")).collect();
+    write(store, |tx| names.iter().try_for_each(|name| tx.put_account(&mut account(name))));
+    write(store, |tx| names.iter().try_for_each(|name| tx.put_item(&item(name, "bulk"))));
+    for count in [0, 1, 3, 17, 130] {
+        assert_eq!(read(store, |db| db.accounts_named(&names[..count])).len(), count);
+        assert_eq!(read(store, |db| db.item_of_each(&names[..count], "bulk", "é?")).len(), count);
+    }
+    let users = [bare("bulk0@example.org"), bare("bulk1@example.org")];
+    assert!(read(store, |db| db.service_bans_among(&users)).is_empty());
+    assert!(read(store, |db| db.affiliations_among(RoomId(1), &users)).is_empty());
 }
 
 fn rows_round_trip(connect: Connect<'_>) {

@@ -100,7 +100,7 @@ fn migration_keys_forwarded_stanza_numbers_by_room() {
     drop(store);
     let raw = Connection::open(&path).unwrap();
     let before = "DROP TABLE routed; DROP TABLE undelivered; DROP TABLE guest_link; DROP TABLE account_inbox; \
-                  ALTER TABLE affiliation DROP COLUMN nick; \
+                  DROP TABLE account_credential; ALTER TABLE affiliation DROP COLUMN nick; \
                   ALTER TABLE affiliation DROP COLUMN notify; ALTER TABLE room DROP COLUMN vcard; ALTER TABLE peering DROP COLUMN away_until; \
                   ALTER TABLE affiliation DROP COLUMN last_nick; ALTER TABLE affiliation DROP COLUMN legacy_jid; \
                   ALTER TABLE object DROP COLUMN peer_key; ALTER TABLE object DROP COLUMN peer_key_uid; \

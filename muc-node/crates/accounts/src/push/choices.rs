@@ -1,0 +1,69 @@
+//! A user's choices about notifications, which the web client keeps in private XML (XEP-0049).
+
+use std::collections::HashMap;
+
+use jid::BareJid;
+use warren_gateway::account::Collection;
+use warren_model::Group;
+use warren_model::notification::{Notification, Reason};
+use warren_store::StoreError;
+use warren_store::accounts::{AccountRow, Snapshot};
+use warren_xmpp::Content;
+
+use super::targets;
+
+const NS: &str = "urn:warren:web-client:0";
+/// Every node keeps the followed rooms of all accounts in memory.
+const MAX_FOLLOWED_ROOMS: usize = 500;
+
+/// The children of `<preferences/>`.
+#[derive(Default)]
+pub(super) struct Choices(Content);
+
+impl Choices {
+    /// The choices of those accounts that have stored any.
+    pub fn read(db: &mut Snapshot<'_>, accounts: &[String]) -> Result<HashMap<String, Self>, StoreError> {
+        let items = db.item_of_each(accounts, Collection::Private.name(), &format!("{{{NS}}}preferences"))?;
+        let parse = |xml: &[u8]| Some(Self(Content::from_canonical(xml)?.find("preferences", NS)?.children()));
+        Ok(items.into_iter().filter_map(|item| Some((item.account, parse(&item.payload)?))).collect())
+    }
+
+    /// The addresses of the rooms that have this level.
+    fn rooms(&self, level: &str) -> impl Iterator<Item = String> {
+        let rooms = self.0.iter().filter(move |it| it.is("room", NS) && it.attr("notify").as_deref() == Some(level));
+        rooms.filter_map(|room| room.attr("jid").map(String::from))
+    }
+
+    pub fn allow(&self, notification: &Notification, reason: Reason) -> bool {
+        let has_level = |level| self.rooms(level).any(|room| room == notification.room.as_str());
+        if self.0.has("dnd", NS) {
+            notification.is_urgent && !self.0.has("quiet-urgent", NS)
+        } else if reason == Reason::Follower {
+            has_level("all")
+        } else {
+            notification.is_urgent || !has_level("none")
+        }
+    }
+}
+
+/// The groups of the rooms for which each account has chosen all messages. Omits the accounts that cannot receive a
+/// push, so that they cost a room nothing.
+pub(crate) fn follower_groups(
+    db: &mut Snapshot<'_>,
+    rows: &[AccountRow],
+) -> Result<HashMap<String, Vec<Group>>, StoreError> {
+    let mut groups = HashMap::<_, Vec<_>>::new();
+    for page in rows.chunks(super::PAGE_RECIPIENTS) {
+        let names: Vec<String> = page.iter().map(|row| row.name.clone()).collect();
+        let mut choices = Choices::read(db, &names)?;
+        choices.retain(|_, choices| choices.rooms("all").next().is_some());
+        let names: Vec<String> = choices.keys().cloned().collect();
+        for (name, _) in targets::read(db, &names)? {
+            if let Some(choices) = choices.remove(&name) {
+                let rooms = choices.rooms("all").filter_map(|room| BareJid::new(&room).ok());
+                groups.insert(name, rooms.take(MAX_FOLLOWED_ROOMS).map(Group::FollowersOf).collect());
+            }
+        }
+    }
+    Ok(groups)
+}

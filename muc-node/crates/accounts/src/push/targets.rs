@@ -1,0 +1,131 @@
+//! Where an account's notifications go: one Web Push subscription for each browser session, and one ntfy topic.
+
+use data_encoding::BASE32_NOPAD;
+use warren_model::UnixMs;
+use warren_model::notification::Notification;
+use warren_model::push::{Push, Target};
+use warren_os::clock;
+use warren_store::StoreError;
+use warren_store::accounts::{AccountKind, ItemRow, Snapshot, SubscriptionRow, Transaction};
+
+use crate::credentials::token_hash;
+use crate::{Account, Accounts, Error, Result, address, random};
+
+/// The gateway does not know this collection, so XMPP clients can neither read nor write it.
+const NTFY_COLLECTION: &str = "ntfy";
+const TOPIC_ID: &str = "topic";
+/// RFC 8291 section 3.2
+const AUTH_SECRET_BYTES: usize = 16;
+
+/// The targets of the accounts, each with the name of its account.
+pub(super) fn read(db: &mut Snapshot<'_>, accounts: &[String]) -> Result<Vec<(String, Target)>, StoreError> {
+    let browsers =
+        db.subscriptions(accounts, clock::wall())?.into_iter().map(|row| (row.account.clone(), browser(row)));
+    let topics = db.item_of_each(accounts, NTFY_COLLECTION, TOPIC_ID)?.into_iter();
+    Ok(browsers.chain(topics.map(|item| (item.account, Target::Ntfy { topic: topic(&item.payload) }))).collect())
+}
+
+fn browser(SubscriptionRow { endpoint, mut keys, .. }: SubscriptionRow) -> Target {
+    let auth = keys.split_off(keys.len().saturating_sub(AUTH_SECRET_BYTES));
+    Target::Browser { endpoint, p256dh: keys, auth }
+}
+
+fn topic(payload: &[u8]) -> String {
+    String::from_utf8_lossy(payload).into_owned()
+}
+
+pub(crate) fn has_topic(db: &mut Snapshot<'_>, account: &str) -> Result<bool> {
+    Ok(db.item(account, NTFY_COLLECTION, TOPIC_ID)?.is_some())
+}
+
+/// Call this wherever an account's credentials end together, because their holders could read the topic.
+pub(crate) fn delete_topic(tx: &mut Transaction<'_>, account: &str) -> Result<()> {
+    if has_topic(tx, account)? {
+        tx.delete_item(account, NTFY_COLLECTION, TOPIC_ID)?;
+    }
+    Ok(())
+}
+
+impl Accounts {
+    /// The subscription of the browser session `token`.
+    pub async fn push_subscription(&self, token: &str) -> Result<Option<Target>> {
+        let hash = token_hash(token);
+        self.read(move |db| Ok(db.subscription(&hash)?.map(browser))).await
+    }
+
+    /// The account's ntfy topic.
+    pub async fn ntfy_topic(&self, account: &Account) -> Result<Option<String>> {
+        let name = account.name.clone();
+        self.read(move |db| Ok(db.item(&name, NTFY_COLLECTION, TOPIC_ID)?.map(|item| topic(&item.payload)))).await
+    }
+
+    /// Gives the account of the browser session `token` a new ntfy topic with 120 random bits.
+    pub async fn replace_ntfy_topic(&self, account: &Account, token: &str) -> Result<()> {
+        // An older node would keep the topic at a password reset.
+        if self.0.host.has_older_nodes() {
+            return Err(Error::Unavailable("the site is being upgraded: try again when that has finished".to_owned()));
+        }
+        let topic = format!("warren-{}", BASE32_NOPAD.encode(&random::<15>()?).to_lowercase());
+        self.put_push_target(account, token, Target::Ntfy { topic }).await
+    }
+
+    /// Replaces the subscription of the browser session `token`, or its account's topic. The caller checks `target`.
+    pub async fn put_push_target(&self, account: &Account, token: &str, target: Target) -> Result<()> {
+        if account.kind == AccountKind::Guest {
+            return Err(Error::Disabled("guests get no push notifications: log in with an account".to_owned()));
+        }
+        self.0.queues.admit_write(&account.jid, 0)?;
+        let hash = token_hash(token);
+        self.write(move |tx| {
+            let session = tx.session(&hash)?;
+            let session = session.ok_or_else(|| Error::Expired("your session has ended: log in again".to_owned()))?;
+            let account = session.account;
+            match target {
+                Target::Browser { endpoint, p256dh, auth } => {
+                    let keys = [p256dh, auth].concat();
+                    tx.put_subscription(&SubscriptionRow { session: session.id, account, endpoint, keys })?;
+                }
+                Target::Ntfy { topic } => {
+                    let collection = NTFY_COLLECTION.to_owned();
+                    tx.put_item(&ItemRow { account, collection, id: TOPIC_ID.to_owned(), payload: topic.into() })?;
+                }
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Sends a last notification to up to `max` browsers whose login has expired, and returns their number. Their users
+    /// would otherwise not notice that notifications have stopped.
+    pub(crate) async fn notify_expired_logins(&self, now: UnixMs, max: usize) -> Result<usize> {
+        let settings = self.current_settings()?;
+        if !settings.clients.notifications.web_push {
+            return Ok(0);
+        }
+        let rows = self.write(move |tx| Ok(tx.take_expired_subscriptions(now, max)?)).await?;
+        let count = rows.len();
+        for row in rows {
+            let notification = Notification::expired_login(address(&row.account, &settings.clients)?).into();
+            self.0.host.push(Push { account: row.account.clone(), target: browser(row), notification });
+        }
+        Ok(count)
+    }
+
+    /// Deletes one of an account's subscriptions, or its topic.
+    pub async fn remove_push_target(&self, account: &str, target: &Target) -> Result<()> {
+        let account = account.to_owned();
+        let target = target.clone();
+        self.write(move |tx| match target {
+            Target::Browser { endpoint, .. } => Ok(tx.delete_subscription(&account, &endpoint)?),
+            Target::Ntfy { .. } => delete_topic(tx, &account),
+        })
+        .await
+    }
+
+    /// Deletes the subscription of the browser session `token`, if it has one.
+    pub async fn end_push_subscription(&self, token: &str) -> Result<()> {
+        let hash = token_hash(token);
+        let Some(row) = self.read(move |db| Ok(db.subscription(&hash)?)).await? else { return Ok(()) };
+        self.write(move |tx| Ok(tx.delete_subscription(&row.account, &row.endpoint)?)).await
+    }
+}
