@@ -16,6 +16,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
+use warren_accounts::Accounts;
 use warren_control::grpc::Page;
 use warren_model::{Now, ServiceConfig};
 use warren_node::{Input, Node, Outcome, Request};
@@ -66,6 +67,8 @@ pub struct Driver {
     direct: Endpoint,
     /// Whether the current turn reads from the clients before the link.
     clients_first: bool,
+    /// Receives the requests for push notifications.
+    accounts: Option<Accounts>,
     node: Node,
     store: Store,
     store_results: UnboundedReceiver<Input>,
@@ -120,6 +123,7 @@ impl Driver {
         let mut driver = Self {
             direct: Endpoint::new(node.gateway()),
             clients_first: false,
+            accounts: None,
             node,
             store,
             store_results,
@@ -150,6 +154,10 @@ impl Driver {
     /// The handle through which the threads that serve direct clients connect to the loop.
     pub fn hub(&self) -> Hub {
         self.direct.hub()
+    }
+
+    pub(crate) fn set_accounts(&mut self, accounts: Accounts) {
+        self.accounts = Some(accounts);
     }
 
     /// Attaches the cluster, if the store is shared with other nodes.

@@ -65,6 +65,11 @@ impl Driver {
                         drop(reply.send(*result));
                     }
                 }
+                Request::Push(request) => {
+                    if let Some(accounts) = &self.accounts {
+                        accounts.notify(request);
+                    }
+                }
                 Request::Link(_) => self.config_changed = true,
                 Request::Frame(to, frame) => {
                     self.cluster.iter_mut().for_each(|cluster| cluster.queue_frame(to, &frame));

@@ -11,8 +11,11 @@ mod extensions;
 mod files;
 mod guest_links;
 mod listener;
+mod push_services;
 mod readiness;
 mod site;
+mod subscriptions;
+pub mod urgent_push;
 mod webhooks;
 
 mod system {
@@ -20,6 +23,7 @@ mod system {
     mod chat;
     mod company_login;
     mod harness;
+    mod push_services;
     mod quick_start;
     mod store_outage;
     mod uploads;

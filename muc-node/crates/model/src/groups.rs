@@ -21,6 +21,8 @@ pub enum Group {
     GuestsOfDeclared(BareJid),
     /// The members of [`crate::ClientsConfig::admin_group`].
     Admins,
+    /// The accounts that have chosen push notifications for all messages of this room. This grants nothing.
+    FollowersOf(BareJid),
 }
 
 /// The members of every group. A clone shares each group's member set until that group changes, so comparing two

@@ -21,9 +21,11 @@ pub mod groups;
 pub mod ids;
 pub mod limits;
 pub mod network;
+pub mod notification;
 pub mod object;
 pub mod peer;
 pub mod people;
+pub mod push;
 pub mod query;
 pub mod recovery;
 pub mod rows;
@@ -38,10 +40,10 @@ pub use client_rooms::ClientRooms;
 pub use cluster::{Assignment, Claim, ClusterView, NodeRow, NodeState, Owner};
 pub use config::{
     Affiliation, Anonymity, BookmarkFor, ClientLimits, ClientsConfig, ComponentConfig, Contacts, DeclaredAccount,
-    FederationConfig, FilesConfig, FirstAdminLink, Guests, Hat, History, OidcConfig, OutagePolicy, OwnersConfig,
-    PeerFiles, PrivateMessages, ProxyConfig, RemoteMembers, Retention, RoomClients, RoomConfig, RoomCreation,
-    S2sConfig, ScramCredentials, ScramKeys, ServiceConfig, ServiceTimers, Staff, Transport, Uplink, UrgentPolicy,
-    UrgentPosts, UrgentSenders, UserCreated, Webhook,
+    FederationConfig, FilesConfig, FirstAdminLink, Guests, Hat, History, NotificationsConfig, NtfyConfig, OidcConfig,
+    OutagePolicy, OwnersConfig, PeerFiles, PrivateMessages, ProxyConfig, RemoteMembers, Retention, RoomClients,
+    RoomConfig, RoomCreation, S2sConfig, ScramCredentials, ScramKeys, ServiceConfig, ServiceTimers, Staff, Transport,
+    Uplink, UrgentPolicy, UrgentPosts, UrgentSenders, UserCreated, Webhook,
 };
 pub use defaults::{Defaults, Unset};
 pub use groups::{GUEST_PREFIX, Group, Groups};

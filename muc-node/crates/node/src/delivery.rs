@@ -78,6 +78,7 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
                 }
                 match effect {
                     Effect::Out(output) => node.egress.release(room, &jid, at, output, now),
+                    Effect::Push(request) => node.requests.push(Request::Push(request)),
                     Effect::LimitExceeded(limit) => node.admission.count_refusal(limit),
                     Effect::RecoveredBans(users) => recovery::bans::restore(node, &users),
                     Effect::Recovery(source, progress) => recovery::report_progress(node, &jid, source, progress, now),

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
+use warren_model::notification::PushRequest;
 use warren_model::people::{Names, PeerLists};
 use warren_model::{
     Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, NamedStandby, ObjectName, Path, Query,
@@ -196,6 +197,8 @@ pub enum Request {
         /// The response, or the reason for the failure.
         result: Box<Result<admin::Response, admin::Error>>,
     },
+    /// Passes a push notification to the accounts. Its message is committed. The request has no result.
+    Push(PushRequest),
     /// Sends a frame to the given node of the cluster.
     Frame(Incarnation, Frame),
     /// Passes an input to [`warren_mesh::Member`], the state machine for cluster membership. Applies only if the node

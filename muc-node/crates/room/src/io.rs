@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::config::ServiceTimers;
+use warren_model::notification::PushRequest;
 use warren_model::people::People;
 use warren_model::recovery::{Recovery, RoomProgress};
 use warren_model::{
@@ -44,6 +45,8 @@ pub struct Site {
     pub bans: ServiceBans,
     /// The domain of the site's direct users, if it has any.
     pub direct_domain: Option<Box<str>>,
+    /// Whether the site sends push notifications to its direct users.
+    pub has_push: bool,
     /// The groups of the direct users. While this is `None`, rooms keep the affiliations that groups have granted.
     pub groups: Option<Arc<Groups>>,
     /// The addresses that the direct users block. `None` until the node has read them.
@@ -228,6 +231,8 @@ pub enum Effect {
     ConfigChanged(Arc<RoomConfig>),
     /// A user-visible message was logged. This triggers activity notifications (XEP-0437).
     MessageLogged,
+    /// Notifies direct users by push.
+    Push(PushRequest),
     /// An affiliation changed, which may change who can join the room.
     AffiliationChanged,
     /// A request or a notification exceeded the named limit. The node counts this in its metrics.

@@ -5,6 +5,7 @@
 //! which may name a user whom the author's room does not know.
 
 mod names;
+mod reply;
 mod resolve;
 mod text;
 pub(crate) mod wire;
@@ -18,8 +19,9 @@ use warren_xmpp::{Content, ns};
 
 pub(crate) use self::names::NameIndex;
 use self::resolve::Resolver;
+use self::text::Form;
 use crate::feature::notify::percent_decode;
-use crate::feature::retract;
+use crate::feature::{retract, urgent};
 use crate::payload::{Mention, Message, Payload};
 use crate::state::{RoomView, mention_key};
 
@@ -76,6 +78,22 @@ pub(crate) fn decide(view: RoomView<'_>, source: Source<'_>, content: &Content, 
     Some(mentions)
 }
 
+/// The first `@all` outside links, quotations, code and the longer names among `others`. Only the author's room looks
+/// for it, because only that room can check the author's right.
+pub(crate) fn find_all(view: RoomView<'_>, author: &Jid, content: &Content, others: &[Mention]) -> Option<Mention> {
+    let body = text_of(content).filter(|body| body.contains('@'))?;
+    let longer: Vec<_> = others.iter().filter(|other| other.range.len() > "@all".len()).cloned().collect();
+    let found = text::scan(&body, &longer, |rest, form| match form {
+        Form::Marked => Some((text::match_name(rest, "all")?, Mention { all: true, ..Mention::default() })),
+        Form::Plain => None,
+    });
+    let mut all = found.into_iter().find(|all| !text::is_quoted(&body, all.range.start))?;
+    if let Some(id) = corrected_id(content) {
+        mark_repeated(view, &author.to_bare(), &id, std::slice::from_mut(&mut all));
+    }
+    Some(all)
+}
+
 /// The mentions of a logged message. An entry that was imported, recovered or written by an earlier release has no
 /// decision, so the room's current state applies to it.
 pub(crate) fn of<'a>(view: RoomView<'_>, row: &LogRow, message: &'a Message) -> Cow<'a, [Mention]> {
@@ -107,12 +125,12 @@ pub(crate) fn for_reader<'a>(
     if let Some(nick) = nick
         && message.retracted.is_none()
         && !row.nick.is_empty()
-        && !mentions.iter().any(|mention| mention.is_of(reader))
+        && !mentions.iter().any(|mention| mention.names(reader))
         && let Some(content) = Content::from_canonical(&message.content)
         && let Some(body) = text_of(&content)
     {
         let repeated = corrected_id(&content).is_some();
-        let own = |range: Range<usize>| Mention { user: Some(reader.clone()), range, by_address: false, repeated };
+        let own = |range: Range<usize>| Mention { user: Some(reader.clone()), range, repeated, ..Mention::default() };
         let named = text::scan(&body, &mentions, |rest, _| Some((text::match_name(rest, nick)?, own(0..0))));
         let is_reader = |jid: &Jid| {
             jid.to_bare() == *view.info.jid()
@@ -149,7 +167,11 @@ fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mentio
     if !body.is_ascii() || body.contains('@') || indexes.iter().any(|index| index.may_occur_in(&body)) {
         mentions.extend(text::scan(&body, &mentions, |rest, form| resolver.name_at(rest, form)));
     }
+    mentions.extend(reply::mention(view, source, content, &mentions));
     mentions.retain(|mention| mention.user.as_ref().is_none_or(|user| user.as_str().len() <= MAX_ADDRESS_BYTES));
+    if source.author.is_none_or(urgent::is_guest_of_any_site) {
+        mentions.retain(|mention| !mention.all);
+    }
     mentions.truncate(MAX_MENTIONS);
     mentions
 }
@@ -179,7 +201,9 @@ fn mark_repeated(view: RoomView<'_>, author: &BareJid, id: &str, mentions: &mut 
             for mention in &mut *mentions {
                 // In an anonymous room, a match between a nick and an address would confirm a guess.
                 mention.repeated |= earlier.iter().any(|old| {
-                    old.user == mention.user && (old.by_address == mention.by_address || view.info.is_non_anonymous())
+                    old.user == mention.user
+                        && old.all == mention.all
+                        && (old.by_address == mention.by_address || view.info.is_non_anonymous())
                 });
             }
         }
@@ -188,6 +212,10 @@ fn mark_repeated(view: RoomView<'_>, author: &BareJid, id: &str, mentions: &mut 
 
 impl Mention {
     pub(crate) fn is_of(&self, user: &BareJid) -> bool {
+        self.all || self.names(user)
+    }
+
+    pub(crate) fn names(&self, user: &BareJid) -> bool {
         self.user.as_ref() == Some(user)
     }
 

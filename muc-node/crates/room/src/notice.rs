@@ -63,6 +63,8 @@ pub(crate) enum NoticeKind {
     Announcement,
     /// The recipient's message was sent without the urgency that it requested.
     NotUrgent,
+    /// `@all` in the recipient's message is plain text.
+    NotAll,
     /// A file in the recipient's message does not travel with this room.
     FileNotKept,
 }
@@ -87,6 +89,7 @@ impl NoticeKind {
             Self::Shared => "shared",
             Self::Announcement => "announcement",
             Self::NotUrgent => "not-urgent",
+            Self::NotAll => "not-all",
             Self::FileNotKept => "file-not-kept",
         }
     }

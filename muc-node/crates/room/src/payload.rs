@@ -99,6 +99,9 @@ pub struct Mention {
     /// The message is a correction, and an earlier version has already mentioned the user.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub repeated: bool,
+    /// The name is `@all`, and means every reader. `user` is then `None`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub all: bool,
 }
 
 /// A session joined.

@@ -2,7 +2,7 @@
 
 use warren_model::QueryResult;
 
-use crate::feature::{archive, fast_reconnect, repeats, retract};
+use crate::feature::{archive, fast_reconnect, push, repeats, retract};
 use crate::io::ReadId;
 use crate::room::Room;
 use crate::{attachment, catchup};
@@ -20,6 +20,7 @@ pub(crate) enum Reader {
     FastReconnect,
     Files,
     HeldMessages,
+    Push,
     Recovery,
     Repeats,
     Replica,
@@ -43,6 +44,7 @@ pub(crate) fn on_result(room: &mut Room, read: ReadId, mut result: QueryResult) 
         Reader::FastReconnect => fast_reconnect::on_read(room, read, &mut result),
         Reader::Files => room.federation().files().on_read(read, &mut result),
         Reader::HeldMessages => room.federation().on_held_page(read, &mut result),
+        Reader::Push => push::on_read(room, read, &result),
         Reader::Recovery => room.federation().on_recovery_read(read, result),
         Reader::Repeats => repeats::on_read(room, read, &result),
         Reader::Replica => room.federation().on_replica_read(read, &mut result),

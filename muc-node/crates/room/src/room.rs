@@ -125,6 +125,7 @@ impl Room {
         room.federation().resume();
         room.federation().maintain_sharing();
         retract::resume(&mut room, &messages);
+        feature::push::resume(&mut room, &rows.records);
         if !room.log.order().runs().is_empty() && retract::may_have_older_messages(&room.info, &messages) {
             room.federation().reload_join_history();
         }
@@ -211,6 +212,7 @@ impl Room {
                 pending_joins::answer_due(self);
                 archive::start_queued_queries(self);
                 feature::notify::send_late_mentions(self);
+                feature::push::send_due(self);
                 self.federation().tick();
                 create::unlock_if_due(self);
                 self.federation().end_if_upstream_unavailable();
@@ -270,6 +272,7 @@ impl Room {
         let deadlines = [
             grace::deadline(&self.info, &self.occupants, &self.delivery),
             self.features.deadline(&self.outbox),
+            self.features.push.deadline(self.info.site()),
             self.peer_features.deadline(),
             self.topology().deadline(&self.delivery, self.outbox.now()),
             create::lock_deadline(&self.info, self.outbox.now()),
@@ -284,6 +287,7 @@ impl Room {
             && self.delivery.is_idle()
             && !self.peer_features.offers.keeps_loaded(&self.info)
             && !self.features.is_resuming_join()
+            && self.features.push.is_idle()
             && !self.federation.is_reading()
             && !self.peer_features.is_reading()
             && self.next_deadline().is_none()

@@ -162,7 +162,7 @@ impl World {
                     process.queue.push(work);
                 }
                 Request::Trim { released, awaited } => process.trim = Some((released, awaited)),
-                Request::CallResult { .. } | Request::Reports { .. } => {}
+                Request::CallResult { .. } | Request::Reports { .. } | Request::Push(_) => {}
                 Request::AdminResult { call, result } => match *result {
                     Ok(Response::Delivery { id, report: Some(report) }) => {
                         self.check_delivery_report(pid.at.site, &id, report);

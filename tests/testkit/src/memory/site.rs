@@ -10,6 +10,7 @@ use jid::BareJid;
 use warren_control::{Change, RoomDeletion};
 use warren_mesh::Input as MemberInput;
 use warren_model::config::{ComponentConfig, S2sConfig, Transport};
+use warren_model::notification::PushRequest;
 use warren_model::{
     Batch, Body, Completion, Epoch, FilesConfig, Generation, Lane, Now, Object, ObjectKind, ObjectName, PeerConfig,
     Retention, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits, ServiceTimers, Shard, Staff,
@@ -43,6 +44,8 @@ pub struct MemorySite {
     node_count: usize,
     /// Selects the writes that never reach the store, as if the site had crashed before them.
     pub loses_write: fn(&Work) -> bool,
+    /// The push notifications that the nodes have requested.
+    pub pushes: Vec<PushRequest>,
 }
 
 struct Running {
@@ -70,6 +73,7 @@ impl MemorySite {
             starts: 0,
             node_count,
             loses_write: |_| false,
+            pushes: Vec::new(),
         }
     }
 
@@ -352,6 +356,10 @@ impl MemorySite {
             }
             Request::AdminResult { result, .. } => {
                 running.admin_results.push(*result);
+                return Ok(None);
+            }
+            Request::Push(request) => {
+                self.pushes.push(request);
                 return Ok(None);
             }
             Request::Frame(to, frame) => {

@@ -13,6 +13,7 @@ mod gaps;
 mod link;
 mod link_timers;
 mod overtaking;
+mod push;
 mod recall;
 mod reconnect;
 mod sharing;

@@ -284,6 +284,7 @@ fn build_site(
         maintenance_until: service.and_then(|service| service.maintenance_until),
         bans,
         direct_domain: service.and_then(|service| Some(service.clients.as_ref()?.domain.clone())),
+        has_push: service.and_then(|service| service.clients.as_ref()).is_some_and(|it| it.notifications.is_enabled()),
         // A service without direct clients has no groups. Otherwise they arrive as `Input::Groups`.
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),
         blocklists: None,

@@ -1,7 +1,8 @@
-//! Notifies absent users of messages that mention them (XEP-0452) or, if they choose, of all messages. The user's own
-//! server stores the notifications and pushes them to devices. `docs/design/0007-notifications.md` explains the format.
+//! Notifies absent users of messages that mention them (XEP-0452) or are urgent or, if they choose, of all messages. The
+//! user's own server stores the notifications and pushes them to devices. `docs/design/0007-notifications.md` explains
+//! the format.
 
-mod late;
+pub(super) mod late;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use warren_model::{Affiliation, AffiliationRow, Notify, Now};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
 use super::pending_joins::PendingJoins;
-use super::{activity, archive};
+use super::{activity, archive, members, urgent};
 use crate::federation::{FederationState, Topology, peers_for_user};
 use crate::io::Effect;
 use crate::payload::{Mention, Message, Payload};
@@ -24,7 +25,11 @@ use crate::{attachment, mention};
 pub(crate) use late::send_late_mentions;
 
 /// The rate limit for notifications from one room to one user.
-const USER_RATE: Rate = Rate::per_minute(60);
+pub(super) const USER_RATE: Rate = Rate::per_minute(60);
+/// The rate limit for messages that notify all of a room's people separately. Further ones are combined.
+pub(super) const EVERYONE_RATE: Rate = Rate::per_minute(20);
+/// The same limit for urgent messages that arrive late.
+const LATE_URGENT_RATE: Rate = Rate::per_minute(1);
 /// If a message is larger than this, its notification has only the text and omits the forwarded original.
 const MAX_FORWARDED_BYTES: usize = 16 << 10;
 
@@ -34,11 +39,12 @@ const MAX_LAST_NICK_BYTES: usize = 128;
 /// A message older than this notifies only the users whom it mentions, together with other such messages.
 const MAX_MESSAGE_AGE: Duration = Duration::from_mins(10);
 
-/// Sends notifications within the rate limits for each user and for the room.
 #[derive(Debug, Default)]
 pub(super) struct Notifier {
-    user_limiters: Keyed<BareJid>,
-    room_limiter: Gcra,
+    ordinary: Allowance,
+    /// Separate, so that other messages cannot use it up.
+    urgent: Allowance,
+    late_urgent_limiter: Gcra,
     late: late::LateMentions,
 }
 
@@ -61,14 +67,9 @@ impl Notifier {
         let mentioned: BTreeSet<_> =
             message.mentions.iter().flatten().filter_map(|it| user_to_notify(view, it)).collect();
         let subscribers = view.affiliations.mentions().subscribers();
-        if mentioned.is_empty() && subscribers.is_empty() {
-            return;
-        }
-        let age = view.now.wall.since(logged.written_at());
-        // Federated sites may resend old messages after an outage. The room detects duplicates by their stanza id, and
-        // drops them before this point. A message without a stanza id may be an undetected duplicate, so it gets an age
-        // limit to avoid repeated notifications.
-        if age > DELAY_THRESHOLD && logged.row.id.is_none() {
+        let is_urgent = urgent::is_page(logged, content);
+        let is_for_everyone = is_urgent || message.mentions.iter().flatten().any(|it| it.all && !it.repeated);
+        if (mentioned.is_empty() && subscribers.is_empty() && !is_for_everyone) || may_be_duplicate(logged, view.now) {
             return;
         }
         let linked = attachment::with_local_links(view.info.site(), &message.content, &message.files);
@@ -76,26 +77,51 @@ impl Notifier {
 
         let is_absent_reader = |user: &&BareJid| {
             is_absent_reader(view, federation, pending_joins, user)
-                && logged.row.jid.as_ref().is_none_or(|author| !super::blocking::blocks(view.info, user, author))
+                && logged.row.jid.as_ref().is_none_or(|author| accepts_author(view.info, user, author))
         };
-        let mentioned: Vec<BareJid> = mentioned.into_iter().filter(is_absent_reader).cloned().collect();
-        if age > MAX_MESSAGE_AGE {
-            return self.late.add(mentioned, logged, view.now.mono);
-        }
-        let others = if content.has_ns(ns::CORRECT) {
-            Vec::new()
+        let mut mentioned: Vec<BareJid> = mentioned.into_iter().filter(is_absent_reader).cloned().collect();
+        let now = view.now.mono;
+        let allowance = if is_urgent { &mut self.urgent } else { &mut self.ordinary };
+        let must_wait = if view.now.wall.since(logged.written_at()) > MAX_MESSAGE_AGE {
+            !(is_urgent && admit(&mut self.late_urgent_limiter, LATE_URGENT_RATE, now))
         } else {
-            subscribers.iter().filter(|user| !mentioned.contains(user)).filter(is_absent_reader).cloned().collect()
+            is_for_everyone && !admit(&mut allowance.everyone_limiter, EVERYONE_RATE, now)
         };
-        for (users, is_mention) in [(mentioned, true), (others, false)] {
+        if must_wait {
+            if is_for_everyone {
+                mentioned.retain(|user| !view.affiliations.get(user).is_some_and(|row| is_in_everyone(view.info, row)));
+                self.late.add_for_everyone(logged, now);
+            }
+            return self.late.add(mentioned, logged, now);
+        }
+        let is_other = |user: &&BareJid| mentioned.binary_search(user).is_err() && is_absent_reader(user);
+        let mut others: BTreeSet<&BareJid> = BTreeSet::new();
+        if is_for_everyone {
+            others.extend(everyone(view).filter(is_other));
+        }
+        if !content.has_ns(ns::CORRECT) {
+            others.extend(subscribers.iter().filter(is_other));
+        }
+        let others = others.into_iter().cloned().collect();
+        for (users, is_mention) in [(mentioned, true), (others, is_for_everyone)] {
             if !users.is_empty() {
-                let text = format!("{}: {body}", logged.row.nick);
+                let text = format!("{}{}: {body}", logged.row.nick, if is_urgent { " (urgent)" } else { "" });
                 let notification = render_notification(view, logged, message, &text, is_mention);
-                self.send(&users, &notification, view.info, outbox);
+                allowance.send(&users, &notification, view.info, outbox);
             }
         }
     }
+}
 
+/// Sends notifications within the rate limits for each user and for the room.
+#[derive(Debug, Default)]
+struct Allowance {
+    user_limiters: Keyed<BareJid>,
+    room_limiter: Gcra,
+    everyone_limiter: Gcra,
+}
+
+impl Allowance {
     fn send(&mut self, users: &[BareJid], notification: &Template, info: &RoomInfo, outbox: &mut Outbox) {
         for user in users {
             if self.charge(user, info, outbox.now()) {
@@ -121,6 +147,34 @@ impl Notifier {
     }
 }
 
+/// Counts one event, unless it would exceed the rate.
+pub(super) fn admit(limiter: &mut Gcra, rate: Rate, now: Duration) -> bool {
+    let fits = limiter.fits_at(1, rate) <= now;
+    if fits {
+        limiter.charge(1, rate, now);
+    }
+    fits
+}
+
+/// A peer may resend old messages after an outage. The room drops those that it recognises by their stanza id, but
+/// cannot recognise one without an id.
+pub(super) fn may_be_duplicate(logged: &DecodedRow, now: Now) -> bool {
+    logged.row.id.is_none() && now.wall.since(logged.written_at()) > DELAY_THRESHOLD
+}
+
+/// The users whom an urgent message or `@all` notifies while they are absent.
+fn everyone(view: RoomView<'_>) -> impl Iterator<Item = &BareJid> {
+    view.affiliations.iter().filter(move |row| is_in_everyone(view.info, row)).map(|row| &row.jid)
+}
+
+/// Direct users get push notifications instead, because a stored copy for each would overload the accounts. A member who
+/// has never joined here may belong to another site.
+fn is_in_everyone(info: &RoomInfo, row: &AffiliationRow) -> bool {
+    info.site().direct_domain.as_deref() != Some(row.jid.domain().as_str())
+        && accepts_notifications(info, row)
+        && (row.nick.is_some() || row.last_nick.is_some() || peers_for_user(info, &row.jid).next().is_none())
+}
+
 /// Whether a user is absent, and could read the room's messages in the archive.
 fn is_absent_reader(view: RoomView<'_>, federation: &FederationState, joins: &PendingJoins, user: &BareJid) -> bool {
     !is_present(view.occupants, joins, user)
@@ -129,10 +183,14 @@ fn is_absent_reader(view: RoomView<'_>, federation: &FederationState, joins: &Pe
         && !Topology::new(view.info, federation, view.occupants).is_banned_remotely(user, view.now)
 }
 
+fn accepts_author(info: &RoomInfo, user: &BareJid, author: &Jid) -> bool {
+    *user != author.to_bare() && !super::blocking::blocks(info, user, author)
+}
+
 /// Records the nick that a member used before leaving, so that later mentions of that nick notify the member.
 pub(super) fn record_last_nick(affiliations: &mut Affiliations, outbox: &mut Outbox, account: &BareJid, nick: &str) {
     let Some(row) =
-        affiliations.get(account).filter(|row| row.value >= Affiliation::Member || super::members::is_only_listed(row))
+        affiliations.get(account).filter(|row| row.value >= Affiliation::Member || members::is_only_listed(row))
     else {
         return;
     };

@@ -194,6 +194,7 @@ pub(crate) fn route(room: &mut Room, message: PrivateMessage<'_>) -> Result<(), 
         return Err((ErrorType::Wait, Condition::RecipientUnavailable, "this occupant's server cannot be reached now"));
     }
     room.features.private_messages.deliver(message, &room.info, &room.occupants, &mut room.outbox);
+    super::push::on_private_message(room, message);
     Ok(())
 }
 

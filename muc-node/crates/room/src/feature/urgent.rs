@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::gcra::{Keyed, Rate};
-use warren_model::{Affiliation, Role, RoomConfig, UrgentPolicy, UrgentSenders};
+use warren_model::{Affiliation, GUEST_PREFIX, Role, RoomConfig, UrgentPolicy, UrgentSenders};
 use warren_xmpp::form::is_true;
 use warren_xmpp::{ChildRef, Content, El, ns};
 
@@ -15,12 +15,13 @@ use super::settings::{ControlledBy, Kind, Setting, flag};
 use crate::notice::{self, NoticeKind};
 use crate::render::contains;
 use crate::room::Room;
+use crate::state::DecodedRow;
 
 /// The first word of a message that requests urgency, if the room enables that. It stays in the text, because most
 /// clients do not show the header.
 const PREFIX: &str = "!urgent";
 /// The limit for one user or webhook in one room. Senders share no limit, so none can use up another's allowance.
-const MAX_URGENT_PER_MINUTE: u64 = 5;
+pub(super) const MAX_URGENT_PER_MINUTE: u64 = 5;
 
 pub(super) const SENDERS_FIELD: &str = "{urn:warren:fmuc:0}urgent-senders";
 
@@ -91,6 +92,19 @@ pub(crate) fn is_urgent_bytes(content: &[u8]) -> bool {
     contains(content, ns::SHIM.as_bytes()) && Content::parse(content).is_ok_and(|content| is_urgent(&content))
 }
 
+/// Whether a logged message causes an urgent notification. A correction would repeat that of its original, and an
+/// earlier release lets its guests set the header.
+pub(super) fn is_page(logged: &DecodedRow, content: &Content) -> bool {
+    is_urgent(content)
+        && !content.has_ns(ns::CORRECT)
+        && logged.row.jid.as_ref().is_some_and(|author| !is_guest_of_any_site(author))
+}
+
+/// The name alone decides, so that all sites agree and the sender gets the reason for a refusal.
+pub(crate) fn is_guest_of_any_site(user: &Jid) -> bool {
+    user.as_str().starts_with(GUEST_PREFIX)
+}
+
 /// Returns a local user's message, with the header exactly if the user requests urgency and may have it. Tells the
 /// sender about a refusal.
 pub(super) fn apply_policy(room: &mut Room, sender: &Jid, role: Role, content: Content) -> Content {
@@ -100,7 +114,7 @@ pub(super) fn apply_policy(room: &mut Room, sender: &Jid, role: Role, content: C
         return content;
     }
     let user = sender.to_bare();
-    let reason = if let Some(rule) = violated_rule(policy.senders, role, room.affiliation(&user)) {
+    let reason = if let Some(rule) = violated_rule(room, sender, role) {
         rule.to_owned()
     } else if room.features.urgent_rates.admit(&user, room.outbox.now().mono) {
         return with_header(&content);
@@ -112,8 +126,10 @@ pub(super) fn apply_policy(room: &mut Room, sender: &Jid, role: Role, content: C
     replace_urgency(&content, None)
 }
 
-fn violated_rule(senders: UrgentSenders, role: Role, affiliation: Affiliation) -> Option<&'static str> {
-    match senders {
+pub(super) fn violated_rule(room: &Room, sender: &Jid, role: Role) -> Option<&'static str> {
+    let affiliation = room.affiliation(&sender.to_bare());
+    match room.info.config().urgent_policy().senders {
+        _ if is_guest_of_any_site(sender) => Some("guests may not do that"),
         UrgentSenders::Nobody => Some("this room does not allow that"),
         UrgentSenders::Moderators if role < Role::Moderator => Some("only moderators may do that here"),
         UrgentSenders::Members if role < Role::Moderator && affiliation < Affiliation::Member => {

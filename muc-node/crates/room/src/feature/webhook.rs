@@ -24,6 +24,12 @@ pub(crate) fn is_webhook(occupants: &Occupants, user: &Jid) -> bool {
         && occupants.of_account(&user.to_bare()).next().is_none()
 }
 
+/// Whether `author` is one of the room's webhooks, and some of its posts are urgent.
+pub(super) fn may_post_urgently(info: &RoomInfo, author: &Jid) -> bool {
+    let name = author.node().and_then(|localpart| localpart.as_str().strip_prefix(LOCALPART_PREFIX));
+    name.and_then(|name| info.config().clients.webhooks.get(name)).is_some_and(|webhook| webhook.urgent.is_some())
+}
+
 /// Whether `nick` is, or looks like, the nick of one of the room's webhooks.
 pub(crate) fn reserves_nick(info: &RoomInfo, nick: &str) -> bool {
     info.config().clients.webhooks.values().any(|webhook| {

@@ -1,5 +1,5 @@
-//! Marks a room that owes something to another site. A node loads such a room after a restart or a takeover, even if it
-//! has no occupants.
+//! Marks a room that has work pending for another site, or an urgent notification. A node loads such a room after a
+//! restart or a takeover, even if it has no occupants.
 
 use warren_model::{RecordRow, Row};
 
@@ -34,6 +34,7 @@ impl Federation<'_> {
     fn update_awake(&mut self) {
         let is_awake = self.room.peer_features.is_busy()
             || self.is_conversation_busy()
+            || self.room.features.push.has_urgent_messages()
             || self.room.federation.sharing.has_unstored_bans
             || self.room.peer_features.offers.keeps_loaded(&self.room.info);
         if std::mem::replace(&mut self.room.federation.is_awake, is_awake) != is_awake {

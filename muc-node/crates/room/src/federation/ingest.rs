@@ -2,9 +2,11 @@
 
 use std::borrow::Cow;
 use std::sync::Arc;
+use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
+use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::{FmucKeyRow, LogKind, Row, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, Stanza, ns};
@@ -22,6 +24,10 @@ use crate::mention::{self, Source};
 use crate::payload::{Message, Payload};
 use crate::render::delay;
 use crate::state::{DecodedRow, Entry, Nick};
+
+/// Older history of a first join causes no notification. Newer history may be that of a room that was created during an
+/// outage.
+const MAX_NOTIFIED_HISTORY_AGE: Duration = Duration::from_hours(24);
 
 /// A peer's message or subject.
 struct Received<'a> {
@@ -162,7 +168,19 @@ impl Federation<'_> {
             return retract::apply_retraction(self.room, &logged, &content);
         }
         self.record_lateness(&received, &author, &logged, &content);
+        if self.is_old_history(&received, &logged) {
+            message::broadcast_message(self.room, &logged);
+            return retract::apply_retraction(self.room, &logged, &content);
+        }
         message::publish(self.room, &logged, &content);
+    }
+
+    fn is_old_history(&self, received: &Received<'_>, logged: &DecodedRow) -> bool {
+        received.syncing
+            && received.kind == LogKind::Message
+            && self.now.wall.since(logged.written_at()) > MAX_NOTIFIED_HISTORY_AGE
+            && !self.room.federation.peering(received.peer).is_some_and(Peering::is_resync)
+            && !is_conversation(self.room.info.jid())
     }
 
     /// Handles one of this room's own messages that has come back. Returns false for any other message.

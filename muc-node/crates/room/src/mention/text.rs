@@ -82,6 +82,13 @@ pub(super) fn byte_offset(text: &str, chars: usize) -> usize {
     text.char_indices().nth(chars).map_or(text.len(), |(at, _)| at)
 }
 
+/// Whether the code point with this index is in a quotation or in code (XEP-0393).
+pub(super) fn is_quoted(text: &str, chars: usize) -> bool {
+    let (before, after) = text.split_at(byte_offset(text, chars));
+    before.rsplit('\n').next().is_some_and(|line| line.starts_with('>'))
+        || before.matches('`').count() % 2 == 1 && after.contains('`')
+}
+
 /// Extends the range of a reference to the preceding `@`, which most clients exclude.
 pub(super) fn with_marker(text: &str, range: Range<usize>) -> Range<usize> {
     let has_marker = range.start > 0 && text.chars().nth(range.start - 1).is_some_and(|c| MARKERS.contains(&c));

@@ -10,6 +10,7 @@ use crate::harness::{Effects, NOW, RoomHarness, peer, site};
 
 const ROOM: &str = "balcony@rooms.lit";
 const ALICE: &str = "alice@users.lit/a";
+const URGENT: &str = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
 const PEER: &str = "tower@rooms.verona.lit";
 
 /// A room in which Alice is the only occupant. `others` is the number of absent users, named `u0`, `u1` and so on. Each
@@ -52,6 +53,37 @@ fn notifications_per_user_are_limited_to_sixty_a_minute() {
     harness.now.mono += Duration::from_secs(10);
     let sent = (0..100).map(|_| count_notified(&mut harness, "<body>u0!</body>")).sum::<usize>();
     assert_eq!(sent, 10);
+}
+
+#[test]
+fn urgent_message_needs_no_mention_and_passes_the_ordinary_limit() {
+    let mut harness = room_with_absent_users(2, "mentions");
+    while count_notified(&mut harness, "<body>u0!</body>") > 0 {}
+    assert_eq!(count_notified(&mut harness, "<body>@all</body>"), 1);
+    let fire = format!("<body>fire</body>{URGENT}");
+    let effects = harness.send_message(ALICE, &fire);
+    assert_eq!(notifications(&effects).concat().matches("Alice (urgent): fire").count(), 2);
+    assert_eq!(count_notified(&mut room_with_absent_users(1, "nothing"), &fire), 0);
+}
+
+#[test]
+fn first_late_urgent_message_notifies_at_once_and_the_others_together() {
+    let mut harness = room_with_absent_users(1, "mentions");
+    let fmuc = "<fmuc xmlns='http://isode.com/protocol/fmuc' from='juliet@verona.lit/b'/>";
+    let x = "<x xmlns='http://jabber.org/protocol/muc'/>";
+    harness.stanza(&format!("<presence from='{PEER}/Juliet' to='{ROOM}/Juliet'>{x}{fmuc}</presence>"));
+    let stamp = NOW.wall.minus(Duration::from_hours(1));
+    let sent = ["fire", "smoke", "u0"].map(|text| {
+        let effects = harness.stanza(&format!(
+            "<message type='groupchat' from='{PEER}/Juliet' to='{ROOM}'>{fmuc}<body>{text}</body>{URGENT}\
+             <delay xmlns='urn:xmpp:delay' stamp='{stamp}'/>\
+             <stanza-id xmlns='urn:xmpp:sid:0' by='{PEER}' id='{text}'/></message>"
+        ));
+        notifications(&effects).len()
+    });
+    assert_eq!(sent, [1, 0, 0]);
+    let combined = harness.advance(Duration::from_secs(10)).sent_to("u0@users.lit");
+    assert!(combined.len() == 1 && combined[0].contains("2 messages"), "{combined:?}");
 }
 
 #[test]

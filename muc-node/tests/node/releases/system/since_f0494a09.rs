@@ -10,7 +10,8 @@ use super::super::paired::{PairedFixture, user};
 use super::{check_mixed_federation, previous_binary};
 use crate::common::LONG_TIMEOUT;
 use crate::pairing::survival::{conversation_with, write};
-use crate::site::{Fleet, HUB, Site};
+use crate::site::{Fleet, HUB, SERVICE_FILE, Site};
+use crate::web::urgent_push;
 
 const SHIP: usize = 1;
 const SHIP_MANIFEST: &str = "peer-ship.fleet.example.yaml";
@@ -60,6 +61,31 @@ async fn conversation_of_the_previous_release_survives_each_upgrade_and_the_loss
     }
     let _client = write(&fleet.sites[1], "alice@b.lit", "Afterwards").await?;
     assert_eq!(conversation_with(&fleet.sites[2], "Afterwards").await.matches("Before upgrade").count(), 3);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn previous_release_runs_a_room_with_a_pending_urgent_notification() -> Result<()> {
+    let mut site = Site::new("hq.example").await;
+    site.store = Server::shared().database_url()?;
+    let mut fixture = urgent_push::Fixture::start(site).await;
+    fixture.post("r0").await;
+    fixture.kill().await;
+    let site = &mut fixture.site;
+    let service = site.read(SERVICE_FILE);
+    site.use_release(previous_binary()).await;
+    site.start().await;
+    let mut alice = site.enter(&site.room("r0")).await?;
+    alice.send_groupchat(&site.room("r0"), "rolled back").await?;
+    site.expect_once("r0", &["brake failed", "rolled back"]).await;
+
+    site.binary = binary()?;
+    site.write(SERVICE_FILE, &service);
+    site.start().await;
+    // The previous release has removed the mark that makes a node load the room.
+    let _alice = site.enter(&site.room("r0")).await?;
+    fixture.expect_notification("r0").await;
     Ok(())
 }
 

@@ -263,6 +263,7 @@ impl World {
                         Effect::ConfigChanged(_)
                         | Effect::LimitExceeded(_)
                         | Effect::MessageLogged
+                        | Effect::Push(_)
                         | Effect::Peering(..)
                         | Effect::PeerMessageLogged { .. }
                         | Effect::Deleted(_)

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use warren_model::{Seq, UnixMs};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template};
 
-use super::{accepts_notifications, is_absent_reader, render_notification};
+use super::{accepts_author, accepts_notifications, everyone, is_absent_reader, render_notification};
 use crate::attachment;
 use crate::mention;
 use crate::notice;
@@ -16,12 +16,12 @@ use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, RoomView};
 
 /// How long the first late mention waits for others.
-const GATHER_PERIOD: Duration = Duration::from_secs(10);
+pub(crate) const GATHER_PERIOD: Duration = Duration::from_secs(10);
 /// The shortest interval between two rounds of notifications. A backlog can take hours on a slow link.
-const MIN_INTERVAL: Duration = Duration::from_mins(5);
+pub(crate) const MIN_INTERVAL: Duration = Duration::from_mins(5);
 
 /// The late mentions of one user.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 struct Mentions {
     count: u64,
     first: UnixMs,
@@ -29,23 +29,53 @@ struct Mentions {
     newest: Seq,
 }
 
+impl Mentions {
+    fn of(logged: &DecodedRow) -> Self {
+        Self { count: 1, first: logged.written_at(), last: logged.written_at(), newest: logged.row.seq }
+    }
+
+    fn merge(&mut self, other: Self) {
+        self.count += other.count;
+        self.first = self.first.min(other.first);
+        self.last = self.last.max(other.last);
+        self.newest = self.newest.max(other.newest);
+    }
+}
+
 /// The late mentions that await their notification. Only users in the affiliation list have an entry.
 #[derive(Debug, Default)]
 pub(super) struct LateMentions {
     users: BTreeMap<BareJid, Mentions>,
+    /// The urgent messages and those with `@all`, and the author of the newest one.
+    everyone: Option<(Mentions, Jid)>,
     due: Option<Duration>,
     not_before: Duration,
 }
 
 impl LateMentions {
     pub(super) fn add(&mut self, users: Vec<BareJid>, logged: &DecodedRow, now: Duration) {
-        let at = logged.written_at();
-        let newest = logged.row.seq;
         for user in users {
-            let known = self.users.entry(user).or_insert(Mentions { count: 0, first: at, last: at, newest });
-            *known = Mentions { count: known.count + 1, first: known.first.min(at), last: known.last.max(at), newest };
-            self.due.get_or_insert(self.not_before.max(now + GATHER_PERIOD));
+            self.merge(user, Mentions::of(logged));
+            self.schedule(now);
         }
+    }
+
+    pub(super) fn add_for_everyone(&mut self, logged: &DecodedRow, now: Duration) {
+        let Some(author) = &logged.row.jid else { return };
+        let mut mentions = Mentions::of(logged);
+        if let Some((earlier, _)) = &self.everyone {
+            mentions.merge(*earlier);
+        }
+        self.everyone = Some((mentions, author.clone()));
+        self.schedule(now);
+    }
+
+    fn merge(&mut self, user: BareJid, mentions: Mentions) {
+        self.users.entry(user).and_modify(|known| known.merge(mentions)).or_insert(mentions);
+    }
+
+    fn schedule(&mut self, now: Duration) {
+        self.due.get_or_insert(self.not_before.max(now + GATHER_PERIOD));
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
@@ -61,11 +91,16 @@ pub(crate) fn send_late_mentions(room: &mut Room) {
         return;
     }
     late.not_before = view.now.mono + MIN_INTERVAL;
+    if let Some((mentions, author)) = late.everyone.take() {
+        for user in everyone(view).filter(|user| accepts_author(view.info, user, &author)) {
+            late.merge(user.clone(), mentions);
+        }
+    }
     for (user, mentions) in std::mem::take(&mut late.users) {
         if view.affiliations.get(&user).is_some_and(|row| accepts_notifications(view.info, row))
             && is_absent_reader(view, federation, &features.pending_joins, &user)
         {
-            features.notifier.send(&[user], &render(view, &mentions), view.info, outbox);
+            features.notifier.ordinary.send(&[user], &render(view, &mentions), view.info, outbox);
         }
     }
 }

@@ -123,6 +123,11 @@ impl Peering {
         true
     }
 
+    /// Downstream side: whether the current sync continues an earlier one.
+    pub(in crate::federation) fn is_resync(&self) -> bool {
+        self.roster.is_resync
+    }
+
     /// Downstream side: starts receiving the peer's response to a join. The response lists the peer's occupants and the
     /// missed messages, and ends with the subject.
     pub(in crate::federation) fn begin_sync(&mut self, is_resync: bool, stale: BTreeSet<Nick>, now: Now) {

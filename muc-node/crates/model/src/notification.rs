@@ -1,0 +1,79 @@
+//! A room's request to notify direct users by push (`docs/design/0026-push.md`).
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use jid::BareJid;
+
+/// The longest [`Notification::text`].
+pub const MAX_TEXT_CHARS: usize = 500;
+
+/// The content of a notification, which is the same for all recipients.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notification {
+    /// The room or the private conversation.
+    pub room: BareJid,
+    /// The room's title, or else its localpart. Empty for a private conversation.
+    pub room_name: String,
+    /// The stanza id of the message to open. `None` for a private message in a room, which is not logged.
+    pub id: Option<Box<str>>,
+    /// The author's nick, followed by the site's name if the author is on another site.
+    pub author: String,
+    /// The start of the current text, without the quotation of a reply.
+    pub text: String,
+    /// Whether the message is for one person.
+    pub is_private: bool,
+    /// Whether the message is urgent.
+    pub is_urgent: bool,
+    /// Starts at 1, and rises with each repeat of an urgent notification.
+    pub attempt: u8,
+    /// The number of combined messages. The other fields describe the newest one.
+    pub count: u64,
+}
+
+impl Notification {
+    /// The last notification of a browser whose login has expired. It covers no message, and `room` is the account.
+    pub fn expired_login(account: BareJid) -> Self {
+        Self {
+            room: account,
+            room_name: String::new(),
+            id: None,
+            author: String::new(),
+            text: String::new(),
+            is_private: false,
+            is_urgent: false,
+            attempt: 1,
+            count: 0,
+        }
+    }
+
+    /// See [`Self::expired_login`].
+    pub fn is_expired_login(&self) -> bool {
+        self.count == 0
+    }
+}
+
+/// Why a message concerns a user, from the weakest to the strongest reason.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reason {
+    /// The user has chosen all messages of the room. See [`crate::Group::FollowersOf`].
+    Follower,
+    /// The message is urgent or has `@all`, and the user is one of the room's people.
+    Everyone,
+    /// The message mentions the user, replies to the user, or is private.
+    Personal,
+}
+
+/// A notification and the accounts that may read it now. The accounts apply the users' choices.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PushRequest {
+    /// The content.
+    pub notification: Arc<Notification>,
+    /// The other messages of a combined urgent notification, newest first. A recipient who has seen `notification` gets
+    /// the first unseen one instead.
+    pub earlier: Vec<Arc<Notification>>,
+    /// Each account occurs once. It may no longer exist.
+    pub recipients: Vec<(BareJid, Reason)>,
+    /// The recipients who are occupants, and may therefore be reading.
+    pub present: BTreeSet<BareJid>,
+}

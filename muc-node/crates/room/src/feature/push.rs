@@ -1,0 +1,196 @@
+//! Requests push notifications for the site's direct users (`docs/design/0026-push.md`).
+//!
+//! The room decides whom a message concerns and who may read it. The accounts then apply each user's choices.
+
+mod audience;
+mod backlog;
+mod render;
+mod tracked;
+mod urgent;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::gcra::{Gcra, Keyed, Rate};
+use warren_model::notification::{Notification, PushRequest, Reason};
+use warren_model::{QueryResult, RecordRow};
+use warren_xmpp::Content;
+
+use self::audience::{Audience, Readers};
+use self::backlog::Backlog;
+use self::tracked::{Revision, Tracked};
+use self::urgent::UrgentMessages;
+use super::acknowledgement;
+use super::notify::{USER_RATE, may_be_duplicate};
+use super::private::PrivateMessage;
+use super::urgent::{is_guest_of_any_site, is_page};
+use crate::io::{Effect, ReadId, Site};
+use crate::mention;
+use crate::room::{Parts, Room};
+use crate::state::{DecodedRow, Outbox, RoomView};
+
+/// A message that is older on arrival belongs to a backlog.
+const MAX_LIVE_AGE: Duration = Duration::from_mins(1);
+/// A private message in a room has no read position, so its notification also reaches a user who is reading the chat.
+const PRIVATE_RATE: Rate = Rate::new(1, Duration::from_mins(5));
+
+#[derive(Debug, Default)]
+pub(crate) struct PushState {
+    /// Counts messages.
+    audience_limiters: Keyed<Audience>,
+    /// Counts recipients.
+    room_limiter: Gcra,
+    /// By author and recipient.
+    private_limiters: Keyed<[BareJid; 2]>,
+    backlog: Backlog,
+    urgent: UrgentMessages,
+}
+
+impl PushState {
+    pub(crate) fn deadline(&self, site: &Site) -> Option<Duration> {
+        if awaits_accounts(site) {
+            return None;
+        }
+        self.urgent.deadline().into_iter().chain(self.backlog.deadline()).min()
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.urgent.is_empty() && self.backlog.is_empty()
+    }
+
+    /// Whether a node must load the room after a restart.
+    pub(crate) fn has_urgent_messages(&self) -> bool {
+        !self.urgent.is_empty()
+    }
+
+    /// Counts a message for `audience`, unless it would exceed a limit. Large audiences cannot use up the allowance of
+    /// a single user.
+    fn admit(&mut self, audience: &Audience, view: RoomView<'_>) -> bool {
+        let now = view.now.mono;
+        let fits = self.audience_limiters.get(audience).fits_at(1, USER_RATE) <= now
+            && (matches!(audience, Audience::User(_)) || self.room_limiter.ready_at(room_rate(view)) <= now);
+        if fits {
+            self.audience_limiters.update(audience, now, |limiter| limiter.charge(1, USER_RATE, now));
+        }
+        fits
+    }
+}
+
+fn room_rate(view: RoomView<'_>) -> Rate {
+    Rate::per_minute(view.info.site().limits.notifications_per_minute.into())
+}
+
+/// Whether the node has yet to read the accounts. The blocklists arrive after the groups and the list of people.
+fn awaits_accounts(site: &Site) -> bool {
+    site.has_push && site.blocklists.is_none()
+}
+
+/// Continues the urgent notifications of a room that was just loaded.
+pub(crate) fn resume(room: &mut Room, records: &[RecordRow]) {
+    room.features.push.urgent = UrgentMessages::restore(records, room.info.site(), &mut room.outbox);
+}
+
+/// Handles a message that has been logged and broadcast.
+pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content) {
+    if !room.info.site().has_push {
+        return;
+    }
+    let Parts { view, federation, features, outbox } = room.split();
+    let state = &mut features.push;
+    if !state.is_idle() {
+        if let Some(revision) = Revision::of(view.info, logged, content) {
+            state.urgent.revise(&revision, outbox);
+            state.backlog.revise(&revision);
+        } else if let Some((id, user)) = acknowledgement::target(content).zip(logged.row.jid.as_ref()) {
+            state.urgent.acknowledge(&id, &user.to_bare(), view.info, outbox);
+        }
+    }
+    let readers = Readers::new(view, federation);
+    let is_urgent = is_page(logged, content);
+    let audiences = readers.audiences_of(logged, content);
+    if (audiences.is_empty() && !is_urgent) || may_be_duplicate(logged, view.now) {
+        return;
+    }
+    let Some(notification) = render::logged_message(view, logged) else { return };
+    let is_late = view.now.wall.since(logged.written_at()) > MAX_LIVE_AGE;
+    if is_urgent && let Some(author) = &logged.row.jid {
+        let author = urgent::digest(view.info, &author.to_bare());
+        state.urgent.add(Tracked::new(view.info, logged, content), author, is_late, outbox);
+        return send_due(room);
+    }
+    let must_wait = is_late || awaits_accounts(view.info.site());
+    let (live, deferred): (Vec<_>, Vec<_>) =
+        audiences.into_iter().partition(|audience| !must_wait && state.admit(audience, view));
+    if !deferred.is_empty() {
+        state.backlog.add(deferred, &Tracked::new(view.info, logged, content), view.now.mono);
+    }
+    let mut recipients = BTreeMap::new();
+    for audience in &live {
+        let users = readers.among(audience).into_iter().filter(|user| readers.accepts(user, logged));
+        recipients.extend(users.map(|user| (user, audience.reason())));
+    }
+    state.room_limiter.charge(recipients.len(), room_rate(view), view.now.mono);
+    request(view, [notification], recipients.into_iter().collect(), outbox);
+}
+
+/// Handles a private message that was delivered to a local occupant.
+pub(super) fn on_private_message(room: &mut Room, message: PrivateMessage<'_>) {
+    let Parts { view, features, outbox, .. } = room.split();
+    let site = view.info.site();
+    if !site.has_push || awaits_accounts(site) || is_guest_of_any_site(message.author) {
+        return;
+    }
+    let Some(recipient) = view.occupants.get(message.to) else { return };
+    let user = recipient.bare();
+    if site.is_account(&user)
+        && audience::accepts_author(view.info, &user, message.author, message.author_nick)
+        && mention::corrected_id(message.content).is_none()
+        && let Some(notification) = render::private_message(view, message)
+    {
+        let state = &mut features.push;
+        let now = view.now.mono;
+        let chat = [message.author.to_bare(), user.clone()];
+        if state.private_limiters.get(&chat).fits_at(1, PRIVATE_RATE) <= now
+            && state.admit(&Audience::User(user.clone()), view)
+        {
+            state.private_limiters.update(&chat, now, |limiter| limiter.charge(1, PRIVATE_RATE, now));
+            request(view, [notification], vec![(user, Reason::Personal)], outbox);
+        }
+    }
+}
+
+/// Requests the urgent and the combined notifications that are due.
+pub(crate) fn send_due(room: &mut Room) {
+    if room.features.push.is_idle() || room.lifecycle.is_closed() || awaits_accounts(room.info.site()) {
+        return;
+    }
+    let Parts { view, federation, features, outbox } = room.split();
+    let readers = Readers::new(view, federation);
+    features.push.urgent.send_due(readers, outbox);
+    features.push.backlog.send_due(readers, outbox);
+}
+
+pub(crate) fn on_read(room: &mut Room, read: ReadId, result: &QueryResult) {
+    room.features.push.urgent.lookup.on_read(read, result);
+    room.features.push.backlog.lookup.on_read(read, result);
+    send_due(room);
+}
+
+/// `notifications` describes the newest message, and then any [`PushRequest::earlier`] ones.
+fn request(
+    view: RoomView<'_>,
+    notifications: impl IntoIterator<Item = Notification>,
+    recipients: Vec<(BareJid, Reason)>,
+    outbox: &mut Outbox,
+) {
+    let mut notifications = notifications.into_iter().map(Arc::new);
+    let Some(notification) = notifications.next() else { return };
+    if recipients.is_empty() {
+        return;
+    }
+    let users = recipients.iter().map(|(user, _)| user);
+    let present = users.filter(|user| view.occupants.local_clients_of(user).next().is_some()).cloned().collect();
+    outbox.push(Effect::Push(PushRequest { notification, earlier: notifications.collect(), recipients, present }));
+}

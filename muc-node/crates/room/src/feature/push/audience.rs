@@ -1,0 +1,143 @@
+//! Decides which accounts a message concerns, and which of them may read it now.
+
+use std::collections::BTreeSet;
+
+use jid::{BareJid, Jid};
+use warren_model::conversation::is_conversation;
+use warren_model::notification::Reason;
+use warren_model::{Affiliation, BookmarkFor, Group};
+use warren_xmpp::{Content, ns};
+
+use crate::feature::activity;
+use crate::feature::urgent::is_guest_of_any_site;
+use crate::federation::{FederationState, Topology};
+use crate::payload::Payload;
+use crate::state::{DecodedRow, Occupant, RoomInfo, RoomView};
+
+/// The addressees of a message, in the order of their [`Reason`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Audience {
+    Followers,
+    Everyone,
+    User(BareJid),
+}
+
+impl Audience {
+    pub(super) fn reason(&self) -> Reason {
+        match self {
+            Self::Followers => Reason::Follower,
+            Self::Everyone => Reason::Everyone,
+            Self::User(_) => Reason::Personal,
+        }
+    }
+}
+
+/// Whether `user` is neither the author nor blocks the author, by address or by nick.
+pub(super) fn accepts_author(info: &RoomInfo, user: &BareJid, author: &Jid, nick: &str) -> bool {
+    let blocklist = info.site().blocklists.as_ref().and_then(|lists| lists.of(user));
+    let is_blocked = blocklist.is_some_and(|list| {
+        list.covers(author) || info.jid().with_resource_str(nick).is_ok_and(|occupant| list.covers(&occupant))
+    });
+    let is_author = author.node() == user.node() && author.domain() == user.domain();
+    !is_author && !is_blocked
+}
+
+/// The accounts of this site that belong to the room and may read it.
+#[derive(Clone, Copy)]
+pub(super) struct Readers<'a> {
+    pub view: RoomView<'a>,
+    federation: &'a FederationState,
+}
+
+impl<'a> Readers<'a> {
+    pub(super) fn new(view: RoomView<'a>, federation: &'a FederationState) -> Self {
+        Self { view, federation }
+    }
+
+    /// The audiences of a new message, apart from its urgency. The cost does not depend on the size of the room.
+    pub(super) fn audiences_of(self, logged: &DecodedRow, content: &Content) -> BTreeSet<Audience> {
+        let mut audiences = BTreeSet::new();
+        let (Payload::Message(message), Some(author)) = (&logged.payload, &logged.row.jid) else { return audiences };
+        let is_correction = content.has_ns(ns::CORRECT);
+        if !is_correction && self.followers().next().is_some() {
+            audiences.insert(Audience::Followers);
+        }
+        if is_guest_of_any_site(author) {
+            return audiences;
+        }
+        let mentions = message.mentions.iter().flatten().filter(|mention| !mention.repeated);
+        if mentions.clone().any(|mention| mention.all) {
+            audiences.insert(Audience::Everyone);
+        }
+        let mut users: Vec<_> = mentions.filter_map(|mention| mention.user.as_ref()).collect();
+        if !is_correction && is_conversation(self.view.info.jid()) {
+            users.extend(self.view.affiliations.iter().map(|row| &row.jid));
+        }
+        users.retain(|user| self.contains(user) && self.accepts(user, logged));
+        audiences.extend(users.into_iter().cloned().map(Audience::User));
+        audiences
+    }
+
+    pub(super) fn among(self, audience: &Audience) -> BTreeSet<BareJid> {
+        let mut users = match audience {
+            Audience::Followers => self.followers().cloned().collect(),
+            Audience::Everyone => self.candidates(),
+            Audience::User(user) => BTreeSet::from([user.clone()]),
+        };
+        users.retain(|user| self.contains(user));
+        users
+    }
+
+    pub(super) fn accepts(self, user: &BareJid, logged: &DecodedRow) -> bool {
+        logged.row.jid.as_ref().is_some_and(|author| accepts_author(self.view.info, user, author, &logged.row.nick))
+    }
+
+    fn followers(self) -> impl Iterator<Item = &'a BareJid> {
+        let info = self.view.info;
+        info.site().groups.iter().flat_map(move |groups| groups.members(&Group::FollowersOf(info.jid().clone())))
+    }
+
+    /// A superset of the readers.
+    fn candidates(self) -> BTreeSet<BareJid> {
+        let view = self.view;
+        let site = view.info.site();
+        let listed = view.affiliations.iter().map(|row| row.jid.clone());
+        let mut users: BTreeSet<_> = listed.chain(view.occupants.local().map(Occupant::bare)).collect();
+        if let Some(list) = site.people.sites.get(&site.domain)
+            && let Ok(domain) = BareJid::new(&list.header.users)
+            && self.is_bookmarked_for(&domain)
+        {
+            users.extend(list.names.people().filter_map(|(name, _)| BareJid::new(&format!("{name}@{domain}")).ok()));
+        }
+        users
+    }
+
+    fn contains(self, user: &BareJid) -> bool {
+        let view = self.view;
+        let site = view.info.site();
+        if !site.has_push || user.node().is_none() || !site.is_account(user) {
+            return false;
+        }
+        view.occupants.local_clients_of(user).next().is_some()
+            || (self.is_listed(user) || self.is_bookmarked_for(user))
+                && activity::may_read_while_absent(view, user)
+                && !Topology::new(view.info, self.federation, view.occupants).is_banned_remotely(user, view.now)
+    }
+
+    /// The creator of a room can add any address to its list, so there an entry counts only after a join.
+    fn is_listed(self, user: &BareJid) -> bool {
+        let info = self.view.info;
+        self.view.affiliations.get(user).is_some_and(|row| {
+            info.is_declared() || is_conversation(info.jid()) || row.nick.is_some() || row.last_nick.is_some()
+        })
+    }
+
+    /// Whether the room adds itself to the room list of a user, or of all users of a domain.
+    fn is_bookmarked_for(self, address: &BareJid) -> bool {
+        match self.view.info.config().bookmark() {
+            Some(BookmarkFor::Everybody) => true,
+            Some(BookmarkFor::Members) => self.view.affiliations.listed(address) >= Affiliation::Member,
+            None => false,
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Builds the content of a push notification.
+
+use std::ops::Range;
+
+use jid::Jid;
+use warren_model::conversation::is_conversation;
+use warren_model::files::FileId;
+use warren_model::notification::{MAX_TEXT_CHARS, Notification};
+use warren_model::people::clean_name;
+use warren_xmpp::{Content, ns};
+
+use crate::feature::private::PrivateMessage;
+use crate::payload::Payload;
+use crate::state::{DecodedRow, RoomView};
+use crate::{attachment, mention};
+
+/// Returns `None` if the message has no author or no text, or has been removed or has expired.
+pub(super) fn logged_message(view: RoomView<'_>, logged: &DecodedRow) -> Option<Notification> {
+    let Payload::Message(message) = &logged.payload else { return None };
+    let row = &logged.row;
+    let age = view.info.site().expiry_time(view.now.wall).since(row.at);
+    if message.retracted.is_some() || view.info.config().retention.max_age.is_some_and(|max| age > max) {
+        return None;
+    }
+    let text = summary(&Content::from_canonical(&message.content)?, &message.files)?;
+    let notification = unlogged(view, row.jid.as_ref()?, &row.nick, text);
+    Some(Notification { id: Some(view.info.id_of(row)), ..notification })
+}
+
+pub(super) fn private_message(view: RoomView<'_>, message: PrivateMessage<'_>) -> Option<Notification> {
+    let text = summary(message.content, &[])?;
+    Some(Notification { is_private: true, ..unlogged(view, message.author, message.author_nick, text) })
+}
+
+fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String) -> Notification {
+    let info = view.info;
+    let is_private = is_conversation(info.jid());
+    let room_name = match info.config().title.as_str() {
+        _ if is_private => "",
+        "" => info.jid().node().map_or("", |localpart| localpart.as_str()),
+        title => title,
+    };
+    let domain = author.domain().as_str();
+    let author = if info.is_non_anonymous() && !info.site().home_domains.contains(domain) {
+        format!("{} · {}", clean_name(nick), clean_name(info.site().people.site_name(domain)))
+    } else {
+        clean_name(nick)
+    };
+    Notification {
+        room: info.jid().clone(),
+        room_name: clean_name(room_name),
+        id: None,
+        author,
+        text,
+        is_private,
+        is_urgent: false,
+        attempt: 1,
+        count: 1,
+    }
+}
+
+/// A file appears by its name, because its link would grant access.
+fn summary(content: &Content, files: &[FileId]) -> Option<String> {
+    let quotation = quotation(content).unwrap_or_default();
+    let body = mention::text_of(content)?;
+    let own = body.chars().enumerate().filter(|(at, _)| !quotation.contains(at)).map(|(_, c)| c).collect();
+    Some(attachment::with_names(own, content, files).trim().chars().take(MAX_TEXT_CHARS).collect())
+}
+
+/// The code points of a reply that repeat the earlier message (XEP-0461).
+fn quotation(content: &Content) -> Option<Range<usize>> {
+    let fallback = content
+        .iter()
+        .find(|child| child.is("fallback", ns::FALLBACK) && child.attr("for").as_deref() == Some(ns::REPLY))?;
+    let children = fallback.children();
+    let body = children.find("body", ns::FALLBACK)?;
+    let offset = |name| body.attr(name)?.parse::<usize>().ok();
+    Some(offset("start")?..offset("end")?)
+}
