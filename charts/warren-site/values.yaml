@@ -31,6 +31,8 @@ pairing:
 # Without `resources`, each node of a new installation gets limits.memory: 1Gi.
 # `files: {enabled: true}` lets direct users share files. In the chart's database, files.siteQuotaBytes defaults to 40 % of
 # storage.size, and may be at most half of it.
+# `clients: {notifications: {webPush: true, ntfy: {url: URL, tokenSecretRef: {name: ntfy, key: token}}}}` notifies users whose tab is
+# closed (docs/notifications.md).
 # `identitySecretRef: {name: site-identity, key: identity}` gives a rebuilt site its saved identity (docs/site-loss.md).
 # `recovery: {id: rebuild}` fetches the site's rooms, messages and files from its peers, once for each id and database.
 service: {}

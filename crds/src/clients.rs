@@ -71,6 +71,9 @@ pub struct ClientsSpec {
     /// readable. Default true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversations: Option<bool>,
+    /// Push notifications, which reach users who have no client open. They need publicUrl. Default: none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub notifications: Option<NotificationsSpec>,
     /// Limits for connections, accounts and webhooks. Sizes in bytes may be quantities, such as 256Ki.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<ClientLimitsSpec>,
@@ -95,6 +98,48 @@ pub struct ClientsSpec {
     /// The Kubernetes Services through which clients connect.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub networking: Option<ClientNetworkingSpec>,
+}
+
+/// The push services through which the nodes notify users.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NotificationsSpec {
+    /// Whether browsers may subscribe to Web Push. The nodes then post encrypted notifications to the push services of
+    /// Apple, Google, Microsoft and Mozilla. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub web_push: Option<bool>,
+    /// Further Web Push services that browsers may use, such as `https://push.example.org`. Users can make the nodes
+    /// post to any path there. At most 16 entries.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 512)))]
+    pub push_origins: Vec<String>,
+    /// The Secret key that holds the CA certificates (PEM) for verifying ntfy and pushOrigins. Default: the public CAs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ca_secret_ref: Option<SecretKeyRef>,
+    /// The ntfy server that users may subscribe to. It needs no Internet access.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ntfy: Option<NtfySpec>,
+}
+
+/// An ntfy server.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NtfySpec {
+    /// The address to which the nodes post, without a topic, such as `https://ntfy.example.org`.
+    #[schemars(length(min = 1, max = 512))]
+    pub url: String,
+    /// The address at which phones reach the server. Default: url.
+    #[schemars(length(min = 1, max = 512))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub public_url: Option<String>,
+    /// The Secret key that holds an access token with write access to the topics `warren-*`. Default: the nodes post
+    /// anonymously.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_secret_ref: Option<SecretKeyRef>,
+    /// Whether notifications contain the message's text, which the server can then read. They always name the author
+    /// and the room. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub include_text: Option<bool>,
 }
 
 /// The sign-up link of the first administrator.

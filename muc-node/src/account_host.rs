@@ -11,11 +11,13 @@ use warren_accounts::{Accounts, Database, Exchange, Host, Threads};
 use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::clock_guard::Reading;
 use warren_model::people::{Names, People};
+use warren_model::push::Push;
 use warren_model::{Blocklists, Groups};
 use warren_node::Input;
 use warren_store::StoreError;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
+use warren_web::PushSender;
 use warren_xmpp::direct::{Delivery, Event, SessionAddress};
 use warren_xmpp::{Kind, Stanza};
 
@@ -35,6 +37,7 @@ pub(crate) fn start(
     hub: &Hub,
     c2s: &C2s,
     api: &Arc<api::Context>,
+    push: PushSender,
 ) -> anyhow::Result<(Accounts, Threads)> {
     let port = hub.attach(Role::Accounts).context("the event loop has stopped")?;
     let host = Arc::new(NodeHost {
@@ -43,6 +46,7 @@ pub(crate) fn start(
         rooms: hub.sender(),
         control: api.control().clone(),
         clock: api.health().clock().clone(),
+        push,
         api: Arc::downgrade(api),
     });
     let (accounts, threads) = Accounts::start(store, hub.settings(), host, |accounts| receive(accounts, port))?;
@@ -84,6 +88,7 @@ struct NodeHost {
     rooms: Sender,
     control: Control,
     clock: SiteClock,
+    push: PushSender,
     /// Weak, because the context holds the accounts.
     api: Weak<api::Context>,
 }
@@ -116,6 +121,14 @@ impl Host for NodeHost {
             let Some(api) = self.api.upgrade() else { return false };
             api.all_nodes_support_conversations().await
         })
+    }
+
+    fn count_dropped_notification(&self) {
+        self.push.count_dropped();
+    }
+
+    fn push(&self, push: Push) {
+        self.push.enqueue(push);
     }
 
     fn read_clock(&self) -> Reading {

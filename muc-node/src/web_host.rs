@@ -1,5 +1,6 @@
 //! The flags of the HTTP and HTTPS listeners, and their connection to the rest of the node.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -105,6 +106,10 @@ impl Host for WebHost {
 
     fn set_login_problems(&self, problems: LoginProblems) {
         self.api.health().observations().web().set_login_problems(problems);
+    }
+
+    fn set_push_failures(&self, failures: BTreeMap<String, String>) {
+        self.api.health().observations().web().set_push_failures(failures);
     }
 
     fn clear_errors(&self) {

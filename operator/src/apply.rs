@@ -212,6 +212,11 @@ fn recovery_field(object: &Object) -> Option<&'static str> {
         Body::Service(service) if service.clients.as_ref().is_some_and(|clients| clients.admin_group.is_some()) => {
             Some("spec.clients.adminGroup")
         }
+        Body::Service(service)
+            if service.clients.as_ref().is_some_and(|clients| clients.notifications.is_enabled()) =>
+        {
+            Some("spec.clients.notifications")
+        }
         Body::Peer(peer) if peer.is_standby() => Some("spec.standby"),
         Body::Peer(peer) if peer.is_primary() => Some("spec.standsBy"),
         Body::Peer(peer) if peer.accepts_standby => Some("spec.acceptsStandby"),
@@ -377,8 +382,12 @@ mod tests {
     use super::*;
 
     /// The gated fields of a service, a peer and a room whose specs have these further entries.
-    fn recent_fields([service, peer, room]: [&str; 3]) -> Vec<&'static str> {
-        let clients = "clients: {domain: a.lit, publicUrl: 'https://a.lit'}";
+    fn recent_fields(specs: [&str; 3]) -> Vec<&'static str> {
+        recent_fields_with_clients("", specs)
+    }
+
+    fn recent_fields_with_clients(clients: &str, [service, peer, room]: [&str; 3]) -> Vec<&'static str> {
+        let clients = format!("clients: {{domain: a.lit, publicUrl: 'https://a.lit', {clients}}}");
         let documents = [
             ("MucService", format!("domain: rooms.a.lit, homeDomains: [a.lit], {clients}, {service}")),
             ("FederationPeer", format!("domain: rooms.b.lit, vouch: {{any: true}}, {peer}")),
@@ -405,6 +414,10 @@ mod tests {
         );
         assert_eq!(recent_fields(["", "files: {autoFetchBytes: 0}", ""]), ["spec.files"]);
         assert_eq!(recent_fields(["recovery: {id: one}", "", ""]), ["spec.recovery"]);
+        assert_eq!(
+            recent_fields_with_clients("notifications: {webPush: true}", [""; 3]),
+            ["spec.clients.notifications"]
+        );
     }
 
     fn deployment(manager: &str) -> Value {

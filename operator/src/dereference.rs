@@ -223,6 +223,7 @@ pub fn service_secrets(service: &MucService) -> BTreeSet<SecretName> {
     let s2s = spec.transport.s2s.as_ref().filter(|_| has_pods);
     let clients = spec.clients.as_ref();
     let oidc = clients.and_then(|clients| clients.oidc.as_ref());
+    let push = clients.and_then(|clients| clients.notifications.as_ref());
     let namespace = service.metadata.namespace.clone().unwrap_or_default();
     let given = [
         component,
@@ -234,6 +235,8 @@ pub fn service_secrets(service: &MucService) -> BTreeSet<SecretName> {
         clients.and_then(|clients| Some(&clients.accounts_secret_ref.as_ref()?.name)),
         oidc.and_then(|oidc| Some(&oidc.client_secret_ref.as_ref()?.name)),
         oidc.and_then(|oidc| Some(&oidc.ca_secret_ref.as_ref()?.name)),
+        push.and_then(|push| Some(&push.ca_secret_ref.as_ref()?.name)),
+        push.and_then(|push| Some(&push.ntfy.as_ref()?.token_secret_ref.as_ref()?.name)),
         clients.filter(|_| has_pods).and_then(|clients| Some(&clients.tls.as_ref()?.secret_name)),
         oidc.filter(|_| has_pods).and_then(|oidc| Some(&oidc.token_key_secret_ref.as_ref()?.name)),
     ];

@@ -126,6 +126,9 @@ At your OpenID provider, register the redirect URI {{ $clients.publicUrl }}/oidc
   files          The proxy must allow large and slow uploads. Traefik ends them after 60 s, unless its own chart has
                  ports.websecure.transport.respondingTimeouts.readTimeout=1h. See docs/files.md#behind-a-proxy
 {{- end }}
+{{- if not $spec.notifications }}
+  notifications  Set service.clients.notifications.webPush=true to reach users whose tab is closed. For ntfy, see docs/notifications.md
+{{- end }}
 {{- if not $spec.oidc }}
   accounts       Set clients.oidc for company login, or run: kubectl warren account add NAME -n {{ .Release.Namespace }}
 {{- end }}

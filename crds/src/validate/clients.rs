@@ -11,8 +11,8 @@ use warren_model::{
     Webhook,
 };
 
-use super::accounts;
 use super::common::{DAY, GRACE_RANGE_MS, MINUTE, SECOND, domain, duration, limits, networks};
+use super::{accounts, notifications};
 use crate::clients::{ClientsSpec, GroupAffiliation, GroupEntry, GuestsSpec, OidcSpec, ProxySpec, WebhookSpec};
 use crate::problem::{Findings, Reason};
 use crate::room::FederatedRoomSpec;
@@ -93,6 +93,7 @@ pub(super) fn service(
         list_accounts: spec.list_accounts.unwrap_or(default.list_accounts),
         conversations_disabled: spec.conversations == Some(false),
         browser_cache_disabled: spec.browser_cache == Some(false),
+        notifications: notifications::service(spec, ns, secrets, finding),
         limits: limits("spec.clients.limits", spec.limits.as_ref(), finding),
         domain: domain?,
     };
@@ -116,7 +117,7 @@ fn first_admin_link(spec: &ClientsSpec, finding: &mut Findings) -> Option<FirstA
 }
 
 /// Validates a web origin, and returns it in the form that browsers send (RFC 6454 section 6.2).
-fn origin(field: &str, value: &str, finding: &mut Findings) -> Option<String> {
+pub(super) fn origin(field: &str, value: &str, finding: &mut Findings) -> Option<String> {
     let url = Url::parse(value).ok().filter(|url| matches!(url.scheme(), "http" | "https") && !value.contains('*'));
     let Some(url) = url else {
         let remedy = "write a scheme and a host without wildcards, such as https://chat.example.org";

@@ -19,7 +19,7 @@ use warren_mesh::grpc::{PeerOptions, Peers};
 use warren_model::{Incarnation, ServiceConfig, Transport};
 use warren_node::{Node, Settings};
 use warren_store::{Backend, Postgres, PostgresOptions, Reader, StoreError};
-use warren_web::Web;
+use warren_web::{PushSender, Web};
 
 use self::reload::{Source, run_with_reloads};
 use self::shutdown::{Signals, shut_down};
@@ -310,13 +310,16 @@ async fn start_node(
     health.set_client_listeners_down(service.clients.is_some());
     health.set_web_starting(service.clients.is_some());
     let c2s = C2s::start(&args.c2s, driver.hub(), health.clone(), metrics.clients())?;
-    let (accounts, account_threads) = crate::account_host::start(&args.store, &driver.hub(), &c2s, &api.context())?;
+    let push = PushSender::new(&metrics.web());
+    let (accounts, account_threads) =
+        crate::account_host::start(&args.store, &driver.hub(), &c2s, &api.context(), push.clone())?;
     api.set_accounts(accounts.clone());
+    driver.set_accounts(accounts.clone());
     api.set_running(&domain);
     let settings = driver.hub().settings();
     let host = Arc::new(WebHost { c2s, api: api.context() });
     let dependencies =
-        warren_web::Dependencies { settings, accounts, host, api: api.handler(), metrics: metrics.web() };
+        warren_web::Dependencies { settings, accounts, host, api: api.handler(), metrics: metrics.web(), push };
     let web = Web::start(args.web.config()?, dependencies)?;
     Ok(Started { web, api, account_threads, driver, control, plan, secrets, _listening: listening })
 }

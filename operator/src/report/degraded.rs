@@ -108,11 +108,17 @@ pub(super) fn cause(problems: &[ServiceProblem]) -> Option<(&str, String)> {
 
 /// Whether `problem` only reports a refused join from an unknown, suspended or revoked site. The configuration demands
 /// that refusal, and any remote server can trigger it, so it does not count as degradation. Neither does a detached
-/// copy, which a site may keep for good, an invitation that was not used, a recovery that is running, or a limit that
-/// any user can reach.
+/// copy, which a site may keep for good, an invitation that was not used, a recovery that is running, a limit that
+/// any user can reach, or a push service's failure, which one user's subscription can cause.
 fn is_intended(problem: &ServiceProblem) -> bool {
     matches!(
         &*problem.reason,
-        "JoinRefused" | "CopyDetached" | "PeerRevoked" | "InvitationExpired" | "RecoveryRunning" | "TooManyBookmarks"
+        "JoinRefused"
+            | "CopyDetached"
+            | "PeerRevoked"
+            | "InvitationExpired"
+            | "RecoveryRunning"
+            | "TooManyBookmarks"
+            | "PushServiceFailing"
     ) && problem.severity == ProblemSeverity::Warning
 }

@@ -9,6 +9,7 @@ pub mod memory;
 pub mod node;
 pub mod peers;
 pub mod pki;
+pub mod push;
 pub mod real;
 pub mod rng;
 pub mod story;

@@ -89,6 +89,13 @@ groups:
     annotations:
       summary: The OpenID provider omits the groups of a user, who therefore lacks their affiliations.
       runbook_url: docs/troubleshooting.md#logingroupsmissing
+  - alert: WarrenPushServiceFailing
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PushServiceFailing"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A node cannot post to a push service. Users whose tab is closed miss notifications, including urgent ones.
+      runbook_url: docs/troubleshooting.md#pushservicefailing
   - alert: WarrenReloadFailed
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="ReloadFailed"}) > 0
     labels: {severity: warning}

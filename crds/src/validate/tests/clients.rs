@@ -83,6 +83,33 @@ fn values_are_normalised_and_secrets_are_not_printed() {
 }
 
 #[test]
+fn ntfy_needs_only_an_address_and_its_token_is_not_printed() {
+    let ntfy = json!({"url": "HTTP://Ntfy.lit:80/", "tokenSecretRef": secret("token")});
+    let declared = direct_site(json!({"publicUrl": "https://chat.lit", "notifications": {"ntfy": ntfy}}), json!({}));
+    let validated = validate(&declared);
+    assert_eq!(validated.problems, []);
+    let config = &validated.services[0].body.clients.as_ref().unwrap().notifications;
+    let ntfy = config.ntfy.as_ref().unwrap();
+    assert_eq!([&ntfy.url, &ntfy.public_url], ["http://ntfy.lit"; 2]);
+    assert_eq!(ntfy.token.as_deref(), Some(TOKEN));
+    assert!(!config.web_push && !ntfy.include_text);
+    assert!(!format!("{config:?}").contains(TOKEN));
+}
+
+#[test]
+fn invalid_notification_fields_are_refused() {
+    for (notifications, field) in [
+        (json!({"ntfy": {"url": "https://ntfy.lit/topic"}}), "ntfy.url"),
+        (json!({"ntfy": {"url": "https://ntfy.lit", "publicUrl": "ntfy.lit"}}), "ntfy.publicUrl"),
+        (json!({"ntfy": {"url": "https://ntfy.lit", "tokenSecretRef": secret("swapped")}}), "ntfy.tokenSecretRef.key"),
+        (json!({"webPush": true, "pushOrigins": ["https://*.lit"]}), "pushOrigins[0]"),
+    ] {
+        let declared = direct_site(json!({"publicUrl": "https://chat.lit", "notifications": notifications}), json!({}));
+        assert_eq!(refused_fields(&declared), [format!("spec.clients.notifications.{field}")]);
+    }
+}
+
+#[test]
 fn allowed_origins_may_have_any_scheme() {
     let origins = json!(["capacitor://localhost", "HTTPS://App.lit:443/", "Tauri://localhost:1420/"]);
     let declared = direct_site(json!({"allowedOrigins": origins}), json!({}));
@@ -117,6 +144,7 @@ fn invalid_service_fields_are_refused() {
         ),
         (json!({"accountsSecretRef": secret("twice")}), "accountsSecretRef.key"),
         (json!({"limits": {"outputQueueBytes": "1Ki"}}), "limits.outputQueueBytes"),
+        (json!({"notifications": {"webPush": true}}), "publicUrl"),
         (json!({"reconnectGrace": "2d"}), "reconnectGrace"),
     ] {
         assert_eq!(refused_fields(&direct_site(clients, json!({}))), [format!("spec.clients.{field}")]);

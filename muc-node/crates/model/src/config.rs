@@ -5,6 +5,7 @@ use std::fmt;
 mod clients;
 mod federation;
 mod files;
+mod notifications;
 mod room;
 mod service;
 mod urgent;
@@ -15,6 +16,7 @@ pub use clients::{
 };
 pub use federation::{FederationConfig, OutagePolicy, RemoteMembers, Uplink};
 pub use files::{FilesConfig, PeerFiles};
+pub use notifications::{NotificationsConfig, NtfyConfig};
 pub use room::{
     Affiliation, Anonymity, BookmarkFor, Hat, History, OccupantIdSalt, OwnersConfig, PrivateMessages, Retention,
     RoomConfig, UserCreated,

@@ -10,19 +10,24 @@ mod assets;
 mod chat;
 mod files;
 pub mod headers;
+mod http_client;
 mod listener;
 mod login;
 mod metrics;
+mod ntfy_page;
 mod oidc;
 mod origin;
+mod push;
 mod request;
 mod response;
 mod router;
 mod session;
 mod site;
+mod subscriptions;
 pub mod webhook;
 mod websocket;
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -47,6 +52,7 @@ pub use self::assets::{HOW_TO_INSTALL, WebClient};
 use self::listener::Scheme;
 pub use self::metrics::WebMetrics;
 pub use self::oidc::{LoginProblems, TokenKey};
+pub use self::push::PushSender;
 use self::site::Website;
 
 const WORKER_THREADS: usize = 2;
@@ -99,6 +105,8 @@ pub trait Host: Send + Sync {
     fn set_listener_error(&self, protocol: &'static str, error: Option<String>);
     /// Reports in the node's status what is wrong with the company login.
     fn set_login_problems(&self, problems: LoginProblems);
+    /// Reports in the node's status the push services that fail, each with the cause.
+    fn set_push_failures(&self, failures: BTreeMap<String, String>);
     /// Withdraws all reports, after the listeners were turned off.
     fn clear_errors(&self);
 }
@@ -115,10 +123,13 @@ pub struct Dependencies {
     pub api: Arc<dyn Handler>,
     /// The counters that the node exports.
     pub metrics: WebMetrics,
+    /// The notifications to post.
+    pub push: PushSender,
 }
 
 /// The state that outlives a change of the configuration.
 struct Services {
+    push: PushSender,
     accounts: Accounts,
     host: Arc<dyn Host>,
     api: Arc<dyn Handler>,
@@ -140,12 +151,22 @@ impl Web {
     /// If the threads cannot start.
     pub fn start(config: Config, dependencies: Dependencies) -> anyhow::Result<Self> {
         let Config { http, https, web_client, token_key, demo_accounts } = config;
-        let Dependencies { settings, accounts, host, api, metrics } = dependencies;
+        let Dependencies { settings, accounts, host, api, metrics, push } = dependencies;
         let addresses = [(Scheme::Http, http), (Scheme::Https, https)];
         let webhooks = webhook::Limits::default();
         let files = files::Limits::default();
-        let services =
-            Arc::new(Services { accounts, host, api, demo_accounts, metrics, web_client, token_key, webhooks, files });
+        let services = Arc::new(Services {
+            push,
+            accounts,
+            host,
+            api,
+            demo_accounts,
+            metrics,
+            web_client,
+            token_key,
+            webhooks,
+            files,
+        });
         let cannot_start = "cannot start the HTTP listener's threads";
         let mut runtime = runtime::Builder::new_multi_thread();
         let runtime =
@@ -232,6 +253,7 @@ impl Listeners {
             }
         }
         receiver.borrow().services().host.set_started();
+        tasks.spawn(push::run(receiver.clone()));
         tasks.spawn(oidc::refresh::monitor(receiver.clone()));
         Self { sites, tasks, refresher: tokio::spawn(oidc::refresh::run(receiver)) }
     }

@@ -5,6 +5,8 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::registry::Registry;
 
+use super::push::PushMetrics;
+
 type ByStatus = Family<[(&'static str, u16); 1], Counter>;
 
 /// Clones share the same values.
@@ -12,6 +14,7 @@ type ByStatus = Family<[(&'static str, u16); 1], Counter>;
 pub struct WebMetrics {
     responses: ByStatus,
     webhook_refusals: ByStatus,
+    pub(super) push: PushMetrics,
 }
 
 impl WebMetrics {
@@ -32,6 +35,7 @@ impl WebMetrics {
             "Refused posts that had a valid token, by status code",
             self.webhook_refusals.clone(),
         );
+        self.push.register(registry);
     }
 
     pub(super) fn count_response(&self, status: StatusCode) {

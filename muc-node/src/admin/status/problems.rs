@@ -61,6 +61,7 @@ reasons! {
     LoginsRefused,
     LoginUnrestricted,
     LoginGroupsMissing,
+    PushServiceFailing,
     MeshDisconnected,
     OneWayStream,
     DomainUnreachable,

@@ -1,4 +1,4 @@
-//! The problems of the listeners for direct clients, of the accounts, and of the company login.
+//! The problems of the listeners for direct clients, of the accounts, of the company login and of the push services.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
@@ -21,6 +21,8 @@ pub(crate) struct WebObservations {
     /// The same for the XMPP listeners that should be open, by their flags.
     xmpp_listeners: Mutex<BTreeMap<&'static str, Option<String>>>,
     login: Mutex<LoginProblems>,
+    /// Why the last post has failed, by push service.
+    push_failures: Mutex<BTreeMap<String, String>>,
     weak_passwords: Mutex<String>,
     omitted_bookmarks: Mutex<Vec<BareJid>>,
     web_client: OnceLock<WebClient>,
@@ -74,9 +76,14 @@ impl WebObservations {
         *lock(&self.login) = problems;
     }
 
+    pub fn set_push_failures(&self, failures: BTreeMap<String, String>) {
+        *lock(&self.push_failures) = failures;
+    }
+
     /// Forgets all errors, after the listeners were turned off.
     pub fn clear(&self) {
         lock(&self.listeners).clear();
+        lock(&self.push_failures).clear();
         self.set_login_problems(LoginProblems::default());
     }
 
@@ -131,6 +138,11 @@ impl WebObservations {
             Some(Finding::error(Reason::WebListenerDown, protocol, error.as_ref()?, remedy))
         }));
         diagnose_login(&lock(&self.login), findings);
+        let remedy = "Check that the node can reach the service, and check spec.clients.notifications. Then send \
+                      yourself a test notification.";
+        findings.extend(lock(&self.push_failures).iter().map(|(service, cause)| {
+            Finding::warning(Reason::PushServiceFailing, service, format!("notifications fail: {cause}"), remedy)
+        }));
     }
 }
 

@@ -219,6 +219,7 @@ spec:
     requireTls: false
     guests: Open
     listAccounts: true
+    notifications: {{webPush: true}}
     adminGroup: admins
     accountsSecretRef: {{name: accounts, key: accounts}}
 {transport}---

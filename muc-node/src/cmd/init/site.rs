@@ -97,6 +97,8 @@ spec:
     publicUrl: "{url}"
     # Users pick the people to invite from a list.
     listAccounts: true
+    # Web Push needs the Internet. Without it, add your own server: ntfy: {{url: "http://ntfy.example.org"}}
+    notifications: {{webPush: true}}
     # Guests need a link from an administrator.
     guests: Invited
     # The members of this group own the site's rooms, and manage accounts at /admin.

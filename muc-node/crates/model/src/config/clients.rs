@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Affiliation, Redacted, UrgentPosts};
+use super::{Affiliation, NotificationsConfig, Redacted, UrgentPosts};
 use crate::{IpNetwork, UnixMs};
 
 /// `MucService.spec.clients`, with the defaults filled in.
@@ -45,6 +45,9 @@ pub struct ClientsConfig {
     /// Users can neither start private conversations nor write in them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub conversations_disabled: bool,
+    /// The push services.
+    #[serde(default, skip_serializing_if = "NotificationsConfig::is_default")]
+    pub notifications: NotificationsConfig,
     /// Size, count and rate limits.
     pub limits: ClientLimits,
     /// The time that a connection has to authenticate and bind a resource.
@@ -80,6 +83,7 @@ impl ClientsConfig {
             list_accounts: false,
             browser_cache_disabled: false,
             conversations_disabled: false,
+            notifications: NotificationsConfig::default(),
             limits: ClientLimits::default(),
             login_timeout: Duration::from_secs(30),
             resume_timeout: Duration::from_mins(1),

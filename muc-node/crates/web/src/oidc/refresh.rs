@@ -13,10 +13,10 @@ use warren_accounts::{self as accounts, Backoff, DueRefresh, Refresh, TokenFate}
 use warren_model::OidcConfig;
 
 use super::error::Error;
-use super::http::REQUEST_TIMEOUT;
 use super::provider::{Provider, Refreshed};
 use super::vault::Vault;
 use super::{CALLBACK_PATH, admission};
+use crate::http_client::REQUEST_TIMEOUT;
 use crate::site::Website;
 
 /// The number of accounts that a node refreshes at once.

@@ -83,7 +83,8 @@ fn cases() -> Vec<Case> {
                     CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing \
                     PeerClockSkew ClockJumped MessagesMissing CopyDetached FileQuotaAlmostFull BackupTooOld \
                     RecoveryNeeded RecoveryRunning RecoveryIncomplete StandbyInUse StandbyNotReady \
-                    InvitationExpired IdentityMismatch IdentityOutdated IdentityInUse TooManyBookmarks";
+                    InvitationExpired IdentityMismatch IdentityOutdated IdentityInUse TooManyBookmarks \
+                    PushServiceFailing";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
         (errors, "error", "critical"),

@@ -52,6 +52,14 @@ fn company_login_has_a_token_key_and_no_default_accounts() {
 }
 
 #[test]
+fn ntfy_address_and_token_reach_the_service() {
+    let values = ["url=http://ntfy.ntfy.svc", "tokenSecretRef.name=ntfy", "tokenSecretRef.key=token"];
+    let spec = service(&values.map(|value| format!("service.clients.notifications.ntfy.{value}")).join(","));
+    let ntfy = json!({"url": "http://ntfy.ntfy.svc", "tokenSecretRef": {"name": "ntfy", "key": "token"}});
+    assert_eq!(spec["clients"]["notifications"], json!({"ntfy": ntfy}));
+}
+
+#[test]
 fn certificate_enables_s2s_unless_that_is_switched_off() {
     let spec = service(PUBLIC);
     assert_eq!([&spec["clients"]["tls"], &spec["transport"]["s2s"]["tls"]], [&json!({"secretName": "warren-tls"}); 2]);

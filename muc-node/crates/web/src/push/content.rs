@@ -1,0 +1,132 @@
+//! The JSON of a notification for each kind of service. `None` stands for a test notification.
+
+use serde_json::{Value, json};
+use url::form_urlencoded;
+use warren_model::NtfyConfig;
+use warren_model::notification::Notification;
+
+/// These limits keep a notification within the 4 KiB of both kinds of service.
+const MAX_TEXT_BYTES: usize = 1500;
+const MAX_NAME_BYTES: usize = 150;
+const NTFY_DEFAULT_PRIORITY: u8 = 3;
+const NTFY_MAX_PRIORITY: u8 = 5;
+
+/// The web client's service worker composes the text, in the user's language.
+pub(super) fn for_browser(notification: Option<&Notification>) -> Value {
+    let Some(notification) = notification else { return json!({"test": true}) };
+    if notification.is_expired_login() {
+        return json!({"expired": true});
+    }
+    json!({
+        "room": notification.room.as_str(),
+        "id": notification.id,
+        "name": shorten(&notification.room_name, MAX_NAME_BYTES),
+        "author": shorten(&notification.author, MAX_NAME_BYTES),
+        "text": shorten(&notification.text, MAX_TEXT_BYTES),
+        "private": notification.is_private,
+        "urgent": notification.is_urgent,
+        "attempt": notification.attempt,
+        "count": notification.count,
+    })
+}
+
+/// `chat_url` is the address of the web client.
+pub(super) fn for_ntfy(notification: Option<&Notification>, config: &NtfyConfig, topic: &str, chat_url: &str) -> Value {
+    let Some(notification) = notification else {
+        return json!({"topic": topic, "title": "Test notification", "message": "Notifications work.", "click": chat_url});
+    };
+    let kind = match (notification.is_urgent, notification.is_private) {
+        (true, _) => "Urgent message",
+        (false, true) => "Private message",
+        (false, false) => "Message",
+    };
+    let mut title = vec![format!("{kind} from {}", shorten(&notification.author, MAX_NAME_BYTES))];
+    if !notification.room_name.is_empty() {
+        title.push(format!("in {}", shorten(&notification.room_name, MAX_NAME_BYTES)));
+    }
+    if notification.count > 1 {
+        title.push(format!("(and {} more)", notification.count - 1));
+    }
+    if notification.attempt > 1 {
+        title.push("(reminder)".to_owned());
+    }
+    // ntfy replaces an empty message with the word "triggered".
+    let has_text = config.include_text && !notification.text.trim().is_empty();
+    let message = if has_text { shorten(&notification.text, MAX_TEXT_BYTES) } else { "Tap to read it.".to_owned() };
+    let fragment = form_urlencoded::Serializer::new(String::new())
+        .append_pair("room", notification.room.as_str())
+        .extend_pairs(notification.id.as_deref().map(|id| ("message", id)))
+        .finish();
+    json!({
+        "topic": topic,
+        "title": title.join(" "),
+        "message": message,
+        "priority": if notification.is_urgent { NTFY_MAX_PRIORITY } else { NTFY_DEFAULT_PRIORITY },
+        "click": format!("{chat_url}#{fragment}"),
+    })
+}
+
+fn shorten(text: &str, max_bytes: usize) -> String {
+    if text.len() <= max_bytes {
+        text.to_owned()
+    } else {
+        format!("{}…", &text[..text.floor_char_boundary(max_bytes)])
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use warren_model::notification::MAX_TEXT_CHARS;
+
+    use super::*;
+    use crate::push::encryption::MAX_PLAINTEXT_BYTES;
+
+    pub fn notification() -> Notification {
+        Notification {
+            room: "ops@rooms.test".parse().unwrap(),
+            room_name: "Operations".to_owned(),
+            id: Some("a&b".into()),
+            author: "Ann".to_owned(),
+            text: "brake failed".to_owned(),
+            is_private: false,
+            is_urgent: false,
+            attempt: 1,
+            count: 1,
+        }
+    }
+
+    #[test]
+    fn ntfy_gets_the_text_only_if_allowed_and_the_highest_priority_only_if_urgent() {
+        let post = |notification: Notification, include_text| {
+            let config = NtfyConfig { url: String::new(), public_url: String::new(), token: None, include_text };
+            for_ntfy(Some(&notification), &config, "t", "https://chat.test/chat")
+        };
+        let expected = json!({
+            "topic": "t", "title": "Message from Ann in Operations", "message": "Tap to read it.", "priority": 3,
+            "click": "https://chat.test/chat#room=ops%40rooms.test&message=a%26b",
+        });
+        assert_eq!(post(notification(), false), expected);
+        let urgent = post(Notification { is_urgent: true, attempt: 2, count: 3, ..notification() }, true);
+        assert_eq!(urgent["title"], "Urgent message from Ann in Operations (and 2 more) (reminder)");
+        assert_eq!(urgent["message"], "brake failed");
+        assert_eq!(urgent["priority"], 5);
+    }
+
+    #[test]
+    fn notice_of_an_expired_login_omits_the_account() {
+        let notice = Notification::expired_login("ann@example.test".parse().unwrap());
+        assert_eq!(for_browser(Some(&notice)), json!({"expired": true}));
+    }
+
+    #[test]
+    fn long_names_and_text_fit_into_one_push_message() {
+        let notification = Notification {
+            room: format!("{}@rooms.test", "a".repeat(1023)).parse().unwrap(),
+            room_name: "\"".repeat(1000),
+            author: "🚢".repeat(250),
+            text: "🚢".repeat(MAX_TEXT_CHARS),
+            ..notification()
+        };
+        assert!(for_browser(Some(&notification)).to_string().len() <= MAX_PLAINTEXT_BYTES);
+    }
+}

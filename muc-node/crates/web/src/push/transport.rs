@@ -1,0 +1,161 @@
+//! One request to a push service, and the meaning of its response.
+
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+use aws_lc_rs::hmac;
+use data_encoding::BASE64URL_NOPAD;
+use hyper::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
+use hyper::{Request, Response};
+use warren_model::NotificationsConfig;
+use warren_model::notification::Notification;
+use warren_model::push::Target;
+use warren_os::clock;
+
+use super::queue::MAX_URGENT_REQUESTS;
+use super::service::{NTFY_IS_OFF, Service, allowed_url};
+use super::{content, encryption, vapid};
+use crate::http_client::{HttpClient, retry_after};
+use crate::site::Website;
+
+/// How long a Web Push service keeps a notification for a device that is offline. It cannot be withdrawn meanwhile.
+const TTL_SECONDS: u32 = 3600;
+const EXPIRED_LOGIN_TTL_SECONDS: u32 = 7 * 24 * 3600;
+/// A `Topic` header has at most 32 characters of base64url.
+const TOPIC_BYTES: usize = 24;
+
+/// Why a notification was not delivered to its service.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Failure {
+    #[error("the notification is no longer needed")]
+    Obsolete,
+    #[error("the push service has ended this subscription: turn notifications on again")]
+    Gone,
+    /// Another attempt would fail too.
+    #[error("{0}")]
+    Refused(String),
+    /// The duration is that of `Retry-After`, or zero.
+    #[error("{0}")]
+    Throttled(String, Duration),
+    #[error("{0}")]
+    Unavailable(String, Duration),
+}
+
+/// The connections and tokens for one version of the settings.
+#[derive(Default)]
+pub(super) struct Transport {
+    config: NotificationsConfig,
+    /// A separate client, because the administrator's CA replaces the public ones.
+    vendors: OnceLock<anyhow::Result<HttpClient>>,
+    others: OnceLock<anyhow::Result<HttpClient>>,
+    tokens: Mutex<vapid::Tokens>,
+}
+
+impl Transport {
+    pub fn new(config: NotificationsConfig) -> Self {
+        Self { config, ..Self::default() }
+    }
+
+    pub fn config(&self) -> &NotificationsConfig {
+        &self.config
+    }
+
+    pub async fn post(
+        &self,
+        site: &Website,
+        target: &Target,
+        notification: Option<&Notification>,
+    ) -> Result<(), Failure> {
+        let request = match target {
+            Target::Ntfy { topic } => self.ntfy_request(site, topic, notification)?,
+            Target::Browser { endpoint, p256dh, auth } => {
+                self.web_push_request(site, endpoint, p256dh, auth, notification).await?
+            }
+        };
+        let service = Service::of(target);
+        let client = match service {
+            Service::Vendor(_) => self.vendors.get_or_init(|| HttpClient::new(None, MAX_URGENT_REQUESTS)),
+            _ => self.others.get_or_init(|| HttpClient::new(self.config.ca.as_deref(), MAX_URGENT_REQUESTS)),
+        };
+        let client = client.as_ref().map_err(|error| Failure::Refused(format!("{error:#}")))?;
+        match client.send(request).await {
+            Ok(response) => interpret(&service, &response),
+            Err(error) => Err(Failure::Unavailable(format!("cannot reach {service}: {error:#}"), Duration::ZERO)),
+        }
+    }
+
+    /// Uses ntfy's JSON form, which keeps the topic out of the URL, and thus out of the logs of proxies.
+    fn ntfy_request(
+        &self,
+        site: &Website,
+        topic: &str,
+        notification: Option<&Notification>,
+    ) -> Result<Request<Vec<u8>>, Failure> {
+        let config = self.config.ntfy.as_ref().ok_or_else(|| Failure::Refused(NTFY_IS_OFF.to_owned()))?;
+        let chat_url = format!("{}/chat", site.clients().public_url.as_deref().unwrap_or_default());
+        let mut request = Request::post(format!("{}/", config.url)).header(CONTENT_TYPE, "application/json");
+        if let Some(token) = &config.token {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let body = content::for_ntfy(notification, config, topic, &chat_url);
+        request.body(body.to_string().into_bytes()).map_err(cannot_encode)
+    }
+
+    async fn web_push_request(
+        &self,
+        site: &Website,
+        endpoint: &str,
+        p256dh: &[u8],
+        auth: &[u8],
+        notification: Option<&Notification>,
+    ) -> Result<Request<Vec<u8>>, Failure> {
+        let url = allowed_url(&self.config, endpoint).map_err(Failure::Refused)?;
+        let site_key = site.services().accounts.site_key().await;
+        let site_key = site_key.map_err(|error| Failure::Unavailable(error.to_string(), Duration::ZERO))?;
+        let authorization = (self.tokens.lock().unwrap_or_else(PoisonError::into_inner))
+            .authorization(&site_key, &site.clients().domain, &url.origin().ascii_serialization(), clock::wall())
+            .map_err(cannot_encode)?;
+        let is_expired_login = notification.is_some_and(Notification::is_expired_login);
+        let is_urgent = notification.is_none_or(|notification| notification.is_urgent);
+        let mut request = Request::post(url.as_str())
+            .header(AUTHORIZATION, authorization)
+            .header(CONTENT_TYPE, "application/octet-stream")
+            .header(CONTENT_ENCODING, "aes128gcm")
+            .header("TTL", if is_expired_login { EXPIRED_LOGIN_TTL_SECONDS } else { TTL_SECONDS })
+            .header("Urgency", if is_urgent { "high" } else { "normal" });
+        if let Some(Notification { is_urgent: true, id: Some(id), room, .. }) = notification {
+            // A repeat replaces the copy that still waits for the device. The key hides which users share a message.
+            let topic = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, auth), format!("{room}/{id}").as_bytes());
+            request = request.header("Topic", BASE64URL_NOPAD.encode(&topic.as_ref()[..TOPIC_BYTES]));
+        }
+        let plaintext = content::for_browser(notification).to_string();
+        let body = encryption::encrypt(plaintext.as_bytes(), p256dh, auth).map_err(cannot_encode)?;
+        request.body(body).map_err(cannot_encode)
+    }
+}
+
+fn cannot_encode(error: impl Into<anyhow::Error>) -> Failure {
+    Failure::Refused(format!("cannot encode the notification: {:#}", error.into()))
+}
+
+fn interpret(service: &Service, response: &Response<Vec<u8>>) -> Result<(), Failure> {
+    let status = response.status();
+    let cause = format!("{service} responded with {status}");
+    let wait = retry_after(response).unwrap_or_default();
+    let is_ntfy = *service == Service::Ntfy;
+    Err(match status.as_u16() {
+        200..300 => return Ok(()),
+        300..400 => Failure::Refused(format!("{cause}, and redirects are not followed")),
+        401 | 403 if is_ntfy => {
+            Failure::Refused(format!("{cause}: the site needs a token that may write to the topics warren-*"))
+        }
+        // ntfy creates topics on demand, so these codes come from a wrong address or a proxy.
+        404 | 410 if !is_ntfy => Failure::Gone,
+        429 if is_ntfy => {
+            Failure::Throttled(format!("{cause}: add the nodes to its visitor-request-limit-exempt-hosts"), wait)
+        }
+        429 => Failure::Throttled(cause, wait),
+        408 | 500.. => Failure::Unavailable(cause, wait),
+        _ => Failure::Refused(cause),
+    })
+}

@@ -1,0 +1,183 @@
+//! Push services that fail, are slow or are not allowed.
+
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
+use serde_json::{Value, json};
+use warren_testkit::push::{PushService, Response};
+
+use super::client::{self, http, submit};
+use super::site::{TOKEN, WebSite};
+use crate::common::{get, retry};
+use crate::site::SERVICE_FILE;
+
+pub const BRIDGE: &str = "bridge@rooms.example.test";
+const PROBLEM: &str = "PushServiceFailing";
+
+/// A site on which Ann is logged in, and is a member of [`BRIDGE`].
+pub struct PushSite {
+    pub site: WebSite,
+    pub cookie: String,
+}
+
+impl PushSite {
+    /// `secret` becomes the key `value` of the Secret `push`.
+    pub async fn start(notifications: &str, secret: &str) -> Self {
+        let clients =
+            format!("publicUrl: 'http://localhost:PORT', requireTls: false, notifications: {{{notifications}}}");
+        let objects = format!(
+            "apiVersion: warren.chat/v1alpha1
+kind: FederatedRoom
+metadata: {{name: bridge}}
+spec:
+  serviceRef: {{name: chat}}
+  affiliations: {{entries: [{{jid: ann@example.test, affiliation: Member}}]}}
+  webhooks: [{{name: siren, tokenSecretRef: {{name: secrets, key: token}}, urgent: true}}]
+---
+{}",
+            json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "push"}, "stringData": {"value": secret}})
+        );
+        let site =
+            WebSite::start_with(None, &clients, &[], &objects, &[("WARREN_LOG", "debug"), ("NO_PROXY", "*")]).await;
+        Self { cookie: site.log_in().await, site }
+    }
+
+    /// Ann is subscribed at `service`.
+    async fn with_browser(service: &PushService, notifications: &str) -> Self {
+        let notifications = format!("webPush: true, pushOrigins: ['{}'], {notifications}", service.origin());
+        let site = Self::start(&notifications, "tk_secret").await;
+        site.subscribe(&service.subscription("secret-path")).await;
+        site
+    }
+
+    pub async fn post(&self, path: &str, body: &str) -> client::Response {
+        submit(self.site.addr, path, &self.cookie, body).await
+    }
+
+    pub async fn subscribe(&self, subscription: &Value) {
+        let response = self.post("/push/subscribe", &subscription.to_string()).await;
+        assert_eq!(response.status, 204, "{response:?}");
+    }
+
+    /// Turns ntfy on for Ann, and returns her topic.
+    pub async fn create_topic(&self) -> String {
+        assert_eq!(self.post("/account", "ntfy=on").await.status, 303);
+        let page = self.site.get("/account", &self.cookie).await.body;
+        page.split_once("id=\"ntfy-topic\">").unwrap().1.split('<').next().unwrap().to_owned()
+    }
+
+    /// Posts an urgent message, and returns its id.
+    pub async fn page(&self, text: &str) -> String {
+        let response = http(self.site.addr, &format!("POST /hooks/bridge/siren/{TOKEN}"), &[], text).await;
+        response.json()["id"].as_str().unwrap().to_owned()
+    }
+
+    async fn await_count(&self, channel: &str, outcome: &str, count: u32) {
+        let line = format!("warren_push_notifications_total{{channel=\"{channel}\",outcome=\"{outcome}\"}} {count}");
+        retry(async || {
+            let metrics = get(self.site.node().admin().await, "/metrics").await.1;
+            let lines: Vec<_> = metrics.lines().filter(|line| line.starts_with("warren_push")).collect();
+            ensure!(lines.contains(&line.as_str()), "no {line} in {lines:#?}");
+            Ok(())
+        })
+        .await;
+    }
+}
+
+#[tokio::test]
+async fn silent_service_delays_neither_chat_nor_another_service_and_no_secret_is_logged() {
+    let silent = PushService::start().await;
+    silent.respond(Response::Never);
+    let ntfy = PushService::start().await;
+    let settings = format!("ntfy: {{url: '{}', tokenSecretRef: {{name: push, key: value}}}}", ntfy.origin());
+    let push = PushSite::with_browser(&silent, &settings).await;
+    let topic = push.create_topic().await;
+    let started = Instant::now();
+    for text in ["one", "two"] {
+        push.page(text).await;
+        assert_eq!(silent.next().await.payload["text"], text);
+        assert_eq!(ntfy.next().await.headers["authorization"], "Bearer tk_secret");
+    }
+    assert!(started.elapsed() < Duration::from_secs(10), "something has waited for the request's timeout");
+    push.await_count("ntfy", "sent", 2).await;
+
+    let cause = format!("cannot reach {}", silent.origin());
+    drop(silent);
+    ntfy.respond(Response::Status(404));
+    assert_eq!(push.post("/account", "ntfy=test").await.status, 502);
+    assert_eq!(push.create_topic().await, topic, "404 from ntfy does not end the subscription");
+    push.site.node().wait_for_log(&cause).await;
+    let output = push.site.wait_for_finding("status", "ntfy responded with 404").await + &push.site.node().log();
+    for secret in ["secret-path", "tk_secret", &topic] {
+        assert!(!output.contains(secret), "{secret} in {output}");
+    }
+}
+
+#[tokio::test]
+async fn throttled_notification_is_reported_and_retried_after_the_requested_time() {
+    let service = PushService::start().await;
+    service.respond(Response::RetryAfter(3));
+    let push = PushSite::with_browser(&service, "").await;
+    let started = Instant::now();
+    push.page("brake failed").await;
+    let first = service.next().await;
+    assert!(push.site.wait_for_finding("status", PROBLEM).await.contains("429"));
+    service.respond(Response::Status(201));
+    assert_eq!(service.next().await.payload, first.payload);
+    assert!(started.elapsed() >= Duration::from_secs(3));
+    push.await_count("web_push", "sent", 1).await;
+    push.site.wait_until("status", |status| !status.contains(PROBLEM)).await;
+}
+
+#[tokio::test]
+async fn retry_is_dropped_if_the_account_was_disabled_meanwhile() {
+    let service = PushService::start().await;
+    service.respond(Response::Status(503));
+    let push = PushSite::with_browser(&service, "").await;
+    push.page("brake failed").await;
+    service.next().await;
+    push.site.ok("account disable ann").await;
+    push.await_count("web_push", "obsolete", 1).await;
+}
+
+#[tokio::test]
+async fn refusals_and_redirects_are_final_and_only_404_and_410_end_the_subscription() {
+    let service = PushService::start().await;
+    let redirect = Response::Redirect(format!("{}/push/secret-path", service.origin()));
+    let push = PushSite::with_browser(&service, "").await;
+    for (i, (response, outcome, count)) in [
+        (Response::Status(413), "refused", 1),
+        (redirect, "refused", 2),
+        (Response::RetryAfter(3600), "expired", 1),
+        (Response::Status(404), "gone", 1),
+        (Response::Status(410), "gone", 2),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        service.respond(response);
+        push.subscribe(&service.subscription("secret-path")).await;
+        let id = push.page(&format!("alert {i}")).await;
+        assert_eq!(service.next().await.payload["id"], id);
+        push.await_count("web_push", outcome, count).await;
+        assert_eq!(push.site.get("/session", &push.cookie).await.json()["push"]["subscribed"], outcome != "gone");
+    }
+}
+
+#[tokio::test]
+async fn origin_that_is_no_longer_listed_gets_no_request() {
+    let service = PushService::start().await;
+    let push = PushSite::with_browser(&service, "").await;
+    push.site.edit(SERVICE_FILE, &format!("'{}'", service.origin()), "");
+    push.site.ok("reload").await;
+    retry(async || {
+        let response = push.post("/push/subscribe", &service.subscription("secret-path").to_string()).await;
+        ensure!(response.status == 400 && response.body.contains("pushOrigins"), "{response:?}");
+        Ok(())
+    })
+    .await;
+    assert!(push.post("/push/test", "").await.body.contains("is not allowed"));
+    push.page("brake failed").await;
+    push.await_count("web_push", "refused", 1).await;
+    assert!(service.next_within(Duration::ZERO).await.is_none());
+}
