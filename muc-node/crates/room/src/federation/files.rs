@@ -136,15 +136,6 @@ impl Transfers {
         self.invalidate();
     }
 
-    /// Starts loss detection for the requests to the site `domain`, because stanzas may have been lost.
-    fn recover(&mut self, domain: &str, now: Duration) {
-        for (_, window) in self.windows.iter_mut().filter(|((peer, _), _)| peer.domain().as_str() == domain) {
-            window.suspect_loss();
-        }
-        self.pending.retry_site(domain, now);
-        self.invalidate();
-    }
-
     /// Forgets the outstanding requests for a file.
     fn cancel(&mut self, id: FileId) {
         self.windows.values_mut().for_each(|window| window.cancel(id));
@@ -169,10 +160,19 @@ impl PeerFeature<'_, Transfers> {
             PeerEvent::Resumed => self.state.invalidate(),
             PeerEvent::Removed(peer) => self.state.forget_peer(peer),
             PeerEvent::Interrupted(site) | PeerEvent::Reachable(site) => {
-                self.state.recover(site, self.now.mono);
+                self.recover_transfers(site);
                 self.rescan_for(site);
             }
         }
+    }
+
+    /// Starts loss detection for the requests to the site `domain`, because stanzas may have been lost.
+    fn recover_transfers(&mut self, domain: &str) {
+        for (_, window) in self.state.windows.iter_mut().filter(|((peer, _), _)| peer.domain().as_str() == domain) {
+            window.suspect_loss();
+        }
+        self.retry_site(domain);
+        self.state.invalidate();
     }
 
     /// Called after a peer's message has added these files to the store.

@@ -64,7 +64,7 @@ impl PeerFeature<'_, Transfers> {
             grant.save(&site, self.outbox);
             transfers.grants.insert(site, grant);
         }
-        transfers.recover(peer.domain().as_str(), self.now.mono);
+        self.recover_transfers(peer.domain().as_str());
     }
 
     /// The position after which `peer` may have received messages through the hub or its standby, without their files.

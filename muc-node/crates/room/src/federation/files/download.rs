@@ -111,6 +111,14 @@ impl Download {
         self.attempts = self.attempts.wrapping_add(1);
     }
 
+    /// Ends the backoff. While the file is expected, the extra round does not lengthen the next one, because a burst of
+    /// syncs would otherwise raise it to the maximum within seconds.
+    pub(super) fn retry_early(&mut self) {
+        if self.retry_at.take().is_some() && self.is_polling && !self.search.is_failing() {
+            self.attempts = self.attempts.saturating_sub(1);
+        }
+    }
+
     fn persist(&self, change: FileChange, outbox: &mut Outbox) {
         outbox.persist(Row::File(self.row.id, change));
     }

@@ -69,12 +69,7 @@ impl Pending {
     }
 
     fn retry(&mut self, filter: impl Fn(&Download) -> bool) {
-        self.downloads.values_mut().filter(|download| filter(download)).for_each(|download| download.retry_at = None);
-    }
-
-    pub(super) fn retry_site(&mut self, domain: &str, now: Duration) {
-        self.retry(|download| download.supplier.domain().as_str() == domain);
-        self.hurry_audit(now);
+        self.downloads.values_mut().filter(|download| filter(download)).for_each(Download::retry_early);
     }
 
     pub(super) fn retry_over_quota(&mut self) {
@@ -87,6 +82,14 @@ impl Pending {
 }
 
 impl PeerFeature<'_, Transfers> {
+    /// Ends the backoff of each file that the site `domain` may supply.
+    pub(super) fn retry_site(&mut self, domain: &str) {
+        for id in self.downloads_where(|files, download| files.may_supply(domain, download)) {
+            self.state.pending.downloads.entry(id).and_modify(Download::retry_early);
+        }
+        self.state.pending.hurry_audit(self.now.mono);
+    }
+
     pub(super) fn handle_ready(&mut self, peer: &BareJid, id: FileId) {
         self.state.invalidate();
         let Some(download) = self.state.pending.downloads.get(&id) else {

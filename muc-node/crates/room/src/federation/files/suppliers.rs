@@ -89,6 +89,16 @@ impl PeerFeature<'_, Transfers> {
             .cloned()
     }
 
+    /// Whether the site `domain` has the peer that was asked last, a relay, or an upstream room that becomes a relay after
+    /// its sync. A relay that was unreachable during a round has no request to follow up with `<ready/>`.
+    pub(super) fn may_supply(&self, domain: &str, download: &Download) -> bool {
+        let policy = self.policy();
+        let is_at_site = |peer: &BareJid| peer.domain().as_str() == domain;
+        is_at_site(&download.supplier)
+            || self.relays_of(download).any(is_at_site)
+            || policy.is_uplink_candidate(&download.source) && policy.uplink_candidates().any(is_at_site)
+    }
+
     /// Whether the room has stopped exchanging files with every peer that could supply this one.
     pub(super) fn is_orphaned(&self, download: &Download) -> bool {
         let site = self.room.info.site();
