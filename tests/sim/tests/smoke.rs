@@ -264,6 +264,8 @@ fn swarm_seeds_with_people_pass() {
         (1_798_810_029, "a ship's erasure reaches the hub before the standby's backlog"),
         (1_798_810_156, "a reloaded room whose clock has jumped ahead places a peer by time"),
         (1_798_810_240, "a ship's newer state reaches the recovering hub before the standby's"),
+        (1_798_810_400, "a site recovers its messages from a peer that has them under an alias of a later nick"),
+        (1_798_810_415, "the hub returns after the standby has asked the ships for a file"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::visits::{Visit, Visits, bare};
 use super::{Findings, site_name};
 use crate::history::{AdminCommand, AdminRequest, Entry, EntryKind, History, MessageKind};
-use crate::names::{homoglyph, is_malicious_peer_user};
+use crate::names::{Domain, homoglyph, is_malicious_peer_user};
 
 /// How far a peer's clock may be ahead (docs/limits.md).
 pub(super) const MAX_PEER_CLOCK_SKEW_MS: u64 = 120_000;
@@ -41,11 +41,22 @@ fn has_nick_from_lost_tail(lost_tail: &[Entry], entry: &Entry) -> bool {
     entry.returned && lost_tail.iter().any(|lost| bare(&lost.jid) == bare(&entry.jid) && is_change(lost))
 }
 
-/// Whether a recovered entry has the nick under which some site had logged it live, possibly with a suffix.
-fn has_original_nick(history: &History, entry: &Entry) -> bool {
+/// Whether `alias` is `nick (domain)` or `nick (domain) 2` and so on, with the room domain of `site`.
+fn is_alias_of(alias: &str, nick: &str, site: usize) -> bool {
+    let Some(rest) = alias.strip_prefix(&format!("{nick} ({})", Domain::rooms(site).name())) else { return false };
+    rest.is_empty() || rest.strip_prefix(' ').is_some_and(|number| number.parse::<u64>().is_ok())
+}
+
+/// Whether an entry that `recovering_site` has recovered has the nick under which some site had logged it live, possibly
+/// with a suffix. A site's own message loses the suffix that marked its author as remote (docs/protocol-recovery.md).
+fn has_original_nick(history: &History, recovering_site: usize, entry: &Entry) -> bool {
+    let has_same_nick = |live: &Entry| {
+        entry.nick.starts_with(&live.nick)
+            || entry.returned && live.remote && is_alias_of(&live.nick, &entry.nick, recovering_site)
+    };
     history.sites.iter().enumerate().any(|(site, state)| {
         let live = state.log.iter().filter(|it| !history.recovered.contains(&(site, it.seq)));
-        live.chain(&state.lost_tail).any(|it| it.id == entry.id && entry.nick.starts_with(&it.nick))
+        live.chain(&state.lost_tail).any(|it| it.id == entry.id && has_same_nick(it))
     })
 }
 
@@ -74,7 +85,7 @@ fn check_authors(history: &History, site: usize, visits: &Visits<'_>, findings: 
         let peer = peer.filter(|peer| !history.is_replica(*peer));
         let origin = peer.and_then(|peer| history.sites[peer].log.iter().find(|other| other.id == entry.id));
         let nick_matches = match (nick, origin) {
-            _ if history.recovered.contains(&(site, entry.seq)) => has_original_nick(history, entry),
+            _ if history.recovered.contains(&(site, entry.seq)) => has_original_nick(history, site, entry),
             (Some(nick), _) => entry.nick == nick || has_nick_from_lost_tail(&history.sites[site].lost_tail, entry),
             // The author has left this room. The logged nick must be the author's nick on the originating site,
             // possibly with a suffix. Either site may also have relayed an entry that its database then lost, and a
@@ -142,7 +153,7 @@ fn check_forged_stanzas(history: &History, site: usize, visits: &Visits<'_>, fin
             visits.iter().filter(covers_entry).find(|visit| visit.nick == entry.nick && visit.jid != entry.jid);
         // Like any old message, a recovered one keeps a nick that another user has taken since.
         let is_recovered = history.recovered.contains(&(site, entry.seq));
-        let has_wrong_nick = if is_recovered { !has_original_nick(history, entry) } else { holder.is_some() };
+        let has_wrong_nick = if is_recovered { !has_original_nick(history, site, entry) } else { holder.is_some() };
         if !is_malicious_peer_user(&entry.jid) || has_wrong_nick {
             let text =
                 format!("{location} is from {} as {:?}; other holder of that nick: {holder:?}", entry.jid, entry.nick);
